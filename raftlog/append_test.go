@@ -127,7 +127,7 @@ func TestAppendResultsArriveInOrder(t *testing.T) {
 	const last = 300
 	for i := range last + 1 {
 		refused, barrier := i%7 == 3, i%11 == 5
-		n.diskFull.Store(refused)
+		n.disk.full.Store(refused)
 		f := func(err error) {
 			if inside.Load() {
 				wrong = append(wrong, "inside the call")

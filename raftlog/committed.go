@@ -1,5 +1,17 @@
 package raftlog
 
+// This file keeps a leader from erasing entries that this node knows to be committed.
+//
+// raft relies on every leader having all committed entries, and so lets a leader replace any entry of a
+// follower. That holds only while no disk forgets a write. If the volumes of a majority go back in time,
+// they elect a leader that lacks acknowledged changes, and it would erase their last copy.
+//
+// A follower loses entries in two ways: AppendEntries truncates the log at the first entry with another
+// term, and InstallSnapshot replaces the log. So link passes both requests to this file before raft sees
+// them. If a request proves that its leader lacks an entry which is committed here, this node is set
+// aside: it takes no more part in the quorum, and keeps its log as it is. The stored reason is its "verdict".
+// See docs/decisions/0034-voters-compare-their-logs.md.
+
 import (
 	"bytes"
 	"errors"
@@ -8,15 +20,6 @@ import (
 
 	"yakt/raftlog/internal/contact"
 )
-
-// raft relies on every leader having all committed entries, and so lets a leader replace any entry of a
-// follower. That holds only while no disk forgets a write. If the volumes of a majority go back in time,
-// they elect a leader that lacks acknowledged changes, and it would erase their last copy.
-//
-// A follower loses entries in two ways: AppendEntries truncates the log at the first entry with another
-// term, and InstallSnapshot replaces the log. So link passes both requests to this file before raft sees
-// them. If a request proves that its leader lacks an entry which is committed here, this node is set
-// aside with its log as it is. See docs/decisions/0034-voters-compare-their-logs.md.
 
 // errSetAside refuses the request of a leader.
 var errSetAside = errors.New("raftlog: the directory of this node is set aside")
@@ -27,27 +30,33 @@ type entryID struct {
 	Term  uint64 `json:"term"`
 }
 
-// CheckEntries is called by link. It returns an error if raft must not see the request.
+// previousEntryOf returns the entry of the leader's log that the entries of a request follow.
+func previousEntryOf(req *raft.AppendEntriesRequest) entryID {
+	return entryID{Index: req.PrevLogEntry, Term: req.PrevLogTerm}
+}
+
+// CheckEntries is called by link. It compares each entry that a request names with the committed log, and sets this
+// node aside if they cannot belong together. It returns an error if raft must not see the request.
 func (n localNode) CheckEntries(req *raft.AppendEntriesRequest) error {
 	l := n.log
-	committed, binding := l.committedFor(req.Term)
-	if binding {
-		l.checkLeaderEntry(req.Term, committed, entryID{req.PrevLogEntry, req.PrevLogTerm})
+	committed, leaderMustHaveIt := l.committedFor(req.Term)
+	if leaderMustHaveIt {
+		l.checkLeaderEntry(req.Term, committed, previousEntryOf(req))
 		l.checkFingerprint(req)
-		for _, e := range req.Entries {
-			l.checkLeaderEntry(req.Term, committed, entryID{e.Index, e.Term})
-			l.checkLeaderBatch(req.Term, committed, e)
+		for _, entry := range req.Entries {
+			l.checkLeaderEntry(req.Term, committed, entryID{Index: entry.Index, Term: entry.Term})
+			l.checkLeaderBatch(req.Term, committed, entry)
 		}
 	}
 	return l.refuseIfSetAside()
 }
 
-// CheckSnapshot is called by link. It returns an error if raft must not see the request.
+// CheckSnapshot is CheckEntries for a snapshot. That names its last entry, and those at which its terms begin and end.
 func (n localNode) CheckSnapshot(req *raft.InstallSnapshotRequest) error {
 	l := n.log
-	committed, binding := l.committedFor(req.Term)
-	if binding {
-		l.checkLeaderEntry(req.Term, committed, entryID{req.LastLogIndex, req.LastLogTerm})
+	committed, leaderMustHaveIt := l.committedFor(req.Term)
+	if leaderMustHaveIt {
+		l.checkLeaderEntry(req.Term, committed, entryID{Index: req.LastLogIndex, Term: req.LastLogTerm})
 		for _, id := range termsOf(req) {
 			l.checkLeaderEntry(req.Term, committed, id)
 		}
@@ -55,7 +64,8 @@ func (n localNode) CheckSnapshot(req *raft.InstallSnapshotRequest) error {
 	return l.refuseIfSetAside()
 }
 
-// refuseIfSetAside also stops the requests that were already waiting when the verdict came.
+// refuseIfSetAside returns an error if this node has a verdict, from this request or an earlier one. So it also stops
+// the requests that were already waiting when the verdict came.
 func (l *Log) refuseIfSetAside() error {
 	if l.Verdict() != "" {
 		return errSetAside
@@ -70,13 +80,12 @@ func (l *Log) commitIndex() uint64 {
 	return max(l.raft.CommitIndex(), l.store.Committed(), newest.Row.Index)
 }
 
-// committedFor returns the last committed entry, and whether the leader of a term must have it. Only the
-// goroutine that passes requests to raft may call it.
-func (l *Log) committedFor(leaderTerm uint64) (committed entryID, binding bool) {
+// committedFor returns the last committed entry, and whether the leader of a term must have it. It keeps that entry in
+// Log.lastCommitted, so only the goroutine that passes requests to raft may call it.
+func (l *Log) committedFor(leaderTerm uint64) (committed entryID, leaderMustHaveIt bool) {
 	index := l.commitIndex()
 	if index > l.lastCommitted.Index {
-		id, found := l.idAt(index)
-		if found {
+		if id, found := l.idAt(index); found {
 			l.lastCommitted = id
 		}
 	}
@@ -89,11 +98,11 @@ func (l *Log) committedFor(leaderTerm uint64) (committed entryID, binding bool) 
 
 // idAt returns the entry of this log at an index. found is false if the log does not have it.
 func (l *Log) idAt(index uint64) (id entryID, found bool) {
-	var e raft.Log
-	if err := l.store.Entry(index, &e); err != nil {
+	var entry raft.Log
+	if err := l.store.Entry(index, &entry); err != nil {
 		return entryID{}, false
 	}
-	return entryID{index, e.Term}, true
+	return entryID{Index: index, Term: entry.Term}, true
 }
 
 // checkLeaderEntry sets this node aside if a log with the leader's entry cannot have the committed one.
@@ -106,7 +115,7 @@ func (l *Log) checkLeaderEntry(leaderTerm uint64, committed, theirs entryID) {
 // contradicts reports whether no log can have both an entry and this node's committed ones. An entry that
 // cannot be read proves nothing.
 func (l *Log) contradicts(committed, theirs entryID) bool {
-	// Terms never fall along a log. That also decides about indexes at which nothing can be compared.
+	// Terms never fall along a log. So a later entry with an earlier term cannot follow the committed one.
 	if theirs.Index > committed.Index {
 		return theirs.Term < committed.Term
 	}
@@ -114,16 +123,15 @@ func (l *Log) contradicts(committed, theirs entryID) bool {
 		return theirs.Term != committed.Term
 	}
 
-	first, _ := l.store.FirstIndex()
-	own, found := l.idAt(max(theirs.Index, first))
-	if !found {
-		return false
+	// For the same reason, an entry that this log has compacted cannot have a later term than its first entry.
+	firstIndex, _ := l.store.FirstIndex()
+	if theirs.Index < firstIndex {
+		first, found := l.idAt(firstIndex)
+		return found && theirs.Term > first.Term
 	}
-	compacted := own.Index > theirs.Index
-	if compacted {
-		return theirs.Term > own.Term
-	}
-	return theirs.Term != own.Term
+
+	own, found := l.idAt(theirs.Index)
+	return found && theirs.Term != own.Term
 }
 
 // checkLeaderBatch sets this node aside if the leader has another batch in a committed entry. Voters that
@@ -134,16 +142,19 @@ func (l *Log) checkLeaderBatch(leaderTerm uint64, committed entryID, theirs *raf
 		return
 	}
 
+	// Another type proves nothing, because a no-op may stand for the last entry of a snapshot.
 	var own raft.Log
 	err := l.store.Entry(theirs.Index, &own)
-	if err != nil || own.Type != raft.LogCommand { // a no-op may stand for the last entry of a snapshot
+	if err != nil || own.Type != raft.LogCommand {
 		return
 	}
+
 	if !bytes.Equal(own.Data, theirs.Data) {
 		l.setAsideByLeader(leaderTerm)
 	}
 }
 
+// setAsideByLeader sets this node aside because the leader of a term lacks committed changes.
 func (l *Log) setAsideByLeader(leaderTerm uint64) {
-	contactNode{l}.SetAside(contact.LeaderLacksChanges(leaderTerm))
+	l.setAside(contact.LeaderLacksChanges(leaderTerm))
 }

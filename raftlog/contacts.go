@@ -1,19 +1,28 @@
 package raftlog
 
+// Beside raft's RPCs, the members call each other every two seconds. Package contact makes those calls. They show which
+// process runs at each member's address, whether calls work both ways, and whether the logs agree. This file gives that
+// package what it needs of this node, and tells the caller of the log how well the node is in contact.
+
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
-	"yakt/raftlog/store"
 	"yakt/records"
+)
+
+const (
+	// leaderContactWindow is how long a follower counts as hearing its leader after a request.
+	leaderContactWindow = time.Second
+	// ledTimeout is how long Led waits for a sign of the leader.
+	ledTimeout = leaderContactWindow / 2
+	// ledPollInterval is how often it looks for one.
+	ledPollInterval = 10 * time.Millisecond
 )
 
 // Standing is what the calls between this node and the other members have shown.
@@ -22,7 +31,7 @@ type Standing = contact.Standing
 // Stranger is a node with the ids of a member that is refused at its address.
 type Stranger = contact.Stranger
 
-// Standing returns the present evidence.
+// Standing returns what those calls have shown so far.
 func (l *Log) Standing() Standing { return l.contacts.Standing() }
 
 // DiskBlocked returns how long raft has waited for its present write, or 0.
@@ -31,188 +40,159 @@ func (l *Log) DiskBlocked() time.Duration { return l.store.Blocked() }
 // Led reports whether a leader works with this node now. It waits briefly for a request of the leader,
 // or as the leader for the responses of a majority.
 func (l *Log) Led(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, leaderContactWindow/2)
+	ctx, cancel := context.WithTimeout(ctx, ledTimeout)
 	defer cancel()
-	for since := time.Now(); ; {
-		leader, _ := l.Leader()
-		if _, leads := l.Leading(); leads && l.Confirmed(time.Since(since)) ||
-			!leads && leader >= 0 && l.raft.LastContact().After(since) {
-			return true
-		}
+
+	start := time.Now()
+	for !l.ledSince(start) {
 		select {
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(ledPollInterval):
 		case <-ctx.Done():
 			return false
 		}
 	}
+	return true
 }
 
-// leaderContactWindow is how long a follower counts as hearing its leader after a request.
-const leaderContactWindow = time.Second
+// ledSince reports whether this node has heard its leader since a time, or as the leader has heard a majority.
+func (l *Log) ledSince(since time.Time) bool {
+	leader, _ := l.Leader()
+	_, leads := l.Leading()
+	if leads {
+		return l.Confirmed(time.Since(since))
+	}
+	return leader >= 0 && l.raft.LastContact().After(since)
+}
 
-// contactNode is this node as package contact needs it.
-type contactNode struct{ *Log }
+// changeAddress is quorum.Config.Move. It gives a member another address, or returns why it may not have it: a copy of
+// the member's directory has the same ids, and must not take its place.
+func (l *Log) changeAddress(ctx context.Context, member records.ReplicaKey, address string, byOperator bool) error {
+	source := contact.ByAnnouncement
+	if byOperator {
+		source = contact.ByOperator
+	}
+	return l.contacts.ChangeAddress(ctx, serverID(member), address, source)
+}
+
+// contactNode is this node as package contact needs it. Some of its methods are in the files of their topics.
+type contactNode struct{ log *Log }
 
 var _ contact.Node = contactNode{}
 
-// Open implements contact.Node.
+// Open implements contact.Node. It dials an address and begins the RPC of package contact.
 func (n contactNode) Open(ctx context.Context, address string) (net.Conn, link.Hello, error) {
-	c, peer, err := n.conns.Ask(ctx, address, n.hello())
-	if err == nil && peer.Process != "" {
-		if err = BeginQuestion(c, contact.RPCKind); err != nil {
-			c.Close()
-		}
+	conn, peer, err := n.log.conns.Ask(ctx, address, n.log.hello())
+	if err != nil {
+		return conn, peer, err
 	}
-	return c, peer, err
+	// An older release names no process, and does not know that RPC.
+	if peer.Process == "" {
+		return conn, peer, nil
+	}
+
+	err = BeginQuestion(conn, contact.RPCKind)
+	if err != nil {
+		conn.Close()
+	}
+	return conn, peer, err
 }
 
-// Identify implements contact.Node. It names no server id, because a node refuses a caller with its own.
+// Identify implements contact.Node. It returns how the node at an address introduces itself.
 func (n contactNode) Identify(ctx context.Context, address string) (link.Hello, error) {
-	anonymous := n.hello()
+	// That may be this node or a copy of it, and a node refuses a caller with its own server id. So none is named.
+	anonymous := n.log.hello()
 	anonymous.From = ""
-	c, peer, err := n.conns.Ask(ctx, address, anonymous)
+
+	conn, peer, err := n.log.conns.Ask(ctx, address, anonymous)
 	if err != nil {
 		return link.Hello{}, err
 	}
-	c.Close()
+	conn.Close()
 	return peer, nil
 }
 
-// Members implements contact.Node.
-func (n contactNode) Members() (all []contact.Member) {
-	for _, m := range (localNode{n.Log}).Latest() {
-		if m.ReplicaKey == n.self {
-			m.Address = m.Configured
-			if recorded := n.recordedAddress.Load(); recorded != nil {
-				m.Address = *recorded
-			}
+// Members implements contact.Node. It returns the members by the newest configuration. This node has the address that
+// its log has for it, and not the one that it advertises, so that a move shows.
+func (n contactNode) Members() []contact.Member {
+	latest := localNode{n.log}.Latest()
+
+	var members []contact.Member
+	for _, member := range latest {
+		address := member.Address
+		if member.ReplicaKey == n.log.self {
+			address = n.ownAddressInLog(member.Configured)
 		}
-		all = append(all, contact.Member{ID: serverID(m.ReplicaKey), Address: m.Address, Voter: m.Voter})
+		members = append(members, contact.Member{ID: serverID(member.ReplicaKey), Address: address, Voter: member.Voter})
 	}
-	return all
+	return members
 }
 
-// State implements contact.Node.
+// ownAddressInLog returns this node's address in the KRaftVoters records. Without one it returns the address in raft's
+// configuration.
+func (n contactNode) ownAddressInLog(configured string) string {
+	recorded := n.log.recordedAddress.Load()
+	if recorded == nil {
+		return configured
+	}
+	return *recorded
+}
+
+// State implements contact.Node. It returns what this node tells the others about its log.
 func (n contactNode) State() contact.NodeState {
-	self := localNode{n.Log}
-	committed := n.commitIndex() // before the term, see contact.NodeState.CommitIndex
-	card := contact.NodeState{Term: self.Term(), Replayed: n.Replayed(), DiskFull: n.Full()}
-	card.CommitIndex = committed
-	card.Applied = n.offsets.extent()
-	card.LastIndex, card.LastTerm = self.LastEntry()
-	if _, leads := n.Leading(); leads {
-		card.Leader = self.ID()
-	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < leaderContactWindow && n.Verdict() == "" {
-		card.Leader = id
-	}
-	var since int64
-	if card.Restored = n.restoreRank; n.restoreRank != nil {
-		since = n.restoreRank.Offset
-	}
-	card.UsedByBroker = n.usedByBroker.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
-	return card
+	l := n.log
+	var state contact.NodeState
+
+	// The others rely on that entry having been committed in Term or an earlier term. So the term is read second.
+	state.CommitIndex = l.commitIndex()
+	state.Term = l.raft.CurrentTerm()
+
+	state.Replayed = l.Replayed()
+	state.DiskFull = l.Full()
+	state.Applied = l.offsets.extent()
+	state.LastIndex, state.LastTerm = localNode{l}.LastEntry()
+	state.Leader = n.liveLeader()
+	state.Restored = l.restoreRank
+	state.UsedByBroker = n.usedByBroker()
+	return state
 }
 
-// MarkInUse implements contact.Node.
-func (n contactNode) MarkInUse() {
-	if !n.usedByBroker.Swap(true) {
-		_ = n.store.SetValue(store.KeyInUse, []byte(n.self.DirectoryID.String())) // a failure ends the process
+// liveLeader returns this node if it leads, or else a leader that it has just heard. It returns "" without one, and on
+// a node that is set aside from its quorum.
+func (n contactNode) liveLeader() raft.ServerID {
+	l := n.log
+	_, leads := l.Leading()
+	if leads {
+		return serverID(l.self)
 	}
-}
 
-// Checksum implements contact.Node.
-func (n contactNode) Checksum(r contact.Range) contact.Checksum { return n.offsets.checksum(r) }
-
-// LastDroppedIndex implements contact.Node.
-func (n contactNode) LastDroppedIndex() uint64 { return n.lastDroppedIndex.Load() }
-
-// HasBatch implements contact.Node.
-func (n contactNode) HasBatch(index uint64) bool { return n.offsets.has(index) }
-
-// Removed implements contact.Node.
-func (n contactNode) Removed() bool { return n.quorum.Removed() }
-
-// Transfer implements contact.Node.
-func (n contactNode) Transfer(to raft.ServerID) error {
-	key, err := records.ParseReplicaKey(string(to))
-	if err != nil {
-		return err
-	}
-	return localNode{n.Log}.Transfer(key)
-}
-
-// changeAddress is quorum.Config.Move.
-func (l *Log) changeAddress(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
-	claim := contact.ByAnnouncement
-	if ordered {
-		claim = contact.ByOperator
-	}
-	return l.contacts.ChangeAddress(ctx, serverID(server), address, claim)
-}
-
-// Verdict returns why the directory of this node must be set aside, or nothing. Such a node does not
-// lead, vote or replicate, and it takes no snapshot, so its log stays as it is.
-func (l *Log) Verdict() string {
-	if why := l.verdict.Load(); why != nil {
-		return *why
+	_, leader := l.raft.LeaderWithID()
+	justHeard := time.Since(l.raft.LastContact()) < leaderContactWindow
+	if justHeard && l.Verdict() == "" {
+		return leader
 	}
 	return ""
 }
 
-// SetAside implements contact.Node. The verdict is stored with the directory id, so a recovery ends it.
-func (n contactNode) SetAside(why string) {
-	if !n.adoptVerdict(why) {
-		return
-	}
-	n.conns.HangUp()
-	n.wakeWaiters()
-	n.wakeNotifier()
-	_ = n.store.SetValue(store.KeyVerdict, []byte(n.self.DirectoryID.String()+why)) // a failure ends the process
+// Checksum implements contact.Node. It returns the checksum of the part of a range that the committed log has.
+func (n contactNode) Checksum(asked contact.Range) contact.Checksum {
+	return n.log.offsets.checksum(asked)
 }
 
-// loadVerdict reads what SetAside and MarkInUse have stored.
-func (l *Log) loadVerdict() error {
-	used, _ := l.store.Value(store.KeyInUse) // the next call reports a damaged store
-	l.usedByBroker.Store(string(used) == l.self.DirectoryID.String())
-	stored, err := l.store.Value(store.KeyVerdict)
-	if why, own := strings.CutPrefix(string(stored), l.self.DirectoryID.String()); own {
-		l.adoptVerdict(why)
-	}
-	if errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	return err
-}
+// LastDroppedIndex implements contact.Node. It returns the last committed entry whose batch this node has left out of
+// the metadata log, or 0.
+func (n contactNode) LastDroppedIndex() uint64 { return n.log.lastDroppedIndex.Load() }
 
-// adoptVerdict reports whether a verdict is the first one.
-func (l *Log) adoptVerdict(why string) bool {
-	first := l.verdict.CompareAndSwap(nil, &why)
-	if first {
-		l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice",
-			fmt.Sprintf("see CONTROLLER_SET_ASIDE in docs/health.md, and never delete %s", l.config.Dir))
-	}
-	return first
-}
+// HasBatch implements contact.Node. It reports whether the metadata log has the batch of an entry.
+func (n contactNode) HasBatch(index uint64) bool { return n.log.offsets.has(index) }
 
-// contest lets a restored node that has never led agree with its rivals. It begins to accept connections.
-func (l *Log) contest() (err error) {
-	var origin records.Origin
-	// A take-over has listed its voters, and has agreed with them on the log.
-	if len(l.config.Peers) > 0 && l.termAtOpen >= records.RestoredGap && l.identity.Listed == "" && l.Verdict() == "" {
-		if origin, err = l.origin(); err != nil {
-			return fmt.Errorf("raftlog: find the origin of the log: %w", err)
-		}
+// Removed implements contact.Node. It reports whether a leader has said that this node is no longer a member.
+func (n contactNode) Removed() bool { return n.log.quorum.Removed() }
+
+// Transfer implements contact.Node. It hands this node's leadership to another voter.
+func (n contactNode) Transfer(to raft.ServerID) error {
+	successor, err := records.ParseReplicaKey(string(to))
+	if err != nil {
+		return err
 	}
-	if origin.Epoch > 0 {
-		l.restoreRank = &contact.RestoreRank{Offset: origin.Offset, ID: serverID(l.self)}
-	}
-	if l.restoreRank == nil || origin.Epoch != l.termAtOpen {
-		l.listen(l.hello())
-		return nil
-	}
-	l.contacts.MarkUndecided(*l.restoreRank)
-	l.listen(l.hello())
-	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
-	defer l.config.Awaits("")
-	return l.contacts.ResolveRestoreConflict(l.config.Context)
+	return localNode{n.log}.Transfer(successor)
 }

@@ -42,9 +42,9 @@ func checkCrash(t *testing.T, c crashImage, proposed []records.Batch) {
 	if c.acked > 0 && end < proposed[c.acked-1].EndOffset() {
 		t.Fatalf("%s: the log ends at %d, but %d was acknowledged", c.at, end, proposed[c.acked-1].EndOffset())
 	}
-	n.snapping <- struct{}{} // a snapshot would move the log's start meanwhile
+	n.schedule.inProgress <- struct{}{} // a snapshot would move the log's start meanwhile
 	have := readAll(t, n.Log, 1<<20)
-	<-n.snapping
+	<-n.schedule.inProgress
 	have = have[:len(have)-1]
 	for len(proposed) > 0 && len(have) > 0 && proposed[0].BaseOffset() < have[0].BaseOffset() {
 		proposed = proposed[1:]

@@ -1,10 +1,18 @@
 package raftlog
 
+// This file turns raft's committed entries into Kafka's metadata log. An entry of the type LogCommand has one record
+// batch, which its leader has stamped with an offset and an epoch. records.Sequence decides, alike on every node,
+// what becomes of it:
+//
+//   - It "counts", and so becomes a part of the metadata log, if it is committed at the place of its stamp.
+//   - It is "held back" while its metadata transaction (KIP-868) is open, and counts when that ends.
+//   - It is "dropped" otherwise, and takes no offset.
+
 import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -16,195 +24,310 @@ import (
 // any node.
 var ErrDropped = errors.New("raftlog: the batch was dropped")
 
-// fsm takes committed entries from raft. It decides which batches count, indexes their offsets and
-// passes them to the state machine. raft calls its methods on one goroutine, except that NewRaft
+// fsm is raft's state machine. It decides which batches count, indexes their offsets and passes them
+// to the caller's StateMachine. raft calls its methods on one goroutine, except that NewRaft
 // calls Restore on the goroutine that opens the log.
 //
 // It implements BatchingFSM. Otherwise raft would not count configuration and barrier entries in a
 // snapshot's index. ApplyBatch returns after the state machine has published, because raft labels a
 // snapshot with the last entry that it passed on.
 type fsm struct {
-	log      *Log
+	log *Log
+	// sequence has the end of the metadata log, and decides which batch continues it.
 	sequence records.Sequence
-	held     []committedBatch     // the batches that seq holds back
-	voters   *records.KRaftVoters // the last record; nil: none
-	diverged bool                 // this node has another log than its quorum, see origin.go
-}
-
-// committedBatch is a batch with the index of its entry.
-type committedBatch struct {
-	batch   records.Batch
-	index   uint64
-	authors []byte
+	// held has the batches that the sequence holds back.
+	held []committedBatch
+	// voters is the last KRaftVoters record that was applied. It is nil before the first one.
+	voters *records.KRaftVoters
+	// diverged is set once this node has found that it has another log than its quorum, see origin.go. No batch
+	// counts from then on.
+	diverged bool
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
-// Apply implements raft.FSM; raft uses ApplyBatch.
-func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
-
-// ApplyBatch implements raft.BatchingFSM. The result of an entry is nil if its batch counts, now or
-// at the end of its metadata transaction. Otherwise it is the reason.
-func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	if len(logs) > 0 {
-		f.log.store.NoteCommitted(logs[len(logs)-1].Index)
-	}
-
-	answers := make([]any, len(logs))
-	batches := make([]records.Batch, 0, len(logs))
-	size := 0
-	var led *records.LeaderChange
-	var voters *raft.Configuration
-	var votersIndex uint64
-	for i, l := range logs {
-		switch l.Type {
-		case raft.LogConfiguration:
-			c := raft.DecodeConfiguration(l.Data)
-			voters, votersIndex = &c, l.Index
-			continue
-		case raft.LogCommand:
-		default:
-			continue
-		}
-		counts, err := f.next(l)
-		if errors.Is(err, records.ErrHandBack) {
-			f.log.applyHandBack(l)
-			continue
-		}
-		if err != nil && !f.diverged {
-			if err := f.checkDropped(l); err != nil {
-				f.diverged = true
-				f.log.fail(err)
-			}
-		}
-		if err != nil {
-			answers[i] = err
-			f.log.lastDroppedIndex.Store(l.Index)
-			f.log.logger.Warn("raftlog: dropped a batch", "index", l.Index, "term", l.Term, "err", err)
-			f.log.wakeNotifier() // a batch of another term shows that leadership was lost
-			continue
-		}
-		for _, p := range counts {
-			f.log.offsets.add(p.batch.LeaderEpoch(), positionOf(p.batch, p.index))
-			batches = append(batches, p.batch)
-			size += len(p.batch)
-			if committed := f.log.config.Committed; committed != nil {
-				committed(p.batch, p.authors)
-			}
-			if !p.batch.Control() {
-				continue
-			}
-			controls, _ := p.batch.DecodeControl() // an unknown record is of no interest here
-			for _, c := range controls {
-				switch c := c.(type) {
-				case *records.LeaderChange:
-					led = c
-				case *records.KRaftVoters:
-					f.applyVoters(c, p)
-				}
-			}
-		}
-	}
-	if len(batches) > 0 {
-		f.log.counters.apply(f.log, batches, logs[len(logs)-1].Index)
-		f.log.offsets.advance(f.sequence.End)
-		f.log.noteAppliedBytes(size)
-	}
-	if len(logs) > 0 {
-		f.log.replay.applied.Store(logs[len(logs)-1].Index)
-		f.log.offsets.noteApplied(logs[len(logs)-1].Index, f.sequence.End)
-	}
-	if led != nil {
-		f.log.publishOwnLeadership(led.LeaderID, f.sequence.Epoch)
-	}
-	if voters != nil {
-		f.log.setMembers(*voters, votersIndex)
-	}
-	return answers
+// A committedBatch is a batch with what its raft entry says about it.
+type committedBatch struct {
+	batch records.Batch
+	// index is the index of the entry.
+	index uint64
+	// authors is what Append was given as the author of the batch.
+	authors []byte
 }
 
-// next returns the batches that count from a command entry on. It returns none if the entry's own
-// batch is held back.
-func (f *fsm) next(l *raft.Log) ([]committedBatch, error) {
+// entryEffects collects what the entries of one ApplyBatch change, so that all of it is published in one go.
+type entryEffects struct {
+	// batches has the batches that count, in order.
+	batches []records.Batch
+	// bytes is the size of those batches.
+	bytes int
+	// leaderChange is the last LeaderChange record in them, or nil.
+	leaderChange *records.LeaderChange
+	// members is the last configuration among the entries, or nil.
+	members *raft.Configuration
+	// membersIndex is the index of the entry with that configuration.
+	membersIndex uint64
+}
+
+// Apply implements raft.FSM; raft uses ApplyBatch.
+func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry})[0] }
+
+// ApplyBatch implements raft.BatchingFSM. The result of an entry is nil if its batch counts, now or
+// at the end of its metadata transaction. Otherwise it is the error that says why the batch was dropped.
+func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
+	results := make([]any, len(entries))
+	if len(entries) == 0 {
+		return results
+	}
+	lastIndex := entries[len(entries)-1].Index
+	f.log.store.NoteCommitted(lastIndex)
+
+	effects := entryEffects{batches: make([]records.Batch, 0, len(entries))}
+	for i, entry := range entries {
+		switch entry.Type {
+		case raft.LogConfiguration:
+			effects.members = new(raft.DecodeConfiguration(entry.Data))
+			effects.membersIndex = entry.Index
+		case raft.LogCommand:
+			if err := f.takeCommand(entry, &effects); err != nil {
+				results[i] = err
+			}
+		}
+	}
+
+	f.publish(&effects, lastIndex)
+	return results
+}
+
+// takeCommand takes an entry with a batch, and adds what counts from now on to the effects. It returns the reason if
+// the batch is dropped.
+func (f *fsm) takeCommand(entry *raft.Log, effects *entryEffects) error {
+	counting, err := f.advanceSequence(entry)
+	if errors.Is(err, records.ErrHandBack) {
+		// This entry ends the log, for Apache's controllers. It has no batch that counts, but it has done its job.
+		f.log.applyHandBack(entry)
+		return nil
+	}
+	if err != nil {
+		f.drop(entry, err)
+		return err
+	}
+
+	for _, committed := range counting {
+		f.count(committed, effects)
+	}
+	return nil
+}
+
+// advanceSequence passes an entry to the sequence, and returns the batches that count from now on: the entry's own and
+// those that were held back for it. It returns none if the entry's own batch is held back.
+func (f *fsm) advanceSequence(entry *raft.Log) ([]committedBatch, error) {
 	if f.diverged {
 		return nil, ErrDropped
 	}
-	b, n, err := f.sequence.NextBytes(l.Data, int32(l.Term))
+
+	batch, count, err := f.sequence.NextIn(entry.Data, int32(entry.Term))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDropped, err)
 	}
-	var counts []committedBatch
-	f.held, counts = records.Hold(f.held, committedBatch{b, l.Index, l.Extensions}, n)
-	return counts, nil
+
+	committed := committedBatch{batch: batch, index: entry.Index, authors: entry.Extensions}
+	var counting []committedBatch
+	f.held, counting = records.Hold(f.held, committed, count)
+	return counting, nil
 }
 
-// Snapshot implements raft.FSM.
+// drop notes that the batch of an entry does not count. If the other nodes count it, the log fails: this node would
+// otherwise serve metadata that lacks the quorum's changes.
+func (f *fsm) drop(entry *raft.Log, reason error) {
+	if !f.diverged {
+		if err := f.checkDropped(entry); err != nil {
+			f.diverged = true
+			f.log.fail(err)
+		}
+	}
+
+	f.log.lastDroppedIndex.Store(entry.Index)
+	f.log.logger.Warn("raftlog: dropped a batch", "index", entry.Index, "term", entry.Term, "err", reason)
+	f.log.wakeNotifier() // A batch of another term shows that leadership was lost.
+}
+
+// count makes a batch a part of the metadata log. Readers see it after publish.
+func (f *fsm) count(committed committedBatch, effects *entryEffects) {
+	batch := committed.batch
+	f.log.offsets.add(batch.LeaderEpoch(), positionOf(batch, committed.index))
+	effects.batches = append(effects.batches, batch)
+	effects.bytes += len(batch)
+
+	if f.log.config.Committed != nil {
+		f.log.config.Committed(batch, committed.authors)
+	}
+	if !batch.Control() {
+		return
+	}
+
+	controlRecords, _ := batch.DecodeControl() // An unknown record is of no interest here.
+	for _, record := range controlRecords {
+		switch record := record.(type) {
+		case *records.LeaderChange:
+			effects.leaderChange = record
+		case *records.KRaftVoters:
+			f.applyVoters(record, committed)
+		}
+	}
+}
+
+// publish makes the effects of the entries up to lastIndex visible. The state machine comes first, so that the high
+// watermark never lies beyond its state. A new leader is named only after both.
+func (f *fsm) publish(effects *entryEffects, lastIndex uint64) {
+	l := f.log
+	if len(effects.batches) > 0 {
+		f.applyToMachine(effects.batches, lastIndex)
+		l.offsets.advance(f.sequence.End)
+		l.wakeWaiters()
+		l.noteAppliedBytes(effects.bytes)
+	}
+	f.noteApplied(lastIndex)
+
+	if effects.leaderChange != nil {
+		l.publishOwnLeadership(effects.leaderChange.LeaderID, f.sequence.Epoch)
+	}
+	if effects.members != nil {
+		l.setMembers(*effects.members, effects.membersIndex)
+	}
+}
+
+// applyToMachine passes batches to the state machine, and measures that. lastIndex is the index of the last entry.
+func (f *fsm) applyToMachine(batches []records.Batch, lastIndex uint64) {
+	l := f.log
+	start := time.Now()
+	l.machine.Apply(batches)
+	l.counters.applies.ObserveTime(time.Since(start))
+
+	// Entries that were on disk at the start are only replayed. No leader has sent them to this process.
+	_, leads := l.Leading()
+	if leads || lastIndex <= l.lastIndexAtOpen {
+		return
+	}
+	for _, batch := range batches {
+		l.counters.followed.Add(uint64(batch.Count()))
+	}
+}
+
+// noteApplied records that the state machine has all entries up to an index.
+func (f *fsm) noteApplied(index uint64) {
+	f.log.replay.applied.Store(index)
+	f.log.offsets.noteApplied(index, f.sequence.End)
+}
+
+// Snapshot implements raft.FSM. It captures the applied state, unless a snapshot would do harm now.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.sequence.End == 0 || f.diverged || f.log.handBack.index.Load() > 0 { // a snapshot would hide the entry that tells
+	if f.sequence.End == 0 || f.mustKeepEntries() {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	if f.log.Verdict() != "" { // its log may be the only one with some records
-		return nil, raft.ErrNothingNewToSnapshot
-	}
+	// The state lacks the batches that are held back, but the snapshot would replace their entries.
 	if f.sequence.Holding() {
 		return nil, errors.New("postponed: a metadata transaction is still open")
 	}
+
 	id, write, err := f.log.machine.Checkpoint()
 	if err != nil {
 		return nil, err
 	}
+
 	// raft labels the snapshot with the last entry that it passed on, so the state must include
 	// that entry.
-	if at := (records.SnapshotID{EndOffset: f.sequence.End, Epoch: f.sequence.Epoch}); id != at {
+	logEnd := records.SnapshotID{EndOffset: f.sequence.End, Epoch: f.sequence.Epoch}
+	if id != logEnd {
 		return nil, fmt.Errorf("postponed: the state is at offset %d of epoch %d, the log at %d of %d",
-			id.EndOffset, id.Epoch, at.EndOffset, at.Epoch)
+			id.EndOffset, id.Epoch, logEnd.EndOffset, logEnd.Epoch)
 	}
 	return &snapshot.State{ID: id, Write: write}, nil
 }
 
+// mustKeepEntries reports whether the log has entries that no snapshot may replace.
+func (f *fsm) mustKeepEntries() bool {
+	// The next start must meet again the entry which shows that the log has diverged, or was handed back to Apache's
+	// controllers. A snapshot would hide it.
+	if f.diverged || f.log.handBack.index.Load() > 0 {
+		return true
+	}
+	// The log of a node that is set aside from its quorum may be the only one with some records.
+	return f.log.Verdict() != ""
+}
+
 // Restore implements raft.FSM. It replaces the state with a snapshot and indexes the log below it
 // again.
-func (f *fsm) Restore(from io.ReadCloser) error {
-	id, err := snapshot.ReadID(from)
+func (f *fsm) Restore(stream io.ReadCloser) error {
+	l := f.log
+	id, err := snapshot.ReadID(stream)
 	if err != nil {
 		return fmt.Errorf("raftlog: restore a snapshot: %w", err)
 	}
-	l := f.log
-	of, ok := l.snapshots.WithID(id)
+	restored, ok := l.snapshots.WithID(id)
 	if !ok {
 		return fmt.Errorf("raftlog: restore snapshot %s: it is no longer stored", id.FileName())
 	}
-	if err := l.machine.Restore(id, from); err != nil {
+
+	if err := l.machine.Restore(id, stream); err != nil {
 		return fmt.Errorf("raftlog: restore snapshot %s: %w", id.FileName(), err)
 	}
-	f.sequence, f.held = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}, nil
-	if err := errors.Join(l.rebuildOffsets(of), f.restoreVoters(id)); err != nil {
+	f.sequence = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}
+	f.held = nil
+
+	offsetsErr := l.rebuildOffsets(restored)
+	votersErr := f.restoreVoters(id)
+	if err := errors.Join(offsetsErr, votersErr); err != nil {
 		return err
 	}
-	l.setMembers(of.Row.Configuration, of.Row.ConfigurationIndex)
-	l.replay.applied.Store(of.Row.Index)
-	l.offsets.noteApplied(of.Row.Index, id.EndOffset)
+
+	l.setMembers(restored.Row.Configuration, restored.Row.ConfigurationIndex)
+	f.noteApplied(restored.Row.Index)
 	l.wakeWaiters()
-	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", of.Row.Index)
+	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", restored.Row.Index)
 	return nil
 }
 
-// replay tracks whether a node has caught up after its start. It starts with the state of its last
-// snapshot, and only a leader knows which later entries are committed.
-type replay struct {
-	goal    atomic.Uint64 // the first commit index that this node has learned; 0: none yet
-	applied atomic.Uint64 // the index of the last entry in the state machine
+// rebuildOffsets indexes the stored entries up to the end of a snapshot, which are all committed. raft does not apply
+// them again, but brokers may still fetch them.
+func (l *Log) rebuildOffsets(upTo snapshot.Snapshot) error {
+	// The stored entries continue an older snapshot, or the empty state.
+	base, ok := l.snapshots.Base(upTo.Row.Index)
+	if !ok {
+		return fmt.Errorf("raftlog: the log does not continue after snapshot %s", upTo.ID.FileName())
+	}
+
+	rebuilt := offsetsAfter(base.ID)
+	sequence := records.Sequence{End: base.ID.EndOffset, Epoch: base.ID.Epoch}
+	var held []batchPosition
+	indexEntry := func(index, term uint64, kind raft.LogType, data []byte) error {
+		if kind != raft.LogCommand {
+			return nil
+		}
+		batch, count, err := sequence.NextIn(data, int32(term))
+		if err != nil {
+			return nil // The batch is dropped, and has no offset.
+		}
+
+		var counting []batchPosition
+		held, counting = records.Hold(held, positionOf(batch, index), count)
+		for _, position := range counting {
+			rebuilt.add(batch.LeaderEpoch(), position) // The batches of a transaction all have the same epoch.
+		}
+		return nil
+	}
+	if err := l.store.Scan(base.Row.Index+1, upTo.Row.Index, indexEntry); err != nil {
+		return fmt.Errorf("raftlog: index the log: %w", err)
+	}
+
+	// Otherwise the entries and the snapshot would give brokers two different logs.
+	reached := records.SnapshotID{EndOffset: sequence.End, Epoch: sequence.Epoch}
+	if reached != upTo.ID {
+		return fmt.Errorf("raftlog: entries up to %d lead to offset %d of epoch %d, but snapshot %s does not",
+			upTo.Row.Index, reached.EndOffset, reached.Epoch, upTo.ID.FileName())
+	}
+
+	rebuilt.advance(sequence.End)
+	l.offsets.replace(rebuilt)
+	return nil
 }
-
-// noteCommit sets the goal unless there is one.
-func (r *replay) noteCommit(index uint64) { r.goal.CompareAndSwap(0, index) }
-
-// Replayed reports whether this node has applied all entries that were committed when it first
-// heard a leader, or became one. It then stays true. A node knows its leader earlier than that.
-func (l *Log) Replayed() bool {
-	goal := l.replay.goal.Load()
-	return goal > 0 && l.replay.applied.Load() >= goal
-}
-
-// Committed implements link.Node.
-func (n localNode) Committed(index uint64) { n.log.replay.noteCommit(index) }

@@ -1,5 +1,12 @@
 package raftlog
 
+// This file is the log's part in a hand-back, the migration from YAKt back to Apache's controllers.
+//
+// A quorum hands its log back with one last entry. records.Sequence lets no batch after it into the metadata log,
+// and no node takes a snapshot that includes it. So every later leader finds the
+// entry when it applies its log, before it can commit a record. Otherwise YAKt and Apache's controllers could both
+// continue the log. See docs/decisions/0031-a-last-entry-hands-back.md.
+
 import (
 	"errors"
 	"math"
@@ -13,77 +20,108 @@ import (
 	"yakt/records"
 )
 
-// A quorum hands its log back to Apache's controllers with one last entry. records.Sequence counts
-// no batch after it, and no node takes a snapshot that includes it. So every later leader finds the
-// entry when it applies its log, before it can commit a record.
-
 const (
-	// minHandBackLinger lets raft tell the followers that the last entry is committed.
+	// minHandBackLinger is how long a leader stays at least after the last entry, so that raft tells the followers
+	// that it is committed.
 	minHandBackLinger = 150 * time.Millisecond
 	// maxHandBackLinger is how long a leader sends the end of its log to a follower that lags.
 	maxHandBackLinger = 5 * time.Second
+	// lingerPollInterval is how often it looks at the followers meanwhile.
+	lingerPollInterval = 10 * time.Millisecond
+	// followerSilentAfter is the time without a response after which it no longer stays for a follower.
+	followerSilentAfter = time.Second
 )
 
 var errHandingBack = errors.New("raftlog: the quorum hands its log back to Apache's controllers")
 
-// handBackState is the state of a hand-back.
+// handBackState says how far a hand-back is.
 type handBackState struct {
-	epoch atomic.Int32  // nothing is appended in this epoch or an earlier one
-	index atomic.Uint64 // of the last entry, once it is applied
+	// epoch closes the log: nothing is appended in this epoch or an earlier one. It is 0 without a hand-back, the
+	// leader's term while the last entry is under way, and the highest possible epoch once that is applied.
+	epoch atomic.Int32
+	// index is the index of the last entry once that is applied, and 0 before.
+	index atomic.Uint64
 }
 
-// HandBack stops taking changes and commits the last entry. voters are Apache's controllers. They
-// have the node ids of all present members, or of none if they are combined nodes. After an error the entry may still be committed; if it is
-// not, the quorum continues. Config.HandedBack tells.
+// HandBack stops taking changes and commits the last entry. voters are Apache's controllers. They have the node ids
+// of all present members, or of none if they are combined nodes. After an error the entry may still be committed; if
+// it is not, the quorum continues. Config.HandedBack is called if it is.
 func (l *Log) HandBack(voters []records.Voter) (err error) {
 	term, leads := l.Leading()
-	before := l.handBack.epoch.Load()
-	switch {
-	case !leads:
+	closedEpoch := l.handBack.epoch.Load()
+	if !leads {
 		return errors.New("raftlog: this node is not the leader")
-	case before >= term || !l.handBack.epoch.CompareAndSwap(before, term):
+	}
+	if closedEpoch >= term {
 		return errHandingBack
 	}
-	defer func() {
-		if err != nil {
-			l.handBack.epoch.CompareAndSwap(term, before)
-		}
-	}()
+
+	// Of two calls at the same time, only one closes the log.
+	if !l.handBack.epoch.CompareAndSwap(closedEpoch, term) {
+		return errHandingBack
+	}
+
+	err = l.commitLastEntry(term, voters)
+	if err != nil {
+		// The log takes changes again, unless the entry was applied after all and has closed it for good.
+		l.handBack.epoch.CompareAndSwap(term, closedEpoch)
+	}
+	return err
+}
+
+// commitLastEntry appends the last entry to a log that takes no more changes, and returns when it is applied.
+func (l *Log) commitLastEntry(term int32, voters []records.Voter) error {
+	// The entry must be stamped with the end of the log, so all batches that are under way have to be applied first.
 	settled := make(chan error, 1)
 	l.Barrier(func(err error) { settled <- err })
 	if err := <-settled; err != nil {
 		return err
 	}
-	// The nodes that store the entry must overlap with each majority of Apache's controllers.
-	members := localNode{l}.Latest()
-	unlisted := func(m quorum.Member) bool {
-		return !m.Voter || !slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == m.ID })
-	}
-	combined := !slices.ContainsFunc(members, func(m quorum.Member) bool { return !unlisted(m) })
-	if !combined && (len(members) != len(voters) || slices.ContainsFunc(members, unlisted)) {
+
+	if !mayHandBackTo(localNode{l}.Latest(), voters) {
 		return errors.New("raftlog: the members of the quorum have changed")
 	}
-	h, err := records.NewHandBack(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)
+	handBack, err := records.NewHandBack(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)
 	if err != nil {
 		return err
 	}
-	f := l.raft.ApplyLog(raft.Log{Data: h.Entry()}, 0)
-	if err := l.wait(f); err != nil {
+
+	future := l.raft.ApplyLog(raft.Log{Data: handBack.Entry()}, noEnqueueTimeout)
+	if err := l.wait(future); err != nil {
 		return err
 	}
-	err, _ = f.Response().(error)
-	return err
+	whyDropped, _ := future.Response().(error)
+	return whyDropped
+}
+
+// mayHandBackTo reports whether the members fit Apache's voters. The nodes that store the last entry must overlap with
+// each majority of Apache's controllers, or those could elect one that lacks records. So the two quorums must have the
+// same voters. The exception is combined nodes, which have other node ids than all of YAKt's voters.
+func mayHandBackTo(members []quorum.Member, apacheVoters []records.Voter) bool {
+	votersInBoth := 0
+	for _, member := range members {
+		hasSameID := func(voter records.Voter) bool { return voter.ID == member.ID }
+		if member.Voter && slices.ContainsFunc(apacheVoters, hasSameID) {
+			votersInBoth++
+		}
+	}
+
+	toCombinedNodes := votersInBoth == 0
+	sameVoters := votersInBoth == len(members) && votersInBoth == len(apacheVoters)
+	return toCombinedNodes || sameVoters
 }
 
 // isHandingBack reports whether the last entry is proposed in this term, or applied.
 func (l *Log) isHandingBack() bool {
-	return uint64(l.handBack.epoch.Load()) >= max(1, l.raft.CurrentTerm())
+	closedEpoch := l.handBack.epoch.Load()
+	return closedEpoch > 0 && uint64(closedEpoch) >= l.raft.CurrentTerm()
 }
 
-// applyHandBack is called when the last entry is applied.
+// applyHandBack takes the last entry when it is committed, and closes the log for all epochs.
 func (l *Log) applyHandBack(entry *raft.Log) {
 	l.handBack.epoch.Store(math.MaxInt32)
 	l.handBack.index.Store(entry.Index)
+
 	l.logger.Info("raftlog: the last entry is committed", "offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
 		l.config.HandedBack(records.ParseHandBack(entry.Data))
@@ -92,48 +130,63 @@ func (l *Log) applyHandBack(entry *raft.Log) {
 
 // PendingHandBack returns the last entry if this node has stored one, committed or not.
 func (l *Log) PendingHandBack() *records.HandBack {
-	for index := (localNode{l}).LastIndex(); index > 0; index-- {
-		var e raft.Log
-		if l.store.Entry(index, &e) != nil {
-			break
+	// Only raft's own entries, such as the no-op of a new leader, are skipped.
+	lastIndex := localNode{l}.LastIndex()
+	for index := lastIndex; index > 0; index-- {
+		var entry raft.Log
+		if err := l.store.Entry(index, &entry); err != nil {
+			return nil
 		}
-		if e.Type == raft.LogCommand {
-			return records.ParseHandBack(e.Data)
+		if entry.Type == raft.LogCommand {
+			return records.ParseHandBack(entry.Data)
 		}
 	}
 	return nil
 }
 
 // MissedPeers returns the addresses of the other members, unless this node leads, has heard a leader
-// within this time, or is no member.
+// within this time, or is no member. They may have handed the log back while this node was down, so the caller asks
+// them.
 func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
-	if _, leads := l.Leading(); leads || time.Since(l.raft.LastContact()) < within || !l.Member() {
+	_, leads := l.Leading()
+	if leads || time.Since(l.raft.LastContact()) < within || !l.Member() {
 		return nil
 	}
-	for _, m := range (localNode{l}).others() {
-		addresses = append(addresses, m.Address)
+
+	for _, member := range l.otherMembers() {
+		addresses = append(addresses, member.Address)
 	}
 	return addresses
 }
 
-// resign lets another voter lead. After the last entry there is nothing to lead, so the leader only
-// stays until the followers that answer have that entry.
-func (l *Log) resign() {
-	last := l.handBack.index.Load()
-	if last == 0 {
+// lingerAfterHandBack keeps a leader that stops running until the followers that answer have the last entry.
+func (l *Log) lingerAfterHandBack(lastIndex uint64) {
+	start := time.Now()
+	for time.Since(start) < maxHandBackLinger {
 		_, leads := l.Leading()
-		l.resigned.Store(leads)
-		l.quorum.Resign()
-		return
-	}
-	lags := func(m quorum.Member) bool {
-		p, ok := l.transport.Progress(serverID(m.ReplicaKey))
-		return m.ReplicaKey != l.self && ok && p.Match < last && time.Since(p.Answered) < time.Second
-	}
-	for start := time.Now(); time.Since(start) < maxHandBackLinger; <-time.After(10 * time.Millisecond) {
-		_, leads := l.Leading()
-		if !leads || time.Since(start) > minHandBackLinger && !slices.ContainsFunc(localNode{l}.Latest(), lags) {
+		if !leads {
 			return
 		}
+		if time.Since(start) > minHandBackLinger && !l.answeringFollowerLacks(lastIndex) {
+			return
+		}
+
+		<-time.After(lingerPollInterval)
 	}
+}
+
+// answeringFollowerLacks reports whether a follower still answers, but does not have the entry with an index yet.
+func (l *Log) answeringFollowerLacks(index uint64) bool {
+	members := localNode{l}.Latest()
+	for _, member := range members {
+		if member.ReplicaKey == l.self {
+			continue
+		}
+
+		progress, hasAnswered := l.transport.Progress(serverID(member.ReplicaKey))
+		if hasAnswered && progress.Match < index && time.Since(progress.Answered) < followerSilentAfter {
+			return true
+		}
+	}
+	return false
 }

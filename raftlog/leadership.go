@@ -1,5 +1,13 @@
 package raftlog
 
+// This file says who leads. Leading and Leader answer different questions. Leading says whether raft has elected this
+// node. Leader returns the pair of leader and epoch that brokers may see. Two leaders for one epoch would
+// stop every broker that sees both. So a pair is published only with proof, and never changes
+// within its epoch. A follower's proof is a request of the leader that raft has accepted. The leader's own proof is
+// that it has applied its LeaderChange, the record with which it opens its epoch.
+//
+// A leader may have been replaced without knowing it. confirm and Confirmed find out whether a majority still follows.
+
 import (
 	"fmt"
 	"sync"
@@ -8,44 +16,58 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Leading and Leader answer different questions. Leading says whether raft has elected this node.
-// Leader returns the pair of leader and epoch that brokers may see. Two leaders for one epoch would
-// stop every broker that sees both. So a pair is published only with proof, and never changes
-// within its epoch.
+// noLeader is the node id for a leader that is not known.
+const noLeader = -1
 
-// publishedLeader is the published pair.
+// publishedLeader is the pair of leader and epoch that brokers may see.
 type publishedLeader struct {
-	mu    sync.Mutex
-	id    int32 // -1: unknown
+	mu sync.Mutex
+	// id is the node id of the leader. It is noLeader while the leader of the epoch is unknown.
+	id int32
+	// epoch is the newest epoch that this node knows.
 	epoch int32
-	last  struct{ id, epoch int32 } // the last pair with a leader
-	watch func(id, epoch int32)     // for tests: gets every pair
-
+	// lastKnown is the last pair that had a leader.
+	lastKnown struct{ id, epoch int32 }
+	// elections measures the times without a leader.
 	elections elections
+	// watch lets tests see every pair.
+	watch func(id, epoch int32)
 }
 
 // publish sets the pair if it is newer, and reports whether it was. It returns an error for a
 // second leader of one epoch.
-func (p *publishedLeader) publish(id, epoch int32) (news bool, err error) {
+func (p *publishedLeader) publish(id, epoch int32) (changed bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case epoch < p.epoch, epoch == p.epoch && (id == p.id || id == -1):
+
+	if epoch < p.epoch {
 		return false, nil
-	case epoch == p.epoch && p.id != -1:
-		return false, fmt.Errorf("raftlog: nodes %d and %d both claim to lead epoch %d", p.id, id, epoch)
 	}
+	// Within an epoch the only change is that an unknown leader becomes known.
+	if epoch == p.epoch {
+		if id == p.id || id == noLeader {
+			return false, nil
+		}
+		if p.id != noLeader {
+			return false, fmt.Errorf("raftlog: nodes %d and %d both claim to lead epoch %d", p.id, id, epoch)
+		}
+	}
+
 	p.elections.note(p.id, id)
-	p.id, p.epoch = id, epoch
-	if id != -1 {
-		p.last.id, p.last.epoch = id, epoch
+	p.id = id
+	p.epoch = epoch
+	if id != noLeader {
+		p.lastKnown.id = id
+		p.lastKnown.epoch = epoch
 	}
+
 	if p.watch != nil {
 		p.watch(id, epoch)
 	}
 	return true, nil
 }
 
+// get returns the present pair.
 func (p *publishedLeader) get() (id, epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,57 +78,81 @@ func (p *publishedLeader) get() (id, epoch int32) {
 func (p *publishedLeader) latest() (id, epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.last.id, p.last.epoch
+	return p.lastKnown.id, p.lastKnown.epoch
 }
 
-// publish sets the pair and wakes its observers.
+// publish sets the pair if it is newer, and then wakes those who wait for a change.
 func (l *Log) publish(id, epoch int32) {
-	news, err := l.published.publish(id, epoch)
-	switch {
-	case err != nil:
+	changed, err := l.published.publish(id, epoch)
+	if err != nil {
 		l.logger.Error(err.Error())
-	case news:
-		if id != -1 {
-			l.logger.Info("raftlog: new leader", "leader", id, "epoch", epoch)
-		}
-		l.wakeWaiters()
-		l.wakeNotifier()
+		return
 	}
+	if !changed {
+		return
+	}
+
+	if id != noLeader {
+		l.logger.Info("raftlog: new leader", "leader", id, "epoch", epoch)
+	}
+	l.wakeWaiters()
+	l.wakeNotifier()
 }
 
-// Leading returns the term that this node was elected for, or false.
+// publishOwnLeadership is called when a LeaderChange is applied. It publishes this node as the leader if that is its
+// own record of the term in which it leads, and not one that it replays.
+func (l *Log) publishOwnLeadership(id, epoch int32) {
+	term, leads := l.Leading()
+	if !leads || term != epoch || id != l.config.NodeID {
+		return
+	}
+
+	// All that was committed before this term precedes the record, so this node has caught up.
+	l.replay.noteCommit(l.replay.applied.Load())
+	l.publish(id, epoch)
+}
+
+// Leading returns the term that this node was elected for, or false. A node that is set aside (see Verdict) never
+// leads.
 //
 // raft changes its term and state on its main goroutine only, because link.Transport ignores the
 // shortcut for heartbeats. It leaves the leader's state before it enters a higher term. So a
 // leader's state between two equal terms belongs to that term.
 func (l *Log) Leading() (term int32, ok bool) {
 	for {
-		before := l.raft.CurrentTerm()
+		termBefore := l.raft.CurrentTerm()
 		state := l.raft.State()
-		if l.raft.CurrentTerm() == before {
-			return int32(before), state == raft.Leader && l.verdict.Load() == nil
+		termAfter := l.raft.CurrentTerm()
+
+		if termAfter == termBefore {
+			return int32(termBefore), state == raft.Leader && l.verdict.Load() == nil
 		}
 	}
 }
 
-// Leader returns the pair for brokers. The id is -1 while the leader of the epoch is unknown. It is
-// this node's id only after this node has applied its own LeaderChange.
+// Leader returns the pair for brokers. The id is -1 while the leader of the epoch is unknown, and on a node that is
+// set aside. It is this node's id only after this node has applied its own LeaderChange.
 func (l *Log) Leader() (id int32, epoch int32) {
-	if id, epoch = l.published.get(); l.verdict.Load() != nil {
-		id = -1
+	id, epoch = l.published.get()
+	if l.verdict.Load() != nil {
+		return noLeader, epoch
 	}
 	return id, epoch
 }
 
-// HasLeader reports whether raft still counts on a leader. Leader names one until the next election, and
-// without a majority none ever begins.
+// HasLeader reports whether raft still counts on a leader. Leader cannot tell that: it names one until the next
+// election, and without a majority none ever begins.
 func (l *Log) HasLeader() bool {
 	_, id := l.raft.LeaderWithID()
 	return id != ""
 }
 
-// quickAttempts is more attempts than confirm needs while the voters answer.
-const quickAttempts = 4
+const (
+	// quickAttempts is more attempts than confirm needs while the voters answer.
+	quickAttempts = 4
+	// confirmBackoff is the pause before each attempt after those.
+	confirmBackoff = time.Millisecond
+)
 
 // confirm returns nil once a majority has confirmed, after the call, that this node leads.
 //
@@ -119,12 +165,14 @@ func (l *Log) confirm() error {
 	start := time.Now()
 	for attempt := 0; ; attempt++ {
 		if attempt >= quickAttempts {
-			<-time.After(time.Millisecond)
+			<-time.After(confirmBackoff)
 		}
 		if err := l.wait(l.raft.VerifyLeader()); err != nil {
 			return err
 		}
-		if !l.transport.Confirmed().Before(start) {
+
+		majorityFollowedAt := l.transport.Confirmed()
+		if !majorityFollowedAt.Before(start) {
 			return nil
 		}
 	}
@@ -134,16 +182,20 @@ func (l *Log) confirm() error {
 // raft's own heartbeats suffice for that. No confirmation counts once a write has blocked for so long
 // that the others elect another leader.
 func (l *Log) Confirmed(within time.Duration) bool {
+	// raft cannot step down while its disk hangs, so this node would go on serving beside its successor.
 	if l.store.Blocked() > l.config.LeaderTimeout && !l.quorum.OnlyVoter() {
 		return false
 	}
-	last := l.confirmedAt.Load()
-	if last != nil && time.Since(*last) <= within {
+
+	// The transport looks at each voter for its answer, so the last one is used while it is recent enough.
+	cached := l.confirmedAt.Load()
+	if cached != nil && time.Since(*cached) <= within {
 		return true
 	}
-	now := l.transport.Confirmed()
-	l.confirmedAt.Store(&now)
-	return time.Since(now) <= within
+
+	majorityFollowedAt := l.transport.Confirmed()
+	l.confirmedAt.Store(&majorityFollowedAt)
+	return time.Since(majorityFollowedAt) <= within
 }
 
 // Notify sets a function that is called at once and whenever Leading, Leader or Voters may have
@@ -159,36 +211,33 @@ func (l *Log) Notify(f func()) {
 // one.
 func (l *Log) wakeNotifier() { signal(l.notifyDue) }
 
-// notifier calls the function of Notify.
+// notifier is the goroutine that calls the function of Notify. It also logs when this node begins and ceases to lead.
 func (l *Log) notifier() {
-	var led int32
+	// ledTerm is the term in which this node was leading at the last look, or 0 if it was not.
+	var ledTerm int32
 	for {
 		select {
 		case <-l.notifyDue:
 		case <-l.closing:
 			return
 		}
-		if term, ok := l.Leading(); ok && term != led {
-			led = term
+
+		term, leads := l.Leading()
+		switch {
+		case leads && term != ledTerm:
+			ledTerm = term
 			l.logger.Info("raftlog: elected", "epoch", term)
 			l.quorum.Changed()
-		} else if !ok && led != 0 {
-			l.logger.Info("raftlog: no longer the leader", "epoch", led)
-			led = 0
+		case !leads && ledTerm != 0:
+			l.logger.Info("raftlog: no longer the leader", "epoch", ledTerm)
+			ledTerm = 0
 		}
-		l.mu.Lock()
-		f := l.notify
-		l.mu.Unlock()
-		if f != nil {
-			f()
-		}
-	}
-}
 
-// publishOwnLeadership publishes this node as the leader once its LeaderChange is applied.
-func (l *Log) publishOwnLeadership(id, epoch int32) {
-	if term, ok := l.Leading(); ok && term == epoch && id == l.config.NodeID {
-		l.replay.noteCommit(l.replay.applied.Load())
-		l.publish(id, epoch)
+		l.mu.Lock()
+		notify := l.notify
+		l.mu.Unlock()
+		if notify != nil {
+			notify()
+		}
 	}
 }

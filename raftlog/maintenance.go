@@ -1,31 +1,47 @@
 package raftlog
 
+// This file decides when a node takes a snapshot (KIP-630), which lets it delete the older part of its log. One is due
+// once enough bytes are applied, once the last one is old, or when a new reader needs one (see voters.go). The same
+// goroutine checks the free disk space, see disk.go.
+
 import (
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 )
 
-// noteAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
-func (l *Log) noteAppliedBytes(bytes int) {
-	l.wakeWaiters()
-	if l.unsnapped.Add(int64(bytes)) >= l.config.SnapshotBytes {
-		signal(l.snapshotDue)
-	}
-	margin := l.config.MinFreeBytes
-	if l.diskLow.Load() {
-		margin = l.criticalFreeBytes()
-	}
-	if margin > 0 && l.unlooked.Add(int64(bytes)) >= margin/4 {
-		signal(l.diskDue)
-	}
+const (
+	// snapshotRetryInterval is the time between attempts after a failed snapshot. The disk may be full, or a
+	// metadata transaction may be open.
+	snapshotRetryInterval = time.Second
+	// failuresBeforeError is how many snapshots must fail in a row before that is logged as an error. A single one
+	// can fail merely because a transaction is open.
+	failuresBeforeError = 3
+	// overdueChecksPerInterval is how often in each Config.SnapshotInterval a log whose snapshot is overdue looks
+	// whether it has anything new.
+	overdueChecksPerInterval = 100
+)
+
+// snapshotSchedule has what decides when the next snapshot is due.
+type snapshotSchedule struct {
+	// bytesSinceLast counts the bytes that were applied since the last snapshot.
+	bytesSinceLast atomic.Int64
+	// lastAt is when the last snapshot began, or else when the log was opened. It is a time.Time, so that it keeps
+	// its monotonic clock.
+	lastAt atomic.Pointer[time.Time]
+	// due has a token while a snapshot is wanted for the log's size, or for a new reader.
+	due chan struct{}
+	// inProgress has a token while a snapshot is taken, so that there is one at a time. It is no mutex, because a wait
+	// for that would stop the virtual time of tests.
+	inProgress chan struct{}
+	// failuresInARow counts the failed snapshots since the last success. Only the maintenance goroutine uses it.
+	failuresInARow int
 }
 
-// signal leaves a token in a channel that has room for one.
+// signal leaves a token in a channel that has room for one. It does nothing if the token is there already.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -33,33 +49,46 @@ func signal(c chan struct{}) {
 	}
 }
 
-// maintenance takes snapshots by size and age, and watches the disk.
+// noteAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
+func (l *Log) noteAppliedBytes(bytes int) {
+	sinceSnapshot := l.schedule.bytesSinceLast.Add(int64(bytes))
+	if sinceSnapshot >= l.config.SnapshotBytes {
+		signal(l.schedule.due)
+	}
+
+	l.noteDiskUse(int64(bytes))
+}
+
+// maintenance is the goroutine that takes snapshots by size and age, and watches the disk.
 func (l *Log) maintenance() {
-	age := time.NewTimer(l.untilSnapshotDue())
-	defer age.Stop()
-	disk := time.NewTicker(l.config.DiskInterval)
-	defer disk.Stop()
-	var failed time.Time // the last failed snapshot; the next batch must not cause another one
+	snapshotTimer := time.NewTimer(l.untilSnapshotDue())
+	defer snapshotTimer.Stop()
+	diskTicker := time.NewTicker(l.config.DiskInterval)
+	defer diskTicker.Stop()
+
+	// failedAt is when a requested snapshot last failed. It is still due then, so each batch would cause another one.
+	var failedAt time.Time
+
 	l.checkDisk()
 	for {
 		select {
-		case <-l.snapshotDue:
-			why := "size"
-			if l.unsnapped.Load() < l.config.SnapshotBytes {
-				why = "a new reader"
+		case <-l.schedule.due:
+			why := l.whySnapshotRequested()
+			if time.Since(failedAt) >= snapshotRetryInterval {
+				succeeded := l.trySnapshot(why)
+				if !succeeded {
+					failedAt = time.Now()
+				}
 			}
-			if time.Since(failed) >= snapshotRetryInterval && !l.trySnapshot(why) {
-				failed = time.Now()
-			}
-			age.Reset(l.untilSnapshotDue())
-		case <-age.C:
-			if l.unsnapped.Load() > 0 {
+			snapshotTimer.Reset(l.untilSnapshotDue())
+		case <-snapshotTimer.C:
+			if l.schedule.bytesSinceLast.Load() > 0 {
 				l.trySnapshot("age")
 			}
-			age.Reset(l.untilSnapshotDue())
-		case <-disk.C:
+			snapshotTimer.Reset(l.untilSnapshotDue())
+		case <-diskTicker.C:
 			l.checkDisk()
-		case <-l.diskDue:
+		case <-l.disk.checkDue:
 			l.checkDisk()
 		case <-l.closing:
 			return
@@ -67,32 +96,44 @@ func (l *Log) maintenance() {
 	}
 }
 
-// snapshotRetryInterval is the time between attempts after a failed snapshot. The disk may be full, or a
-// metadata transaction may be open.
-const snapshotRetryInterval = time.Second
-
-// untilSnapshotDue returns the time until the next snapshot by age. After a failed snapshot by size it is
-// short, even if no client writes.
-func (l *Log) untilSnapshotDue() time.Duration {
-	if l.unsnapped.Load() >= l.config.SnapshotBytes {
-		return snapshotRetryInterval
+// whySnapshotRequested names the cause of a token in snapshotSchedule.due, for a log line.
+func (l *Log) whySnapshotRequested() string {
+	if l.schedule.bytesSinceLast.Load() < l.config.SnapshotBytes {
+		return "a new reader"
 	}
-	interval := l.config.SnapshotInterval
-	due := interval - time.Since(*l.snappedAt.Load())
-	return max(due, interval/100, time.Millisecond)
+	return "size"
 }
 
+// untilSnapshotDue returns the time until the next snapshot by age. After a failed snapshot by size it is
+// short, so that the snapshot is retried even if no client writes.
+func (l *Log) untilSnapshotDue() time.Duration {
+	if l.schedule.bytesSinceLast.Load() >= l.config.SnapshotBytes {
+		return snapshotRetryInterval
+	}
+
+	age := time.Since(*l.schedule.lastAt.Load())
+	remaining := l.config.SnapshotInterval - age
+
+	// The snapshot stays overdue while nothing new is applied, and the timer must not spin then.
+	shortestWait := max(l.config.SnapshotInterval/overdueChecksPerInterval, time.Millisecond)
+	return max(remaining, shortestWait)
+}
+
+// trySnapshot takes a snapshot if the disk has room, and reports whether that has succeeded. It logs a failure, with
+// the reason why the snapshot was due.
 func (l *Log) trySnapshot(why string) bool {
 	err := l.checkRoomForSnapshot()
 	if err == nil {
 		err = l.Snapshot()
 	}
 	if err == nil || errors.Is(err, ErrClosed) {
-		l.counters.failedSnapshots = 0
+		l.schedule.failuresInARow = 0
 		return err == nil
 	}
+
 	l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
-	if l.counters.failedSnapshots++; l.counters.failedSnapshots == 3 { // an open transaction can fail one
+	l.schedule.failuresInARow++
+	if l.schedule.failuresInARow == failuresBeforeError {
 		l.logger.Error("raftlog: snapshots keep failing; the log grows until one succeeds", "err", err)
 	}
 	return false
@@ -104,9 +145,11 @@ func (l *Log) Snapshot() error {
 	if l.stopped() {
 		return ErrClosed
 	}
-	l.snapping <- struct{}{}
-	defer func() { <-l.snapping }()
-	start, before := time.Now(), l.unsnapped.Load()
+	l.schedule.inProgress <- struct{}{}
+	defer func() { <-l.schedule.inProgress }()
+
+	start := time.Now()
+	bytesAtStart := l.schedule.bytesSinceLast.Load()
 	err := l.wait(l.raft.Snapshot())
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
@@ -114,90 +157,14 @@ func (l *Log) Snapshot() error {
 	if err != nil {
 		return fmt.Errorf("raftlog: snapshot: %w", err)
 	}
-	l.unsnapped.Add(-before)
-	l.snappedAt.Store(&start)
-	if c, ok := l.snapshots.Newest(); ok {
-		l.logger.Info("raftlog: took a snapshot", "offset", c.ID.EndOffset, "epoch", c.ID.Epoch, "bytes", c.Row.Size,
-			"took", time.Since(start).Round(time.Millisecond))
+
+	// What was applied meanwhile counts towards the next snapshot.
+	l.schedule.bytesSinceLast.Add(-bytesAtStart)
+	l.schedule.lastAt.Store(&start)
+
+	if taken, ok := l.snapshots.Newest(); ok {
+		l.logger.Info("raftlog: took a snapshot", "offset", taken.ID.EndOffset, "epoch", taken.ID.Epoch,
+			"bytes", taken.Row.Size, "took", time.Since(start).Round(time.Millisecond))
 	}
 	return nil
-}
-
-// Full reports whether the disk is nearly full: less than Config.MinFreeBytes are free. The caller
-// should keep that reserve for the changes that brokers need. Append refuses batches once the
-// reserve is used up.
-func (l *Log) Full() bool { return l.diskLow.Load() }
-
-// FreeBytes returns the free space of the disk at the last check, if it is known.
-func (l *Log) FreeBytes() (uint64, bool) {
-	if free := l.freeBytes.Load(); free != nil {
-		return *free, true
-	}
-	return 0, false
-}
-
-// criticalFreeBytes returns the free bytes below which the reserve counts as used up. The database needs them
-// for its own files, and a failed write would end the process.
-func (l *Log) criticalFreeBytes() int64 { return l.config.MinFreeBytes / 16 }
-
-// checkRoomForSnapshot keeps a snapshot from taking the last bytes away from the log.
-func (l *Log) checkRoomForSnapshot() error {
-	need := l.unsnapped.Load()
-	if newest, ok := l.snapshots.Newest(); ok {
-		need = newest.Row.Size
-	}
-	if free := l.freeBytes.Load(); free != nil && *free < uint64(need+l.criticalFreeBytes()) {
-		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, need)
-	}
-	return nil
-}
-
-// diskTransferInterval is the time between two transfers of leadership from a nearly full disk. The disks
-// of all voters may be as full, and each new leader renews all sessions. With constant transfers, no
-// dead broker would be fenced. A voter that says that it has room gets leadership sooner, see package contact.
-const diskTransferInterval = 5 * time.Minute
-
-// checkDisk notices a nearly full disk and transfers leadership, as long as the disk still works.
-func (l *Log) checkDisk() {
-	if l.config.MinFreeBytes <= 0 {
-		return
-	}
-	l.unlooked.Store(0)
-	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
-	if err != nil {
-		if !errors.Is(err, vfs.ErrUnsupported) {
-			l.logger.Warn("raftlog: cannot read the free disk space", "dir", l.config.Dir, "err", err)
-		}
-		return
-	}
-	free := usage.AvailBytes
-	l.freeBytes.Store(&free)
-	low, wasLow := below(&l.diskLow, free, l.config.MinFreeBytes)
-	full, wasFull := below(&l.diskFull, free, l.criticalFreeBytes())
-	logger := l.logger.With("dir", l.config.Dir, "free", free)
-	switch {
-	case full && !wasFull:
-		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.criticalFreeBytes())
-	case low && !full && (!wasLow || wasFull):
-		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes)
-	case !low && wasLow:
-		logger.Info("raftlog: disk has free space again; accepting all changes")
-	}
-	due := full || low && time.Since(l.handedOver) >= diskTransferInterval
-	if _, leads := l.Leading(); due && leads && !l.quorum.OnlyVoter() {
-		if err := l.quorum.TransferToBest(); err != nil {
-			l.logger.Warn("raftlog: cannot transfer leadership from a full disk", "err", err)
-			return
-		}
-		l.handedOver = time.Now()
-	}
-}
-
-// below sets flag to whether the free bytes are below a limit, and also returns its former value.
-func below(flag *atomic.Bool, free uint64, limit int64) (is, was bool) {
-	if flag.Load() {
-		limit += limit / 8 // avoid frequent changes at the limit
-	}
-	is = free < uint64(limit)
-	return is, flag.Swap(is)
 }

@@ -49,7 +49,7 @@ func TestNearlyFullDiskRefusesWrites(t *testing.T) {
 	n.lead()
 	n.set("a", "1")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: 1 << 40})
-	for !n.diskFull.Load() { // many writes cause an early check of the disk
+	for !n.disk.full.Load() { // many writes cause an early check of the disk
 		big := n.build("a", strings.Repeat("x", 30000))
 		if err := n.append(big); err == nil {
 			n.next = big.EndOffset()
@@ -168,8 +168,8 @@ func TestImpossibleSnapshotIsTakenLater(t *testing.T) {
 	m.checkpointErr = nil
 	m.mu.Unlock()
 	await("the second attempt")
-	n.snapping <- struct{}{} // waits for the end of the snapshot
-	defer func() { <-n.snapping }()
+	n.schedule.inProgress <- struct{}{} // waits for the end of the snapshot
+	defer func() { <-n.schedule.inProgress }()
 	if _, ok := n.LatestSnapshot(); !ok {
 		t.Error("there is no snapshot")
 	}

@@ -1,6 +1,9 @@
 package raftlog
 
+// This file collects the values behind a node's metrics about its log and its quorum.
+
 import (
+	"math"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -8,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/link"
+	"yakt/raftlog/quorum"
 	"yakt/raftlog/store"
 	"yakt/records"
 	"yakt/records/histogram"
@@ -16,159 +20,237 @@ import (
 // Metrics describes the log and this node's part in the quorum. Times of histograms are in
 // microseconds. Counts begin at Open.
 type Metrics struct {
+	// Metrics describes the database.
 	store.Metrics
+	// Link describes the connections between the controllers.
 	Link link.Metrics
 
-	State   string // leader, follower, candidate, unattached or observer
-	Leader  int32  // -1: unknown
-	Epoch   int32
-	Vote    records.ReplicaKey // the vote in this epoch; id -1: none
-	Leaders uint64             // elected leaders that this node has heard of
+	// State is leader, follower, candidate, unattached or observer. An unattached voter knows no leader and does not
+	// stand for election. An observer has no vote.
+	State string
+	// Leader is the node id of the leader, or -1 while that is unknown.
+	Leader int32
+	// Epoch is the newest leader epoch that this node knows.
+	Epoch int32
+	// Vote is the candidate for which this node has voted in that epoch. Its id is -1 if there is none.
+	Vote records.ReplicaKey
+	// Leaders counts the elected leaders that this node has heard of.
+	Leaders uint64
 
-	StartOffset   int64
+	// StartOffset is the log start offset.
+	StartOffset int64
+	// HighWatermark is the end of the committed and applied log.
 	HighWatermark int64
-	EndOffset     int64 // of the whole log; at least HighWatermark
-	EndEpoch      int32 // of the last record
+	// EndOffset is the end of the whole log, committed or not. It is at least HighWatermark.
+	EndOffset int64
+	// EndEpoch is the leader epoch of the last record.
+	EndEpoch int32
 
-	Appended  uint64           // records that this node has proposed as the leader
-	Followed  uint64           // records that another leader has sent and this node has applied
-	Commits   histogram.Values // from the proposal of a batch until it is applied on the leader
-	Applies   histogram.Values // of the committed batches that raft delivers together
-	Elections histogram.Values // from a new epoch until its leader is known
+	// Appended counts the records that this node has proposed as the leader.
+	Appended uint64
+	// Followed counts the records that another leader has sent and this node has applied.
+	Followed uint64
+	// Commits has the times from the proposal of a batch until it is applied on the leader.
+	Commits histogram.Values
+	// Applies has the times in which the state machine has applied the batches that raft delivers together.
+	Applies histogram.Values
+	// Elections has the times from a new epoch until its leader is known.
+	Elections histogram.Values
 
-	Voters         int
-	Learners       int       // members that do not vote yet
-	Available      int       // voters that answer; 0 unless this node leads
-	MembershipOpen bool      // a change of the members is not committed yet
-	UpToDate       time.Time // this node last knew that it had applied everything that was committed
-	SnapshotBytes  int64     // of the newest snapshot; 0: none
-	SnapshotTaken  time.Time // or the time of Open
-	FreeBytes      *uint64   // of the file system; nil: unknown
+	// Voters is the number of committed members that vote.
+	Voters int
+	// Learners is the number of committed members that do not vote yet.
+	Learners int
+	// Available is the number of voters that answer. It is 0 unless this node leads.
+	Available int
+	// MembershipOpen says that a change of the members is not committed yet.
+	MembershipOpen bool
+	// UpToDate is when this node last knew that it had applied everything that was committed.
+	UpToDate time.Time
+	// SnapshotBytes is the size of the newest snapshot, or 0 if there is none.
+	SnapshotBytes int64
+	// SnapshotTaken is when this node last took a snapshot, or else the time of Open.
+	SnapshotTaken time.Time
+	// FreeBytes is the free space of the file system. It is nil while that is unknown.
+	FreeBytes *uint64
 }
 
-// counters holds the values behind Metrics that the log itself counts.
+// counters holds the values that the log itself counts for the fields of Metrics with the same names.
 type counters struct {
-	appended, followed atomic.Uint64
-	commits, applies   histogram.Histogram
-	failedSnapshots    int    // in a row; only for the maintenance
-	old                uint64 // last raft entry before Open
+	appended atomic.Uint64
+	followed atomic.Uint64
+	commits  histogram.Histogram
+	applies  histogram.Histogram
 }
 
-// apply passes batches to the state machine and measures that. last is the index of the last entry.
-func (c *counters) apply(l *Log, batches []records.Batch, last uint64) {
-	start := time.Now()
-	l.machine.Apply(batches)
-	c.applies.ObserveTime(time.Since(start))
-	if _, leads := l.Leading(); !leads && last > c.old {
-		for _, b := range batches {
-			c.followed.Add(uint64(b.Count()))
-		}
-	}
-}
-
-// elections measures the times without a leader. The mutex of leaders protects it.
+// elections measures the times without a leader. The mutex of publishedLeader protects it.
 type elections struct {
+	// leaders counts the leaders that this node has heard of.
 	leaders uint64
-	began   time.Time
-	times   histogram.Histogram
+	// leaderlessSince is when the present time without a leader began. It is zero while a leader is known.
+	leaderlessSince time.Time
+	// durations has the lengths of those times that have ended.
+	durations histogram.Histogram
 }
 
-func (e *elections) note(before, now int32) {
-	switch {
-	case now != -1:
-		e.leaders++
-		if !e.began.IsZero() {
-			e.times.ObserveTime(time.Since(e.began))
+// note takes a change of the published leader or its epoch. Either node id may be noLeader.
+func (e *elections) note(formerLeader, newLeader int32) {
+	if newLeader == noLeader {
+		// A failed election leads from one epoch without a leader to the next, and the time runs on.
+		if formerLeader != noLeader || e.leaderlessSince.IsZero() {
+			e.leaderlessSince = time.Now()
 		}
-		e.began = time.Time{}
-	case before != -1 || e.began.IsZero():
-		e.began = time.Now()
+		return
 	}
+
+	e.leaders++
+	if !e.leaderlessSince.IsZero() {
+		e.durations.ObserveTime(time.Since(e.leaderlessSince))
+	}
+	e.leaderlessSince = time.Time{}
 }
 
 // Metrics returns the present values. It reads one after another, so they may differ slightly in
 // age.
 func (l *Log) Metrics() Metrics {
 	m := Metrics{
-		Metrics: l.store.Metrics(), Link: l.transport.Metrics(),
-		Appended: l.counters.appended.Load(), Followed: l.counters.followed.Load(),
-		Commits: l.counters.commits.Values(), Applies: l.counters.applies.Values(),
-		SnapshotTaken: *l.snappedAt.Load(), FreeBytes: l.freeBytes.Load(),
+		Metrics:       l.store.Metrics(),
+		Link:          l.transport.Metrics(),
+		Appended:      l.counters.appended.Load(),
+		Followed:      l.counters.followed.Load(),
+		Commits:       l.counters.commits.Values(),
+		Applies:       l.counters.applies.Values(),
+		SnapshotTaken: *l.schedule.lastAt.Load(),
+		FreeBytes:     l.disk.freeBytes.Load(),
 	}
-	l.published.mu.Lock()
-	m.Leader, m.Epoch = l.published.id, l.published.epoch
-	m.Leaders, m.Elections = l.published.elections.leaders, l.published.elections.times.Values()
-	l.published.mu.Unlock()
+	l.published.addMetrics(&m)
+
 	m.StartOffset, m.HighWatermark = l.offsets.bounds()
 	m.EndOffset, m.EndEpoch = l.logEnd(m.HighWatermark)
-	if c, ok := l.snapshots.Newest(); ok {
-		m.SnapshotBytes = c.Row.Size
+	if newest, ok := l.snapshots.Newest(); ok {
+		m.SnapshotBytes = newest.Row.Size
 	}
-	l.describeQuorum(&m)
+
+	l.addQuorumMetrics(&m)
 	return m
+}
+
+// addMetrics fills in the leader, the epoch and the elections.
+func (p *publishedLeader) addMetrics(m *Metrics) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.Leader = p.id
+	m.Epoch = p.epoch
+	m.Leaders = p.elections.leaders
+	m.Elections = p.elections.durations.Values()
 }
 
 // logEnd returns the end of the log on this node, which may not be committed, and its epoch.
 func (l *Log) logEnd(highWatermark int64) (end int64, epoch int32) {
-	last, _ := l.store.LastIndex()
-	for index := last; index > l.raft.AppliedIndex(); index-- {
-		var e raft.Log
-		if l.store.Entry(index, &e) != nil {
+	// If an entry that is not applied yet has a batch, the log ends with the last such batch.
+	lastIndex, _ := l.store.LastIndex()
+	for index := lastIndex; index > l.raft.AppliedIndex(); index-- {
+		var entry raft.Log
+		if err := l.store.Entry(index, &entry); err != nil {
 			break
 		}
-		if e.Type == raft.LogCommand {
-			b := records.Batch(e.Data)
-			return max(b.EndOffset(), highWatermark), b.LeaderEpoch()
+		if entry.Type == raft.LogCommand {
+			batch := records.Batch(entry.Data)
+			return max(batch.EndOffset(), highWatermark), batch.LeaderEpoch()
 		}
 	}
-	epoch, _, _ = l.offsets.epochEnd(1<<31 - 1)
-	return highWatermark, epoch
+
+	lastEpoch, _, _ := l.offsets.epochEnd(math.MaxInt32)
+	return highWatermark, lastEpoch
 }
 
-// describeQuorum adds the members and this node's role.
-func (l *Log) describeQuorum(m *Metrics) {
-	members, version := localNode{l}.Members()
-	m.MembershipOpen = l.raft.GetConfiguration().Index() > version
+// addQuorumMetrics fills in the members, and this node's role and vote.
+func (l *Log) addQuorumMetrics(m *Metrics) {
+	members, committedIndex := localNode{l}.Members()
+	m.MembershipOpen = l.raft.GetConfiguration().Index() > committedIndex
+
 	term, leads := l.Leading()
-	recent := time.Now().Add(-l.config.LeaderTimeout)
-	votes := false
+	isVoter := l.countMembers(m, members, leads)
+	if leads {
+		l.addLeaderRole(m, term)
+	} else {
+		l.addFollowerRole(m, isVoter)
+	}
+
+	m.Vote = l.voteIn(m.Epoch)
+}
+
+// countMembers fills in the numbers of voters, learners and available voters. It reports whether this node is a voter.
+func (l *Log) countMembers(m *Metrics, members []quorum.Member, leads bool) (isVoter bool) {
+	mustHaveAnsweredSince := time.Now().Add(-l.config.LeaderTimeout)
 	for _, member := range members {
 		if !member.Voter {
 			m.Learners++
 			continue
 		}
 		m.Voters++
-		self := member.ReplicaKey == l.self
-		votes = votes || self
-		p, _ := l.transport.Progress(serverID(member.ReplicaKey))
-		if leads && (self || p.Answered.After(recent)) {
+
+		isSelf := member.ReplicaKey == l.self
+		if isSelf {
+			isVoter = true
+		}
+
+		progress, _ := l.transport.Progress(serverID(member.ReplicaKey))
+		answers := isSelf || progress.Answered.After(mustHaveAnsweredSince)
+		if leads && answers {
 			m.Available++
 		}
 	}
-	heard, _ := l.raft.LeaderWithID()
+	return isVoter
+}
+
+// addLeaderRole fills in the role of a node that raft has elected for a term.
+func (l *Log) addLeaderRole(m *Metrics, term int32) {
+	m.State = "leader"
+	m.UpToDate = time.Now()
+
+	// As for brokers, the leader is unknown until its first batch is applied.
+	m.Leader = noLeader
+	publishedID, publishedEpoch := l.Leader()
+	if publishedID == l.config.NodeID && publishedEpoch == term {
+		m.Leader = publishedID
+	}
+}
+
+// addFollowerRole fills in the role of a node that does not lead.
+func (l *Log) addFollowerRole(m *Metrics, isVoter bool) {
+	// The published leader stays until the next election, but raft forgets one that is silent.
+	leaderAddress, _ := l.raft.LeaderWithID()
+	hasLeader := leaderAddress != ""
+	if !hasLeader {
+		m.Leader = noLeader
+	}
+
 	switch {
-	case leads:
-		m.State, m.Leader, m.UpToDate = "leader", l.config.NodeID, time.Now()
-		if id, epoch := l.Leader(); id != m.Leader || epoch != term {
-			m.Leader = -1 // its first batch is not applied yet
-		}
-	case heard == "":
-		m.State, m.Leader = "unattached", -1
-		if l.raft.State() == raft.Candidate {
-			m.State = "candidate"
-		}
-	default:
-		m.State = "follower"
-	}
-	if !votes && !leads {
+	case !isVoter:
 		m.State = "observer"
+	case hasLeader:
+		m.State = "follower"
+	case l.raft.State() == raft.Candidate:
+		m.State = "candidate"
+	default:
+		m.State = "unattached"
 	}
-	if !leads && l.raft.AppliedIndex() >= l.raft.CommitIndex() {
+
+	if l.raft.AppliedIndex() >= l.raft.CommitIndex() {
 		m.UpToDate = l.raft.LastContact()
 	}
-	candidate, _, _ := strings.Cut(string(l.store.Vote(uint64(m.Epoch))), "@") // see EncodePeer
-	var err error
-	if m.Vote, err = records.ParseReplicaKey(candidate); err != nil {
-		m.Vote.ID = -1
+}
+
+// voteIn returns the candidate for which this node has voted in an epoch. Its id is -1 if there is none.
+func (l *Log) voteIn(epoch int32) records.ReplicaKey {
+	// raft stores the candidate as SERVER_ID@ADDRESS, see link.Transport.EncodePeer.
+	stored := string(l.store.Vote(uint64(epoch)))
+	candidate, _, _ := strings.Cut(stored, "@")
+
+	vote, err := records.ParseReplicaKey(candidate)
+	if err != nil {
+		vote.ID = -1
 	}
+	return vote
 }

@@ -1,5 +1,16 @@
 package raftlog
 
+// This file keeps nodes with different logs out of one quorum.
+//
+// A migration or a restore builds a new raft log, which has the old terms at other indexes. raft
+// cannot tell it from the old one, and neither can the cluster id. But the new log has a "continuation": a note in a
+// LeaderChange record, and later in each snapshot's header, of where the old log ended. So a log is identified by its
+// latest continuation, its "origin", and two checks keep different logs apart:
+//
+//   - The leader adds a node only if that has the same origin, or no log.
+//   - A node stops if the committed log shows that it has another one. This covers older releases,
+//     which neither ask nor answer.
+
 import (
 	"context"
 	"encoding/binary"
@@ -15,114 +26,171 @@ import (
 	"yakt/records"
 )
 
-// A migration or a restore builds a new raft log, which has the old terms at other indexes. raft
-// cannot tell it from the old one, and neither can the cluster id. So a log is identified by its
-// latest continuation, and two checks keep different logs apart:
-//
-//   - The leader adds a node only if that has the same origin, or no log.
-//   - A node stops if the committed log shows that it has another one. This covers older releases,
-//     which neither ask nor answer.
+const (
+	// originQuestion is the kind of the RPC that asks a node for the origin of its log. The answer is a records.Origin.
+	originQuestion = 161
+	// originTimeout is how long the leader waits for that answer.
+	originTimeout = 2 * requestTimeout
+)
 
-// originQuestion asks a node for the origin of its log. The answer is a records.Origin.
-const originQuestion = 161
-
+// emptyItAdvice tells an operator what to do with a node that has another log.
 const emptyItAdvice = "start it with an empty data directory (with --take-over, remove the folder yakt in " +
 	"Apache's directory), and it copies the log from the others"
 
+// errOtherLog is wrapped by the error about a node whose log has another origin.
+var errOtherLog = errors.New("has another log than this quorum")
+
 // origin finds the latest continuation, committed or not, in the newest snapshot and the entries after it.
-func (l *Log) origin() (o records.Origin, err error) {
-	note := func(c *records.Continuation) {
-		if c != nil {
-			o.Offset, o.LastEpoch, o.Epoch = c.Offset, c.LastEpoch, c.Epoch
-		}
-	}
-	newest, found := l.snapshots.Newest()
-	if found {
+func (l *Log) origin() (records.Origin, error) {
+	var latest *records.Continuation
+
+	newest, hasSnapshot := l.snapshots.Newest()
+	if hasSnapshot {
 		checkpoint, err := l.readCheckpoint(newest.ID)
 		if err != nil {
-			return o, err
+			return records.Origin{}, err
 		}
-		note(checkpoint.Header.Continues)
+		latest = checkpoint.Header.Continues
 	}
-	last, _ := l.store.LastIndex()
-	o.Empty = last == 0
-	err = l.store.Scan(newest.Row.Index+1, last, func(_, _ uint64, kind raft.LogType, data []byte) error {
-		if b, _, err := records.ParseBatch(data); kind == raft.LogCommand && err == nil && b.LeaderChange() != nil {
-			note(b.LeaderChange().Continues)
+
+	lastIndex, _ := l.store.LastIndex()
+	err := l.store.Scan(newest.Row.Index+1, lastIndex, func(_, _ uint64, kind raft.LogType, data []byte) error {
+		continuation := continuationIn(kind, data)
+		if continuation != nil {
+			latest = continuation
 		}
 		return nil
 	})
-	return o, err
+
+	origin := records.Origin{Empty: lastIndex == 0}
+	if latest != nil {
+		origin.Offset = latest.Offset
+		origin.LastEpoch = latest.LastEpoch
+		origin.Epoch = latest.Epoch
+	}
+	return origin, err
 }
 
-// answerOrigin answers originQuestion.
-func (l *Log) answerOrigin(ctx context.Context, c net.Conn, from Sender) {
+// continuationIn returns the continuation in an entry, or nil if it has none.
+func continuationIn(kind raft.LogType, data []byte) *records.Continuation {
+	if kind != raft.LogCommand {
+		return nil
+	}
+	batch, _, err := records.ParseBatch(data)
+	if err != nil {
+		return nil
+	}
+
+	change := batch.LeaderChange()
+	if change == nil {
+		return nil
+	}
+	return change.Continues
+}
+
+// answerOrigin answers originQuestion, if a controller asks it.
+func (l *Log) answerOrigin(ctx context.Context, conn net.Conn, from Sender) {
+	// A node accepts connections before its log is open.
 	select {
 	case <-l.started:
 	case <-ctx.Done():
 		return
 	}
-	if from.Stranger != nil {
+
+	isController := from.Stranger == nil
+	if !isController {
 		return
 	}
-	o, err := l.origin()
+
+	origin, err := l.origin()
 	if err == nil {
-		err = binary.Write(c, binary.BigEndian, o)
+		err = binary.Write(conn, binary.BigEndian, origin)
 	}
 	if err != nil {
 		l.logger.Warn("raftlog: cannot tell the leader which log this node has", "err", err)
 	}
 }
 
-var errOtherLog = errors.New("has another log than this quorum")
-
-// checkOrigin returns an errOtherLog, which is an os.ErrInvalid too, if a server has another log.
+// checkOrigin asks a server for the origin of its log. If it has another log, the error is errOtherLog, and
+// os.ErrInvalid too.
 func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, address string) error {
-	c, peer, err := l.conns.Ask(ctx, address, l.hello())
+	conn, peer, err := l.conns.Ask(ctx, address, l.hello())
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer conn.Close()
 	if peer.From != serverID(server) {
 		return fmt.Errorf("raftlog: node %s answers at %s", peer.From, address)
 	}
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	var theirs records.Origin
-	err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion))
-	if err == nil {
-		err = binary.Read(c, binary.BigEndian, &theirs)
+	stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stopClosing()
+
+	theirs, err := askOrigin(conn)
+	if err == io.EOF {
+		return nil // An older release hangs up. It is added unchecked.
 	}
-	switch {
-	case err == io.EOF: // an older release hangs up
-		return nil
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("raftlog: ask node %d which log it has: %w", server.ID, err)
 	}
+
 	own, err := l.origin()
-	if err != nil || own.Admits(theirs) {
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: node %d %w, because it has missed a migration, a restore or a recovery; %s",
-		os.ErrInvalid, server.ID, errOtherLog, emptyItAdvice)
+	if !own.Admits(theirs) {
+		return fmt.Errorf("%w: node %d %w, because it has missed a migration, a restore or a recovery; %s",
+			os.ErrInvalid, server.ID, errOtherLog, emptyItAdvice)
+	}
+	return nil
 }
 
-// checkDropped returns an error if a dropped entry counts on the other nodes. A leader may propose a
-// batch in vain, but it opens its term only after it has applied the whole log. So this node has missed
-// records if that LeaderChange lies beyond its end, or if the term has leapt without a continuation.
-// A LeaderChange that begins too early shows only that its leader lacks records.
-func (f *fsm) checkDropped(l *raft.Log) error {
-	b, _, err := records.ParseBatch(l.Data)
-	if err != nil || uint64(b.LeaderEpoch()) != l.Term {
+// askOrigin sends originQuestion after the handshake, and reads the answer. The error is io.EOF itself only if the
+// other node has hung up without any answer.
+func askOrigin(conn net.Conn) (records.Origin, error) {
+	var origin records.Origin
+	deadlineErr := conn.SetDeadline(time.Now().Add(originTimeout))
+	writeErr := BeginQuestion(conn, originQuestion)
+	if err := errors.Join(deadlineErr, writeErr); err != nil {
+		return origin, err
+	}
+
+	err := binary.Read(conn, binary.BigEndian, &origin)
+	return origin, err
+}
+
+// checkDropped is called for a committed entry whose batch does not continue this node's metadata log. That is usually
+// harmless, because a leader may propose a batch in vain, and all nodes drop it. checkDropped returns an error if the
+// batch is a part of the log on the other nodes.
+func (f *fsm) checkDropped(entry *raft.Log) error {
+	// Every node drops what is no batch, or was committed in another term than it was planned in.
+	batch, _, err := records.ParseBatch(entry.Data)
+	if err != nil || uint64(batch.LeaderEpoch()) != entry.Term {
 		return nil
 	}
-	missed := b.LeaderEpoch()-f.sequence.Epoch >= records.RestoredGap
-	if change := b.LeaderChange(); change != nil {
-		missed = change.Continues != nil || b.LeaderEpoch() > f.sequence.Epoch && b.BaseOffset() > f.sequence.End
-	}
-	if !missed {
+	if !f.showsMissedRecords(batch) {
 		return nil
 	}
+
 	return fmt.Errorf("raftlog: this node has another log than its quorum: offset %d of epoch %d does not continue "+
 		"the log in %s, which ends at %d of epoch %d; %s",
-		b.BaseOffset(), l.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, emptyItAdvice)
+		batch.BaseOffset(), entry.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, emptyItAdvice)
+}
+
+// showsMissedRecords reports whether a dropped batch proves that its leader has records that this node has missed.
+func (f *fsm) showsMissedRecords(dropped records.Batch) bool {
+	change := dropped.LeaderChange()
+	if change == nil {
+		// Only a continuation lets the epoch leap so far, and this node has not applied one.
+		return dropped.LeaderEpoch()-f.sequence.Epoch >= records.RestoredGap
+	}
+
+	// The quorum has continued a log that does not end where this one does.
+	if change.Continues != nil {
+		return true
+	}
+
+	// A leader opens its term only after it has applied the whole log. So a LeaderChange beyond this node's end follows
+	// records that this node lacks. One that begins too early shows only that its leader lacks records.
+	opensNewEpoch := dropped.LeaderEpoch() > f.sequence.Epoch
+	return opensNewEpoch && dropped.BaseOffset() > f.sequence.End
 }

@@ -1,5 +1,8 @@
 package raftlog
 
+// This file has the goroutines behind Log.Append, Log.Barrier and Log.Verify. They wait for raft, so that the callers
+// never have to.
+
 import (
 	"errors"
 	"sync"
@@ -9,32 +12,54 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// proposal is a batch or a barrier.
+// noEnqueueTimeout lets a call of raft wait for as long as it takes until raft accepts it.
+const noEnqueueTimeout = 0
+
+// A proposal is a batch or a barrier on its way through raft. A barrier carries nothing, and succeeds once all entries
+// before it are applied.
 type proposal struct {
-	data, author []byte // data nil: a barrier
-	future       raft.Future
-	err          error // refused before raft saw it
-	done         func(error)
-	begun        time.Time // a batch: when it was proposed
+	// data is the batch. It is nil for a barrier.
+	data []byte
+	// author is stored beside the batch.
+	author []byte
+	// proposedAt is when Append was called. It is zero for a barrier.
+	proposedAt time.Time
+	// done gets the result.
+	done func(error)
+
+	// future gives raft's result. It is nil until raft has the proposal, and stays so if err is set.
+	future raft.Future
+	// err is the reason why the proposal was refused before raft saw it.
+	err error
 }
+
+func (p *proposal) isBarrier() bool { return p.data == nil }
 
 // proposals brings proposals through raft in order:
 //
 //	Append ──► toPropose ──► raft.ApplyLog ──► toSettle ──► future ──► done
 //
-// Two goroutines move it. The proposer may block in raft, which may wait for the disk. The settler
+// Two goroutines move them. The proposer may block in raft, which may wait for the disk. The settler
 // blocks until the oldest proposal has a result. So Append never blocks, and the results come in
-// the order of the calls.
+// the order of the calls. A third goroutine, the verifier, serves Verify, which needs no entry.
 type proposals struct {
-	log                 *Log
-	toPropose, toSettle *queue[*proposal]
-	toVerify            *queue[func(error)]
-	running             sync.WaitGroup
+	log *Log
+	// toPropose has the proposals that raft has not seen yet.
+	toPropose *queue[*proposal]
+	// toSettle has the proposals whose callers still wait for the result.
+	toSettle *queue[*proposal]
+	// toVerify has the callbacks that wait for a majority to confirm this leader.
+	toVerify *queue[func(error)]
+	// running counts the three goroutines.
+	running sync.WaitGroup
 }
 
 func newProposals(l *Log) *proposals {
 	return &proposals{
-		log: l, toPropose: newQueue[*proposal](), toSettle: newQueue[*proposal](), toVerify: newQueue[func(error)](),
+		log:       l,
+		toPropose: newQueue[*proposal](),
+		toSettle:  newQueue[*proposal](),
+		toVerify:  newQueue[func(error)](),
 	}
 }
 
@@ -51,63 +76,97 @@ func (p *proposals) close() {
 	p.running.Wait()
 }
 
-func (p *proposals) propose(one *proposal) {
-	if !p.toPropose.push(one) {
-		go one.done(ErrClosed) // the settler has ended, and done must not run inside the call
+// propose queues a proposal. If the log is closed, the proposal gets ErrClosed.
+func (p *proposals) propose(next *proposal) {
+	queued := p.toPropose.push(next)
+	if !queued {
+		go next.done(ErrClosed) // The settler takes no more, and done must not run inside the call.
 	}
 }
 
+// proposer passes each proposal to raft, and then to the settler. When it ends, it lets the settler end too.
 func (p *proposals) proposer() {
 	for {
-		one, ok := p.toPropose.pop()
+		next, ok := p.toPropose.pop()
 		if !ok {
 			p.toSettle.close()
 			return
 		}
-		switch {
-		case one.err != nil:
-		case p.log.stopped():
-			one.err = ErrClosed
-		case one.data == nil:
-			one.future = p.log.raft.Barrier(0)
-		case p.log.isHandingBack():
-			one.err = errHandingBack
-		default:
-			one.future = p.log.raft.ApplyLog(raft.Log{Data: one.data, Extensions: one.author}, 0)
-		}
-		p.toSettle.push(one)
+
+		p.submit(next)
+		p.toSettle.push(next)
 	}
 }
 
+// submit passes a proposal to raft or refuses it. Afterwards the proposal has either a future or an error.
+func (p *proposals) submit(next *proposal) {
+	switch {
+	case next.err != nil:
+		// Append has refused it already.
+	case p.log.stopped():
+		next.err = ErrClosed
+	case next.isBarrier():
+		// A barrier also passes during a hand-back, which needs one itself.
+		next.future = p.log.raft.Barrier(noEnqueueTimeout)
+	case p.log.isHandingBack():
+		// Apache's controllers are to continue the log from where it ends now.
+		next.err = errHandingBack
+	default:
+		entry := raft.Log{Data: next.data, Extensions: next.author}
+		next.future = p.log.raft.ApplyLog(entry, noEnqueueTimeout)
+	}
+}
+
+// settler gives each proposal its result, oldest first.
 func (p *proposals) settler() {
 	for {
-		one, ok := p.toSettle.pop()
+		oldest, ok := p.toSettle.pop()
 		if !ok {
 			return
 		}
-		err := one.err
-		if one.future != nil {
-			err = p.log.wait(one.future)
-			if errors.Is(err, syscall.ENOSPC) {
-				err = ErrClosed // the disk was full during the write, so the result is unknown
-			}
-			if f, ok := one.future.(raft.ApplyFuture); ok && err == nil && one.data != nil {
-				err, _ = f.Response().(error)
-			}
+
+		err := p.awaitResult(oldest)
+		if err == nil && !oldest.isBarrier() {
+			p.log.counters.commits.ObserveTime(time.Since(oldest.proposedAt))
 		}
-		if err == nil && one.data != nil {
-			p.log.counters.commits.ObserveTime(time.Since(one.begun))
-		}
-		one.done(err)
+		oldest.done(err)
 	}
 }
 
+// awaitResult waits until raft has decided about a proposal, and returns what its caller is to get.
+func (p *proposals) awaitResult(submitted *proposal) error {
+	if submitted.future == nil {
+		return submitted.err
+	}
+
+	err := p.log.wait(submitted.future)
+	if errors.Is(err, syscall.ENOSPC) {
+		// The disk was full during the write, so the result is unknown. With ENOSPC the caller could take it for
+		// ErrDiskFull, which promises that nothing was written.
+		return ErrClosed
+	}
+	if err != nil {
+		return err
+	}
+
+	applied, hasResponse := submitted.future.(raft.ApplyFuture)
+	if !hasResponse || submitted.isBarrier() {
+		return nil
+	}
+	// The entry is committed, but its batch may have been dropped. fsm.ApplyBatch then responds with the reason.
+	whyDropped, _ := applied.Response().(error)
+	return whyDropped
+}
+
+// verifier lets a majority confirm this leader, once for all callers of Verify that are waiting. A caller that comes
+// meanwhile waits for the next confirmation, because this one may rest on responses from before its call.
 func (p *proposals) verifier() {
 	for {
 		waiting, ok := p.toVerify.popAll()
 		if !ok {
 			return
 		}
+
 		err := ErrClosed
 		if !p.log.stopped() {
 			err = p.log.confirm()
@@ -118,65 +177,77 @@ func (p *proposals) verifier() {
 	}
 }
 
-// queue is an unbounded queue: push never blocks, and pop waits.
+// A queue has no limit, unlike a channel: push never blocks, and pop waits. Any goroutine may use it.
 type queue[T any] struct {
-	mu     sync.Mutex
-	more   sync.Cond
-	items  []T
-	closed bool
+	mu sync.Mutex
+	// changed is signaled when an item arrives or the queue is closed.
+	changed sync.Cond
+	items   []T
+	closed  bool
 }
 
 func newQueue[T any]() *queue[T] {
 	q := &queue[T]{}
-	q.more.L = &q.mu
+	q.changed.L = &q.mu
 	return q
 }
 
-// push returns false if the line is closed.
+// push adds an item at the end. It returns false if the queue is closed.
 func (q *queue[T]) push(item T) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return false
 	}
+
 	q.items = append(q.items, item)
-	q.more.Signal()
+	q.changed.Signal()
 	return true
 }
 
-// pop returns false if the line is closed and empty.
+// pop waits for an item and takes the oldest. It returns false if the queue is closed and empty.
 func (q *queue[T]) pop() (item T, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.items) == 0 {
-		if q.closed {
-			return item, false
-		}
-		q.more.Wait()
+	var zero T
+	if !q.awaitItems() {
+		return zero, false
 	}
-	var none T
-	item, q.items[0] = q.items[0], none
+
+	item = q.items[0]
+	q.items[0] = zero // The array must not keep the item from the garbage collector.
 	q.items = q.items[1:]
 	return item, true
 }
 
+// popAll waits for an item and takes all. It returns false if the queue is closed and empty.
 func (q *queue[T]) popAll() (items []T, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.items) == 0 {
-		if q.closed {
-			return nil, false
-		}
-		q.more.Wait()
+	if !q.awaitItems() {
+		return nil, false
 	}
-	items, q.items = q.items, nil
+
+	items = q.items
+	q.items = nil
 	return items, true
 }
 
-// close refuses new items. Those in the line can still be taken.
+// awaitItems waits until the queue has an item. It returns false if none will come. The caller holds mu.
+func (q *queue[T]) awaitItems() bool {
+	for len(q.items) == 0 {
+		if q.closed {
+			return false
+		}
+		q.changed.Wait()
+	}
+	return true
+}
+
+// close refuses new items. Those in the queue can still be taken.
 func (q *queue[T]) close() {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.closed = true
-	q.more.Broadcast()
-	q.mu.Unlock()
+	q.changed.Broadcast()
 }

@@ -1,5 +1,10 @@
 package raftlog
 
+// A node is set aside from its quorum, with a stored verdict, if the others reach another process at its address: it is
+// then taken for a copy of that member. This file has both ends of `yakt quorum readmit`, with which an operator ends
+// this one kind of verdict. Package contact decides whether it may end: a majority must reach this very process at its
+// address, and no member may object (docs/decisions/0015).
+
 import (
 	"context"
 	"errors"
@@ -21,6 +26,7 @@ func AskReadmit(c net.Conn, node int32) error {
 	if err != nil {
 		return err
 	}
+	// The request names no node, so a wrong address would readmit another one.
 	answering := selfOf(hello).ID
 	if answering != node {
 		return fmt.Errorf("node %d runs at that address; correct the id or the address", answering)
@@ -45,7 +51,7 @@ func AskReadmit(c net.Conn, node int32) error {
 // TakenForCopy reports whether this node has the one kind of Verdict that AskReadmit can end.
 func (l *Log) TakenForCopy() bool { return contact.IsCopyVerdict(l.Verdict()) }
 
-// answerReadmit answers the request of AskReadmit.
+// answerReadmit answers the request of AskReadmit. If package contact agrees, it calls EndVerdict.
 func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 	err := l.contacts.Readmit(ctx)
 	if err != nil {
@@ -54,22 +60,26 @@ func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 	return quorum.Reply{Outcome: quorum.Done}
 }
 
-// EndVerdict implements contact.Node.
+// EndVerdict implements contact.Node. It lets this node take part in its quorum again, if why is still its verdict.
 func (n contactNode) EndVerdict(why string) error {
+	l := n.log
+
 	// A second request must not erase a verdict that has followed the first one's end.
-	n.endingVerdict.Lock()
-	defer n.endingVerdict.Unlock()
-	if n.Verdict() != why {
+	l.endingVerdict.Lock()
+	defer l.endingVerdict.Unlock()
+	if l.Verdict() != why {
 		return errors.New("its verdict has just changed; try again")
 	}
 
-	err := n.store.SetValue(store.KeyVerdict, nil)
+	// The stored verdict goes first. No new one can be given before the next step, so this write erases none.
+	err := l.store.SetValue(store.KeyVerdict, nil)
 	if err != nil {
 		return err
 	}
-	n.verdict.Store(nil)
-	n.logger.Warn("raftlog: an operator has readmitted this node to its quorum", "verdict", why)
-	n.wakeWaiters()
-	n.wakeNotifier()
+	l.verdict.Store(nil)
+
+	l.logger.Warn("raftlog: an operator has readmitted this node to its quorum", "verdict", why)
+	l.wakeWaiters()
+	l.wakeNotifier()
 	return nil
 }

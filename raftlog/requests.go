@@ -1,5 +1,10 @@
 package raftlog
 
+// This file answers and sends the RPCs between controllers that are not raft's. Each has a connection of its own.
+// "Requests" are about the quorum: controllers send them to join it or to announce an address, and an operator's tools
+// to transfer leadership or to readmit a node. Package quorum decides about them, and this file who may send which.
+// "Questions" belong to other parts of a node, which bring their own handlers. protocol.go has the bytes of both.
+
 import (
 	"context"
 	"errors"
@@ -16,165 +21,97 @@ import (
 	"yakt/records"
 )
 
-// A connection about the quorum carries one request and one reply after the handshake. Strings are
-// a length byte and their bytes.
-//
-//	request:  version u8 = 1 │ kind u8 │ address
-//	  Bootstrap adds:          │ count u8 │ the listed voters, as ID@HOST:PORT and by id;
-//	                                        none from a standalone node
-//	reply:    version u8 = 1 │ outcome u8 │ why │ server id of the leader │ its address
-//	  Waiting adds:            │ the cluster id that the node was given, or empty
-//
-// A tool that only wants to identify the node closes the connection after the handshake.
-const requestVersion = 1
+// toolNodeID is the node id of a caller that names no server, such as an operator's tool.
+const toolNodeID = -1
 
-// requestTimeout bounds the time between the handshake and the request.
-const requestTimeout = 5 * time.Second
+// An Answerer reads the rest of a question and writes the answer. It must check what the sender may
+// ask, and may change the deadlines of the connection.
+type Answerer func(ctx context.Context, c net.Conn, from Sender)
 
-func appendRequest(b []byte, r quorum.Request) []byte {
-	b = link.AppendStrings(append(b, requestVersion, byte(r.Kind)), r.Address)
-	if r.Kind == quorum.Bootstrap {
-		b = link.AppendStrings(append(b, byte(len(r.Voters))), r.Voters...)
-	}
-	return b
-}
+// ServeQuestions returns the function for link.Listen of a node without a log. It closes the
+// connection of any request about the quorum.
+func ServeQuestions(all map[byte]Answerer) func(context.Context, net.Conn, link.Hello) {
+	return func(ctx context.Context, conn net.Conn, from link.Hello) {
+		kind, err := beginRequest(conn)
+		if err != nil {
+			return
+		}
 
-// beginRequest sets the deadlines of a connection, and reads the kind of its request.
-func beginRequest(c net.Conn) (kind byte, err error) {
-	now := time.Now()
-	err = errors.Join(c.SetReadDeadline(now.Add(requestTimeout)), c.SetWriteDeadline(now.Add(quorum.AskTimeout)))
-	if err != nil {
-		return 0, err
-	}
-	return readHead(c)
-}
-
-// readRequest reads what follows the kind.
-func readRequest(r io.Reader, kind byte) (req quorum.Request, err error) {
-	req.Kind = quorum.RequestKind(kind)
-	if req.Kind < quorum.MayJoin || req.Kind > quorum.Readmit {
-		return req, fmt.Errorf("request of an unknown kind %d", kind)
-	}
-	if err := link.ReadStrings(r, &req.Address); err != nil || req.Kind != quorum.Bootstrap {
-		return req, err
-	}
-	var count [1]byte
-	if _, err := io.ReadFull(r, count[:]); err != nil {
-		return req, err
-	}
-	req.Voters = make([]string, count[0])
-	for i := range req.Voters {
-		if err := link.ReadStrings(r, &req.Voters[i]); err != nil {
-			return req, err
+		answer := all[kind]
+		if answer != nil {
+			answer(ctx, conn, from.Sender)
 		}
 	}
-	return req, nil
 }
 
-func appendReply(b []byte, r quorum.Reply) []byte {
-	leader := ""
-	if r.Leader != (records.ReplicaKey{}) {
-		leader = r.Leader.String()
-	}
-	b = link.AppendStrings(append(b, requestVersion, byte(r.Outcome)), r.Why, leader, r.Address)
-	if r.Outcome == quorum.Waiting {
-		b = link.AppendStrings(b, r.Cluster)
-	}
-	return b
-}
-
-func readReply(r io.Reader) (reply quorum.Reply, err error) {
-	outcome, err := readHead(r)
+// serveRequest answers the request or question of another controller or a tool, after the handshake.
+func (l *Log) serveRequest(ctx context.Context, conn net.Conn, from link.Hello) {
+	kind, err := beginRequest(conn)
 	if err != nil {
-		return reply, err
+		l.logUnreadableRequest(from, err)
+		return
 	}
-	reply.Outcome = quorum.Outcome(outcome)
-	if reply.Outcome > quorum.Waiting {
-		return reply, fmt.Errorf("reply of an unknown kind %d", outcome)
-	}
-	var leader string
-	if err := link.ReadStrings(r, &reply.Why, &leader, &reply.Address); err != nil {
-		return reply, err
-	}
-	if leader != "" {
-		if reply.Leader, err = records.ParseReplicaKey(leader); err != nil {
-			return reply, err
-		}
-	}
-	if reply.Outcome == quorum.Waiting {
-		err = link.ReadStrings(r, &reply.Cluster)
-	}
-	return reply, err
-}
 
-func readHead(r io.Reader) (kind byte, err error) {
-	var head [2]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return 0, err
-	}
-	if head[0] != requestVersion {
-		return 0, fmt.Errorf("request of version %d; this program speaks version %d", head[0], requestVersion)
-	}
-	return head[1], nil
-}
-
-// selfOf returns the server that a handshake names. A tool has node id -1.
-func selfOf(h link.Hello) quorum.Self {
-	key, err := records.ParseReplicaKey(string(h.From))
-	if err != nil {
-		key = records.ReplicaKey{ID: -1}
-	}
-	return quorum.Self{Cluster: h.Cluster, ReplicaKey: key}
-}
-
-func helloOf(self quorum.Self) link.Hello {
-	return link.Hello{Cluster: self.Cluster, From: serverID(self.ReplicaKey)}
-}
-
-// serveRequest answers the request of another controller or a tool.
-func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
-	kind, err := beginRequest(c)
-	var req quorum.Request
-	switch answer := l.config.Questions[kind]; {
-	case err != nil:
+	answer := l.config.Questions[kind]
+	switch {
 	case answer != nil:
-		answer(ctx, c, from.Sender)
-		return
+		answer(ctx, conn, from.Sender)
 	case kind == originQuestion:
-		l.answerOrigin(ctx, c, from.Sender)
-		return
+		l.answerOrigin(ctx, conn, from.Sender)
 	case kind == contact.RPCKind:
-		l.contacts.ServeRPC(ctx, c, from)
-		return
+		l.contacts.ServeRPC(ctx, conn, from)
 	default:
-		req, err = readRequest(c, kind)
+		l.serveQuorumRequest(ctx, conn, from, kind)
 	}
-	if errors.Is(err, io.EOF) {
-		return // the caller only wanted to identify this node
-	}
+}
+
+// serveQuorumRequest reads the rest of a request about the quorum, and writes the reply.
+func (l *Log) serveQuorumRequest(ctx context.Context, conn net.Conn, from link.Hello, kind byte) {
+	req, err := readRequest(conn, kind)
 	if err != nil {
-		l.logger.Warn("raftlog: unreadable request", "from", string(from.From), "err", err)
+		l.logUnreadableRequest(from, err)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
-	var reply quorum.Reply
-	if why := whyDenied(from.Sender, req.Kind); why != "" {
-		reply = quorum.Reply{Outcome: quorum.Refused, Why: why}
-		if !isOperatorRequest(req.Kind) && errors.Is(from.Sender.Stranger, ErrUndecided) {
-			reply.Outcome = quorum.NotNow
-		}
-	} else if req.Kind == quorum.Readmit {
-		reply = l.answerReadmit(ctx)
-	} else {
-		reply = l.quorum.Answer(ctx, selfOf(from), req)
-	}
-	if reply.Outcome == quorum.Refused && req.Kind <= quorum.Moved {
+	reply := l.answerRequest(ctx, from, req)
+
+	// With the kinds up to Moved, a node asks for a place in the quorum or for a new address.
+	asksForAdmission := req.Kind <= quorum.Moved
+	if reply.Outcome == quorum.Refused && asksForAdmission {
 		l.logger.Warn("raftlog: refused a node", "node", string(from.From), "address", req.Address, "why", reply.Why)
 	}
-	if _, err := c.Write(appendReply(nil, reply)); err != nil {
+
+	if _, err := conn.Write(appendReply(nil, reply)); err != nil {
 		l.logger.Debug("raftlog: request not answered", "from", string(from.From), "err", err)
 	}
+}
+
+// logUnreadableRequest warns of a request that could not be read, unless the caller has merely hung up.
+func (l *Log) logUnreadableRequest(from link.Hello, err error) {
+	if errors.Is(err, io.EOF) {
+		return // The caller only wanted to identify this node.
+	}
+	l.logger.Warn("raftlog: unreadable request", "from", string(from.From), "err", err)
+}
+
+// answerRequest carries out a request if its sender may send it, and returns the reply.
+func (l *Log) answerRequest(ctx context.Context, from link.Hello, req quorum.Request) quorum.Reply {
+	why := whyDenied(from.Sender, req.Kind)
+	if why != "" {
+		// A refusal is final. A caller that may still be recognized as a controller is to try again instead.
+		mayBeRecognized := !isOperatorRequest(req.Kind) && errors.Is(from.Sender.Stranger, ErrUndecided)
+		if mayBeRecognized {
+			return quorum.Reply{Outcome: quorum.NotNow, Why: why}
+		}
+		return quorum.Reply{Outcome: quorum.Refused, Why: why}
+	}
+
+	if req.Kind == quorum.Readmit {
+		return l.answerReadmit(ctx)
+	}
+	return l.quorum.Answer(ctx, selfOf(from), req)
 }
 
 // isOperatorRequest reports whether operators send a request. All other requests belong to controllers.
@@ -191,47 +128,66 @@ func whyDenied(from Sender, kind quorum.RequestKind) string {
 	case isOperatorRequest(kind) && !from.Operator:
 		return "this requires the ALTER permission on the cluster"
 	case !isOperatorRequest(kind) && from.Stranger != nil:
+		// Stranger says why the sender is not a controller. Only those may join the quorum.
 		return from.Stranger.Error()
 	}
 	return ""
 }
 
-// Ask implements quorum.Network.
+// selfOf returns the server that a handshake names. A tool has toolNodeID.
+func selfOf(hello link.Hello) quorum.Self {
+	key, err := records.ParseReplicaKey(string(hello.From))
+	if err != nil {
+		key = records.ReplicaKey{ID: toolNodeID}
+	}
+	return quorum.Self{Cluster: hello.Cluster, ReplicaKey: key}
+}
+
+// helloOf returns the handshake in which a server names itself.
+func helloOf(self quorum.Self) link.Hello {
+	return link.Hello{Cluster: self.Cluster, From: serverID(self.ReplicaKey)}
+}
+
+// Ask implements quorum.Network. It dials an address, and sends the request that requestFor makes for the server there.
+// It returns the reply and that server. The error is quorum.ErrAbsent if no other node runs at the address.
 func (n localNode) Ask(ctx context.Context, address string, self quorum.Self,
-	request func(peer quorum.Self) (quorum.Request, error)) (quorum.Reply, quorum.Self, error) {
+	requestFor func(peer quorum.Self) (quorum.Request, error)) (quorum.Reply, quorum.Self, error) {
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
-	c, hello, err := n.log.conns.Ask(ctx, address, helloOf(self))
+
+	conn, hello, err := n.log.conns.Ask(ctx, address, helloOf(self))
 	if provesNodeAbsent(err) {
 		err = fmt.Errorf("%w: %w", quorum.ErrAbsent, err)
 	}
 	if err != nil {
 		return quorum.Reply{}, quorum.Self{}, err
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
+	defer conn.Close()
+	stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stopClosing()
+
 	peer := selfOf(hello)
-	req, err := request(peer)
+	req, err := requestFor(peer)
 	if err != nil {
 		return quorum.Reply{}, peer, err
 	}
-	reply, err := exchange(c, req)
+	reply, err := exchange(conn, req)
 	return reply, peer, err
 }
 
-// provesNodeAbsent reports whether a failed connection shows that no other node runs at the address.
+// provesNodeAbsent reports whether a failed dial shows that no other node runs at the address: the port is closed, the
+// address leads to this very node, or the name does not exist. A timeout shows nothing.
 func provesNodeAbsent(err error) bool {
-	const refusedOnWindows = syscall.Errno(10061)
-	var name *net.DNSError
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) ||
-		errors.Is(err, link.ErrItself) || errors.As(err, &name) && name.IsNotFound
-}
-
-func exchange(c net.Conn, req quorum.Request) (quorum.Reply, error) {
-	if _, err := c.Write(appendRequest(nil, req)); err != nil {
-		return quorum.Reply{}, err
+	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
+	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
+		return true
 	}
-	return readReply(c)
+	if errors.Is(err, link.ErrItself) {
+		return true
+	}
+
+	var dnsErr *net.DNSError
+	return errors.As(err, &dnsErr) && dnsErr.IsNotFound
 }
 
 // Identity is the node that runs on a data directory.
@@ -247,66 +203,49 @@ func Identify(c net.Conn) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
+
 	key, err := records.ParseReplicaKey(string(hello.From))
-	return Identity{hello.Cluster, key}, err
+	return Identity{ClusterID: hello.Cluster, ReplicaKey: key}, err
 }
 
 // Transfer is the result of AskTransfer.
 type Transfer struct {
-	Done    bool   // Leader leads now
-	Leader  int32  // if not Done: the node to ask instead, or -1 for the reason in Why
-	Address string // of the leader
-	Why     string
+	// Done says that the transfer has succeeded.
+	Done bool
+	// Leader is the node that leads now. Without Done it is the node to ask instead, or -1 if Why has the reason.
+	Leader int32
+	// Address is the host:port of that node.
+	Address string
+	// Why is the reason why the transfer was not done.
+	Why string
 }
 
 // AskTransfer asks the node at the other end of a new connection to let another voter lead. to is a
 // node id, or -1 for the voter with the most entries. No Kafka API does this.
 func AskTransfer(c net.Conn, to int32) (Transfer, error) {
-	t := Transfer{Leader: -1}
+	result := Transfer{Leader: noLeader}
 	if _, err := link.Greet(c, link.Hello{}); err != nil {
-		return t, err
+		return result, err
 	}
+
+	// This kind of request has the node id of the next leader in the place of an address.
 	req := quorum.Request{Kind: quorum.Transfer}
 	if to >= 0 {
 		req.Address = strconv.Itoa(int(to))
 	}
 	if err := c.SetDeadline(time.Now().Add(quorum.AskTimeout)); err != nil {
-		return t, err
+		return result, err
 	}
 	reply, err := exchange(c, req)
 	if err != nil {
-		return t, err
+		return result, err
 	}
-	t.Done, t.Why, t.Address = reply.Outcome == quorum.Done, reply.Why, reply.Address
-	if reply.Leader != (records.ReplicaKey{}) {
-		t.Leader = reply.Leader.ID
+
+	result.Done = reply.Outcome == quorum.Done
+	result.Why = reply.Why
+	result.Address = reply.Address
+	if namesLeader(reply) {
+		result.Leader = reply.Leader.ID
 	}
-	return t, nil
-}
-
-// Other parts of a node can ask their peers questions of their own, with the authentication of the
-// connections between controllers. After the handshake, a question begins like a request:
-//
-//	version u8 = 1 │ kind u8, 128 or more │ anything
-//
-// A node that does not know the kind closes the connection.
-
-// An Answerer reads the rest of a question and writes the answer. It must check what the sender may
-// ask, and may change the deadlines of the connection.
-type Answerer func(ctx context.Context, c net.Conn, from Sender)
-
-// BeginQuestion writes the beginning of a question, after link.Greet.
-func BeginQuestion(c net.Conn, kind byte) error {
-	_, err := c.Write([]byte{requestVersion, kind})
-	return err
-}
-
-// ServeQuestions returns the function for link.Listen of a node without a log. It closes the
-// connection of any request about the quorum.
-func ServeQuestions(all map[byte]Answerer) func(context.Context, net.Conn, link.Hello) {
-	return func(ctx context.Context, c net.Conn, from link.Hello) {
-		if kind, err := beginRequest(c); err == nil && all[kind] != nil {
-			all[kind](ctx, c, from.Sender)
-		}
-	}
+	return result, nil
 }

@@ -1,0 +1,186 @@
+package raftlog
+
+// This file stops a log: in order with Close, or at once after a failure. In both cases each caller must get an
+// answer, although raft forgets the calls in its queues when it stops.
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// stopTimeout is how long a leader that stops waits for a silent majority. raft itself waits for
+	// LeaderTimeout, which may be minutes.
+	stopTimeout = 5 * time.Second
+	// majoritySilentAfter is the time without a confirmation after which that majority counts as silent.
+	majoritySilentAfter = stopTimeout / 2
+
+	// nextLeaderAckTimeout is how long a node that has resigned stays for an entry of the next leader.
+	nextLeaderAckTimeout = leaderContactWindow / 2
+	// nextLeaderPollInterval is how often it looks whether it has acknowledged one.
+	nextLeaderPollInterval = time.Millisecond
+)
+
+// Close transfers leadership if another voter can take it, settles all proposals, stops raft and
+// closes the directory. Call nothing after it.
+func (l *Log) Close() error {
+	l.closeOnce.Do(func() { l.closeErr = l.stopInOrder() })
+	return l.closeErr
+}
+
+// stopInOrder does the work of Close.
+func (l *Log) stopInOrder() error {
+	watchdog := time.AfterFunc(stopTimeout, l.abandonWithoutMajority)
+	defer watchdog.Stop()
+
+	l.resign()
+	l.awaitAckToNextLeader()
+
+	// raft forgets its queues when it stops, and a caller would wait forever. So all proposals
+	// are settled first.
+	l.proposals.close()
+
+	// The goroutines end, and the calls that they have made get their answers while raft still runs.
+	close(l.closing)
+	l.cancel(ErrClosed)
+	l.awaitPendingFutures()
+	l.abortWaits()
+	l.running.Wait()
+	l.wakeWaiters()
+
+	// The stored commit index tells the next start which entries no leader may replace.
+	raftErr := l.closeRaft()
+	syncErr := l.store.SyncCommitted()
+	directoryErr := l.closeDirectory()
+	return errors.Join(raftErr, syncErr, directoryErr)
+}
+
+// Resign lets another voter lead, if one can. It returns when the next leader is known, or the
+// transfer has failed. Close does it too; a server calls it before it stops serving requests.
+func (l *Log) Resign() {
+	watchdog := time.AfterFunc(stopTimeout, l.abandonWithoutMajority)
+	defer watchdog.Stop()
+
+	l.resign()
+}
+
+// resign lets another voter lead. After the last entry of a hand-back to Apache's controllers there is nothing to
+// lead, so the leader only stays until the followers that answer have that entry.
+func (l *Log) resign() {
+	handBackIndex := l.handBack.index.Load()
+	if handBackIndex != 0 {
+		l.lingerAfterHandBack(handBackIndex)
+		return
+	}
+
+	_, leads := l.Leading()
+	l.resigned.Store(leads)
+	l.quorum.Resign()
+}
+
+// awaitAckToNextLeader lets a node that has resigned stay until it has acknowledged an entry of the next leader.
+// The node may come back at another address. A leader then admits it only if it knows how far the node's log was,
+// because an outdated copy of the directory has the same ids (docs/decisions/0015).
+func (l *Log) awaitAckToNextLeader() {
+	// storedAt is when this node was first seen to have an entry of the next leader.
+	var storedAt time.Time
+
+	start := time.Now()
+	for l.resigned.Load() && time.Since(start) < nextLeaderAckTimeout {
+		_, lastTerm := localNode{l}.LastEntry()
+		leader, epoch := l.Leader()
+
+		switch {
+		case leader < 0, leader == l.self.ID:
+			return // No other leader is known.
+		case lastTerm != uint64(epoch):
+			// No entry of that leader has arrived yet.
+		case storedAt.IsZero():
+			storedAt = time.Now()
+		case l.raft.LastContact().After(storedAt):
+			return // The leader's next request shows that the acknowledgment has left.
+		}
+
+		<-time.After(nextLeaderPollInterval)
+	}
+}
+
+// abandonWithoutMajority ends the waits of a leader whose majority is silent, so that it can stop. A slow disk does
+// not count as silence.
+func (l *Log) abandonWithoutMajority() {
+	// With such a timeout raft steps down in time, and answers all futures.
+	if l.config.LeaderTimeout <= stopTimeout {
+		return
+	}
+
+	_, leads := l.Leading()
+	if leads && !l.Confirmed(majoritySilentAfter) {
+		l.abortWaits()
+	}
+}
+
+// fail stops the log for good, and calls Config.Fatal. It is called once, for the first failed write or damaged entry,
+// or for an entry which shows that the quorum has another log. raft stops there.
+func (l *Log) fail(err error) {
+	l.logger.Error("raftlog: the log has failed", "err", err)
+	l.abortWaits()
+	l.cancel(ErrClosed)
+	l.shutdown()
+	go l.config.Fatal(err)
+}
+
+// abortWaits ends all present and later waits for raft with ErrClosed.
+func (l *Log) abortWaits() {
+	l.abortWaitsOnce.Do(func() { close(l.waitsAborted) })
+}
+
+// shutdown tells raft to stop, and returns a future that waits for that. raft returns such a future only from its
+// first Shutdown, so it is kept.
+func (l *Log) shutdown() raft.Future {
+	l.shutdownOnce.Do(func() { l.shutdownFuture = l.raft.Shutdown() })
+	return l.shutdownFuture
+}
+
+// stopped reports whether raft takes nothing more.
+func (l *Log) stopped() bool {
+	select {
+	case <-l.waitsAborted:
+		return true
+	case <-l.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// closeRaft stops raft and ends all connections, as far as Open has got with them.
+func (l *Log) closeRaft() error {
+	var err error
+	if l.raft != nil {
+		err = l.shutdown().Error()
+	}
+
+	// The transport closes the connections, and those close the listener. So only the outermost one is closed here.
+	switch {
+	case l.transport != nil:
+		return errors.Join(err, l.transport.Close())
+	case l.conns != nil:
+		return l.conns.Close()
+	default:
+		return l.config.closeListener()
+	}
+}
+
+// closeDirectory closes the database and unlocks the directory, as far as Open has got with them.
+func (l *Log) closeDirectory() error {
+	var err error
+	if l.store != nil {
+		err = l.store.Close()
+	}
+	if l.lock != nil {
+		err = errors.Join(err, l.lock.Close())
+	}
+	return err
+}

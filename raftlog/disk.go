@@ -1,0 +1,169 @@
+package raftlog
+
+// This file watches the free space of the disk, because a write that fails would end the process. There are two limits:
+//
+//   - Below Config.MinFreeBytes, the "reserve", the disk is low. The controller then refuses the changes of users, and
+//     keeps the rest for what brokers need, such as the fencing of a dead one.
+//   - Below a small part of that, the disk is full, and Append refuses all changes.
+//
+// In both cases a leader hands its leadership to another voter, which may have more room.
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// criticalFraction says at which part of the reserve the disk is full: a sixteenth.
+	criticalFraction = 16
+	// checkFraction says which part of a limit may be written before the disk is checked again: a quarter.
+	checkFraction = 4
+	// hysteresisFraction says by which part of a limit the free space must exceed it before the disk is no longer low
+	// or full: an eighth. That avoids frequent changes at the limit.
+	hysteresisFraction = 8
+
+	// diskTransferInterval is the time between two transfers of leadership from a low disk. The disks
+	// of all voters may be as low, and each new leader renews all sessions. With constant transfers, no
+	// dead broker would be fenced. A voter that says that it has room gets leadership sooner, see package contact.
+	diskTransferInterval = 5 * time.Minute
+)
+
+// diskState is what the last check of the disk has found, and what decides about the next one.
+type diskState struct {
+	// freeBytes is the free space at the last check. It is nil while that is unknown.
+	freeBytes atomic.Pointer[uint64]
+	// low is set while only the reserve is free.
+	low atomic.Bool
+	// full is set while the reserve is used up too.
+	full atomic.Bool
+
+	// bytesSinceCheck counts the bytes that were applied since the last check.
+	bytesSinceCheck atomic.Int64
+	// checkDue has a token while those bytes call for a check.
+	checkDue chan struct{}
+	// lastTransfer is when this node last gave its leadership away for lack of space. Only checkDisk uses it.
+	lastTransfer time.Time
+}
+
+// Full reports whether the disk is nearly full: less than Config.MinFreeBytes are free. The caller
+// should keep that reserve for the changes that brokers need. Append refuses batches once the
+// reserve is used up.
+func (l *Log) Full() bool { return l.disk.low.Load() }
+
+// FreeBytes returns the free space of the disk at the last check, if it is known.
+func (l *Log) FreeBytes() (uint64, bool) {
+	free := l.disk.freeBytes.Load()
+	if free == nil {
+		return 0, false
+	}
+	return *free, true
+}
+
+// criticalFreeBytes returns the free bytes below which the reserve counts as used up. The database needs them
+// for its own files, and a failed write would end the process.
+func (l *Log) criticalFreeBytes() int64 { return l.config.MinFreeBytes / criticalFraction }
+
+// noteDiskUse counts applied bytes, and asks for a check of the disk once they are many compared to the next limit.
+// Otherwise fast writes could use all the space below that limit between two regular checks.
+func (l *Log) noteDiskUse(bytes int64) {
+	nextLimit := l.config.MinFreeBytes
+	if l.disk.low.Load() {
+		nextLimit = l.criticalFreeBytes()
+	}
+	if nextLimit <= 0 {
+		return
+	}
+
+	sinceCheck := l.disk.bytesSinceCheck.Add(bytes)
+	if sinceCheck >= nextLimit/checkFraction {
+		signal(l.disk.checkDue)
+	}
+}
+
+// checkRoomForSnapshot returns an error if a snapshot would take the last bytes away from the log.
+func (l *Log) checkRoomForSnapshot() error {
+	// The next snapshot will be about as large as the last one. The first one is estimated by the log.
+	estimatedSize := l.schedule.bytesSinceLast.Load()
+	if newest, ok := l.snapshots.Newest(); ok {
+		estimatedSize = newest.Row.Size
+	}
+
+	free, known := l.FreeBytes()
+	if known && free < uint64(estimatedSize+l.criticalFreeBytes()) {
+		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, estimatedSize)
+	}
+	return nil
+}
+
+// checkDisk notices a low or full disk and transfers leadership, as long as the disk still works.
+func (l *Log) checkDisk() {
+	if l.config.MinFreeBytes <= 0 {
+		return
+	}
+
+	l.disk.bytesSinceCheck.Store(0)
+	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	if err != nil {
+		if !errors.Is(err, vfs.ErrUnsupported) {
+			l.logger.Warn("raftlog: cannot read the free disk space", "dir", l.config.Dir, "err", err)
+		}
+		return
+	}
+	low, full := l.storeFreeBytes(usage.AvailBytes)
+
+	// A leader with a full disk can commit nothing, so it does not wait for the interval.
+	transferDue := full || (low && time.Since(l.disk.lastTransfer) >= diskTransferInterval)
+	if transferDue {
+		l.transferForSpace()
+	}
+}
+
+// storeFreeBytes takes the result of a check. It decides whether the disk is low or full now, and logs a change.
+func (l *Log) storeFreeBytes(free uint64) (low, full bool) {
+	l.disk.freeBytes.Store(&free)
+	low, wasLow := updateBelowLimit(&l.disk.low, free, l.config.MinFreeBytes)
+	full, wasFull := updateBelowLimit(&l.disk.full, free, l.criticalFreeBytes())
+
+	onlyLow := low && !full
+	wasOnlyLow := wasLow && !wasFull
+	logger := l.logger.With("dir", l.config.Dir, "free", free)
+	switch {
+	case full && !wasFull:
+		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.criticalFreeBytes())
+	case onlyLow && !wasOnlyLow:
+		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes)
+	case !low && wasLow:
+		logger.Info("raftlog: disk has free space again; accepting all changes")
+	}
+	return low, full
+}
+
+// updateBelowLimit sets a flag to whether the free bytes are below a limit, and returns its new and its former value.
+// A flag that is set is cleared only well above the limit.
+func updateBelowLimit(flag *atomic.Bool, free uint64, limit int64) (isBelow, wasBelow bool) {
+	if flag.Load() {
+		limit += limit / hysteresisFraction
+	}
+
+	isBelow = free < uint64(limit)
+	wasBelow = flag.Swap(isBelow)
+	return isBelow, wasBelow
+}
+
+// transferForSpace lets another voter lead, if this node leads and there is one.
+func (l *Log) transferForSpace() {
+	_, leads := l.Leading()
+	if !leads || l.quorum.OnlyVoter() {
+		return
+	}
+
+	if err := l.quorum.TransferToBest(); err != nil {
+		l.logger.Warn("raftlog: cannot transfer leadership from a full disk", "err", err)
+		return
+	}
+	l.disk.lastTransfer = time.Now()
+}

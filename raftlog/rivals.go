@@ -1,0 +1,110 @@
+package raftlog
+
+// A restore, a recovery or a migration by hand leaves a node as the only voter of its log. If an operator does that on
+// several hosts, each node would lead a cluster of its own. So before its first election such a node asks the
+// controllers in its settings, its possible "rivals". All but one of them are set aside, and take no part from then on.
+// A node that a broker has used does not give way.
+//
+// Package contact decides that. This file finds out whether the node has to ask, and whether a broker has used it. See
+// docs/decisions/0034-voters-compare-their-logs.md.
+
+import (
+	"fmt"
+
+	"yakt/raftlog/internal/contact"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+// listenAndResolveRestore begins to accept connections. A restored node that has never led then waits until it has
+// agreed with its rivals.
+func (l *Log) listenAndResolveRestore() error {
+	mustResolve, err := l.rankRestoredLog()
+	if err != nil {
+		return err
+	}
+	if !mustResolve {
+		l.listen(l.hello())
+		return nil
+	}
+
+	// The first caller must already get this node's rank.
+	l.contacts.MarkUndecided(*l.restoreRank)
+	l.listen(l.hello())
+
+	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
+	defer l.config.Awaits("")
+	return l.contacts.ResolveRestoreConflict(l.config.Context)
+}
+
+// rankRestoredLog sets Log.restoreRank if this node was restored and may have rivals. It reports whether such a node
+// has yet to hold its first election.
+func (l *Log) rankRestoredLog() (beforeFirstElection bool, err error) {
+	if !l.mayHaveRivals() {
+		return false, nil
+	}
+
+	origin, err := l.origin()
+	if err != nil {
+		return false, fmt.Errorf("raftlog: find the origin of the log: %w", err)
+	}
+	wasRestored := origin.Epoch > 0
+	if !wasRestored {
+		return false, nil
+	}
+
+	// origin.Offset is where the restored log ended, and origin.Epoch the term that the restore has left. An election
+	// would have raised it.
+	l.restoreRank = &contact.RestoreRank{Offset: origin.Offset, ID: serverID(l.self)}
+	return origin.Epoch == l.termAtOpen, nil
+}
+
+// mayHaveRivals is false if it is certain, without a look into the log, that this node need not ask.
+func (l *Log) mayHaveRivals() bool {
+	if len(l.config.Peers) == 0 {
+		return false
+	}
+	// A restore raises the term by at least this much.
+	if l.termAtOpen < records.RestoredGap {
+		return false
+	}
+	// A take-over from Apache's controllers has listed its voters, and has agreed with them on the log.
+	if l.identity.Listed != "" {
+		return false
+	}
+	// A node that is set aside takes no part anyway.
+	return l.Verdict() == ""
+}
+
+// usedByBroker reports whether a broker has used this node. Registrations that came with a restored log do not count.
+func (n contactNode) usedByBroker() bool {
+	l := n.log
+	if l.usedByBroker.Load() {
+		return true
+	}
+	if l.config.HasBrokers == nil {
+		return false
+	}
+
+	var sinceOffset int64
+	if l.restoreRank != nil {
+		sinceOffset = l.restoreRank.Offset
+	}
+	return l.config.HasBrokers(sinceOffset)
+}
+
+// MarkInUse implements contact.Node. It stores that a broker has used this node, so that the node does not give way to
+// a rival after a restart at which its brokers are down too. The value is the directory id, so a recovery ends it.
+func (n contactNode) MarkInUse() {
+	l := n.log
+	wasMarked := l.usedByBroker.Swap(true)
+	if !wasMarked {
+		_ = l.store.SetValue(store.KeyInUse, []byte(l.self.DirectoryID.String())) // A failure ends the process.
+	}
+}
+
+// loadUsedByBroker reads what MarkInUse has stored.
+func (l *Log) loadUsedByBroker() {
+	usedDirectory, _ := l.store.Value(store.KeyInUse) // Open's next read reports a damaged store.
+	l.usedByBroker.Store(string(usedDirectory) == l.self.DirectoryID.String())
+}

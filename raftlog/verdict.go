@@ -1,0 +1,76 @@
+package raftlog
+
+// This file sets a node aside. That happens if its log differs from the quorum's, if it runs on a copy of a member's
+// directory, or if another restored node has won against it. The reason is the "verdict". The node then keeps its data
+// as it is, because the majority may be the damaged side, and this log the only one with some changes. An operator
+// decides. See docs/decisions/0034-voters-compare-their-logs.md.
+//
+// The verdict is stored behind the directory id, as one string. `yakt quorum recover` gives the directory a new id, and
+// so ends it.
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"yakt/raftlog/store"
+)
+
+// Verdict returns why the directory of this node must be set aside, or nothing. Such a node does not
+// lead, vote or replicate, and it takes no snapshot, so its log stays as it is.
+func (l *Log) Verdict() string {
+	why := l.verdict.Load()
+	if why == nil {
+		return ""
+	}
+	return *why
+}
+
+// Verdict implements contact.Node.
+func (n contactNode) Verdict() string { return n.log.Verdict() }
+
+// SetAside implements contact.Node.
+func (n contactNode) SetAside(why string) { n.log.setAside(why) }
+
+// setAside ends this node's part in the quorum, also after a restart. It does nothing if there is a verdict already.
+func (l *Log) setAside(why string) {
+	isFirst := l.adoptVerdict(why)
+	if !isFirst {
+		return
+	}
+
+	// raft's connections end, and those who wait learn that this node no longer names a leader.
+	l.conns.HangUp()
+	l.wakeWaiters()
+	l.wakeNotifier()
+
+	stored := l.self.DirectoryID.String() + why
+	_ = l.store.SetValue(store.KeyVerdict, []byte(stored)) // A failure ends the process.
+}
+
+// loadVerdict adopts the verdict that setAside has stored, unless a recovery has ended it.
+func (l *Log) loadVerdict() error {
+	stored, err := l.store.Value(store.KeyVerdict)
+	why, isForThisDirectory := strings.CutPrefix(string(stored), l.self.DirectoryID.String())
+	if isForThisDirectory {
+		l.adoptVerdict(why)
+	}
+
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// adoptVerdict makes a verdict count in this process, and logs it. It returns false if there is one already, which
+// then stays.
+func (l *Log) adoptVerdict(why string) bool {
+	isFirst := l.verdict.CompareAndSwap(nil, &why)
+	if !isFirst {
+		return false
+	}
+
+	advice := fmt.Sprintf("see CONTROLLER_SET_ASIDE in docs/health.md, and never delete %s", l.config.Dir)
+	l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice", advice)
+	return true
+}
