@@ -1,5 +1,12 @@
 package httpapi
 
+// This file authenticates requests. On a listener with SASL, each request carries its own credentials: a password
+// (RFC 7617) or a bearer token (RFC 6750). Only health checks and other controllers need none. On any other listener
+// the connection decides who the sender is.
+//
+// The credentials never get past this file. If a request is forwarded to the leader, only the name of its principal
+// goes with it.
+
 import (
 	"context"
 	"errors"
@@ -11,10 +18,6 @@ import (
 
 	"yakt/controller/access"
 )
-
-// On a listener with SASL, each request carries its own credentials (RFC 7617, RFC 6750). Only
-// health checks and other controllers need none. The credentials never get past this file. If a
-// request is forwarded, the name of its principal goes with it.
 
 // Logins checks the credentials of the requests on one connection. A function is nil if the
 // listener does not accept such credentials. The client may try again unless the error is
@@ -35,22 +38,27 @@ type WrongCredentials struct{ Err error }
 func (w WrongCredentials) Error() string { return w.Err.Error() }
 
 const (
+	// authorizationHeader is the header that carries the credentials.
 	authorizationHeader = "Authorization"
-	// refusalDelay slows down a client that guesses passwords.
+	// refusalDelay is the pause before wrong credentials are refused. It slows down a client that guesses passwords.
 	refusalDelay = 100 * time.Millisecond
-	// authTimeout limits the wait while others authenticate.
+	// authTimeout limits the time for one check of credentials, which may have to wait for those of other clients.
 	authTimeout = 10 * time.Second
 )
 
-// requireAuthentication passes on the requests whose sender is known. It adds the principal to the others,
-// or refuses them.
+// requireAuthentication passes a request on only if its sender is known, or if its path is public. Where the
+// connection has not proved the sender, it checks the request's credentials and records the principal in its context.
 func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		logins := senderOf(r).Logins
 		public := isPublic(r.URL.Path)
-		// This comes first, because the node may catch up during authentication.
-		outdated := !public && s.config.Outdated != nil && s.config.Outdated()
-		if logins != nil && !public {
+		needsLogin := logins != nil && !public
+
+		// This is read first, because the node may catch up during the authentication. Credentials that were
+		// checked against old users would then pass for current ones.
+		outdated := !public && s.isOutdated()
+
+		if needsLogin {
 			principal, err := s.authenticate(r, logins)
 			if err != nil {
 				logins.addChallenges(w.Header())
@@ -58,15 +66,19 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 					"This node cannot authenticate requests right now. Ask another node of the quorum, or retry in a moment."))
 				return
 			}
+
 			ctx := context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal})
-			r = r.WithContext(context.WithValue(ctx, loginRecheckKey{}, s.newLoginRecheck(r, logins)))
+			ctx = context.WithValue(ctx, loginRecheckKey{}, s.newLoginRecheck(r, logins))
+			r = r.WithContext(ctx)
 		}
-		if outdated && s.needsCurrentACLs(r, logins != nil) {
+
+		if outdated && s.needsCurrentACLs(r, needsLogin) {
 			writeProblem(w, newProblem(http.StatusServiceUnavailable,
 				"This node may lack the newest users and ACLs. Ask another node of the quorum, or retry in a moment."))
 			return
 		}
-		r.Header.Del(authorizationHeader)
+
+		r.Header.Del(authorizationHeader) // Otherwise a forwarded request would take the credentials along.
 		next.ServeHTTP(w, r)
 	})
 }
@@ -74,53 +86,60 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 // isPublic reports whether a path needs no credentials.
 func isPublic(path string) bool { return path == livezPath || path == readyzPath }
 
-// loginRecheckKey is the key of the result of loginAgain in the context of a request.
+// isOutdated reports whether the users and ACLs of this node may be long out of date.
+func (s *Server) isOutdated() bool { return s.config.Outdated != nil && s.config.Outdated() }
+
+// onlyReads reports whether the method of a request is one that changes nothing.
+func onlyReads(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
+
+// needsCurrentACLs reports whether a node with outdated users and ACLs has to refuse a request. loggedIn says that
+// this node has checked the request's credentials.
+func (s *Server) needsCurrentACLs(r *http.Request, loggedIn bool) bool {
+	// Operators need the metrics and the web page most while the quorum has no leader.
+	if r.URL.Path == metricsPath || isPage(r.URL.Path) {
+		return false
+	}
+
+	// The leader believes the principal of a forwarded change, so a deleted user must not get that far.
+	if loggedIn && !onlyReads(r) {
+		return true
+	}
+
+	// An old ACL may grant what has been revoked since. That cannot matter for a sender that needs no ACL.
+	sender := senderOf(r)
+	trusted := s.config.Authorizer.Trusts(access.Caller{Principal: sender.Principal, Internal: sender.Controller})
+	return !trusted
+}
+
+// loginRecheckKey is the key under which the context of a request has the result of newLoginRecheck.
 type loginRecheckKey struct{}
 
-// newLoginRecheck returns a function that fails once the credentials of a request are no longer valid.
+// newLoginRecheck returns a function that fails once the credentials of a request are no longer valid. A stream of
+// events calls it from time to time, so that it does not outlive them.
 func (s *Server) newLoginRecheck(r *http.Request, logins *Logins) func() error {
-	again := r.WithContext(r.Context())
-	again.Header = http.Header{authorizationHeader: r.Header[authorizationHeader]}
+	// The copy gets a header of its own, because the credentials are about to be deleted from the original one.
+	saved := r.WithContext(r.Context())
+	saved.Header = http.Header{authorizationHeader: r.Header[authorizationHeader]}
 	return func() error {
-		_, err := s.authenticate(again, logins)
+		_, err := s.authenticate(saved, logins)
 		return err
 	}
 }
 
-// needsCurrentACLs reports whether an outdated node has to refuse a request. The leader believes
-// the principal of a forwarded change, so a deleted user must not get that far.
-func (s *Server) needsCurrentACLs(r *http.Request, authenticated bool) bool {
-	if r.URL.Path == metricsPath || isPage(r.URL.Path) {
-		return false // operators need both most while the quorum has no leader
-	}
-	from := senderOf(r)
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return authenticated && !reads ||
-		!s.config.Authorizer.Trusts(access.Caller{Principal: from.Principal, Internal: from.Controller})
-}
-
-// authenticate returns the principal of a request. An error is a problem unless the client may try
-// again.
-func (s *Server) authenticate(r *http.Request, logins *Logins) (principal string, err error) {
+// authenticate returns the principal of a request's credentials. The error is a *problem if they are refused. Any
+// other error means that they could not be checked, and that the client may try again.
+func (s *Server) authenticate(r *http.Request, logins *Logins) (string, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
-	name, password, isBasic := r.BasicAuth()
-	scheme, token, _ := strings.Cut(r.Header.Get(authorizationHeader), " ")
-	switch {
-	case logins.Cleartext && (isBasic || logins.Token == nil):
-		return "", newProblem(http.StatusForbidden, "Others could read a password on this connection. "+
-			"Use TLS, or set yakt.allow.cleartext.passwords=true on this node.")
-	case isBasic && logins.Password != nil:
-		principal, err = logins.Password(ctx, name, password)
-	case strings.EqualFold(scheme, "Bearer") && logins.Token != nil:
-		principal, err = logins.Token(ctx, strings.TrimSpace(token))
-	default:
-		return "", unauthorized("This request has no credentials. " + logins.advice())
-	}
+
+	principal, err := logins.checkCredentials(ctx, r)
 	var wrong WrongCredentials
 	if !errors.As(err, &wrong) {
 		return principal, err
 	}
+
 	s.config.Logger.Warn("authentication failed", "peer", r.RemoteAddr, "err", err)
 	select {
 	case <-time.After(refusalDelay):
@@ -130,12 +149,39 @@ func (s *Server) authenticate(r *http.Request, logins *Logins) (principal string
 	return "", unauthorized("Authentication failed: " + reason + ". " + logins.advice())
 }
 
+// checkCredentials passes the credentials of a request to the function for their kind. It returns a *problem if the
+// request has none that this connection accepts.
+func (l *Logins) checkCredentials(ctx context.Context, r *http.Request) (principal string, err error) {
+	name, password, hasPassword := r.BasicAuth()
+	scheme, token, _ := strings.Cut(r.Header.Get(authorizationHeader), " ")
+	hasToken := strings.EqualFold(scheme, "Bearer")
+
+	// Without tokens a password is the only way in, so the client learns of the obstacle before it sends one.
+	dependsOnPassword := hasPassword || l.Token == nil
+
+	switch {
+	case l.Cleartext && dependsOnPassword:
+		return "", newProblem(http.StatusForbidden, "Others could read a password on this connection. "+
+			"Use TLS, or set yakt.allow.cleartext.passwords=true on this node.")
+	case hasPassword && l.Password != nil:
+		return l.Password(ctx, name, password)
+	case hasToken && l.Token != nil:
+		return l.Token(ctx, strings.TrimSpace(token))
+	default:
+		return "", unauthorized("This request has no credentials. " + l.advice())
+	}
+}
+
+// unauthorized returns the response to missing or wrong credentials, with the status 401.
 func unauthorized(detail string) *problem { return kafkaProblem(kerr.SaslAuthenticationFailed, detail) }
 
-// advice tells a client how to authenticate.
+// acceptsPasswords reports whether a client can log in with a password on this connection.
+func (l *Logins) acceptsPasswords() bool { return l.Password != nil && !l.Cleartext }
+
+// advice returns a sentence that tells a client how to authenticate.
 func (l *Logins) advice() string {
 	var ways []string
-	if l.Password != nil && !l.Cleartext {
+	if l.acceptsPasswords() {
 		ways = append(ways, "a user and a password (curl -u USER)")
 	}
 	if l.Token != nil {
@@ -144,12 +190,12 @@ func (l *Logins) advice() string {
 	return "Send " + strings.Join(ways, " or ") + "."
 }
 
-// addChallenges names the accepted schemes.
-func (l *Logins) addChallenges(h http.Header) {
-	if l.Password != nil && !l.Cleartext {
-		h.Add("WWW-Authenticate", `Basic realm="YAKt", charset="UTF-8"`)
+// addChallenges names the accepted kinds of credentials in the header of a response.
+func (l *Logins) addChallenges(header http.Header) {
+	if l.acceptsPasswords() {
+		header.Add("WWW-Authenticate", `Basic realm="YAKt", charset="UTF-8"`)
 	}
 	if l.Token != nil {
-		h.Add("WWW-Authenticate", `Bearer realm="YAKt"`)
+		header.Add("WWW-Authenticate", `Bearer realm="YAKt"`)
 	}
 }

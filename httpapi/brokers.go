@@ -1,5 +1,11 @@
 package httpapi
 
+// This file has the handlers of the routes for brokers outside /v1; classic.go lists their paths. They show a broker's
+// registration with the fields of Kafka's RegisterBrokerRecord, and let an operator change it by hand.
+//
+// The controller checks the permissions for the changes. The offset in the response to a change is the first one at
+// which a node's metadata contains it.
+
 import (
 	"encoding/json"
 	"fmt"
@@ -14,6 +20,7 @@ import (
 	"yakt/records"
 )
 
+// brokerJSON is the registration of a broker.
 type brokerJSON struct {
 	BrokerID             int32          `json:"brokerId"`
 	BrokerEpoch          int64          `json:"brokerEpoch"`
@@ -27,6 +34,7 @@ type brokerJSON struct {
 	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Null if unknown."`
 }
 
+// endpointJSON is one listener of a broker or a controller, with Kafka's number for its security protocol.
 type endpointJSON struct {
 	Name             string `json:"name"`
 	Host             string `json:"host"`
@@ -34,6 +42,7 @@ type endpointJSON struct {
 	SecurityProtocol int16  `json:"securityProtocol"`
 }
 
+// featureRange has the versions of a feature that a broker or a controller supports.
 type featureRange struct {
 	Name                string `json:"name"`
 	MinSupportedVersion int16  `json:"minSupportedVersion"`
@@ -55,29 +64,36 @@ func toBroker(b *image.Broker) brokerJSON {
 	}
 }
 
-func toEndpoints(list []records.Endpoint) []endpointJSON {
-	j := []endpointJSON{}
-	for _, e := range list {
-		j = append(j, endpointJSON{e.Name, e.Host, e.Port, e.SecurityProtocol})
+// toEndpoints converts listeners. The result is never nil, which would become null in JSON.
+func toEndpoints(endpoints []records.Endpoint) []endpointJSON {
+	converted := []endpointJSON{}
+	for _, e := range endpoints {
+		converted = append(converted, endpointJSON{
+			Name:             e.Name,
+			Host:             e.Host,
+			Port:             e.Port,
+			SecurityProtocol: e.SecurityProtocol,
+		})
 	}
-	return j
+	return converted
 }
 
-func toFeatureRanges(list []records.FeatureRange) []featureRange {
-	j := []featureRange{}
-	for _, f := range list {
-		j = append(j, featureRange{f.Name, f.Min, f.Max})
+// toFeatureRanges converts supported features. The result is never nil, which would become null in JSON.
+func toFeatureRanges(features []records.FeatureRange) []featureRange {
+	converted := []featureRange{}
+	for _, f := range features {
+		converted = append(converted, featureRange{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
-	return j
+	return converted
 }
 
-// allBrokersJSON is what getAllBrokers streams.
+// allBrokersJSON describes the response that getAllBrokers streams, for /openapi.json.
 type allBrokersJSON struct {
 	Offset  int64        `json:"offset"`
 	Brokers []brokerJSON `json:"brokers"`
 }
 
-// getAllBrokers returns all registered brokers, also the fenced ones.
+// getAllBrokers answers with all registered brokers, also the fenced ones.
 func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
 	stream(w, func(o *objectWriter) {
@@ -87,37 +103,48 @@ func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// getBroker returns one registered broker.
+// getBroker answers with one registered broker.
 func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
-	b, p := brokerNamed(s.config.Controller.Image(), pathParameter(r, "broker_id"))
+	broker, p := brokerNamed(s.config.Controller.Image(), pathParameter(r, "broker_id"))
 	if p != nil {
 		return p
 	}
-	writeJSON(w, http.StatusOK, toBroker(b))
+	writeJSON(w, http.StatusOK, toBroker(broker))
 	return nil
 }
 
-// brokerNamed returns the broker with the id in a path.
+// brokerNamed returns the broker whose id a request has as text, or a problem if there is no such broker.
 func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
 	id, p := parseBrokerID(text)
 	if p != nil {
 		return nil, p
 	}
-	b, ok := img.Broker(id)
+
+	broker, ok := img.Broker(id)
 	if !ok {
 		message := fmt.Sprintf("Broker %d is not registered; check the id.", id)
 		return nil, kafkaProblem(kerr.BrokerIDNotRegistered, message)
 	}
-	return b, nil
+	return broker, nil
 }
 
-// brokerResult is the response to a change of a broker. Images from offset on contain the change.
+// parseBrokerID parses the id of a broker in a path or a query string.
+func parseBrokerID(text string) (int32, *problem) {
+	id, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || id < 0 {
+		return 0, badRequest("%s is not a broker id; use an integer of 0 or more.", quoted(text))
+	}
+	return int32(id), nil
+}
+
+// brokerResult is the response to a new or changed registration.
 type brokerResult struct {
 	BrokerID    int32 `json:"brokerId"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
 	Offset      int64 `json:"offset"`
 }
 
+// registerBrokerBody is the body of POST /register_broker. Without a security protocol, the listener has PLAINTEXT.
 type registerBrokerBody struct {
 	BrokerID         int32             `json:"brokerId"`
 	BrokerHost       string            `json:"brokerHost"`
@@ -138,25 +165,36 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 	if body.SecurityProtocol != nil {
 		broker.SecurityProtocol = int16(*body.SecurityProtocol)
 	}
-	a, err := s.config.Controller.RegisterManually(r.ctx, r.caller, broker)
-	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, manualError(a, err)
+
+	response, err := s.config.Controller.RegisterManually(r.ctx, r.caller, broker)
+	if err := manualError(response, err); err != nil {
+		return brokerResult{}, err
+	}
+	return brokerResult{BrokerID: body.BrokerID, BrokerEpoch: response.BrokerEpoch, Offset: response.Offset}, nil
 }
 
+// deletedBrokerJSON is the response to PUT /delete_broker.
 type deletedBrokerJSON struct {
 	BrokerID int32 `json:"brokerId"`
 	Offset   int64 `json:"offset"`
 }
 
-// deleteBroker unregisters any broker. Its partitions get other leaders first.
+// deleteBroker unregisters a broker. Its partitions get other leaders first. Like Kafka's UnregisterBroker, it even
+// removes a broker that runs or has the only copy of a partition. DELETE /v1/brokers refuses those.
 func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, error) {
 	id, p := parseBrokerID(pathParameter(r.Request, "broker_id"))
 	if p != nil {
 		return deletedBrokerJSON{}, p
 	}
-	a, err := s.config.Controller.UnregisterManually(r.ctx, r.caller, id)
-	return deletedBrokerJSON{id, a.Offset}, manualError(a, err)
+
+	response, err := s.config.Controller.UnregisterManually(r.ctx, r.caller, id)
+	if err := manualError(response, err); err != nil {
+		return deletedBrokerJSON{}, err
+	}
+	return deletedBrokerJSON{BrokerID: id, Offset: response.Offset}, nil
 }
 
+// registrationChangeBody is the body of PUT /broker_registration_change. What it omits stays as it is.
 type registrationChangeBody struct {
 	BrokerID             int32    `json:"brokerId"`
 	Fenced               *bool    `json:"fenced"`
@@ -164,6 +202,7 @@ type registrationChangeBody struct {
 	LogDirs              uuidList `json:"logDirs"`
 }
 
+// refine says in /openapi.json that the body must ask for some change.
 func (registrationChangeBody) refine(s *schema) {
 	s.needOneOf("fenced", "inControlledShutdown", "logDirs")
 }
@@ -171,49 +210,52 @@ func (registrationChangeBody) refine(s *schema) {
 // changeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log
 // directories.
 func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBody) (brokerResult, error) {
-	a, err := s.config.Controller.ChangeRegistration(r.ctx, r.caller, plan.RegistrationChange{
+	change := plan.RegistrationChange{
 		BrokerID:             body.BrokerID,
 		Fenced:               body.Fenced,
 		InControlledShutdown: body.InControlledShutdown,
 		LogDirs:              body.LogDirs,
-	})
-	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, manualError(a, err)
-}
-
-// parseBrokerID parses the id of a broker.
-func parseBrokerID(text string) (int32, *problem) {
-	id, err := strconv.ParseInt(text, 10, 32)
-	if err != nil || id < 0 {
-		return 0, badRequest("%s is not a broker id; use an integer of 0 or more.", quoted(text))
 	}
-	return int32(id), nil
+
+	response, err := s.config.Controller.ChangeRegistration(r.ctx, r.caller, change)
+	if err := manualError(response, err); err != nil {
+		return brokerResult{}, err
+	}
+	return brokerResult{BrokerID: body.BrokerID, BrokerEpoch: response.BrokerEpoch, Offset: response.Offset}, nil
 }
 
-// securityProtocol is the protocol of a listener. JSON may contain Kafka's name or the number in
-// records.
+// securityProtocol is the protocol of a listener, as the number that Kafka's records have. That is its index in
+// plan.SecurityProtocols. A body may contain the number or the name.
 type securityProtocol int16
 
+// expected tells a client that has sent another value what the field must be.
 func (*securityProtocol) expected() string {
 	return "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3"
 }
 
+// schema describes the type in /openapi.json.
 func (*securityProtocol) schema() schema {
 	names := plan.SecurityProtocols[:]
-	return schema{AnyOf: []schema{{Type: jsonTypes{"string"}, Enum: names}, integerIn(0, int64(len(names)-1))}}
+	byName := schema{Type: jsonTypes{"string"}, Enum: names}
+	byNumber := integerIn(0, int64(len(names)-1))
+	return schema{AnyOf: []schema{byName, byNumber}}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (p *securityProtocol) UnmarshalJSON(text []byte) error {
-	var n int
 	var name string
-	if json.Unmarshal(text, &name) == nil {
-		n = slices.Index(plan.SecurityProtocols[:], name)
-	} else if err := json.Unmarshal(text, &n); err != nil {
+	isName := json.Unmarshal(text, &name) == nil
+
+	var number int
+	if isName {
+		number = slices.Index(plan.SecurityProtocols[:], name) // It is -1 for an unknown name.
+	} else if err := json.Unmarshal(text, &number); err != nil {
 		return err
 	}
-	if n < 0 || n >= len(plan.SecurityProtocols) {
+
+	if number < 0 || number >= len(plan.SecurityProtocols) {
 		return fmt.Errorf("unknown security protocol %s", text)
 	}
-	*p = securityProtocol(n)
+	*p = securityProtocol(number)
 	return nil
 }

@@ -1,5 +1,12 @@
 package httpapi
 
+// This file lets a script follow the metadata log by polling. It asks for the records after a time, and each response
+// names the time for the next request. If the log cannot supply all of those records, the response has the whole state
+// (the image) instead. There are two routes:
+//
+//   - GET /broker_mgmt/{timestamp} has all metadata, as a broker would follow it.
+//   - GET /client_mgmt/{timestamp} has only what a client of Kafka needs: topics, partitions and unfenced brokers.
+
 import (
 	"encoding/json"
 	"errors"
@@ -23,16 +30,18 @@ type changeJSON struct {
 	Data      json.RawMessage `json:"data"`
 }
 
-// clientChangeJSON is a change for clients. A record about a broker comes with the present state of
-// that broker, or null if clients cannot use it. A record that only unfences a broker would not be
-// enough for a client that has not seen the registration. The state may be newer than the record.
-// The records in between follow, so a client that reads all changes ends with the right state.
+// clientChangeJSON is a change for clients.
 type clientChangeJSON struct {
 	changeJSON
+	// Broker comes with each record about a broker. It has the present state of that broker, or null if clients cannot
+	// use it. A record that only unfences a broker would not be enough for a client that has not seen the registration.
+	//
+	// The state may be newer than the record. The records in between follow, so a client that reads all changes ends
+	// with the right state.
 	Broker json.RawMessage `json:"broker,omitempty"`
 }
 
-// changesJSON is what writeChanges streams.
+// changesJSON describes the response that writeChanges streams, for /openapi.json.
 type changesJSON[Image, Change any] struct {
 	ClusterID    string      `json:"clusterId"`
 	ControllerID int32       `json:"controllerId"`
@@ -44,111 +53,198 @@ type changesJSON[Image, Change any] struct {
 	More         bool        `json:"more" doc:"Further changes are ready."`
 }
 
+// These describe the responses of the two routes.
 type (
 	brokerChangesJSON changesJSON[metadataJSON, changeJSON]
 	clientChangesJSON changesJSON[clientImageJSON, clientChangeJSON]
 )
 
-// clientImageJSON is what writeClientImage streams.
+// clientImageJSON describes the object that writeClientImage streams, for /openapi.json.
 type clientImageJSON struct {
 	positionJSON
 	Brokers []brokerJSON `json:"brokers"`
 	Topics  []topicJSON  `json:"topics"`
 }
 
-// brokerMgmt returns all changes after a time, or the whole image if the log no longer has them.
+// changesFormat has the two parts in which the responses of the routes differ.
+type changesFormat struct {
+	// writeImage writes the fields of the whole state, as far as the viewer may see it.
+	writeImage func(o *objectWriter, img *image.Image, v viewer)
+	// writeRecords writes the field "changes". The latest image contains all of those changes.
+	writeRecords func(o *objectWriter, changes iter.Seq[controller.Change], latest *image.Image)
+}
+
+// brokerMgmt answers with all changes after a time, or with the whole image if the log no longer has them.
 func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
-	return s.writeChanges(w, r, s.writeImage, func(o *objectWriter, all iter.Seq[controller.Change], _ *image.Image) {
-		writeList(o, "changes", mapped(all, toChange))
-	})
+	return s.writeChanges(w, r, changesFormat{writeImage: s.writeImage, writeRecords: writeAllRecords})
 }
 
-// clientMgmt returns the changes of topics, partitions and unfenced brokers after a time.
+// clientMgmt is brokerMgmt for only the topics, the partitions and the unfenced brokers.
 func (s *Server) clientMgmt(w http.ResponseWriter, r *http.Request) error {
-	return s.writeChanges(w, r, s.writeClientImage, func(o *objectWriter, all iter.Seq[controller.Change], now *image.Image) {
-		shown := filtered(all, concernsClients)
-		writeList(o, "changes", mapped(shown, func(c controller.Change) clientChangeJSON { return toClientChange(c, now) }))
-	})
+	return s.writeChanges(w, r, changesFormat{writeImage: s.writeClientImage, writeRecords: writeClientRecords})
 }
 
-// writeChanges writes the response of both routes. The leader and the voters are not records of the
-// metadata. So each response starts with their present state.
-func (s *Server) writeChanges(w http.ResponseWriter, r *http.Request, full func(*objectWriter, *image.Image, viewer),
-	changes func(*objectWriter, iter.Seq[controller.Change], *image.Image)) error {
-	c, err := s.changesSince(r)
+// writeChanges writes the response of either route.
+func (s *Server) writeChanges(w http.ResponseWriter, r *http.Request, format changesFormat) error {
+	changes, err := s.changesSince(r)
 	if err != nil {
 		return err
 	}
-	visible := s.viewerOf(r)
-	now := s.config.Controller.Image() // newer than the changes, so it contains them
-	leader, epoch := s.leaderOf(now)
+	v := s.viewerOf(r)
+	latest := s.config.Controller.Image() // It is loaded after the changes, so it contains them.
+	leader, epoch := s.leaderOf(latest)
+
 	stream(w, func(o *objectWriter) {
+		// The leader and the voters are not records of the metadata. So each response starts with their present state.
 		o.field("clusterId", s.config.ClusterID)
 		o.field("controllerId", leader)
 		o.field("epoch", epoch)
-		writeList(o, "voters", votersOf(now))
-		if c.Image == nil {
+		writeList(o, "voters", votersOf(latest))
+
+		if changes.Image == nil {
 			o.field("full", nil)
 		} else {
-			o.object("full", func(o *objectWriter) { full(o, c.Image, visible) })
+			o.object("full", func(o *objectWriter) { format.writeImage(o, changes.Image, v) })
 		}
-		changes(o, filtered(s.readableChanges(o, &c), visible.seesChange), now)
-		o.field("timestamp", c.Next)
-		o.field("more", c.More)
+
+		readable := s.readableChanges(o, &changes)
+		format.writeRecords(o, filtered(readable, v.seesChange), latest)
+
+		// These must come after the records, because reading those may correct them.
+		o.field("timestamp", changes.Next)
+		o.field("more", changes.More)
 	})
 	return nil
 }
 
-// readableChanges returns the changes up to the first error, which ends the response. If a new snapshot
-// has replaced the rest of the log, the response is complete up to its last change. The next one
-// then has the whole image.
+// changesSince returns the changes after the timestamp in the path, up to about the limit in the query string.
+func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
+	since, p := parseTimestamp(pathParameter(r, "timestamp"))
+	if p != nil {
+		return controller.Changes{}, p
+	}
+	limit, p := parseChangesLimit(r)
+	if p != nil {
+		return controller.Changes{}, p
+	}
+	return s.config.Controller.ChangesSince(r.Context(), since, limit)
+}
+
+// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339.
+func parseTimestamp(text string) (int64, *problem) {
+	milliseconds, err := strconv.ParseInt(text, 10, 64)
+	if err == nil && milliseconds >= 0 {
+		return milliseconds, nil
+	}
+
+	at, err := time.Parse(time.RFC3339, text)
+	if err == nil && at.UnixMilli() >= 0 {
+		return at.UnixMilli(), nil
+	}
+
+	return 0, badRequest(
+		"%s is not a timestamp; use milliseconds since 1970 or a time such as 2026-07-01T12:00:00Z.", quoted(text))
+}
+
+// parseChangesLimit returns how many changes a request asks for. The default is the most that it may ask for.
+func parseChangesLimit(r *http.Request) (int, *problem) {
+	values := r.URL.Query()
+	if !values.Has("limit") {
+		return controller.MaxChanges, nil
+	}
+
+	text := values.Get("limit")
+	limit, err := parseIntIn(text, 1, controller.MaxChanges)
+	if err != nil {
+		return 0, badRequest("The parameter limit must be an integer from 1 to %d, not %s.",
+			controller.MaxChanges, quoted(text))
+	}
+	return limit, nil
+}
+
+// readableChanges returns the changes up to the first error. They come from the log while the response is written, so
+// an error can no longer become its status. The sequence corrects changes.Next and changes.More instead, or fails o.
 func (s *Server) readableChanges(o *objectWriter, changes *controller.Changes) iter.Seq[controller.Change] {
 	return func(yield func(controller.Change) bool) {
-		last := changes.Since
-		for c, err := range changes.All {
+		lastTimestamp := changes.Since
+		for change, err := range changes.All {
+			// A new snapshot has replaced the rest of the log. The response is complete up to its last change, so the
+			// client must go on from there, or it would skip the rest. Its next response then has the whole image.
 			if errors.Is(err, controller.ErrCompacted) {
-				changes.Next = last
+				changes.Next = lastTimestamp
 				changes.More = true
 				return
 			}
+
+			// Any other error breaks the response off, so that the client cannot take it for complete.
 			if err != nil {
 				s.config.Logger.Warn("cannot read the log for an HTTP response", "err", err)
 				o.err = err
 				return
 			}
-			last = c.Timestamp
-			if !yield(c) {
+
+			lastTimestamp = change.Timestamp
+			if !yield(change) {
 				return
 			}
 		}
 	}
 }
 
+// writeAllRecords writes the changes of /broker_mgmt.
+func writeAllRecords(o *objectWriter, changes iter.Seq[controller.Change], _ *image.Image) {
+	writeList(o, "changes", mapped(changes, toChange))
+}
+
+// writeClientRecords writes the changes of /client_mgmt.
+func writeClientRecords(o *objectWriter, changes iter.Seq[controller.Change], latest *image.Image) {
+	forClients := filtered(changes, concernsClients)
+	toJSON := func(c controller.Change) clientChangeJSON { return toClientChange(c, latest) }
+	writeList(o, "changes", mapped(forClients, toJSON))
+}
+
 // writeClientImage writes the part of the image that clients need.
-func (s *Server) writeClientImage(o *objectWriter, img *image.Image, visible viewer) {
+func (s *Server) writeClientImage(o *objectWriter, img *image.Image, v viewer) {
 	s.writePosition(o, img)
-	writeList(o, "brokers", mapped(filtered(img.Brokers(), usableByClients), toBroker))
-	writeList(o, "topics", mapped(visible.visibleTopics(img.Topics()), streamedTopic))
+
+	brokers := filtered(img.Brokers(), usableByClients)
+	writeList(o, "brokers", mapped(brokers, toBroker))
+
+	topics := v.visibleTopics(img.Topics())
+	writeList(o, "topics", mapped(topics, streamedTopic))
 }
 
 // usableByClients reports whether clients can use a broker.
 func usableByClients(b *image.Broker) bool { return !b.Fenced }
 
+// toChange returns a record as JSON, without its secrets.
 func toChange(c controller.Change) changeJSON {
 	data, err := records.AppendJSON(nil, query.WithoutSecrets(c.Record), c.Version)
 	if err != nil {
-		panic(err) // the log contains it in this version
+		panic(err) // This cannot happen, because the log contains the record in this version.
 	}
-	return changeJSON{c.Offset, c.Timestamp, c.Record.APIKey().String(), c.Version, data}
+	return changeJSON{
+		Offset:    c.Offset,
+		Timestamp: c.Timestamp,
+		Type:      c.Record.APIKey().String(),
+		Version:   c.Version,
+		Data:      data,
+	}
 }
 
-func toClientChange(c controller.Change, now *image.Image) clientChangeJSON {
+// toClientChange is toChange for clients. A record about a broker gets the state of that broker in the latest image.
+func toClientChange(c controller.Change, latest *image.Image) clientChangeJSON {
 	change := clientChangeJSON{changeJSON: toChange(c)}
-	if id, ok := changedBroker(c.Record); ok {
+	id, aboutBroker := changedBroker(c.Record)
+	if !aboutBroker {
+		return change
+	}
+
+	broker, registered := latest.Broker(id)
+	if registered && usableByClients(broker) {
+		change.Broker = mustEncode(toBroker(broker))
+	} else {
 		change.Broker = json.RawMessage("null")
-		if b, ok := now.Broker(id); ok && usableByClients(b) {
-			change.Broker = mustEncode(toBroker(b))
-		}
 	}
 	return change
 }
@@ -159,11 +255,11 @@ func concernsClients(c controller.Change) bool {
 	case *records.Topic, *records.RemoveTopic, *records.Partition, *records.PartitionChange, *records.ClearELR:
 		return true
 	}
-	_, ok := changedBroker(c.Record)
-	return ok
+	_, aboutBroker := changedBroker(c.Record)
+	return aboutBroker
 }
 
-// changedBroker returns the broker whose state a record changes.
+// changedBroker returns the broker whose state a record changes. ok is false if the record is about something else.
 func changedBroker(r records.Record) (id int32, ok bool) {
 	switch r := r.(type) {
 	case *records.RegisterBroker:
@@ -178,34 +274,4 @@ func changedBroker(r records.Record) (id int32, ok bool) {
 		return r.BrokerID, true
 	}
 	return 0, false
-}
-
-// changesSince returns the changes after the timestamp in the path.
-func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
-	since, p := parseTimestamp(pathParameter(r, "timestamp"))
-	if p != nil {
-		return controller.Changes{}, p
-	}
-	limit := controller.MaxChanges
-	if query := r.URL.Query(); query.Has("limit") {
-		n, err := parseIntIn(query.Get("limit"), 1, controller.MaxChanges)
-		if err != nil {
-			return controller.Changes{}, badRequest("The parameter limit must be an integer from 1 to %d, not %s.",
-				controller.MaxChanges, quoted(query.Get("limit")))
-		}
-		limit = n
-	}
-	return s.config.Controller.ChangesSince(r.Context(), since, limit)
-}
-
-// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339.
-func parseTimestamp(text string) (int64, *problem) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		return ms, nil
-	}
-	if at, err := time.Parse(time.RFC3339, text); err == nil && at.UnixMilli() >= 0 {
-		return at.UnixMilli(), nil
-	}
-	return 0, badRequest(
-		"%s is not a timestamp; use milliseconds since 1970 or a time such as 2026-07-01T12:00:00Z.", quoted(text))
 }

@@ -1,7 +1,12 @@
 package httpapi
 
+// This file has the responses to requests that fail. Each is a *problem*: a JSON object with the HTTP status, a
+// sentence that tells the client its next step, and Kafka's error if there is one.
+//
+// Two statuses carry a promise that clients rely on when they retry a change: 503 means that nothing was changed, and
+// 504 that the outcome is unknown.
+
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,17 +18,22 @@ import (
 	"yakt/controller/plan"
 )
 
-// problem is the body of an error response (RFC 9457). It has no type, which means about:blank.
-// Name is the name of the Kafka error, if there is one.
+// problem is the body of an error response (RFC 9457). It has no member "type", which means about:blank.
 type problem struct {
+	// Title is the standard text of the status.
 	Title  string `json:"title"`
 	Status int    `json:"status"`
+	// Detail says what has failed, and what the client can do.
 	Detail string `json:"detail"`
-	Name   string `json:"error,omitempty"`
+	// Name is the name of the Kafka error, such as NOT_CONTROLLER, if there is one.
+	Name string `json:"error,omitempty"`
 }
 
 // Error implements error.
 func (p *problem) Error() string { return p.Detail }
+
+// checkOutcome ends the detail of each problem after which a change may or may not have been made.
+const checkOutcome = "The outcome is unknown; check the cluster before you retry."
 
 // newProblem returns a problem. The message tells the sender of the request the next step.
 func newProblem(status int, format string, args ...any) *problem {
@@ -35,8 +45,7 @@ func badRequest(format string, args ...any) *problem {
 	return kafkaProblem(kerr.InvalidRequest, fmt.Sprintf(format, args...))
 }
 
-// statusByKafkaError maps Kafka errors to HTTP statuses. Any other error becomes 503 if Kafka clients would
-// retry, and 400 if not. 503 means that nothing was changed; 504 means that the outcome is unknown.
+// statusByKafkaError has the Kafka errors that are exceptions from the general rule of httpStatus.
 var statusByKafkaError = map[*kerr.Error]int{
 	kerr.UnknownTopicOrPartition: http.StatusNotFound,
 	kerr.UnknownTopicID:          http.StatusNotFound,
@@ -49,21 +58,23 @@ var statusByKafkaError = map[*kerr.Error]int{
 	kerr.ReassignmentInProgress:      http.StatusConflict,
 	kerr.InvalidUpdateVersion:        http.StatusConflict,
 	kerr.InconsistentTopicID:         http.StatusConflict,
-	kerr.BrokerNotAvailable:          http.StatusConflict, // only the broker itself can make the change
+	kerr.BrokerNotAvailable:          http.StatusConflict, // Only the broker itself can make the change.
 
 	kerr.SaslAuthenticationFailed:   http.StatusUnauthorized,
 	kerr.TopicAuthorizationFailed:   http.StatusForbidden,
 	kerr.ClusterAuthorizationFailed: http.StatusForbidden,
 
 	kerr.ThrottlingQuotaExceeded: http.StatusTooManyRequests,
-	kerr.ConcurrentTransactions:  http.StatusServiceUnavailable, // two changes of the goals have met
-	kerr.NotController:           http.StatusGatewayTimeout,     // leadership was lost during the operation
+	kerr.ConcurrentTransactions:  http.StatusServiceUnavailable, // Two changes of the balancer's goals have met.
+	kerr.NotController:           http.StatusGatewayTimeout,     // Leadership was lost during the operation.
 	kerr.UnknownServerError:      http.StatusInternalServerError,
 }
 
+// httpStatus returns the HTTP status for a Kafka error. As a rule, that is 503 if Kafka's clients would retry, and
+// 400 if not.
 func httpStatus(e *kerr.Error) int {
-	if s, ok := statusByKafkaError[e]; ok {
-		return s
+	if status, ok := statusByKafkaError[e]; ok {
+		return status
 	}
 	if e.Retriable {
 		return http.StatusServiceUnavailable
@@ -71,46 +82,40 @@ func httpStatus(e *kerr.Error) int {
 	return http.StatusBadRequest
 }
 
-// kafkaProblem returns the problem for a Kafka error. Without a message it uses the error's
-// description.
+// kafkaProblem returns the problem for a Kafka error. Without a message it uses the error's description.
 func kafkaProblem(e *kerr.Error, message string) *problem {
 	if message == "" {
 		message = e.Description
 	}
-	if e == kerr.NotController { // Kafka's message is for clients that retry by themselves
+	// Kafka's message for this error is meant for clients that retry by themselves.
+	if e == kerr.NotController {
 		message = "The active controller changed during the request. " + checkOutcome
 	}
+
 	p := newProblem(httpStatus(e), "%s", message)
-	p.Name = e.Message
+	p.Name = e.Message // Package kerr calls the name of an error its Message.
 	return p
 }
 
-// kafkaError returns the problem for the error of a Kafka response, or nil if it has none.
+// kafkaError returns the problem for the error code of a Kafka response, or nil if the code means success.
 func kafkaError(code int16, message *string) error {
 	e := kerr.TypedErrorForCode(code)
 	if e == nil {
 		return nil
 	}
-	return kafkaProblem(e, *cmp.Or(message, new("")))
+	return kafkaProblem(e, valueOr(message, ""))
 }
 
-const checkOutcome = "The outcome is unknown; check the cluster before you retry."
-
-// manualError returns the error of a manual operation, or nil if it succeeded.
-func manualError(a plan.ManualResponse, err error) error {
-	if err != nil || a.Refusal == nil {
+// manualError takes the results of a manual operation, which is one that the controller offers outside Kafka's
+// protocol. It returns err if there was no response, a problem if the operation was refused, and nil after a success.
+func manualError(response plan.ManualResponse, err error) error {
+	if err != nil {
 		return err
 	}
-	return kafkaProblem(a.Refusal.Err, a.Refusal.Message)
-}
-
-// writeError writes err if it is a problem. It logs any other error, and writes the problem otherwise.
-func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error, otherwise *problem) {
-	p := otherwise
-	if !errors.As(err, &p) && r.Context().Err() == nil { // the client is still there
-		s.config.Logger.Warn("HTTP request failed", "method", r.Method, "path", r.URL.Path, "err", err)
+	if response.Refusal == nil {
+		return nil
 	}
-	writeProblem(w, p)
+	return kafkaProblem(response.Refusal.Err, response.Refusal.Message)
 }
 
 // unreadable returns the response to a read that failed.
@@ -126,6 +131,7 @@ func (s *Server) noMetadata() *problem {
 		return newProblem(http.StatusServiceUnavailable,
 			"This node has no metadata yet: %v. Ask another node of the quorum, or retry in a moment.", err)
 	}
+
 	leader, _ := s.config.Controller.Leader()
 	return newProblem(http.StatusServiceUnavailable,
 		"This node has no metadata yet. Ask node %d, the leader, or retry in a moment.", leader)
@@ -138,50 +144,95 @@ func unknownOutcome() *problem {
 	return p
 }
 
+// writeError answers with err if that is a problem. Any other error goes to the log, and the client gets the fallback.
+func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error, fallback *problem) {
+	var p *problem
+	if errors.As(err, &p) {
+		writeProblem(w, p)
+		return
+	}
+
+	// A request fails as a matter of course if its client has left, which needs no warning.
+	clientIsWaiting := r.Context().Err() == nil
+	if clientIsWaiting {
+		s.config.Logger.Warn("HTTP request failed", "method", r.Method, "path", r.URL.Path, "err", err)
+	}
+	writeProblem(w, fallback)
+}
+
 // writeProblem writes an error response. It keeps the headers that the caller has set.
 func writeProblem(w http.ResponseWriter, p *problem) {
 	if p.Status == http.StatusServiceUnavailable {
-		w.Header().Set("Retry-After", "1")
+		w.Header().Set("Retry-After", "1") // The unit is seconds.
 	}
 	setCommonHeaders(w, "application/problem+json")
 	w.WriteHeader(p.Status)
-	w.Write(append(mustEncode(p), '\n')) // an error means that the client has left
+	w.Write(append(mustEncode(p), '\n')) // An error means that the client has left.
 }
 
-// setCommonHeaders sets the headers that all responses have.
-func setCommonHeaders(w http.ResponseWriter, contentType string) {
-	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-}
-
+// notFound answers a request whose path no route has.
 func notFound(w http.ResponseWriter, r *http.Request) {
 	writeProblem(w, newProblem(http.StatusNotFound,
 		"Unknown path %s; try /v1/topics or /v1/brokers, or see /openapi.json for all.", excerpt([]byte(r.URL.Path))))
 }
 
-// methodNotAllowed lists the methods of the path, also in the Allow header (RFC 9110). chi calls it
-// for methods that it does not know, too.
+// methodNotAllowed answers a request whose path has no route for its method. It lists the methods of the path, also
+// in the Allow header (RFC 9110).
 func methodNotAllowed(w http.ResponseWriter, r *http.Request) {
-	var allowed []string
-	for _, method := range []string{
-		http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
-	} {
-		if chi.RouteContext(r.Context()).Routes.Match(chi.NewRouteContext(), method, r.URL.Path) {
-			allowed = append(allowed, method)
-		}
-	}
-	switch {
-	case r.Method == "PRI": // a client starts HTTP/2 without asking
+	// A client that starts HTTP/2 without asking begins with this method.
+	if r.Method == "PRI" {
 		w.Header().Set("Connection", "close")
-		writeProblem(w, newProblem(http.StatusHTTPVersionNotSupported, "This server does not support HTTP/2; use HTTP/1.1."))
+		writeProblem(w, newProblem(http.StatusHTTPVersionNotSupported,
+			"This server does not support HTTP/2; use HTTP/1.1."))
 		return
-	case len(allowed) == 0:
+	}
+
+	// The router also comes here with any method that it does not know, even if the path does not exist.
+	allowed := allowedMethods(r)
+	if len(allowed) == 0 {
 		notFound(w, r)
 		return
 	}
+
 	methods := strings.Join(allowed, ", ")
 	w.Header().Set("Allow", methods)
 	writeProblem(w, newProblem(http.StatusMethodNotAllowed, "%s accepts %s, not %s.",
 		excerpt([]byte(r.URL.Path)), methods, excerpt([]byte(r.Method))))
+}
+
+// allowedMethods returns the methods for which the path of a request has a route.
+func allowedMethods(r *http.Request) []string {
+	router := chi.RouteContext(r.Context()).Routes
+	candidates := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
+
+	var allowed []string
+	for _, method := range candidates {
+		if router.Match(chi.NewRouteContext(), method, r.URL.Path) {
+			allowed = append(allowed, method)
+		}
+	}
+	return allowed
+}
+
+// maxExcerptBytes is how much of a value from a request a problem repeats.
+const maxExcerptBytes = 40
+
+// excerpt returns the beginning of a value from a request, short enough for a sentence.
+func excerpt(value []byte) string {
+	if len(value) <= maxExcerptBytes {
+		return string(value)
+	}
+	beginning := string(value[:maxExcerptBytes])
+	return strings.ToValidUTF8(beginning, "") + "…" // The cut may have split a character.
+}
+
+// quoted returns a name from a request as a JSON string, short enough for a sentence.
+func quoted(name string) string { return excerpt(mustEncode(name)) }
+
+// acceptedNames returns a part of a sentence that lists the names that a route accepts. kind is "field" or "parameter".
+func acceptedNames(kind string, names []string) string {
+	if len(names) == 0 {
+		return "this route accepts no " + kind + "s"
+	}
+	return "this route accepts " + strings.Join(names, ", ")
 }

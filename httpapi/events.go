@@ -1,70 +1,97 @@
 package httpapi
 
+// This file has GET /v1/events, which reads the history: the events that each node derives from the committed log, such
+// as "topic deleted". It parses the query and answers with one page. A client can ask for a stream instead, which
+// eventstream.go writes. eventviewer.go decides what the caller may see of either.
+
 import (
-	"cmp"
 	"errors"
 	"math"
 	"mime"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
 )
 
 const (
-	eventStreamType   = "text/event-stream"
+	// eventStreamType is the media type of server-sent events.
+	eventStreamType = "text/event-stream"
+	// lastEventIDHeader is the header in which a client that resumes a stream names the last event that it has got.
 	lastEventIDHeader = "Last-Event-ID"
-	maxEvents         = 1000
+	// maxEvents is the most events in one page.
+	maxEvents = 1000
 )
 
+// eventRoutes returns the route of /v1/events.
 func (s *Server) eventRoutes() []route {
-	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
-	id, kind := stringMatching(idPattern), "("+strings.ReplaceAll(strings.Join(events.TypeNames(), "|"), ".", `\.`)+")"
-	sinceSchema := schema{AnyOf: []schema{
-		stringMatching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
-		{Type: jsonTypes{"string"}, Format: "date"}, {Type: jsonTypes{"string"}, Format: "date-time"},
-	}}
 	return []route{{
-		method: "GET", pattern: "/v1/events", summary: "Read or follow the history of changes",
+		method:  "GET",
+		pattern: "/v1/events",
+		summary: "Read or follow the history of changes",
 		description: "A page has the newest events, or with `after` or `since` the oldest ones from there. With " +
 			"`Accept: " + eventStreamType + "`, each event is a server-sent message without a name, and the stream " +
 			"starts now unless `Last-Event-ID`, `after` or `since` say otherwise. A message named `end` has the " +
 			"problem that ends it. Callers see what their ACLs allow; authors need Describe on the cluster.",
-		parameters: []param{
-			{name: "since", description: "A time in RFC 3339, a date in UTC, or an age such as 90m or 7d.",
-				schema: sinceSchema},
-			{name: "topic", description: "Only events of this topic, which may be deleted.", schema: topicNameSchema()},
-			{name: "broker", description: "Only events that involve this broker.", schema: brokerIDSchema()},
-			{name: "principal", description: "Only changes by this principal, such as User:alice.",
-				schema: stringSchema()},
-			{name: "type", description: "Only events of these types, separated by commas.",
-				schema: stringMatching(kind + "(," + kind + ")*")},
-			{name: "after", description: "The id of an event, or `next` of a page.", schema: id},
-			{name: "before", description: "The id of an event, or `previous` of a page. Not for streams.", schema: id},
-			{name: "limit", description: "The most events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
-			{name: lastEventIDHeader, description: "Replaces `after`.", schema: stringMatching("(" + idPattern + ")?"), inHeader: true},
-		},
+		parameters:      eventParameters(),
+		read:            s.getEvents,
 		responses:       append(jsonOf[events.Page](), textOf(eventStreamType)...),
 		problemStatuses: []int{http.StatusNotFound, http.StatusConflict},
-		read:            s.getEvents,
 	}}
 }
 
+// eventParameters describes the parameters that parseEventQuery reads.
+func eventParameters() []param {
+	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
+	id := stringMatching(idPattern)
+
+	typeNames := strings.Join(events.TypeNames(), "|")
+	typePattern := "(" + strings.ReplaceAll(typeNames, ".", `\.`) + ")"
+	typeList := commaSeparated(typePattern)
+
+	ageOrTime := schema{AnyOf: []schema{
+		stringMatching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
+		{Type: jsonTypes{"string"}, Format: "date"},
+		{Type: jsonTypes{"string"}, Format: "date-time"},
+	}}
+
+	return []param{
+		{
+			name:        "since",
+			description: "A time in RFC 3339, a date in UTC, or an age such as 90m or 7d.",
+			schema:      ageOrTime,
+		},
+		{name: "topic", description: "Only events of this topic, which may be deleted.", schema: topicNameSchema()},
+		{name: "broker", description: "Only events that involve this broker.", schema: brokerIDSchema()},
+		{name: "principal", description: "Only changes by this principal, such as User:alice.", schema: stringSchema()},
+		{name: "type", description: "Only events of these types, separated by commas.", schema: typeList},
+		{name: "after", description: "The id of an event, or `next` of a page.", schema: id},
+		{name: "before", description: "The id of an event, or `previous` of a page. Not for streams.", schema: id},
+		{name: "limit", description: "The most events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
+		{
+			name:        lastEventIDHeader,
+			description: "Replaces `after`.",
+			schema:      stringMatching("(" + idPattern + ")?"),
+			inHeader:    true,
+		},
+	}
+}
+
+// getEvents answers with a page of events, or with a stream if the client asks for one.
 func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
-	q, p := parseEventQuery(r.URL.Query(), r.Header.Get(lastEventIDHeader))
+	query, p := parseEventQuery(r.URL.Query(), r.Header.Get(lastEventIDHeader))
 	if p != nil {
 		return p
 	}
-	v := &eventViewer{viewer: s.viewerOf(r)}
-	if p := v.authorizeQuery(&q); p != nil {
+
+	v := s.eventViewerOf(r)
+	if p := v.authorizeQuery(&query); p != nil {
 		s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
 			"path", r.URL.Path)
 		return p
@@ -73,12 +100,15 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 		return kafkaProblem(kerr.ResourceNotFound,
 			"This node keeps no history. Ask another node, or remove yakt.history.retention.bytes=0 from its settings.")
 	}
+
+	// A HEAD request comes here too, and gets no stream.
 	if wantsStream(r) && r.Method == http.MethodGet {
-		return s.streamEvents(w, r, q, v)
+		return s.streamEvents(w, r, query, v)
 	}
-	page, err := s.config.History.Read(r.Context(), q)
+
+	page, err := s.config.History.Read(r.Context(), query)
 	if err != nil {
-		return historyError(err, q)
+		return historyError(err, query)
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
@@ -86,160 +116,113 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 
 // wantsStream reports whether a request accepts a stream, and likes it no less than JSON.
 func wantsStream(r *http.Request) bool {
-	quality := map[string]float64{}
-	for item := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
-		kind, parameters, err := mime.ParseMediaType(item)
-		if err == nil {
-			quality[kind], _ = strconv.ParseFloat(cmp.Or(parameters["q"], "1"), 64)
+	// The header Accept lists media types, each with a weight q from 0 to 1. The default is 1 (RFC 9110).
+	weights := map[string]float64{}
+	accepted := strings.Join(r.Header.Values("Accept"), ",")
+	for item := range strings.SplitSeq(accepted, ",") {
+		mediaType, parameters, err := mime.ParseMediaType(item)
+		if err != nil {
+			continue
 		}
+		weight := parameters["q"]
+		if weight == "" {
+			weight = "1"
+		}
+		weights[mediaType], _ = strconv.ParseFloat(weight, 64) // A weight that is no number counts as 0.
 	}
-	return quality[eventStreamType] > 0 && quality[eventStreamType] >= quality["application/json"]
+
+	streamWeight := weights[eventStreamType]
+	return streamWeight > 0 && streamWeight >= weights["application/json"]
 }
 
-func historyError(err error, q events.Query) error {
-	switch {
-	case !errors.Is(err, events.ErrAhead):
+// historyError returns a problem if err says that this node has not got as far as a query needs. It returns any other
+// error as it is.
+func historyError(err error, query events.Query) error {
+	if !errors.Is(err, events.ErrAhead) {
 		return err
-	case q.After == nil:
+	}
+	if query.After == nil {
 		return newProblem(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
 	}
 	return newProblem(http.StatusConflict, "This node has not reached event %s. Ask another node or retry; "+
-		"if the id is from another cluster, start without it.", q.After)
+		"if the id is from another cluster, start without it.", query.After)
 }
 
-// parseEventQuery returns the query of a request.
-func parseEventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
-	parse := func(name string, parse func(string) error) {
-		if values.Has(name) && p == nil {
-			if err := parse(values.Get(name)); err != nil {
-				p = badRequest("The parameter %s is invalid: %v.", name, err)
-			}
-		}
+// parseEventQuery returns the query for the parameters of a request. lastID is its header Last-Event-ID, which
+// replaces the parameter after unless it is empty. The problem is that of the first invalid parameter.
+func parseEventQuery(values url.Values, lastID string) (events.Query, *problem) {
+	type given struct{ name, text string }
+	var parameters []given
+	if values.Has("after") {
+		parameters = append(parameters, given{"after", values.Get("after")})
 	}
-	position := func(to **events.Position) func(string) error {
-		return func(id string) error {
-			at, err := events.ParsePosition(id)
-			*to = &at
-			return err
-		}
-	}
-	parse("after", position(&q.After))
 	if lastID != "" {
-		values.Set("after", lastID)
-		parse("after", position(&q.After))
+		parameters = append(parameters, given{"after", lastID}) // It comes later, so it overwrites the parameter.
 	}
-	parse("before", position(&q.Before))
-	parse("since", func(text string) (err error) {
-		q.Since, err = events.ParseSince(text, time.Now().UTC())
-		return err
-	})
-	parse("topic", func(name string) error {
-		q.Topic = name
-		return image.CheckTopicName(name)
-	})
-	parse("broker", func(text string) error {
-		id, err := parseIntIn(text, 0, math.MaxInt32)
-		q.Broker = new(int32(id))
-		return err
-	})
-	parse("limit", func(text string) (err error) {
-		q.Limit, err = parseIntIn(text, 1, maxEvents)
-		return err
-	})
-	parse("principal", func(name string) error {
-		if q.Principal = name; !strings.Contains(name, ":") {
-			q.Principal = "User:" + name
+	for _, name := range []string{"before", "since", "topic", "broker", "limit", "principal", "type"} {
+		if values.Has(name) {
+			parameters = append(parameters, given{name, values.Get(name)})
 		}
-		return nil
-	})
-	parse("type", func(list string) (err error) {
-		q.Types, err = events.ParseTypes(list)
-		return err
-	})
-	return q, p
+	}
+
+	var query events.Query
+	for _, parameter := range parameters {
+		if err := setEventParameter(&query, parameter.name, parameter.text); err != nil {
+			return events.Query{}, badRequest("The parameter %s is invalid: %v.", parameter.name, err)
+		}
+	}
+	return query, nil
 }
 
+// setEventParameter parses one parameter into its field of a query. After an error the query must not be used.
+func setEventParameter(query *events.Query, name, text string) error {
+	var err error
+	switch name {
+	case "after":
+		query.After, err = parseEventID(text)
+	case "before":
+		query.Before, err = parseEventID(text)
+	case "since":
+		query.Since, err = events.ParseSince(text, time.Now().UTC())
+	case "topic":
+		query.Topic = text
+		err = image.CheckTopicName(text)
+	case "broker":
+		var id int
+		id, err = parseIntIn(text, 0, math.MaxInt32)
+		query.Broker = new(int32(id))
+	case "limit":
+		query.Limit, err = parseIntIn(text, 1, maxEvents)
+	case "principal":
+		query.Principal = withPrincipalType(text)
+	case "type":
+		query.Types, err = events.ParseTypes(text)
+	}
+	return err
+}
+
+// parseEventID returns the position in the history that the id of an event stands for.
+func parseEventID(id string) (*events.Position, error) {
+	position, err := events.ParsePosition(id)
+	if err != nil {
+		return nil, err
+	}
+	return &position, nil
+}
+
+// withPrincipalType completes the bare name of a user: "alice" becomes "User:alice".
+func withPrincipalType(name string) string {
+	if strings.Contains(name, ":") {
+		return name
+	}
+	return "User:" + name
+}
+
+// parseIntIn parses an integer from least to most, both included.
 func parseIntIn(text string, least, most int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most {
 		return 0, errors.New("use a whole number from " + strconv.Itoa(least) + " to " + strconv.Itoa(most))
 	}
 	return n, nil
-}
-
-// eventViewer tells which events one caller may see, by the present ACLs.
-type eventViewer struct {
-	viewer
-	seesCluster bool         // the caller may describe the cluster
-	granted     []permission // the first maxGranted that were needed; a stream ends if one is revoked
-}
-
-type permission = access.Denial
-
-const maxGranted = 64
-
-func (v *eventViewer) mayAndRemember(op access.Operation, on access.Resource) bool {
-	if v.authorizer.Trusts(v.caller) {
-		return true
-	}
-	allowed, p := v.viewer.may(op, on), permission{Operation: op, Resource: on}
-	if allowed && len(v.granted) < maxGranted && !slices.Contains(v.granted, p) {
-		v.granted = append(v.granted, p)
-	}
-	return allowed
-}
-
-// authorizeQuery refuses a caller that may see no event of a query. Otherwise it restricts the query.
-func (v *eventViewer) authorizeQuery(q *events.Query) *problem {
-	v.seesCluster = v.mayAndRemember(access.Describe, access.Cluster)
-	q.ByTopic, q.Show = !v.seesCluster, v.redactAndAllow
-	switch {
-	case q.Topic != "" && !v.mayAndRemember(access.Describe, access.Topic(q.Topic)):
-		return permissionDenied(access.Describe, access.Topic(q.Topic))
-	case !v.seesCluster && (q.Principal != "" || q.Topic == "" && !v.rememberTopicPermissions()):
-		return permissionDenied(access.Describe, access.Cluster)
-	}
-	return nil
-}
-
-// rememberTopicPermissions reports whether the caller may describe a topic that an ACL names, or all others.
-func (v *eventViewer) rememberTopicPermissions() bool {
-	found := v.mayAndRemember(access.Describe, access.Topic(""))
-	for acl := range v.image.ACLs() {
-		own := acl.Principal == v.caller.Principal || acl.Principal == "User:*"
-		if own && access.ResourceType(acl.ResourceType) == access.TopicType {
-			found = v.mayAndRemember(access.Describe, access.Topic(acl.ResourceName)) || found
-		}
-	}
-	return found
-}
-
-// redactAndAllow implements events.Query.Show. An event needs the permission of the Kafka request that
-// describes its object.
-func (v *eventViewer) redactAndAllow(e *events.Event) bool {
-	if !v.seesCluster {
-		e.Principal, e.ClientID, e.Address, e.ForwardedBy = "", "", "", ""
-	}
-	switch e.Type {
-	case events.TopicConfigured:
-		return v.mayAndRemember(access.Describe, access.Topic(e.Topic)) && v.mayAndRemember(access.DescribeConfigs, access.Topic(e.Topic))
-	case events.TopicCreated, events.TopicDeleted:
-		if len(e.Values) > 0 && !v.mayAndRemember(access.DescribeConfigs, access.Topic(e.Topic)) {
-			e.Values = nil
-		}
-	case events.PolicyChanged:
-		return v.seesCluster && !slices.ContainsFunc(e.Values, func(value events.Value) bool {
-			return value.Name == "protect" && !v.mayAndRemember(access.Describe, access.Topic(*cmp.Or(value.After, value.Before, new(""))))
-		})
-	case events.GroupConfigured:
-		return v.mayAndRemember(access.DescribeConfigs, access.Group(e.Name))
-	case events.BrokerConfigured, events.MetricsConfigured, events.QuotaChanged:
-		return v.mayAndRemember(access.DescribeConfigs, access.Cluster)
-	case events.TokenChanged:
-		return v.seesCluster && v.mayAndRemember(access.DescribeTokens, access.User(e.Name))
-	}
-	if e.Topic != "" {
-		return v.mayAndRemember(access.Describe, access.Topic(e.Topic))
-	}
-	return v.seesCluster
 }

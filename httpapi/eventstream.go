@@ -1,5 +1,11 @@
 package httpapi
 
+// This file writes /v1/events as a stream of server-sent events (the EventSource format of HTML). Each message has the
+// id of its event, with which a client can resume on any node.
+//
+// A stream has no natural end. This node ends it when the caller loses a permission or its credentials, when the node
+// has lost contact with the active controller, and when it shuts down.
+
 import (
 	"context"
 	"errors"
@@ -11,13 +17,15 @@ import (
 )
 
 const (
-	// recheckInterval is the longest time between two checks of a stream's credentials and permissions.
+	// recheckInterval is the time between two checks of a stream's credentials, and of this node's contact with the
+	// active controller.
 	recheckInterval = time.Second
 	// keepAliveInterval is the longest silence of a stream. Proxies and clients take more for a failure.
 	keepAliveInterval = 10 * time.Second
-	// noLeaderTimeout ends the streams of a node that is cut off, so that they move to another one.
+	// noLeaderTimeout is how long a stream goes on while this node knows no leader. A node that is cut off learns of no
+	// events, so its clients have to move to another one.
 	noLeaderTimeout = 15 * time.Second
-	// socketBuffer limits what the kernel holds for a client that does not read. By itself, it lets
+	// socketBuffer limits the bytes that the kernel holds for a client that does not read. By itself, it lets
 	// that grow to megabytes.
 	socketBuffer = 64 << 10
 )
@@ -28,153 +36,246 @@ type connKey struct{}
 // eventWriter writes one stream of server-sent events. It holds one small page at a time, and reads
 // the next one only after the client has taken that.
 type eventWriter struct {
-	server          *Server
-	w               http.ResponseWriter
-	r               *http.Request
-	query           events.Query
-	viewer          *eventViewer
-	lastWrite       time.Time
-	lastCheck       time.Time // the credentials
-	leaderLastKnown time.Time // this node last knew a leader
+	server   *Server
+	response http.ResponseWriter
+	request  *http.Request
+
+	// query selects the next page. Its After advances with each page.
+	query events.Query
+	// viewer decides what the caller may see, and remembers the permissions that the stream relies on.
+	viewer *eventViewer
+
+	// lastWrite is when the last write began. It is zero until the response has begun.
+	lastWrite time.Time
+	// lastCheck is when the credentials and the contact with the leader were last checked.
+	lastCheck time.Time
+	// leaderLastKnown is the last of those checks at which this node knew a leader.
+	leaderLastKnown time.Time
 }
 
-func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, q events.Query, v *eventViewer) error {
-	if q.Before != nil {
+// streamEvents writes the events of a query until the stream ends. It returns an error only if the response has not
+// begun, so that the client can still get a status for it.
+func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, query events.Query, v *eventViewer) error {
+	if query.Before != nil {
 		return badRequest("A stream has no end; remove the parameter before.")
 	}
-	if v.seesCluster && q.Topic == "" {
-		v.rememberTopicPermissions() // notes the permissions on topics
+
+	// The stream also has to end if the caller loses a topic. authorizeQuery has covered all other cases.
+	if v.seesCluster && query.Topic == "" {
+		v.rememberTopicPermissions()
 	}
-	q.Follow, q.Limit = true, maxEvents
-	if q.After != nil { // an unknown position is refused with a status
-		first := events.Query{After: q.After, Before: q.After, Hurry: true}
-		if _, err := s.config.History.Read(r.Context(), first); err != nil {
-			return historyError(err, q)
-		}
+
+	query.Follow = true
+	query.Limit = maxEvents
+	if err := s.checkStartOfStream(r.Context(), query); err != nil {
+		return err
 	}
+
+	// A shutdown ends the stream at once, whether it waits for events or for the client.
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.draining, func() {
+	stopWatchingShutdown := context.AfterFunc(s.draining, func() {
 		cancel()
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // ends a blocked write
-	})()
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // This ends a blocked write.
+	})
+	defer stopWatchingShutdown()
+
 	now := time.Now()
-	e := &eventWriter{server: s, w: w, r: r, query: q, viewer: v, lastCheck: now, leaderLastKnown: now}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // its end would cancel the request
-	if c, ok := ctx.Value(connKey{}).(interface{ SetWriteBuffer(int) error }); ok {
-		_ = c.SetWriteBuffer(socketBuffer)
-	}
+	e := &eventWriter{server: s, response: w, request: r, query: query, viewer: v, lastCheck: now, leaderLastKnown: now}
+	prepareConnection(ctx, w)
 	err := e.run(ctx)
-	var p *problem
-	switch {
-	case ctx.Err() != nil:
-	case e.lastWrite.IsZero():
-		return historyError(err, q)
-	case errors.As(historyError(err, e.query), &p):
-		_ = e.write(appendMessage([]byte("event: end\n"), p))
+
+	if ctx.Err() != nil {
+		return nil // The client has left, or the server is shutting down.
+	}
+	if !e.hasBegun() {
+		return historyError(err, query)
+	}
+	e.writeEnd(err)
+	return nil
+}
+
+// checkStartOfStream returns an error if a stream is to start after an event that this node has not reached. That has
+// to be known before the response begins, so that the client gets a status for it.
+func (s *Server) checkStartOfStream(ctx context.Context, query events.Query) error {
+	if query.After == nil {
+		return nil
+	}
+
+	// This query is for an empty range at that position. Only its error matters.
+	probe := events.Query{After: query.After, Before: query.After, Hurry: true}
+	if _, err := s.config.History.Read(ctx, probe); err != nil {
+		return historyError(err, query)
 	}
 	return nil
 }
 
+// prepareConnection makes the connection of a request fit for a response without an end.
+func prepareConnection(ctx context.Context, w http.ResponseWriter) {
+	// When the deadline for reading passed, net/http would cancel the request.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+
+	type socket interface{ SetWriteBuffer(int) error }
+	if conn, ok := ctx.Value(connKey{}).(socket); ok {
+		_ = conn.SetWriteBuffer(socketBuffer)
+	}
+}
+
+// hasBegun reports whether the stream has started to write its response.
+func (e *eventWriter) hasBegun() bool { return !e.lastWrite.IsZero() }
+
+// run writes one page after another, and returns the error that ends the stream.
 func (e *eventWriter) run(ctx context.Context) error {
 	for {
-		if err := e.check(ctx); err != nil {
+		if err := e.recheck(ctx); err != nil {
 			return err
 		}
-		page, err := e.read(ctx)
+		page, err := e.readNextPage(ctx)
 		if err != nil {
 			return err
 		}
+
+		// Before the first write, lastWrite is zero. So a stream begins with a sign of life even without events.
 		var text []byte
-		for i := range page.Events {
-			text = appendMessage(fmt.Appendf(text, "id: %s\n", page.Events[i].ID), &page.Events[i])
+		switch {
+		case len(page.Events) > 0:
+			text = eventMessages(page.Events)
+		case time.Since(e.lastWrite) >= keepAliveInterval:
+			text = e.keepAliveMessage()
+		default:
+			continue
 		}
-		if len(text) == 0 && time.Since(e.lastWrite) >= keepAliveInterval {
-			// An id without data is no event, but a client resumes from there.
-			text = []byte(": alive\n\n")
-			if e.query.After != nil {
-				text = fmt.Appendf(nil, "id: %s\n\n", e.query.After)
-			}
-		}
-		if len(text) > 0 {
-			if err := e.write(text); err != nil {
-				return err
-			}
+		if err := e.write(text); err != nil {
+			return err
 		}
 	}
 }
 
-// read returns the next events that the caller may see, or none after a while.
-func (e *eventWriter) read(ctx context.Context) (events.Page, error) {
-	q := e.query
-	q.Show = func(event *events.Event) bool {
-		e.viewer.image = e.server.config.Controller.Image() // an ACL may have changed during the wait
+// readNextPage returns the next events that the caller may see, and moves the query past them. If there are none, it
+// returns an empty page after about a second.
+func (e *eventWriter) readNextPage(ctx context.Context) (events.Page, error) {
+	// A read after a position may wait for events. The client gets its header first.
+	if !e.hasBegun() && e.query.After != nil {
+		return events.Page{}, nil
+	}
+
+	query := e.query
+	query.Show = func(event *events.Event) bool {
+		e.viewer.image = e.server.config.Controller.Image() // An ACL may have changed during the wait.
 		return e.viewer.redactAndAllow(event)
 	}
-	if e.lastWrite.IsZero() && q.After != nil {
-		return events.Page{}, nil // the client gets its header at once
-	}
-	page, err := e.server.config.History.Read(ctx, q)
+	page, err := e.server.config.History.Read(ctx, query)
 	if err != nil {
 		return page, err
 	}
+
 	if page.Next != "" {
-		next, err := events.ParsePosition(page.Next)
+		next, err := parseEventID(page.Next)
 		if err != nil {
 			return page, err
 		}
-		e.query.After = &next
+		e.query.After = next
 	}
-	return page, e.check(ctx)
+
+	// A caller that has lost its access during the wait must not get this page.
+	return page, e.recheck(ctx)
 }
 
-// check returns the problem that ends the stream, if there is one.
-func (e *eventWriter) check(ctx context.Context) error {
-	s, v := e.server, e.viewer
-	v.image = s.config.Controller.Image()
-	for _, p := range v.granted {
-		if !v.viewer.may(p.Operation, p.Resource) {
-			return permissionDenied(p.Operation, p.Resource)
+// recheck brings the stream's ACLs up to date, and returns the error that ends the stream, if there is one. It checks
+// the permissions each time, and the leader and the credentials once in a recheckInterval.
+func (e *eventWriter) recheck(ctx context.Context) error {
+	e.viewer.image = e.server.config.Controller.Image()
+	for _, needed := range e.viewer.granted {
+		if !e.viewer.may(needed.Operation, needed.Resource) {
+			return permissionDenied(needed.Operation, needed.Resource)
 		}
 	}
+
 	now := time.Now()
 	if now.Sub(e.lastCheck) < recheckInterval {
 		return nil
 	}
 	e.lastCheck = now
-	if leader, _ := s.config.Controller.Leader(); leader >= 0 {
+
+	leader, _ := e.server.config.Controller.Leader()
+	if leader >= 0 {
 		e.leaderLastKnown = now
 	}
-	outdated := s.config.Outdated != nil && s.config.Outdated() && s.needsCurrentACLs(e.r, false)
-	if outdated || now.Sub(e.leaderLastKnown) >= noLeaderTimeout {
+	if e.isCutOff(now) {
 		return newProblem(http.StatusServiceUnavailable, "This node has lost contact with the active controller. "+
 			"Ask another node of the quorum, or retry in a moment.")
 	}
-	if again, ok := ctx.Value(loginRecheckKey{}).(func() error); ok {
-		return again()
+
+	// Only a request with credentials of its own has this function.
+	if recheckLogin, ok := ctx.Value(loginRecheckKey{}).(func() error); ok {
+		return recheckLogin()
 	}
 	return nil
 }
 
-// write gives the client the WriteTimeout for some bytes.
-func (e *eventWriter) write(text []byte) error {
-	if e.lastWrite.IsZero() {
-		setCommonHeaders(e.w, eventStreamType)
-		e.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+// isCutOff reports whether this node is too much out of touch to go on with the stream. It may then miss events, or
+// the revocation of a permission.
+func (e *eventWriter) isCutOff(now time.Time) bool {
+	const loggedIn = false // A login only makes a difference for changes.
+	if e.server.isOutdated() && e.server.needsCurrentACLs(e.request, loggedIn) {
+		return true
 	}
+	return now.Sub(e.leaderLastKnown) >= noLeaderTimeout
+}
+
+// write sends some messages, after the header if they are the first. The client has Config.WriteTimeout for each write.
+func (e *eventWriter) write(text []byte) error {
+	if !e.hasBegun() {
+		setCommonHeaders(e.response, eventStreamType)
+		e.response.Header().Set("X-Accel-Buffering", "no") // This tells nginx to pass each message on at once.
+	}
+
 	e.lastWrite = time.Now()
-	response := http.NewResponseController(e.w)
-	_ = response.SetWriteDeadline(e.lastWrite.Add(e.server.config.WriteTimeout))
+	connection := http.NewResponseController(e.response)
+	_ = connection.SetWriteDeadline(e.lastWrite.Add(e.server.config.WriteTimeout))
+
+	// This check comes after the new deadline, which may just have replaced the one that a shutdown has set.
 	if err := e.server.draining.Err(); err != nil {
 		return err
 	}
-	if _, err := e.w.Write(text); err != nil {
+
+	if _, err := e.response.Write(text); err != nil {
 		return err
 	}
-	return response.Flush()
+	return connection.Flush()
 }
 
-// appendMessage appends a value as the data of a message. JSON has no line breaks in its strings.
+// writeEnd tells the client why the stream ends, in a message named "end". It writes nothing unless the reason is a
+// problem, which is meant for clients.
+func (e *eventWriter) writeEnd(reason error) {
+	var p *problem
+	if errors.As(historyError(reason, e.query), &p) {
+		_ = e.write(appendMessage([]byte("event: end\n"), p))
+	}
+}
+
+// keepAliveMessage returns a message that only shows that the stream is alive.
+func (e *eventWriter) keepAliveMessage() []byte {
+	if e.query.After == nil {
+		return []byte(": alive\n\n") // A line that begins with a colon is a comment.
+	}
+	// An id without data is no event, but a client resumes from there.
+	return fmt.Appendf(nil, "id: %s\n\n", e.query.After)
+}
+
+// eventMessages returns one message for each event, with its id and its JSON.
+func eventMessages(all []events.Event) []byte {
+	var text []byte
+	for i := range all {
+		event := &all[i]
+		text = fmt.Appendf(text, "id: %s\n", event.ID)
+		text = appendMessage(text, event)
+	}
+	return text
+}
+
+// appendMessage appends a value as the data of a message, and the empty line that ends the message. The data fits into
+// one line, because JSON has no line breaks in its strings.
 func appendMessage[T any](text []byte, value *T) []byte {
 	text = append(text, "data: "...)
 	text = append(text, mustEncode(value)...)

@@ -1,5 +1,9 @@
 package httpapi
 
+// This file makes /openapi.json from the table of routes. Its types are the parts of OpenAPI 3.0 that the routes need,
+// and their fields mean what they mean there. Version 3.1 would promise that 2.0 is an integer, which parseBody
+// refuses.
+
 import (
 	"cmp"
 	"maps"
@@ -12,9 +16,7 @@ import (
 	"unicode"
 )
 
-// The types of this file are the parts of OpenAPI 3.0 that the routes need. Version 3.1 would
-// promise that 2.0 is an integer, which parseBody refuses.
-
+// openAPIDocument is the whole description.
 type openAPIDocument struct {
 	OpenAPI string `json:"openapi"`
 	Info    struct {
@@ -22,8 +24,11 @@ type openAPIDocument struct {
 		Version     string `json:"version"`
 		Description string `json:"description"`
 	} `json:"info"`
-	Security   []map[string][]string                  `json:"security"`
-	Paths      map[string]map[string]openAPIOperation `json:"paths"` // by path and method
+	// Security lists the ways to authenticate, of which a request needs one.
+	Security []map[string][]string `json:"security"`
+	// Paths has the routes, by path and then by method.
+	Paths map[string]map[string]openAPIOperation `json:"paths"`
+	// Components has the parts that the routes refer to by name.
 	Components struct {
 		Schemas         map[string]schema            `json:"schemas"`
 		Responses       map[string]openAPIBody       `json:"responses"`
@@ -31,16 +36,20 @@ type openAPIDocument struct {
 	} `json:"components"`
 }
 
+// openAPIOperation describes one route.
 type openAPIOperation struct {
-	ID          string                 `json:"operationId"`
-	Summary     string                 `json:"summary"`
-	Description string                 `json:"description,omitempty"`
-	Parameters  []openAPIParameter     `json:"parameters,omitempty"`
-	Body        *openAPIBody           `json:"requestBody,omitempty"`
-	Responses   map[string]openAPIBody `json:"responses"` // by status
-	Security    []map[string][]string  `json:"security,omitzero"`
+	ID          string             `json:"operationId"`
+	Summary     string             `json:"summary"`
+	Description string             `json:"description,omitempty"`
+	Parameters  []openAPIParameter `json:"parameters,omitempty"`
+	Body        *openAPIBody       `json:"requestBody,omitempty"`
+	// Responses has the responses by their status.
+	Responses map[string]openAPIBody `json:"responses"`
+	// Security replaces that of the document, unless it is nil. An empty list means that no credentials are needed.
+	Security []map[string][]string `json:"security,omitzero"`
 }
 
+// openAPIParameter describes a parameter in the path, the query string or the header.
 type openAPIParameter struct {
 	Name        string `json:"name"`
 	In          string `json:"in"`
@@ -49,14 +58,16 @@ type openAPIParameter struct {
 	Schema      schema `json:"schema"`
 }
 
-// openAPIBody is the body of a request, or a response.
+// openAPIBody describes the body of a request, or a response.
 type openAPIBody struct {
-	Ref         string                  `json:"$ref,omitempty"`
-	Description string                  `json:"description,omitempty"`
-	Required    bool                    `json:"required,omitempty"`
-	Content     map[string]openAPIMedia `json:"content,omitempty"` // by media type
+	Ref         string `json:"$ref,omitempty"`
+	Description string `json:"description,omitempty"`
+	Required    bool   `json:"required,omitempty"`
+	// Content has the forms of the body, by media type.
+	Content map[string]openAPIMedia `json:"content,omitempty"`
 }
 
+// openAPIMedia describes one form of a body. Only JSON has a schema.
 type openAPIMedia struct {
 	Schema schema `json:"schema,omitzero"`
 }
@@ -76,115 +87,177 @@ var statusDescriptions = map[int]string{
 	http.StatusGatewayTimeout:        "The outcome is unknown. Check it before a retry.",
 }
 
+// openAPIRoutes returns the route of /openapi.json.
 func (s *Server) openAPIRoutes() []route {
+	// The document is made at the first request. It cannot be made here, because it needs the table with this route.
 	document := sync.OnceValue(func() openAPIDocument { return openAPI(s.routeTable()) })
 	return []route{{
-		method: "GET", pattern: "/openapi.json", summary: "Read this description of all routes",
-		responses: textOf("application/json"),
+		method:    "GET",
+		pattern:   "/openapi.json",
+		summary:   "Read this description of all routes",
 		serve:     func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, document()) },
+		responses: textOf("application/json"),
 	}}
 }
 
-// openAPI describes some routes.
+// openAPI returns the document that describes a table of routes.
 func openAPI(table []route) openAPIDocument {
-	c := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
-	d := openAPIDocument{OpenAPI: "3.0.3", Paths: map[string]map[string]openAPIOperation{}}
-	d.Info.Title, d.Info.Version = "YAKt", "1"
-	d.Info.Description = "The metadata of a Kafka cluster. Any controller accepts any request. " +
-		"Its listener decides whether a request needs credentials, a client certificate or neither."
-	d.Security = []map[string][]string{{}, {"basic": {}}, {"bearer": {}}}
-	d.Components.SecuritySchemes = map[string]map[string]string{
-		"basic":  {"type": "http", "scheme": "basic"},
-		"bearer": {"type": "http", "scheme": "bearer"},
-	}
-	d.Components.Schemas, d.Components.Responses = c.components, map[string]openAPIBody{}
-	problems := c.ofContents([]content{{"application/problem+json", reflect.TypeFor[problem]()}})
+	builder := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	document := emptyOpenAPIDocument()
+	problemContent := builder.ofContents([]content{
+		{mediaType: "application/problem+json", goType: reflect.TypeFor[problem]()},
+	})
+
 	for _, row := range table {
-		op := row.operation(c)
+		op := row.operation(builder)
 		for _, status := range row.errorStatuses() {
-			name := camelCase(http.StatusText(status))
-			d.Components.Responses[name] = openAPIBody{Description: cmp.Or(statusDescriptions[status], name), Content: problems}
-			op.Responses[strconv.Itoa(status)] = openAPIBody{Ref: "#/components/responses/" + name}
+			op.Responses[strconv.Itoa(status)] = document.addProblemResponse(status, problemContent)
 		}
 		for _, status := range row.textErrorStatuses {
 			op.Responses[strconv.Itoa(status)] = openAPIBody{
-				Description: http.StatusText(status), Content: c.ofContents(textOf("text/plain")),
+				Description: http.StatusText(status),
+				Content:     builder.ofContents(textOf("text/plain")),
 			}
 		}
-		if d.Paths[row.path()] == nil {
-			d.Paths[row.path()] = map[string]openAPIOperation{}
-		}
-		d.Paths[row.path()][strings.ToLower(row.method)] = op
+		document.addOperation(row, op)
 	}
-	return d
+
+	document.Components.Schemas = builder.components
+	return document
+}
+
+// emptyOpenAPIDocument returns a document with all that does not depend on the routes.
+func emptyOpenAPIDocument() openAPIDocument {
+	document := openAPIDocument{OpenAPI: "3.0.3", Paths: map[string]map[string]openAPIOperation{}}
+	document.Components.Responses = map[string]openAPIBody{}
+
+	document.Info.Title = "YAKt"
+	document.Info.Version = "1"
+	document.Info.Description = "The metadata of a Kafka cluster. Any controller accepts any request. " +
+		"Its listener decides whether a request needs credentials, a client certificate or neither."
+
+	// The empty entry stands for a request without credentials.
+	document.Security = []map[string][]string{{}, {"basic": {}}, {"bearer": {}}}
+	document.Components.SecuritySchemes = map[string]map[string]string{
+		"basic":  {"type": "http", "scheme": "basic"},
+		"bearer": {"type": "http", "scheme": "bearer"},
+	}
+	return document
+}
+
+// addProblemResponse describes the problem with a status among the components, and returns a reference to it. All
+// routes share that description.
+func (d *openAPIDocument) addProblemResponse(status int, problemContent map[string]openAPIMedia) openAPIBody {
+	name := camelCase(http.StatusText(status))
+	description := cmp.Or(statusDescriptions[status], name)
+	d.Components.Responses[name] = openAPIBody{Description: description, Content: problemContent}
+	return openAPIBody{Ref: "#/components/responses/" + name}
+}
+
+// addOperation puts the description of a route under its path and its method.
+func (d *openAPIDocument) addOperation(row route, op openAPIOperation) {
+	path := row.path()
+	if d.Paths[path] == nil {
+		d.Paths[path] = map[string]openAPIOperation{}
+	}
+	d.Paths[path][strings.ToLower(row.method)] = op
 }
 
 // operation describes a route without its errors.
-func (r route) operation(c *schemaBuilder) openAPIOperation {
-	op := openAPIOperation{ID: camelCase(r.method + r.path()), Summary: r.summary, Description: r.description}
+func (r route) operation(builder *schemaBuilder) openAPIOperation {
+	op := openAPIOperation{
+		ID:          camelCase(r.method + r.path()),
+		Summary:     r.summary,
+		Description: r.description,
+		Parameters:  r.describeParameters(),
+	}
 	if r.needsDescribe {
 		op.Description = strings.TrimSpace(op.Description + " It needs the permission Describe on the cluster.")
 	}
 	if isPublic(r.pattern) {
 		op.Security = []map[string][]string{}
 	}
-	for _, p := range r.parameters {
-		in := r.locationOf(p)
-		op.Parameters = append(op.Parameters,
-			openAPIParameter{p.name, in, p.description, in == "path" || p.required, p.schema})
+
+	takesBody := r.isChange() && r.change.body.NumField() > 0
+	if takesBody {
+		media := openAPIMedia{Schema: builder.ofBody(r.change.body)}
+		op.Body = &openAPIBody{Required: true, Content: map[string]openAPIMedia{"application/json": media}}
 	}
+
 	responses := r.responses
-	if r.change.serve != nil {
-		responses = []content{{"application/json", r.change.result}}
-		if r.change.body.NumField() > 0 {
-			body := map[string]openAPIMedia{"application/json": {c.ofBody(r.change.body)}}
-			op.Body = &openAPIBody{Required: true, Content: body}
-		}
+	if r.isChange() {
+		responses = []content{{mediaType: "application/json", goType: r.change.result}}
 	}
+	status := r.successStatus()
 	op.Responses = map[string]openAPIBody{
-		strconv.Itoa(r.successStatus()): {Description: http.StatusText(r.successStatus()), Content: c.ofContents(responses)},
+		strconv.Itoa(status): {Description: http.StatusText(status), Content: builder.ofContents(responses)},
 	}
 	return op
 }
 
-// successStatus returns the status of a success.
-func (r route) successStatus() int { return cmp.Or(r.status, http.StatusOK) }
+// describeParameters returns the parameters of a route in OpenAPI's form.
+func (r route) describeParameters() []openAPIParameter {
+	var described []openAPIParameter
+	for _, p := range r.parameters {
+		location := r.locationOf(p)
+		described = append(described, openAPIParameter{
+			Name:        p.name,
+			In:          location,
+			Description: p.description,
+			Required:    location == "path" || p.required,
+			Schema:      p.schema,
+		})
+	}
+	return described
+}
 
-// errorStatuses returns the statuses of all problems that a route can answer with.
+// errorStatuses returns the statuses of all problems that a route can answer with. Some may occur twice.
 func (r route) errorStatuses() []int {
-	all := append(slices.Clone(r.problemStatuses), http.StatusForbidden)
+	all := slices.Clone(r.problemStatuses)
+
+	// Any route refuses a browser that uses a foreign host name.
+	all = append(all, http.StatusForbidden)
+
+	// Authentication can fail, and so can a node that is starting or whose ACLs are outdated.
 	if !isPublic(r.pattern) {
 		all = append(all, http.StatusUnauthorized, http.StatusServiceUnavailable)
 	}
+
+	// A parameter in the path may name something that does not exist.
 	if strings.Contains(r.path(), "{") {
 		all = append(all, http.StatusNotFound)
 	}
-	if r.serve == nil {
+
+	// Reads and changes check their query string and their body.
+	isReadOrChange := r.serve == nil
+	if isReadOrChange {
 		all = append(all, http.StatusBadRequest, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge)
 	}
-	if r.change.serve != nil {
+
+	// The controller may refuse a change with any of Kafka's errors.
+	if r.isChange() {
 		all = slices.AppendSeq(all, maps.Values(statusByKafkaError))
 	}
 	return all
 }
 
-func (c *schemaBuilder) ofContents(all []content) map[string]openAPIMedia {
-	media := map[string]openAPIMedia{}
-	for _, one := range all {
-		var m openAPIMedia
-		if one.goType != nil {
-			m.Schema = c.of(one.goType)
+// ofContents describes the forms of a response, by media type.
+func (b *schemaBuilder) ofContents(forms []content) map[string]openAPIMedia {
+	byMediaType := map[string]openAPIMedia{}
+	for _, form := range forms {
+		var media openAPIMedia
+		if form.goType != nil {
+			media.Schema = b.of(form.goType)
 		}
-		media[one.mediaType] = m
+		byMediaType[form.mediaType] = media
 	}
-	return media
+	return byMediaType
 }
 
 // camelCase joins the words of a text: "GET/v1/topics/{name}" becomes getV1TopicsName.
 func camelCase(text string) string {
-	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	})
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	words := strings.FieldsFunc(strings.ToLower(text), isSeparator)
 	for i := 1; i < len(words); i++ {
 		words[i] = capitalized(words[i])
 	}

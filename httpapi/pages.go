@@ -1,5 +1,9 @@
 package httpapi
 
+// This file has the paging and the search of /v1/topics and /v1/brokers. Each list is sorted by name or id, and its
+// cursor is the last name or id of a page. So changes between two pages neither repeat nor hide the other entries, and
+// any node accepts the cursor.
+
 import (
 	"errors"
 	"net/http"
@@ -7,12 +11,11 @@ import (
 	"strings"
 )
 
-// A list under /v1 is sorted by name or id, and its cursor is the last one of a page. So changes
-// between two pages neither repeat nor hide the other entries, and any node accepts the cursor.
-
 const (
+	// defaultPageSize is the number of entries in a page if the request has no limit.
 	defaultPageSize = 100
-	maxPageSize     = 1000
+	// maxPageSize is the most entries in a page. A higher limit counts as this one.
+	maxPageSize = 1000
 )
 
 // pageJSON is what each page of a list has.
@@ -22,51 +25,76 @@ type pageJSON struct {
 	Next   *string `json:"next" doc:"Pass it as the parameter after for the next page. Null on the last page."`
 }
 
-// pageParameters returns the parameters of a list. search says what a search looks at.
-func pageParameters(search string, cursor schema) []param {
-	return []param{
-		{name: "search", description: search + " Case does not matter.", schema: stringSchema()},
-		{name: "after", description: "The field next of the previous page.", schema: cursor},
-		{name: "limit", schema: integerFrom(1), description: "The size of a page. The default is " +
-			strconv.Itoa(defaultPageSize) + ", and no page has more than " + strconv.Itoa(maxPageSize) + "."},
-	}
+// pageParameters describes the parameters of a list. searched is a sentence that says what a search looks at.
+func pageParameters(searched string, cursor schema) []param {
+	return []param{{
+		name:        "search",
+		description: searched + " Case does not matter.",
+		schema:      stringSchema(),
+	}, {
+		name:        "after",
+		description: "The field next of the previous page.",
+		schema:      cursor,
+	}, {
+		name: "limit",
+		description: "The size of a page. The default is " + strconv.Itoa(defaultPageSize) +
+			", and no page has more than " + strconv.Itoa(maxPageSize) + ".",
+		schema: integerFrom(1),
+	}}
 }
 
-// pageRequest has the parameters of a list.
+// pageRequest says which page of a list a client wants.
 type pageRequest struct {
-	search string // in lower case
-	after  string
-	limit  int
+	// search is the text to look for, in lower case. If it is empty, all entries match.
+	search string
+	// after is the cursor: the page begins after this name or id. It is empty for the first page.
+	after string
+	// limit is the most entries that the page may have.
+	limit int
 }
 
+// parsePage reads the parameters that pageParameters describes.
 func parsePage(r *http.Request) (pageRequest, *problem) {
 	query := r.URL.Query()
-	p := pageRequest{strings.ToLower(strings.TrimSpace(query.Get("search"))), query.Get("after"), defaultPageSize}
-	if query.Has("limit") {
-		n, ok := parseDigits(query.Get("limit"))
-		if !ok || n == 0 {
-			return p, badRequest("The parameter limit must be an integer of 1 or more, not %s.",
-				quoted(query.Get("limit")))
-		}
-		p.limit = int(min(n, maxPageSize))
+	asked := pageRequest{
+		search: strings.ToLower(strings.TrimSpace(query.Get("search"))),
+		after:  query.Get("after"),
+		limit:  defaultPageSize,
 	}
-	return p, nil
+	if !query.Has("limit") {
+		return asked, nil
+	}
+
+	text := query.Get("limit")
+	limit, ok := parseDigits(text)
+	if !ok || limit == 0 {
+		return asked, badRequest("The parameter limit must be an integer of 1 or more, not %s.", quoted(text))
+	}
+	asked.limit = int(min(limit, maxPageSize))
+	return asked, nil
 }
 
-// parseDigits parses digits. A number that is too large becomes the largest one.
+// parseDigits parses a number that has only digits, and no sign. A number that is too large becomes the largest one.
 func parseDigits(text string) (n int64, ok bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
-	return n, strings.Trim(text, "0123456789") == "" && (err == nil || errors.Is(err, strconv.ErrRange))
+	isNumber := err == nil || errors.Is(err, strconv.ErrRange)
+	onlyDigits := strings.Trim(text, "0123456789") == ""
+	return n, isNumber && onlyDigits
 }
 
+// matches reports whether a text contains what the client searches for, in any case.
 func (p pageRequest) matches(text string) bool {
 	return p.search == "" || strings.Contains(strings.ToLower(text), p.search)
 }
 
-// cutPage shortens a list to one page. The list needs one more entry if there is another page.
-func cutPage[T any](list []T, p pageRequest, cursor func(T) string) (page []T, next *string) {
-	if len(list) <= p.limit {
+// cutPage shortens a list to one page, and returns the cursor for the next page, or nil if this is the last one. It
+// learns of a next page from the list, which must then have at least one entry more than the limit.
+func cutPage[T any](list []T, asked pageRequest, cursorOf func(T) string) (page []T, next *string) {
+	if len(list) <= asked.limit {
 		return orEmpty(list), nil
 	}
-	return list[:p.limit], new(cursor(list[p.limit-1]))
+
+	page = list[:asked.limit]
+	cursor := cursorOf(page[len(page)-1])
+	return page, &cursor
 }

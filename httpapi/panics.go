@@ -1,7 +1,9 @@
 package httpapi
 
+// This file makes a bug in a handler visible. The panic ends only its request, and the node reports it in its log, its
+// metrics and `yakt status`.
+
 import (
-	"cmp"
 	"net/http"
 
 	"github.com/go-chi/chi/v5"
@@ -16,27 +18,35 @@ func (s *Server) recoverPanics(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		response := middleware.NewWrapResponseWriter(w, r.ProtoMajor)
+		response := middleware.NewWrapResponseWriter(w, r.ProtoMajor) // The wrapper remembers the status.
 		defer s.failAfterPanic(response, r)
 		next.ServeHTTP(response, r)
 	})
 }
 
-// failAfterPanic recovers from the panic of a handler, if there is one. It must be deferred directly.
+// failAfterPanic recovers from the panic of a handler, if there is one. It must be deferred directly, or recover
+// has no effect.
 func (s *Server) failAfterPanic(w middleware.WrapResponseWriter, r *http.Request) {
 	value := recover()
 	if value == nil {
 		return
 	}
-	if value == http.ErrAbortHandler { // the handler wants to close the connection
+	// This panic is no bug. It is how a handler tells net/http to close the connection.
+	if value == http.ErrAbortHandler {
 		panic(value)
 	}
 
 	// The route is named by its pattern, so that no text of a client reaches `yakt status`.
-	route := cmp.Or(chi.RouteContext(r.Context()).RoutePattern(), "without a route")
-	s.config.OnPanic("HTTP "+route, "", s.callerOf(r).Host, value)
+	pattern := chi.RouteContext(r.Context()).RoutePattern()
+	if pattern == "" {
+		pattern = "without a route"
+	}
+	const noPrincipal = ""
+	s.config.OnPanic("HTTP "+pattern, noPrincipal, s.callerOf(r).Host, value)
 
-	if w.Status() != 0 { // the client must not take a part of the response for the whole
+	// A response that has begun can only be broken off. The client must not take a part of it for the whole.
+	responseBegun := w.Status() != 0
+	if responseBegun {
 		panic(http.ErrAbortHandler)
 	}
 	writeProblem(w, kafkaProblem(kerr.UnknownServerError,

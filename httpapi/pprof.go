@@ -1,46 +1,48 @@
 package httpapi
 
+// This file serves Go's profiler. A profile shows names of topics and clients, and taking one costs CPU time. So only
+// programs on this machine get one, and only with permission to describe the cluster.
+
 import (
-	"net"
 	"net/http"
 	"net/http/pprof"
-	"net/netip"
 	"strings"
 )
 
-// profileRoutes returns the routes of Go's profiler. A profile shows names of topics and clients,
-// and taking one costs CPU time. So only this machine gets them, with permission to describe the
-// cluster. pprof.Cmdline is missing, because --add-scram may have passwords.
+// profileRoutes returns the routes below /debug/pprof. There is none for pprof.Cmdline, because the node's flag
+// --add-scram may have passwords.
 func (s *Server) profileRoutes() []route {
-	row := func(name, summary string, serve http.HandlerFunc, parameters ...param) route {
-		return route{
-			method: "GET", pattern: "/debug/pprof/" + name, summary: summary, parameters: parameters,
-			description:       "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
-			serve:             localOnly(s.requireDescribe(serve)),
-			responses:         textOf("application/octet-stream", "text/plain", "text/html"),
-			textErrorStatuses: []int{http.StatusBadRequest, http.StatusNotFound, http.StatusInternalServerError},
-		}
-	}
-	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}
 	name := param{name: "name", description: "Such as heap. Empty for a list.", schema: stringSchema()}
+	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}
 	return []route{
-		row("*", "Read a profile", pprof.Index, name),
-		row("profile", "Record a CPU profile", pprof.Profile, seconds),
-		row("symbol", "Look up program counters", pprof.Symbol),
-		row("trace", "Record an execution trace", pprof.Trace, seconds),
+		s.profileRoute("*", "Read a profile", pprof.Index, name),
+		s.profileRoute("profile", "Record a CPU profile", pprof.Profile, seconds),
+		s.profileRoute("symbol", "Look up program counters", pprof.Symbol),
+		s.profileRoute("trace", "Record an execution trace", pprof.Trace, seconds),
 	}
 }
 
-// localOnly passes on the requests that a program on this machine sent to a loopback address. A
-// proxy on this machine reveals itself by a header. A web page with a rebound name reveals itself
-// by the Host.
+// profileRoute returns the route of one handler of the profiler, behind both checks.
+func (s *Server) profileRoute(name, summary string, serve http.HandlerFunc, parameters ...param) route {
+	return route{
+		method:            "GET",
+		pattern:           "/debug/pprof/" + name,
+		summary:           summary,
+		description:       "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
+		parameters:        parameters,
+		serve:             localOnly(s.requireDescribe(serve)),
+		responses:         textOf("application/octet-stream", "text/plain", "text/html"),
+		textErrorStatuses: []int{http.StatusBadRequest, http.StatusNotFound, http.StatusInternalServerError},
+	}
+}
+
+// localOnly passes on the requests that a program on this machine sent to a loopback address.
 func localOnly(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		forwarded := false
-		for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via", forwardedByHeader} {
-			forwarded = forwarded || r.Header.Get(name) != ""
-		}
-		if forwarded || !isLoopback(r.RemoteAddr) || !isLoopback(r.Host) {
+		// A local connection is not enough. A proxy on this machine may bring requests from anywhere. So may a
+		// browser, for a web page whose name has been made to point here; the Host reveals that.
+		local := isLoopback(r.RemoteAddr) && !cameThroughProxy(r) && isLoopback(r.Host)
+		if !local {
 			writeProblem(w, newProblem(http.StatusForbidden,
 				"Profiles are served only to localhost. Connect to 127.0.0.1 on the node itself, without a proxy."))
 			return
@@ -49,12 +51,22 @@ func localOnly(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
+// cameThroughProxy reports whether a request has a header that proxies or other nodes add.
+func cameThroughProxy(r *http.Request) bool {
+	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via", forwardedByHeader} {
+		if r.Header.Get(name) != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // isLoopback reports whether an address, with or without a port, is localhost or a loopback IP.
 func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
+	host := withoutPort(address)
+	if strings.EqualFold(host, "localhost") {
+		return true
 	}
-	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return err == nil && ip.Unmap().IsLoopback() || strings.EqualFold(host, "localhost")
+	ip, isIP := parseIP(host)
+	return isIP && ip.Unmap().IsLoopback()
 }

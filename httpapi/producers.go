@@ -1,44 +1,59 @@
 package httpapi
 
+// This file has GET /get_producer_ids and POST /register_producer/{broker_id}. The controller gives producer ids to
+// brokers in blocks (KIP-730), and each broker hands the ids of its block to producers.
+
 import (
 	"net/http"
 
 	"yakt/controller/image"
 )
 
+// producerIDsJSON says which producer ids have been given out.
 type producerIDsJSON struct {
-	NextProducerID int64               `json:"nextProducerId"`
-	Blocks         []producerBlockJSON `json:"blocks"`
+	// NextProducerID is the first id that no block has had yet.
+	NextProducerID int64 `json:"nextProducerId"`
+	// Blocks has the last block of each broker. Snapshots do not keep these, so a restarted node may know fewer.
+	Blocks []producerBlockJSON `json:"blocks"`
 }
 
+// producerBlockJSON is a range of producer ids that belongs to one broker.
 type producerBlockJSON struct {
 	BrokerID        int32 `json:"brokerId"`
 	ProducerIDStart int64 `json:"producerIdStart"`
 	ProducerIDLen   int64 `json:"producerIdLen"`
 }
 
+// producerIDs returns what an image knows about producer ids.
 func producerIDs(img *image.Image) producerIDsJSON {
-	j := producerIDsJSON{NextProducerID: img.NextProducerID(), Blocks: []producerBlockJSON{}}
+	blocks := []producerBlockJSON{}
 	for broker, block := range img.ProducerIDBlocks() {
-		j.Blocks = append(j.Blocks, producerBlockJSON{broker, block.First, block.Count})
+		blocks = append(blocks, producerBlockJSON{
+			BrokerID:        broker,
+			ProducerIDStart: block.First,
+			ProducerIDLen:   block.Count,
+		})
 	}
-	return j
+	return producerIDsJSON{NextProducerID: img.NextProducerID(), Blocks: blocks}
 }
 
+// allProducerIDsJSON is the response to GET /get_producer_ids.
 type allProducerIDsJSON struct {
 	Offset int64 `json:"offset"`
 	producerIDsJSON
 }
 
-// getProducerIDs returns the last block of each broker and the first free id.
+// getProducerIDs answers with the last block of each broker and the first free id.
 func (s *Server) getProducerIDs(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
-	writeJSON(w, http.StatusOK, allProducerIDsJSON{img.EndOffset(), producerIDs(img)})
+	writeJSON(w, http.StatusOK, allProducerIDsJSON{Offset: img.EndOffset(), producerIDsJSON: producerIDs(img)})
 	return nil
 }
 
+// allocatedBlockJSON is the response to POST /register_producer.
 type allocatedBlockJSON struct {
 	producerBlockJSON
+	// Offset is the first one at which a node's metadata contains the block.
 	Offset int64 `json:"offset"`
 }
 
@@ -48,7 +63,16 @@ func (s *Server) registerProducer(r *changeRequest, _ noBody) (allocatedBlockJSO
 	if p != nil {
 		return allocatedBlockJSON{}, p
 	}
-	a, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.caller, id)
-	block := producerBlockJSON{id, a.ProducerIDStart, int64(a.ProducerIDLength)}
-	return allocatedBlockJSON{block, a.Offset}, manualError(a, err)
+
+	response, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.caller, id)
+	if err := manualError(response, err); err != nil {
+		return allocatedBlockJSON{}, err
+	}
+
+	block := producerBlockJSON{
+		BrokerID:        id,
+		ProducerIDStart: response.ProducerIDStart,
+		ProducerIDLen:   int64(response.ProducerIDLength),
+	}
+	return allocatedBlockJSON{producerBlockJSON: block, Offset: response.Offset}, nil
 }

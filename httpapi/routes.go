@@ -1,6 +1,10 @@
 package httpapi
 
+// This file has the table of routes. Each row names a method, a path and a handler, and says what the route accepts
+// and answers. The router and /openapi.json are both made from the table, so they have the same routes.
+
 import (
+	"cmp"
 	"net/http"
 	"reflect"
 	"slices"
@@ -10,8 +14,8 @@ import (
 	"github.com/go-chi/chi/v5/middleware"
 )
 
-// routeTable returns all routes. The router and /openapi.json are both made from it. Each file has the
-// rows of its resource. A new route also needs a request in integration/http/access_test.go.
+// routeTable returns all routes. Each file has the rows of its resource. A new route also needs a request in
+// integration/http/access_test.go.
 func (s *Server) routeTable() []route {
 	return slices.Concat(
 		s.topicRoutes(),
@@ -29,70 +33,89 @@ func (s *Server) routeTable() []route {
 	)
 }
 
+// Routes returns the method and the pattern of each route, such as "GET /livez".
+func (s *Server) Routes() (all []string) {
+	for _, row := range s.routeTable() {
+		all = append(all, row.method+" "+row.pattern)
+	}
+	return all
+}
+
 // route is one row of the table.
 type route struct {
-	method, pattern string // as chi reads them
-	summary         string // a few words
-	description     string // optional: what a caller must know beyond the summary and the types
-	// parameters has those of the path and of the query string. read and change refuse any other.
+	// method is the HTTP method, such as GET.
+	method string
+	// pattern is the path in the syntax of the router, chi, such as /v1/topics/{name}.
+	pattern string
+	// summary says in a few words what the route does.
+	summary string
+	// description says what a caller must know beyond the summary and the types. It is optional.
+	description string
+	// parameters has those of the path, the query string and the header. A read or a change refuses a query string
+	// with any other.
 	parameters []param
-	// responses has the forms of a success. A route with change gets them from its handler.
-	responses         []content
-	status            int   // of a success; 0 means 200
-	problemStatuses   []int // statuses of errors beyond those that all routes of its kind have
-	textErrorStatuses []int // statuses of errors that are plain text instead of problems
-	needsDescribe     bool  // the caller needs permission to describe the cluster
+	// needsDescribe says that the caller needs permission to describe the cluster.
+	needsDescribe bool
 
-	// A route has one of three kinds of handlers.
-	read   func(http.ResponseWriter, *http.Request) error // needs metadata; may return a *problem
-	change typedChange                                    // runs on the active controller
-	serve  http.HandlerFunc                               // gets the request without further checks
+	// responses has the forms of a success. A change leaves it empty, since its handler has the type of its result.
+	responses []content
+	// status is the status of a success. Zero means 200.
+	status int
+	// problemStatuses has the statuses of errors beyond those that all routes of this kind have.
+	problemStatuses []int
+	// textErrorStatuses has the statuses of errors whose body is plain text instead of a problem in JSON.
+	textErrorStatuses []int
+
+	// A route sets exactly one of the following three handlers.
+
+	// read answers from this node's metadata. It does not run while the node has none.
+	read readFunc
+	// change changes metadata. It runs only on the active controller.
+	change typedChange
+	// serve gets the request without the checks of a read or a change.
+	serve http.HandlerFunc
 }
 
 // param is a parameter of a route. It is part of the path if the pattern has its name.
 type param struct {
-	name, description string
-	schema            schema
-	inHeader          bool // it is a header of the request
-	required          bool // although it is not part of the path
+	name        string
+	description string
+	schema      schema
+	// inHeader says that the parameter is a header of the request.
+	inHeader bool
+	// required says that a request must have the parameter, although it is not part of the path.
+	required bool
 }
 
 // content is one form of a response.
 type content struct {
 	mediaType string
-	goType    reflect.Type // the Go type of JSON; nil for anything else
+	// goType is the Go type that describes a response in JSON. It is nil for any other response.
+	goType reflect.Type
 }
 
 // jsonOf returns the responses of a route that writes a T as JSON.
-func jsonOf[T any]() []content { return []content{{"application/json", reflect.TypeFor[T]()}} }
+func jsonOf[T any]() []content {
+	return []content{{mediaType: "application/json", goType: reflect.TypeFor[T]()}}
+}
 
-// textOf returns the responses of a route that writes something other than JSON.
-func textOf(mediaTypes ...string) (all []content) {
+// textOf returns the responses of a route whose output no Go type describes.
+func textOf(mediaTypes ...string) []content {
+	var all []content
 	for _, mediaType := range mediaTypes {
 		all = append(all, content{mediaType: mediaType})
 	}
 	return all
 }
 
-// typedChange is the handler of a change, with the types of its body and its result.
-type typedChange struct {
-	body, result reflect.Type
-	serve        func(*changeRequest) (result any, err error)
-}
+// isChange reports whether the route changes metadata.
+func (r route) isChange() bool { return r.change.serve != nil }
 
-// noBody is the body of a change that needs none.
-type noBody struct{}
+// successStatus returns the status of a success.
+func (r route) successStatus() int { return cmp.Or(r.status, http.StatusOK) }
 
-// changeBy returns a handler that parses the body of a request and passes it to serve.
-func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
-	return typedChange{reflect.TypeFor[Body](), reflect.TypeFor[Result](), func(r *changeRequest) (any, error) {
-		var body Body
-		if p := parseBody(r.body, &body); p != nil {
-			return nil, p
-		}
-		return serve(r, body)
-	}}
-}
+// path returns the pattern as OpenAPI writes it. The wildcard * of chi becomes a parameter called "name".
+func (r route) path() string { return strings.Replace(r.pattern, "*", "{name}", 1) }
 
 // locationOf returns where a request has a parameter, in OpenAPI's words.
 func (r route) locationOf(p param) string {
@@ -101,15 +124,14 @@ func (r route) locationOf(p param) string {
 		return "header"
 	case strings.Contains(r.path(), "{"+p.name+"}"):
 		return "path"
+	default:
+		return "query"
 	}
-	return "query"
 }
 
-// path returns the pattern as OpenAPI writes it. chi's * is the parameter name there.
-func (r route) path() string { return strings.Replace(r.pattern, "*", "{name}", 1) }
-
 // queryNames returns the names that the query string may have.
-func (r route) queryNames() (names []string) {
+func (r route) queryNames() []string {
+	var names []string
 	for _, p := range r.parameters {
 		if r.locationOf(p) == "query" {
 			names = append(names, p.name)
@@ -118,37 +140,52 @@ func (r route) queryNames() (names []string) {
 	return names
 }
 
+// router returns the handler of all routes.
+func (s *Server) router() chi.Router {
+	router := chi.NewRouter()
+
+	// Each request passes these steps in this order, even if it has no route.
+	router.Use(
+		s.counters.countResponses,
+		s.recoverPanics,
+		s.checkBrowserHost,
+		s.requireStarted,
+		s.requireAuthentication,
+		withoutTrailingSlash,
+		middleware.GetHead, // It lets each GET route answer HEAD too.
+	)
+
+	router.NotFound(notFound)
+	router.MethodNotAllowed(methodNotAllowed)
+	for _, row := range s.routeTable() {
+		router.Method(row.method, row.pattern, s.handler(row))
+	}
+	return router
+}
+
 // handler returns the handler of a row, with the checks of its kind.
 func (s *Server) handler(row route) http.HandlerFunc {
-	serve := row.serve
+	var serve http.HandlerFunc
 	switch {
 	case row.read != nil:
 		serve = s.readHandler(row.read, row.queryNames()...)
-	case row.change.serve != nil:
+	case row.isChange():
 		serve = s.changeHandler(row)
+	default:
+		serve = row.serve
 	}
+
 	if row.needsDescribe {
 		return s.requireDescribe(serve)
 	}
 	return serve
 }
 
-func (s *Server) router() chi.Router {
-	r := chi.NewRouter()
-	r.Use(s.counters.countResponses, s.recoverPanics)
-	r.Use(s.checkBrowserHost, s.requireStarted, s.requireAuthentication, withoutTrailingSlash, middleware.GetHead)
-	r.NotFound(notFound)
-	r.MethodNotAllowed(methodNotAllowed)
-	for _, row := range s.routeTable() {
-		r.Method(row.method, row.pattern, s.handler(row))
-	}
-	return r
-}
-
-// withoutTrailingSlash lets a path below /v1 end with a slash. A redirect would not do, because
-// curl does not follow it.
+// withoutTrailingSlash lets a path below /v1 end with a slash, by removing the slash before the request is routed.
+// A redirect would not do, because curl does not follow it.
 func withoutTrailingSlash(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The escaped path tells a real slash from a %2F, which is part of a name.
 		if strings.HasPrefix(r.URL.Path, "/v1/") && strings.HasSuffix(r.URL.EscapedPath(), "/") {
 			r = r.Clone(r.Context())
 			r.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
@@ -156,12 +193,4 @@ func withoutTrailingSlash(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-// Routes returns the method and the pattern of each route, such as "GET /livez".
-func (s *Server) Routes() (all []string) {
-	for _, row := range s.routeTable() {
-		all = append(all, row.method+" "+row.pattern)
-	}
-	return all
 }

@@ -1,7 +1,19 @@
 package httpapi
 
+// This file makes the schemas of /openapi.json from Go types, by reflection. A response follows the rules of
+// encoding/json, and the body of a request those of parseBody. Three tags add what a type cannot say:
+//
+//	doc:"…"          the description of a field
+//	enum:"a,b"       all values of a string
+//	nullable:"true"  a list or a map of a response may be null
+//
+// A type with its own encoding has a method schema, and a body with further rules a method refine.
+// Libraries for this job know neither the rules of parseBody nor unexported methods, and adapting
+// one takes as much code as this file has.
+//
+// The Go name of a struct in a response becomes the name of its schema, so renaming it changes the document.
+
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -15,27 +27,18 @@ import (
 	"yakt/records"
 )
 
-// The schemas of /openapi.json come from Go types. A response follows the rules of encoding/json,
-// and a body those of parseBody. Three tags add what a type cannot say:
-//
-//	doc:"…"          the description of a field
-//	enum:"a,b"       all values of a string
-//	nullable:"true"  a list or a map of a response may be null
-//
-// A type with its own encoding has a method schema, and a body with further rules a method refine.
-// Libraries for this job know neither the rules of parseBody nor unexported methods, and adapting
-// one takes as much code as this file has.
-
-// schema is a Schema Object of OpenAPI, as far as the routes need it.
+// schema is a Schema Object of OpenAPI 3.0, as far as the routes need it. The fields mean what they mean there.
 type schema struct {
-	Ref         string    `json:"$ref,omitempty"`
-	Description string    `json:"description,omitempty"`
-	Type        jsonTypes `json:"-"`
-	Nullable    bool      `json:"nullable,omitempty"`
-	AnyOf       []schema  `json:"anyOf,omitempty"`
-	Not         *schema   `json:"not,omitempty"`
+	Ref         string `json:"$ref,omitempty"`
+	Description string `json:"description,omitempty"`
+	// Type may name several types, unlike in OpenAPI. MarshalJSON converts it.
+	Type     jsonTypes `json:"-"`
+	Nullable bool      `json:"nullable,omitempty"`
+	AnyOf    []schema  `json:"anyOf,omitempty"`
+	Not      *schema   `json:"not,omitempty"`
 
-	Format    string   `json:"format,omitempty"`
+	Format string `json:"format,omitempty"`
+	// Enum has all allowed strings. It is nil if any is allowed. MarshalJSON adds null if that is allowed too.
 	Enum      []string `json:"-"`
 	Pattern   string   `json:"pattern,omitempty"`
 	MaxLength int      `json:"maxLength,omitempty"`
@@ -51,39 +54,59 @@ type schema struct {
 // jsonTypes names the JSON types that a value may have.
 type jsonTypes []string
 
-// MarshalJSON implements json.Marshaler. OpenAPI allows only one name in the field type. nullable
-// counts only beside that field, and does not override enum or anyOf.
+// MarshalJSON implements json.Marshaler. It works around two limits of OpenAPI 3.0. The field type can have only one
+// name. And nullable counts only beside that field, and does not override enum or anyOf.
 func (s schema) MarshalJSON() ([]byte, error) {
 	if reflect.DeepEqual(s, forbiddenSchema()) {
 		return []byte("false"), nil
 	}
-	type fields schema
+
+	type fields schema // This type lacks the method MarshalJSON, which would otherwise call itself.
 	out := struct {
 		Type string    `json:"type,omitempty"`
 		Enum []*string `json:"enum,omitempty"`
 		fields
-	}{fields: fields(s)}
-	for _, value := range s.Enum {
-		out.Enum = append(out.Enum, &value)
-	}
-	if s.Nullable && s.Enum != nil {
-		out.Enum = append(out.Enum, nil)
-	}
+	}{Enum: s.enumWithNull(), fields: fields(s)}
+
 	if len(s.Type) == 1 {
 		out.Type = s.Type[0]
-		return encode(out)
-	}
-	out.Nullable, out.AnyOf = false, slices.Clone(s.AnyOf)
-	for _, name := range s.Type {
-		out.AnyOf = append(out.AnyOf, schema{Type: jsonTypes{name}})
-	}
-	if s.Nullable && out.AnyOf != nil { // a schema without any type allows null anyway
-		out.AnyOf = append(out.AnyOf, schema{Type: jsonTypes{"object"}, Nullable: true, Enum: []string{}})
+	} else {
+		out.Nullable = false
+		out.AnyOf = s.alternatives()
 	}
 	return encode(out)
 }
 
-// forbiddenSchema returns the value of Others that forbids further fields.
+// enumWithNull returns the values for the field enum, among them nil if the schema allows null.
+func (s schema) enumWithNull() []*string {
+	var values []*string
+	for _, value := range s.Enum {
+		values = append(values, &value)
+	}
+	if s.Nullable && s.Enum != nil {
+		values = append(values, nil)
+	}
+	return values
+}
+
+// alternatives returns the field anyOf for a schema that does not have exactly one type. Each type becomes a further
+// alternative, and so does null.
+func (s schema) alternatives() []schema {
+	anyOf := slices.Clone(s.AnyOf)
+	for _, name := range s.Type {
+		anyOf = append(anyOf, schema{Type: jsonTypes{name}})
+	}
+
+	// A schema without any type or alternative allows null anyway.
+	if s.Nullable && anyOf != nil {
+		// OpenAPI 3.0 has no type for null. A nullable type with an empty Enum allows nothing else.
+		onlyNull := schema{Type: jsonTypes{"object"}, Nullable: true, Enum: []string{}}
+		anyOf = append(anyOf, onlyNull)
+	}
+	return anyOf
+}
+
+// forbiddenSchema returns the schema that no value matches. As AdditionalProperties, it forbids further fields.
 func forbiddenSchema() schema { return schema{Not: new(schema)} }
 
 func stringSchema() schema { return schema{Type: jsonTypes{"string"}} }
@@ -93,159 +116,243 @@ func stringMatching(pattern string) schema {
 	return schema{Type: jsonTypes{"string"}, Pattern: "^" + pattern + "$"}
 }
 
+// commaSeparated returns the schema of a string with one or more items that match a regular expression, and commas
+// between them.
+func commaSeparated(item string) schema { return stringMatching(item + "(," + item + ")*") }
+
 func booleanSchema() schema { return schema{Type: jsonTypes{"boolean"}} }
 
+// integerFrom returns the schema of the integers from least on.
 func integerFrom(least int64) schema { return schema{Type: jsonTypes{"integer"}, Minimum: &least} }
 
+// integerIn returns the schema of the integers from least to most, both included.
 func integerIn(least, most int64) schema {
 	return schema{Type: jsonTypes{"integer"}, Minimum: &least, Maximum: &most}
 }
 
 func brokerIDSchema() schema { return integerIn(0, math.MaxInt32) }
 
+// topicNameSchema returns Kafka's rules for the name of a topic.
 func topicNameSchema() schema {
+	const maxTopicNameLength = 249
 	s := stringMatching("[a-zA-Z0-9._-]+")
-	s.MaxLength, s.Not = 249, &schema{Enum: []string{".", ".."}}
+	s.MaxLength = maxTopicNameLength
+	s.Not = &schema{Enum: []string{".", ".."}}
 	return s
 }
 
 // orNull returns a schema that also allows null.
 func (s schema) orNull() schema {
-	if s.Ref != "" { // a reference can have no other fields
+	// A reference can have no other fields, so it is wrapped.
+	if s.Ref != "" {
 		s = schema{AnyOf: []schema{s}}
 	}
 	s.Nullable = true
 	return s
 }
 
-// schemaBuilder makes the schemas of one document. Structs with a name become its components.
-type schemaBuilder struct {
-	components map[string]schema
-	names      map[reflect.Type]string
+// needOneOf makes the schema of an object require at least one of some fields, with another value than null.
+func (s *schema) needOneOf(fields ...string) {
+	for _, name := range fields {
+		notNull := s.Properties[name]
+		notNull.Nullable = false
+		notNull.Description = ""
+		s.AnyOf = append(s.AnyOf, schema{Required: []string{name}, Properties: map[string]schema{name: notNull}})
+	}
 }
 
-// ofBody returns the schema of a struct that parseBody reads.
-func (c *schemaBuilder) ofBody(t reflect.Type) schema {
-	s := schema{Type: jsonTypes{"object"}, Properties: map[string]schema{}, AdditionalProperties: new(forbiddenSchema())}
-	for f := range t.Fields() {
-		name := f.Tag.Get("json")
-		s.Properties[name] = c.ofField(f, isOptional(f.Type))
-		if !isOptional(f.Type) {
+// setMinimum gives a field in the schema of an object a least value.
+func (s *schema) setMinimum(name string, least int64) {
+	field := s.Properties[name]
+	field.Minimum = &least
+	s.Properties[name] = field
+}
+
+// hasOwnSchema is a type whose JSON does not follow from its Go type.
+type hasOwnSchema interface {
+	schema() schema
+}
+
+// refinedBody is the body of a request with rules that do not follow from the types of its fields.
+type refinedBody interface {
+	// refine adds those rules to the body's schema. That only describes them, and enforces nothing.
+	refine(*schema)
+}
+
+// schemaBuilder makes the schemas of one document. Each struct with a name that it meets becomes a *component*: a
+// schema that the document has once, and that other schemas refer to.
+type schemaBuilder struct {
+	// components has the schemas of the structs met so far, by their names in the document.
+	components map[string]schema
+	// names has the name in the document for each of those structs.
+	names map[reflect.Type]string
+}
+
+// ofBody returns the schema of a struct that parseBody reads. It allows no further fields.
+func (b *schemaBuilder) ofBody(t reflect.Type) schema {
+	s := emptyObjectSchema()
+	s.AdditionalProperties = new(forbiddenSchema())
+	for field := range t.Fields() {
+		name := field.Tag.Get("json")
+		optional := isOptional(field.Type)
+		s.Properties[name] = b.ofField(field, optional)
+		if !optional {
 			s.Required = append(s.Required, name)
 		}
 	}
-	if body, ok := reflect.New(t).Interface().(interface{ refine(*schema) }); ok {
+
+	if body, ok := reflect.New(t).Interface().(refinedBody); ok {
 		body.refine(&s)
 	}
 	return s
 }
 
-// needOneOf requires at least one of some fields, with another value than null.
-func (s *schema) needOneOf(fields ...string) {
-	for _, name := range fields {
-		given := s.Properties[name]
-		given.Nullable, given.Description = false, ""
-		s.AnyOf = append(s.AnyOf, schema{Required: []string{name}, Properties: map[string]schema{name: given}})
-	}
+// emptyObjectSchema returns the schema of an object to which fields can be added.
+func emptyObjectSchema() schema {
+	return schema{Type: jsonTypes{"object"}, Properties: map[string]schema{}}
 }
 
-// of returns the schema of a type.
-func (c *schemaBuilder) of(t reflect.Type) schema {
+// of returns the schema of a type, and adds the components that it refers to. It panics for a kind of type that JSON
+// cannot have.
+func (b *schemaBuilder) of(t reflect.Type) schema {
 	if t.Kind() == reflect.Pointer {
-		return c.of(t.Elem()).orNull()
+		return b.of(t.Elem()).orNull()
 	}
-	switch v := reflect.New(t).Interface().(type) {
-	case interface{ schema() schema }:
-		return v.schema()
-	case *records.UUID:
-		return schema{Type: jsonTypes{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}
-	case *health.State:
-		return schema{Type: jsonTypes{"string"}, Enum: stateNames()}
-	case *time.Time:
-		return schema{Type: jsonTypes{"string"}, Format: "date-time"}
-	case json.Marshaler:
-		return schema{}
-	case interface{ MarshalText() ([]byte, error) }:
-		return stringSchema()
+	if s, ok := specialSchema(t); ok {
+		return s
 	}
+
 	switch t.Kind() {
 	case reflect.Bool:
 		return booleanSchema()
 	case reflect.String:
 		return stringSchema()
 	case reflect.Int8, reflect.Int16, reflect.Int32:
-		return integerIn(-1<<(t.Bits()-1), 1<<(t.Bits()-1)-1)
+		limit := int64(1) << (t.Bits() - 1) // One bit is the sign.
+		return integerIn(-limit, limit-1)
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
-		return integerIn(0, 1<<t.Bits()-1)
+		limit := int64(1) << t.Bits()
+		return integerIn(0, limit-1)
 	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64:
 		return schema{Type: jsonTypes{"integer"}, Format: "int64"}
 	case reflect.Float32, reflect.Float64:
 		return schema{Type: jsonTypes{"number"}}
 	case reflect.Slice, reflect.Array:
-		return schema{Type: jsonTypes{"array"}, Items: new(c.of(t.Elem()))}
+		return schema{Type: jsonTypes{"array"}, Items: new(b.of(t.Elem()))}
 	case reflect.Map:
-		return schema{Type: jsonTypes{"object"}, AdditionalProperties: new(c.of(t.Elem()))}
+		return schema{Type: jsonTypes{"object"}, AdditionalProperties: new(b.of(t.Elem()))}
 	case reflect.Struct:
-		return c.ofStruct(t)
+		return b.ofStruct(t)
 	}
 	panic(fmt.Sprintf("httpapi: no schema of %v", t))
 }
 
-// ofStruct returns the schema of a struct in a response. It allows further fields, because later
-// versions may add some.
-func (c *schemaBuilder) ofStruct(t reflect.Type) schema {
-	if t.Name() == "" {
-		return c.withFields(schema{}, t)
+// specialSchema returns the schema of a type for which its kind does not tell enough. ok is false for any other type.
+func specialSchema(t reflect.Type) (s schema, ok bool) {
+	// A pointer has the methods of both kinds of receivers. The first case that fits counts.
+	switch pointer := reflect.New(t).Interface().(type) {
+	case hasOwnSchema:
+		return pointer.schema(), true
+	case *records.UUID:
+		return schema{Type: jsonTypes{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}, true
+	case *health.State:
+		return schema{Type: jsonTypes{"string"}, Enum: stateNames()}, true
+	case *time.Time:
+		return schema{Type: jsonTypes{"string"}, Format: "date-time"}, true
+	case json.Marshaler:
+		return schema{}, true // It may write any value.
+	case interface{ MarshalText() ([]byte, error) }:
+		return stringSchema(), true
+	default:
+		return schema{}, false
 	}
-	name, known := c.names[t]
+}
+
+// ofStruct returns the schema of a struct in a response: a reference to its component, if it has a name. The schema
+// allows further fields, because later versions may add some.
+func (b *schemaBuilder) ofStruct(t reflect.Type) schema {
+	if t.Name() == "" {
+		return b.ofFields(t)
+	}
+
+	name, known := b.names[t]
 	if !known {
-		name = capitalized(strings.TrimSuffix(t.Name(), "JSON"))
-		if _, taken := c.components[name]; taken {
-			name = capitalized(path.Base(t.PkgPath())) + capitalized(t.Name())
-		}
-		c.names[t], c.components[name] = name, schema{} // its fields may refer to it
-		c.components[name] = c.withFields(schema{}, t)
+		// The name is reserved before the fields are visited, because they may refer to this struct again.
+		name = b.componentName(t)
+		b.names[t] = name
+		b.components[name] = schema{}
+
+		b.components[name] = b.ofFields(t)
 	}
 	return schema{Ref: "#/components/schemas/" + name}
 }
 
-// withFields adds the fields of a struct to s.
-func (c *schemaBuilder) withFields(s schema, t reflect.Type) schema {
-	if s.Type == nil {
-		s.Type, s.Properties = jsonTypes{"object"}, map[string]schema{}
+// componentName returns the name for a new component: topicJSON becomes Topic. If another struct has that name already,
+// the name of the package goes before that of the type.
+func (b *schemaBuilder) componentName(t reflect.Type) string {
+	name := capitalized(strings.TrimSuffix(t.Name(), "JSON"))
+	if _, taken := b.components[name]; !taken {
+		return name
 	}
-	for f := range t.Fields() {
-		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		switch {
-		case f.Anonymous && name == "":
-			s = c.withFields(s, f.Type)
-		case f.IsExported() && name != "-":
-			name = cmp.Or(name, f.Name)
-			omitted := strings.Contains(options, "omit")
-			nullable := f.Type.Kind() == reflect.Pointer || f.Tag.Get("nullable") != ""
-			s.Properties[name] = c.ofField(f, nullable && !omitted)
-			if !omitted && !slices.Contains(s.Required, name) {
-				s.Required = append(s.Required, name)
-			}
-		}
-	}
-	return s
+	packageName := path.Base(t.PkgPath())
+	return capitalized(packageName) + capitalized(t.Name())
 }
 
-func (c *schemaBuilder) ofField(f reflect.StructField, nullable bool) schema {
-	t := f.Type
+// ofFields returns the schema of an object with the fields of a struct in a response.
+func (b *schemaBuilder) ofFields(t reflect.Type) schema {
+	object := emptyObjectSchema()
+	b.addFields(&object, t)
+	return object
+}
+
+// addFields adds to the schema of an object each field of a struct that encoding/json writes.
+func (b *schemaBuilder) addFields(object *schema, t reflect.Type) {
+	for field := range t.Fields() {
+		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
+
+		// The fields of an embedded struct count as those of the outer one.
+		if field.Anonymous && name == "" {
+			b.addFields(object, field.Type)
+			continue
+		}
+		if !field.IsExported() || name == "-" {
+			continue
+		}
+		if name == "" {
+			name = field.Name
+		}
+
+		// With omitempty or omitzero, a field is missing instead of null.
+		mayBeOmitted := strings.Contains(options, "omit")
+		mayBeNil := field.Type.Kind() == reflect.Pointer || field.Tag.Get("nullable") != ""
+		nullable := mayBeNil && !mayBeOmitted
+
+		object.Properties[name] = b.ofField(field, nullable)
+		if !mayBeOmitted && !slices.Contains(object.Required, name) {
+			object.Required = append(object.Required, name)
+		}
+	}
+}
+
+// ofField returns the schema of one field, with what its tags enum and doc add. The caller decides whether it may be
+// null, even if it is a pointer.
+func (b *schemaBuilder) ofField(field reflect.StructField, nullable bool) schema {
+	t := field.Type
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	s := c.of(t)
-	if values := f.Tag.Get("enum"); values != "" {
-		s.Enum = strings.Split(values, ",")
+	s := b.of(t)
+
+	enum := field.Tag.Get("enum")
+	if enum != "" {
+		s.Enum = strings.Split(enum, ",")
 	}
 	if nullable {
 		s = s.orNull()
 	}
-	s.Description = f.Tag.Get("doc")
+	s.Description = field.Tag.Get("doc")
 	return s
 }
 
+// capitalized returns a word of ASCII letters with its first one in upper case.
 func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }

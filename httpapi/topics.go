@@ -1,7 +1,12 @@
 package httpapi
 
+// This file has the handlers of the routes for topics and partitions outside /v1; classic.go lists their paths. They
+// show a partition with the fields of Kafka's PartitionRecord. The routes of /v1/topics build on them.
+//
+// The controller checks the permissions for the changes. The offset in the response to a change is one at which a
+// node's metadata contains it.
+
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -17,6 +22,7 @@ import (
 	"yakt/records"
 )
 
+// partitionJSON is the state of one partition.
 type partitionJSON struct {
 	PartitionID            int32          `json:"partitionId"`
 	Leader                 int32          `json:"leader"`
@@ -30,33 +36,6 @@ type partitionJSON struct {
 	Directories            []records.UUID `json:"directories"`
 	EligibleLeaderReplicas []int32        `json:"eligibleLeaderReplicas"`
 	LastKnownELR           []int32        `json:"lastKnownElr"`
-}
-
-// topicJSON is what byPartition streams.
-type topicJSON struct {
-	Name       string          `json:"name"`
-	TopicID    records.UUID    `json:"topicId"`
-	Partitions []partitionJSON `json:"partitions"`
-}
-
-// streamedTopic returns the JSON of a topic, one partition at a time, because a topic can have
-// thousands.
-func streamedTopic(t *image.Topic) streamedObject {
-	return func(o *objectWriter) {
-		o.field("name", t.Name)
-		o.field("topicId", t.ID)
-		writeList(o, "partitions", partitionsOf(t))
-	}
-}
-
-func partitionsOf(t *image.Topic) iter.Seq[partitionJSON] {
-	return func(yield func(partitionJSON) bool) {
-		for id, p := range t.Partitions() {
-			if !yield(toPartition(id, &p)) {
-				return
-			}
-		}
-	}
 }
 
 func toPartition(id int32, p *image.Partition) partitionJSON {
@@ -76,6 +55,71 @@ func toPartition(id int32, p *image.Partition) partitionJSON {
 	}
 }
 
+// topicJSON describes the object that streamedTopic writes, for /openapi.json.
+type topicJSON struct {
+	Name       string          `json:"name"`
+	TopicID    records.UUID    `json:"topicId"`
+	Partitions []partitionJSON `json:"partitions"`
+}
+
+// streamedTopic returns a function that writes a topic as JSON. It encodes one partition at a time, because a topic
+// can have thousands.
+func streamedTopic(t *image.Topic) streamedObject {
+	return func(o *objectWriter) {
+		o.field("name", t.Name)
+		o.field("topicId", t.ID)
+		writeList(o, "partitions", partitionsOf(t))
+	}
+}
+
+// partitionsOf returns the partitions of one topic.
+func partitionsOf(t *image.Topic) iter.Seq[partitionJSON] {
+	return func(yield func(partitionJSON) bool) {
+		for id, p := range t.Partitions() {
+			if !yield(toPartition(id, &p)) {
+				return
+			}
+		}
+	}
+}
+
+// getTopic answers with one topic and its partitions.
+func (s *Server) getTopic(w http.ResponseWriter, r *http.Request) error {
+	topic, p := s.topicNamed(r, s.config.Controller.Image(), pathParameter(r, "topic_name"))
+	if p != nil {
+		return p
+	}
+	stream(w, streamedTopic(topic))
+	return nil
+}
+
+// topicNamed returns the topic with a name, or a problem if the caller may not describe it or it does not exist.
+func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*image.Topic, *problem) {
+	// The permission comes first, so that the response does not tell others whether the topic exists.
+	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
+		return nil, p
+	}
+
+	topic, ok := img.TopicByName(name)
+	if !ok {
+		return nil, unknownTopic(name)
+	}
+	return topic, nil
+}
+
+// unknownTopic returns the response to a request for a topic that does not exist.
+func unknownTopic(name string) *problem {
+	message := fmt.Sprintf("Topic %s does not exist; check the name.", quoted(name))
+	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
+}
+
+// unknownPartition returns the response to a request for a partition that its topic lacks.
+func unknownPartition(t *image.Topic, id int32) *problem {
+	lastID := t.NumPartitions() - 1
+	message := fmt.Sprintf("Topic %s has no partition %d; its last one is %d.", quoted(t.Name), id, lastID)
+	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
+}
+
 // topicPartitionJSON is a partition with the name and the id of its topic.
 type topicPartitionJSON struct {
 	TopicName string       `json:"topicName"`
@@ -83,33 +127,26 @@ type topicPartitionJSON struct {
 	partitionJSON
 }
 
-// getTopic returns one topic with its partitions.
-func (s *Server) getTopic(w http.ResponseWriter, r *http.Request) error {
-	t, p := s.topicNamed(r, s.config.Controller.Image(), pathParameter(r, "topic_name"))
-	if p != nil {
-		return p
-	}
-	stream(w, streamedTopic(t))
-	return nil
-}
-
-// allPartitionsJSON is what getPartitions streams.
+// allPartitionsJSON describes the response that getPartitions streams, for /openapi.json.
 type allPartitionsJSON struct {
 	Offset     int64                `json:"offset"`
 	Partitions []topicPartitionJSON `json:"partitions"`
 }
 
-// getPartitions returns the partitions of all topics, or of one.
+// getPartitions answers with the partitions of all topics that the caller may describe, or of the one that it names.
 func (s *Server) getPartitions(w http.ResponseWriter, r *http.Request) error {
 	img := s.config.Controller.Image()
 	topics := s.viewerOf(r).visibleTopics(img.Topics())
-	if query := r.URL.Query(); query.Has("topic") {
-		t, p := s.topicNamed(r, img, query.Get("topic"))
+
+	query := r.URL.Query()
+	if query.Has("topic") {
+		named, p := s.topicNamed(r, img, query.Get("topic"))
 		if p != nil {
 			return p
 		}
-		topics = slices.Values([]*image.Topic{t})
+		topics = slices.Values([]*image.Topic{named})
 	}
+
 	stream(w, func(o *objectWriter) {
 		o.field("offset", img.EndOffset())
 		writeList(o, "partitions", partitionsOfTopics(topics))
@@ -117,33 +154,12 @@ func (s *Server) getPartitions(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// topicNamed returns a topic that the sender of the request may describe.
-func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*image.Topic, *problem) {
-	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
-		return nil, p
-	}
-	t, ok := img.TopicByName(name)
-	if !ok {
-		return nil, unknownTopic(name)
-	}
-	return t, nil
-}
-
-func unknownTopic(name string) *problem {
-	message := fmt.Sprintf("Topic %s does not exist; check the name.", quoted(name))
-	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
-}
-
-func unknownPartition(t *image.Topic, id int32) *problem {
-	return kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
-		"Topic %s has no partition %d; its last one is %d.", quoted(t.Name), id, t.NumPartitions()-1))
-}
-
+// partitionsOfTopics returns the partitions of some topics in one sequence.
 func partitionsOfTopics(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {
 	return func(yield func(topicPartitionJSON) bool) {
 		for t := range topics {
 			for id, p := range t.Partitions() {
-				if !yield(topicPartitionJSON{t.Name, t.ID, toPartition(id, &p)}) {
+				if !yield(topicPartitionJSON{TopicName: t.Name, TopicID: t.ID, partitionJSON: toPartition(id, &p)}) {
 					return
 				}
 			}
@@ -151,9 +167,14 @@ func partitionsOfTopics(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJS
 	}
 }
 
-// createTopicVersion is the newest version of CreateTopics. Its response contains the topic id.
-const createTopicVersion = 7
+const (
+	// createTopicVersion is the newest version of Kafka's CreateTopics. Its response contains the topic id.
+	createTopicVersion = 7
+	// useDefault is Kafka's way to ask for the default number of partitions or replicas.
+	useDefault = -1
+)
 
+// createTopicBody is the body of POST /create_topic.
 type createTopicBody struct {
 	Name              string    `json:"name"`
 	NumPartitions     *int32    `json:"numPartitions"`
@@ -161,15 +182,14 @@ type createTopicBody struct {
 	Configs           stringMap `json:"configs"`
 }
 
+// refine says in /openapi.json which names and numbers are valid.
 func (createTopicBody) refine(s *schema) {
 	s.Properties["name"] = topicNameSchema()
-	for _, name := range []string{"numPartitions", "replicationFactor"} {
-		count := s.Properties[name]
-		count.Minimum = new(int64(-1)) // Kafka's way to ask for the default
-		s.Properties[name] = count
-	}
+	s.setMinimum("numPartitions", useDefault)
+	s.setMinimum("replicationFactor", useDefault)
 }
 
+// createdTopicJSON is the response to the creation of a topic.
 type createdTopicJSON struct {
 	Name              string       `json:"name"`
 	TopicID           records.UUID `json:"topicId"`
@@ -178,19 +198,13 @@ type createdTopicJSON struct {
 	Offset            int64        `json:"offset"`
 }
 
-// createTopic creates one topic. As in Kafka, missing fields get the controller's defaults.
+// createTopic creates one topic, with the same request that a client of Kafka would send.
 func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTopicJSON, error) {
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic = body.Name
-	topic.NumPartitions = *cmp.Or(body.NumPartitions, new(int32(-1)))
-	topic.ReplicationFactor = *cmp.Or(body.ReplicationFactor, new(int16(-1)))
-	for _, name := range slices.Sorted(maps.Keys(body.Configs)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(body.Configs[name])})
-	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(createTopicVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
-	req.Topics = append(req.Topics, topic)
+	req.Topics = append(req.Topics, body.toKafka())
+
 	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
 		return createdTopicJSON{}, err
@@ -199,21 +213,45 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
 		return createdTopicJSON{}, err
 	}
-	offset := s.config.Controller.Image().EndOffset()
+
+	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	return createdTopicJSON{
-		created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset,
+		Name:              created.Topic,
+		TopicID:           created.TopicID,
+		NumPartitions:     created.NumPartitions,
+		ReplicationFactor: created.ReplicationFactor,
+		Offset:            s.config.Controller.Image().EndOffset(),
 	}, nil
 }
 
-type createPartitionBody struct {
-	TopicName   *string       `json:"topicName"`
-	TopicID     *records.UUID `json:"topicId"`
-	PartitionID *int32        `json:"partitionId"`
-	Replicas    idList        `json:"replicas"`
+// toKafka returns the topic as an entry of CreateTopics. As in Kafka, missing fields get the controller's defaults.
+func (body createTopicBody) toKafka() kmsg.CreateTopicsRequestTopic {
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic = body.Name
+	topic.NumPartitions = valueOr(body.NumPartitions, useDefault)
+	topic.ReplicationFactor = valueOr(body.ReplicationFactor, useDefault)
+
+	for _, name := range slices.Sorted(maps.Keys(body.Configs)) {
+		value := body.Configs[name]
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	return topic
 }
 
+// createPartitionBody is the body of POST /create_partition. It names the topic by its name or its id.
+type createPartitionBody struct {
+	TopicName *string       `json:"topicName"`
+	TopicID   *records.UUID `json:"topicId"`
+	// PartitionID is the id that the client expects the new partition to get. It makes a retry safe.
+	PartitionID *int32 `json:"partitionId"`
+	// Replicas has the brokers of the new partition. If it is missing, the controller chooses them.
+	Replicas idList `json:"replicas"`
+}
+
+// refine says in /openapi.json that the body must name a topic.
 func (createPartitionBody) refine(s *schema) { s.needOneOf("topicName", "topicId") }
 
+// createdPartitionJSON is the response to POST /create_partition.
 type createdPartitionJSON struct {
 	TopicID     records.UUID `json:"topicId"`
 	PartitionID int32        `json:"partitionId"`
@@ -222,17 +260,24 @@ type createdPartitionJSON struct {
 
 // createPartition adds the next partition to a topic.
 func (s *Server) createPartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
-	partition := plan.NewPartition{PartitionID: body.PartitionID, Replicas: body.Replicas}
-	if body.TopicName != nil {
-		partition.TopicName = *body.TopicName
+	// To the controller, a zero id would look as if the field were missing.
+	if body.TopicID != nil && *body.TopicID == records.ZeroUUID {
+		return createdPartitionJSON{}, badRequest("The field topicId is zero, which no topic has; correct or omit it.")
 	}
-	if body.TopicID != nil {
-		if *body.TopicID == records.ZeroUUID {
-			return createdPartitionJSON{}, badRequest(
-				"The field topicId is zero, which no topic has; correct or omit it.")
-		}
-		partition.TopicID = *body.TopicID
+	partition := plan.NewPartition{
+		TopicName:   valueOr(body.TopicName, ""),
+		TopicID:     valueOr(body.TopicID, records.ZeroUUID),
+		PartitionID: body.PartitionID,
+		Replicas:    body.Replicas,
 	}
-	a, err := s.config.Controller.CreatePartition(r.ctx, r.caller, partition)
-	return createdPartitionJSON{a.TopicID, a.PartitionID, a.Offset}, manualError(a, err)
+
+	response, err := s.config.Controller.CreatePartition(r.ctx, r.caller, partition)
+	if err := manualError(response, err); err != nil {
+		return createdPartitionJSON{}, err
+	}
+	return createdPartitionJSON{
+		TopicID:     response.TopicID,
+		PartitionID: response.PartitionID,
+		Offset:      response.Offset,
+	}, nil
 }

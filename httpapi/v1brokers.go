@@ -1,5 +1,9 @@
 package httpapi
 
+// This file has the routes of /v1/brokers: list, read and unregister. The state that they show for a broker comes from
+// the metadata alone; /v1/health says whether it really serves. The numbers of replicas and leaders cover only the
+// topics that the caller may describe.
+
 import (
 	"context"
 	"net/http"
@@ -15,25 +19,39 @@ import (
 	"yakt/records"
 )
 
+// brokerRoutes returns the routes of /v1/brokers.
 func (s *Server) brokerRoutes() []route {
+	idInPath := []param{{name: "id", schema: brokerIDSchema()}}
+	cursor := schema{Type: jsonTypes{"string"}, Pattern: "^[0-9]*$"}
 	return []route{{
-		method: "GET", pattern: "/v1/brokers", summary: "List brokers",
-		description: "The list has all registered brokers, also the fenced ones, sorted by id.",
-		parameters: pageParameters("An id, or a part of a rack or a host.",
-			schema{Type: jsonTypes{"string"}, Pattern: "^[0-9]*$"}),
-		needsDescribe: true, read: s.listBrokers, responses: jsonOf[brokerPageJSON](),
+		method:        "GET",
+		pattern:       "/v1/brokers",
+		summary:       "List brokers",
+		description:   "The list has all registered brokers, also the fenced ones, sorted by id.",
+		parameters:    pageParameters("An id, or a part of a rack or a host.", cursor),
+		needsDescribe: true,
+		read:          s.listBrokers,
+		responses:     jsonOf[brokerPageJSON](),
 	}, {
-		method: "GET", pattern: "/v1/brokers/{id}", summary: "Read a broker with its directories and configs",
-		parameters:    []param{{name: "id", schema: brokerIDSchema()}},
-		needsDescribe: true, read: s.readBroker, responses: jsonOf[brokerDetailJSON](),
+		method:        "GET",
+		pattern:       "/v1/brokers/{id}",
+		summary:       "Read a broker with its directories and configs",
+		parameters:    idInPath,
+		needsDescribe: true,
+		read:          s.readBroker,
+		responses:     jsonOf[brokerDetailJSON](),
 	}, {
-		method: "DELETE", pattern: "/v1/brokers/{id}", summary: "Unregister a broker that will not return",
+		method:  "DELETE",
+		pattern: "/v1/brokers/{id}",
+		summary: "Unregister a broker that will not return",
 		description: "It needs the permission Alter on the cluster. The status is 409 while the broker runs, " +
 			"or while one of its partitions has no other in-sync replica.",
-		parameters: []param{{name: "id", schema: brokerIDSchema()}}, change: changeBy(s.retireBroker),
+		parameters: idInPath,
+		change:     changeBy(s.retireBroker),
 	}}
 }
 
+// brokerPageJSON is the response to GET /v1/brokers.
 type brokerPageJSON struct {
 	pageJSON
 	TotalReplicas int                 `json:"totalReplicas" doc:"Of the matches on all pages."`
@@ -41,6 +59,7 @@ type brokerPageJSON struct {
 	Brokers       []brokerSummaryJSON `json:"brokers"`
 }
 
+// brokerSummaryJSON is one broker of that list.
 type brokerSummaryJSON struct {
 	BrokerID    int32          `json:"brokerId"`
 	State       string         `json:"state" enum:"active,stopping,fenced" doc:"Stopping: in controlled shutdown."`
@@ -50,6 +69,7 @@ type brokerSummaryJSON struct {
 	NumLeaders  int            `json:"numLeaders" doc:"Of the topics that the caller may describe."`
 }
 
+// listenerJSON is one listener of a broker, with the name of its security protocol.
 type listenerJSON struct {
 	Name             string `json:"name"`
 	Host             string `json:"host"`
@@ -59,92 +79,147 @@ type listenerJSON struct {
 
 // toBrokerSummary returns a broker without its numbers of replicas and leaders.
 func toBrokerSummary(b *image.Broker) brokerSummaryJSON {
-	j := brokerSummaryJSON{BrokerID: b.ID, State: "active", Rack: b.Rack, Endpoints: []listenerJSON{}}
-	switch {
-	case b.Fenced:
-		j.State = "fenced"
-	case b.InControlledShutdown:
-		j.State = "stopping"
-	}
+	listeners := []listenerJSON{}
 	for _, e := range b.EndPoints {
-		protocol := strconv.Itoa(int(e.SecurityProtocol)) // a later Kafka may have more
-		if e.SecurityProtocol >= 0 && int(e.SecurityProtocol) < len(plan.SecurityProtocols) {
-			protocol = plan.SecurityProtocols[e.SecurityProtocol]
-		}
-		j.Endpoints = append(j.Endpoints, listenerJSON{e.Name, e.Host, e.Port, protocol})
+		listeners = append(listeners, listenerJSON{
+			Name:             e.Name,
+			Host:             e.Host,
+			Port:             e.Port,
+			SecurityProtocol: securityProtocolName(e.SecurityProtocol),
+		})
 	}
-	return j
+	return brokerSummaryJSON{BrokerID: b.ID, State: brokerState(b), Rack: b.Rack, Endpoints: listeners}
 }
 
-// brokerSummaries returns some brokers, with their replicas and leaders in the visible topics.
+// brokerState returns the word for the state of a broker's registration.
+func brokerState(b *image.Broker) string {
+	switch {
+	case b.Fenced:
+		return "fenced"
+	case b.InControlledShutdown:
+		return "stopping"
+	default:
+		return "active"
+	}
+}
+
+// securityProtocolName returns Kafka's name for the number of a security protocol. A later Kafka may have more of
+// them, so an unknown one is shown as its number.
+func securityProtocolName(number int16) string {
+	known := number >= 0 && int(number) < len(plan.SecurityProtocols)
+	if !known {
+		return strconv.Itoa(int(number))
+	}
+	return plan.SecurityProtocols[number]
+}
+
+// brokerSummaries returns some brokers, with their numbers of replicas and leaders in the visible topics.
 func (v viewer) brokerSummaries(brokers ...*image.Broker) []brokerSummaryJSON {
-	all := make([]brokerSummaryJSON, len(brokers))
+	summaries := make([]brokerSummaryJSON, len(brokers))
 	byID := map[int32]*brokerSummaryJSON{}
 	for i, b := range brokers {
-		all[i] = toBrokerSummary(b)
-		byID[b.ID] = &all[i]
+		summaries[i] = toBrokerSummary(b)
+		byID[b.ID] = &summaries[i]
 	}
-	var topic *image.Topic
+
+	// A large cluster takes long to scan, so this waits for its share of the processors.
+	runInTurn(func() { v.countReplicas(byID) })
+	return summaries
+}
+
+// countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers.
+func (v viewer) countReplicas(byID map[int32]*brokerSummaryJSON) {
+	// The partitions come topic by topic, so the permission is checked only once for each topic.
+	var checkedTopic *image.Topic
 	var visible bool
-	count := func(t *image.Topic, _ int32, p *image.Partition) bool {
-		if t != topic {
-			topic, visible = t, v.seesTopic(t.Name)
+
+	v.image.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) (goOn bool) {
+		if t != checkedTopic {
+			checkedTopic = t
+			visible = v.seesTopic(t.Name)
 		}
+		if !visible {
+			return true
+		}
+
 		for _, id := range p.Replicas {
-			if b := byID[id]; b != nil && visible {
-				b.NumReplicas++
-				if id == p.Leader {
-					b.NumLeaders++
-				}
+			summary := byID[id]
+			if summary == nil {
+				continue
+			}
+			summary.NumReplicas++
+			if id == p.Leader {
+				summary.NumLeaders++
 			}
 		}
 		return true
-	}
-	runInTurn(func() { v.image.EachPartition(count) })
-	return all
+	})
 }
 
+// listBrokers answers with one page of the brokers that match a search.
 func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 	asked, p := parsePage(r)
 	if p != nil {
 		return p
 	}
-	after, ok := parseDigits(asked.after)
-	switch {
-	case asked.after == "":
-		after = -1
-	case !ok:
-		return badRequest("The parameter after must be the field next of the previous page, not %s.",
-			quoted(asked.after))
+	afterID, p := parseBrokerCursor(asked.after)
+	if p != nil {
+		return p
 	}
-	visible := s.viewerOf(r)
-	matches := slices.DeleteFunc(slices.Collect(visible.image.Brokers()), func(b *image.Broker) bool {
-		return !asked.matchesBroker(b)
-	})
-	page := brokerPageJSON{pageJSON: pageJSON{Offset: visible.image.EndOffset(), Total: len(matches)}}
-	for _, b := range visible.brokerSummaries(matches...) {
-		page.TotalReplicas += b.NumReplicas
-		page.TotalLeaders += b.NumLeaders
-		if int64(b.BrokerID) > after {
-			page.Brokers = append(page.Brokers, b)
+
+	v := s.viewerOf(r)
+	matches := slices.Collect(filtered(v.image.Brokers(), asked.matchesBroker))
+
+	// The totals cover the matches on all pages.
+	page := brokerPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset(), Total: len(matches)}}
+	for _, summary := range v.brokerSummaries(matches...) {
+		page.TotalReplicas += summary.NumReplicas
+		page.TotalLeaders += summary.NumLeaders
+		if int64(summary.BrokerID) > afterID {
+			page.Brokers = append(page.Brokers, summary)
 		}
 	}
-	page.Brokers, page.Next = cutPage(page.Brokers, asked, func(b brokerSummaryJSON) string { return idText(b.BrokerID) })
+
+	cursorOf := func(b brokerSummaryJSON) string { return idText(b.BrokerID) }
+	page.Brokers, page.Next = cutPage(page.Brokers, asked, cursorOf)
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
-// matchesBroker compares a number only with ids. Otherwise 1 would find each broker in 10.0.0.0/8.
+// parseBrokerCursor returns the id after which a page of brokers begins. Without a cursor, that is below all ids.
+func parseBrokerCursor(cursor string) (int64, *problem) {
+	if cursor == "" {
+		return -1, nil
+	}
+
+	afterID, ok := parseDigits(cursor)
+	if !ok {
+		return 0, badRequest("The parameter after must be the field next of the previous page, not %s.", quoted(cursor))
+	}
+	return afterID, nil
+}
+
+// matchesBroker reports whether the search finds a broker, by its id, its rack or one of its hosts.
 func (p pageRequest) matchesBroker(b *image.Broker) bool {
+	if p.search == "" {
+		return true
+	}
+
+	// A number is compared only with ids. Otherwise 1 would find each broker in 10.0.0.0/8.
 	if id, ok := parseDigits(p.search); ok {
 		return id == int64(b.ID)
 	}
-	return p.search == "" || b.Rack != nil && p.matches(*b.Rack) ||
-		slices.ContainsFunc(b.EndPoints, func(e records.Endpoint) bool { return p.matches(e.Host) })
+
+	if b.Rack != nil && p.matches(*b.Rack) {
+		return true
+	}
+	return slices.ContainsFunc(b.EndPoints, func(e records.Endpoint) bool { return p.matches(e.Host) })
 }
 
+// idText returns the id of a broker in decimal digits.
 func idText(id int32) string { return strconv.Itoa(int(id)) }
 
+// brokerDetailJSON is the response to GET /v1/brokers/{id}.
 type brokerDetailJSON struct {
 	brokerSummaryJSON
 	Offset          int64          `json:"offset"`
@@ -157,38 +232,44 @@ type brokerDetailJSON struct {
 	Configs map[string]string `json:"configs" nullable:"true" doc:"Its dynamic ones. Null without DescribeConfigs."`
 }
 
+// readBroker answers with one broker, its directories and its dynamic configs.
 func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
-	visible := s.viewerOf(r)
-	b, p := brokerNamed(visible.image, pathParameter(r, "id"))
+	v := s.viewerOf(r)
+	broker, p := brokerNamed(v.image, pathParameter(r, "id"))
 	if p != nil {
 		return p
 	}
+
 	writeJSON(w, http.StatusOK, brokerDetailJSON{
-		brokerSummaryJSON: visible.brokerSummaries(b)[0],
-		Offset:            visible.image.EndOffset(),
-		BrokerEpoch:       b.Epoch,
-		IncarnationID:     b.IncarnationID,
-		Features:          toFeatureRanges(b.Features),
-		LogDirs:           orEmpty(b.LogDirs),
-		CordonedLogDirs:   b.CordonedLogDirs,
-		Configs:           visible.visibleConfigs(visible.image, image.ConfigBroker, idText(b.ID)),
+		brokerSummaryJSON: v.brokerSummaries(broker)[0],
+		Offset:            v.image.EndOffset(),
+		BrokerEpoch:       broker.Epoch,
+		IncarnationID:     broker.IncarnationID,
+		Features:          toFeatureRanges(broker.Features),
+		LogDirs:           orEmpty(broker.LogDirs),
+		CordonedLogDirs:   broker.CordonedLogDirs,
+		Configs:           v.visibleConfigs(v.image, image.ConfigBroker, idText(broker.ID)),
 	})
 	return nil
 }
 
+// retiredBrokerJSON is the response to DELETE /v1/brokers/{id}.
 type retiredBrokerJSON struct {
 	BrokerID    int32 `json:"brokerId"`
 	NumReplicas int   `json:"numReplicas" doc:"They stay assigned to its id. Of the topics that the caller may describe."`
 	Offset      int64 `json:"offset"`
 }
 
-// brokerRetirer is the part of the controller that DELETE needs. See topicChanger.
+// brokerRetirer is the part of the controller that DELETE needs. It is not in Controller, because
+// other programs may implement that interface.
 type brokerRetirer interface {
 	RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error)
 }
 
 var _ brokerRetirer = (*controller.Controller)(nil)
 
+// retireBroker unregisters a broker that will not return. The controller checks the permission, and refuses while the
+// broker may be running or may have the only good copy of a partition.
 func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
 	id, p := parseBrokerID(pathParameter(r.Request, "id"))
 	if p != nil {
@@ -198,14 +279,28 @@ func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, er
 	if !ok {
 		return retiredBrokerJSON{}, lacksMethod("RetireBroker")
 	}
-	a, err := retirer.RetireBroker(r.ctx, r.caller, id)
-	if err == nil && a.Refusal != nil && a.Refusal.Err == kerr.PolicyViolation { // the request itself is valid
-		p = newProblem(http.StatusConflict, "%s", a.Refusal.Message)
-		p.Name = a.Refusal.Err.Message
-		return retiredBrokerJSON{}, p
-	}
-	if err := manualError(a, err); err != nil {
+
+	response, err := retirer.RetireBroker(r.ctx, r.caller, id)
+	if err != nil {
 		return retiredBrokerJSON{}, err
 	}
-	return retiredBrokerJSON{id, s.viewerOf(r.Request).brokerSummaries(&image.Broker{ID: id})[0].NumReplicas, a.Offset}, nil
+	if response.Refusal != nil {
+		return retiredBrokerJSON{}, retirementProblem(response.Refusal)
+	}
+
+	// The registration is gone, but its id is enough to count the replicas that the operator still has to move.
+	summary := s.viewerOf(r.Request).brokerSummaries(&image.Broker{ID: id})[0]
+	return retiredBrokerJSON{BrokerID: id, NumReplicas: summary.NumReplicas, Offset: response.Offset}, nil
+}
+
+// retirementProblem returns the response if the controller refuses to unregister a broker.
+func retirementProblem(refusal *plan.Refusal) *problem {
+	if refusal.Err != kerr.PolicyViolation {
+		return kafkaProblem(refusal.Err, refusal.Message)
+	}
+
+	// This error usually gets the status 400. But the request is valid; only the cluster's state is in the way.
+	p := newProblem(http.StatusConflict, "%s", refusal.Message)
+	p.Name = refusal.Err.Message
+	return p
 }

@@ -1,5 +1,14 @@
 package httpapi
 
+// This file has POST /v1/elections, which is behind `yakt elect`. It builds on Kafka's ElectLeaders (KIP-460), and has
+// the same two kinds of elections:
+//
+//   - A preferred election gives a partition back to its first replica.
+//   - An unclean election gives a partition without a leader any running replica, even one that lacks acknowledged
+//     records. Those are then lost, so the request is only a dry run unless it accepts the loss.
+//
+// The code here finds the partitions that need an election, and sums up the outcome. The controller picks the leaders.
+
 import (
 	"context"
 	"net/http"
@@ -18,14 +27,18 @@ import (
 	"yakt/records"
 )
 
+// electionRoutes returns the route of /v1/elections.
 func (s *Server) electionRoutes() []route {
 	return []route{{
-		method: "POST", pattern: "/v1/elections", summary: "Elect preferred leaders, or any for offline partitions",
+		method:      "POST",
+		pattern:     "/v1/elections",
+		summary:     "Elect preferred leaders, or any for offline partitions",
 		description: "It needs the permission Alter on the cluster. The status is 200 even if some elections fail.",
 		change:      changeBy(s.elect),
 	}}
 }
 
+// electBody is the body of the request.
 type electBody struct {
 	Topic      *string `json:"topic" doc:"The default is all topics."`
 	Partition  *int32  `json:"partition" doc:"The default is all of the topic."`
@@ -34,6 +47,7 @@ type electBody struct {
 	Broker     *int32  `json:"broker" doc:"Wins the unclean elections. The default is the replica that keeps most records."`
 }
 
+// electionsJSON is the response.
 type electionsJSON struct {
 	DryRun     bool           `json:"dryRun" doc:"Nothing has changed; the rest says what would happen."`
 	Elected    int            `json:"elected"`
@@ -44,6 +58,7 @@ type electionsJSON struct {
 	Offset     int64          `json:"offset"`
 }
 
+// electionJSON is the outcome for one partition.
 type electionJSON struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -52,15 +67,18 @@ type electionJSON struct {
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }
 
-// electionPlanner is the part of the controller that a dry run needs. See topicChanger.
+// The following two interfaces are not in Controller, because other programs may implement that one.
+
+// electionHolder is a controller that asks the brokers about their logs before it elects. The last two arguments are
+// the broker that is to win unclean elections, or nil, and whether this is a dry run.
+type electionHolder interface {
+	HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error)
+}
+
+// electionPlanner is a controller that can say what Kafka's ElectLeaders would do, without doing it.
 type electionPlanner interface {
 	PlanElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest) (
 		*kmsg.ElectLeadersResponse, []records.Record, error)
-}
-
-// electionHolder is the part of the controller that asks the brokers about their logs first.
-type electionHolder interface {
-	HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error)
 }
 
 var (
@@ -69,165 +87,266 @@ var (
 )
 
 const (
+	// electLeadersVersion is the newest version of Kafka's ElectLeaders.
 	electLeadersVersion = 2
-	// electionsAtOnce is below the number of partitions that one request of Kafka's may change.
+	// uncleanElectionType asks ElectLeaders for unclean elections. The default, 0, asks for preferred ones.
+	uncleanElectionType = 1
+	// electionsAtOnce is the most partitions in one ElectLeaders request. It is below the number that one request may
+	// change, above which the controller refuses it as a whole.
 	electionsAtOnce = 5000
 )
 
+// elect holds the elections that a request asks for, or only says what they would do.
 func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) {
+	// Unlike with other changes, the controller does not check this: HoldElections and PlanElections trust their caller.
 	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 		return electionsJSON{}, p
 	}
-	e := electionRun{server: s, request: r, before: s.viewerOf(r.Request), unclean: isTrue(body.Unclean), broker: body.Broker}
-	if e.broker != nil && !e.unclean {
+
+	unclean := isTrue(body.Unclean)
+	if body.Broker != nil && !unclean {
 		return electionsJSON{}, badRequest("Only an unclean election takes a broker; " +
 			"to move leaders off one, use `yakt demote`.")
 	}
-	e.result = electionsJSON{DryRun: e.unclean && !isTrue(body.AcceptLoss), Partitions: []electionJSON{}}
-	due, p := e.duePartitions(body)
+
+	// An unclean election loses records for good, so the caller must accept that in so many words.
+	dryRun := unclean && !isTrue(body.AcceptLoss)
+	run := electionRun{
+		server:  s,
+		request: r,
+		before:  s.viewerOf(r.Request),
+		unclean: unclean,
+		winner:  body.Broker,
+		result:  electionsJSON{DryRun: dryRun, Partitions: []electionJSON{}},
+	}
+
+	due, p := run.duePartitions(body)
 	if p != nil {
 		return electionsJSON{}, p
 	}
-	for some := range slices.Chunk(due, electionsAtOnce) {
-		if err := e.hold(some); err != nil {
-			if e.result.Elected > 0 && !e.result.DryRun { // err may say that nothing was changed
-				err = newProblem(http.StatusGatewayTimeout,
-					"The elections stopped after %d of them: %v", e.result.Elected, err)
-			}
-			return electionsJSON{}, err
+	for chunk := range slices.Chunk(due, electionsAtOnce) {
+		if err := run.hold(chunk); err != nil {
+			return electionsJSON{}, run.failure(err)
 		}
 	}
-	e.result.Offset = s.config.Controller.Image().EndOffset()
-	return e.result, nil
+
+	run.result.Offset = s.config.Controller.Image().EndOffset()
+	return run.result, nil
 }
 
-func isTrue(flag *bool) bool { return flag != nil && *flag }
-
-// electionRun holds the elections of one request.
+// electionRun holds the elections of one HTTP request, and collects their outcome.
 type electionRun struct {
 	server  *Server
 	request *changeRequest
-	before  viewer
+	// before has the metadata from before the first election, and tells which topics the caller may see.
+	before viewer
+	// unclean says that the request asks for unclean elections, and not for preferred ones.
 	unclean bool
-	broker  *int32
-	result  electionsJSON
-	listed  struct{ elected, failed int }
+	// winner is the broker that is to win the unclean elections. If it is nil, the controller chooses.
+	winner *int32
+
+	// result is the response, as far as the elections have got.
+	result electionsJSON
+	// listedElected counts the successful elections in result.Partitions.
+	listedElected int
+	// listedFailed counts the failed elections in result.Partitions.
+	listedFailed int
 }
 
-// duePartitions returns the partitions that a request covers and that need its kind of election.
-func (e *electionRun) duePartitions(body electBody) (due []image.Place, _ *problem) {
-	img, demoted := e.before.image, query.Demoted(e.before.image)
-	add := func(t *image.Topic, id int32, p *image.Partition) bool {
-		needed := !p.HasLeader() || !e.unclean && p.Leader != p.Preferred() && !demoted[p.Preferred()]
-		if needed && (body.Partition == nil || id == *body.Partition) {
+// duePartitions returns the partitions that a request covers and that need its kind of election, topic by topic.
+func (e *electionRun) duePartitions(body electBody) ([]image.Place, *problem) {
+	img := e.before.image
+	demoted := query.Demoted(img)
+
+	var due []image.Place
+	addIfDue := func(t *image.Topic, id int32, p *image.Partition) (goOn bool) {
+		covered := body.Partition == nil || id == *body.Partition
+		if covered && e.needsElection(p, demoted) {
 			due = append(due, image.Place{Topic: t.Name, Partition: id})
 		}
 		return true
 	}
+
 	if body.Topic == nil {
 		if body.Partition != nil {
 			return nil, badRequest("A partition needs its topic; add the field topic.")
 		}
-		img.EachUnpreferred(image.Place{}, add)
+		// This visits each partition that its preferred leader does not lead, including those without a leader.
+		img.EachUnpreferred(image.Place{}, addIfDue)
 		return due, nil
 	}
-	t, ok := img.TopicByName(*body.Topic)
+
+	topic, ok := img.TopicByName(*body.Topic)
 	if !ok {
 		return nil, unknownTopic(*body.Topic)
 	}
-	if id := body.Partition; id != nil && (*id < 0 || int(*id) >= t.NumPartitions()) {
-		return nil, unknownPartition(t, *id)
+	if body.Partition != nil {
+		id := *body.Partition
+		if id < 0 || int(id) >= topic.NumPartitions() {
+			return nil, unknownPartition(topic, id)
+		}
 	}
-	for id, p := range t.Partitions() {
-		add(t, id, &p)
+
+	for id, p := range topic.Partitions() {
+		addIfDue(topic, id, &p)
 	}
 	return due, nil
 }
 
-// hold holds the elections of some partitions, and adds them to the result.
-func (e *electionRun) hold(places []image.Place) error {
-	req := kmsg.NewPtrElectLeadersRequest()
-	req.SetVersion(electLeadersVersion)
+// needsElection reports whether a partition needs the request's kind of election. demoted has the brokers that an
+// operator has told to lead only where no other can.
+func (e *electionRun) needsElection(p *image.Partition, demoted map[int32]bool) bool {
+	if !p.HasLeader() {
+		return true
+	}
 	if e.unclean {
-		req.ElectionType = 1
+		return false
 	}
-	for i, at := range places {
-		if i == 0 || at.Topic != places[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: at.Topic})
-		}
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, at.Partition)
-	}
-	held, err := e.send(req)
+
+	// Electing a demoted broker would undo the demotion.
+	preferred := p.Preferred()
+	return p.Leader != preferred && !demoted[preferred]
+}
+
+// hold holds the elections of some partitions with one request to the controller, and adds them to the result.
+func (e *electionRun) hold(partitions []image.Place) error {
+	held, err := e.send(e.electLeadersRequest(partitions))
 	if err != nil {
 		return err
 	}
-	resp, planned := held.Response, held.Records
-	if err := kafkaError(resp.ErrorCode, nil); err != nil {
+	if err := kafkaError(held.Response.ErrorCode, nil); err != nil {
 		return err
 	}
-	after := e.server.config.Controller.Image()
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			at := image.Place{Topic: t.Topic, Partition: p.Partition}
-			one := electionJSON{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
-			switch refusal := kafkaError(p.ErrorCode, p.ErrorMessage); {
-			case p.ErrorCode == kerr.ElectionNotNeeded.Code: // the controller was quicker
-				continue
-			case refusal != nil:
-				one.Detail = refusal.Error()
-				e.noteWaiting(p.ErrorCode, held.Findings[at].Wait)
-			default:
-				if e.result.DryRun { // each success has one record
-					one.Leader, planned = planned[0].(*records.PartitionChange).Leader, planned[1:]
-				}
-				one.Elected, one.Detail = true, describeRisk(partitionAt(e.before.image, at), one.Leader)
-			}
-			one.Detail = strings.TrimSpace(one.Detail + " " + held.Findings[at].Text)
-			e.addToResult(one)
-		}
-	}
+
+	e.addOutcomes(held)
 	return nil
 }
 
-// send holds the elections, or plans them in a dry run.
-func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (held controller.Elections, err error) {
-	c, r := e.server.config.Controller, e.request
-	planner, plans := c.(electionPlanner)
-	switch holder, holds := c.(electionHolder); {
-	case holds:
-		return holder.HoldElections(r.ctx, r.caller, req, e.broker, e.result.DryRun)
-	case e.broker != nil:
-		err = lacksMethod("HoldElections")
-	case !e.result.DryRun:
-		var resp kmsg.Response
-		resp, err = c.Handle(r.ctx, r.caller, req)
-		held.Response, _ = resp.(*kmsg.ElectLeadersResponse)
-	case plans:
-		held.Response, held.Records, err = planner.PlanElections(r.ctx, r.caller, req)
-	default:
-		err = lacksMethod("PlanElections")
+// failure returns the error of the whole request after hold has failed with err.
+func (e *electionRun) failure(err error) error {
+	// err may say that nothing was changed. That is no longer true once an earlier call has elected leaders.
+	changedLeaders := e.result.Elected > 0 && !e.result.DryRun
+	if !changedLeaders {
+		return err
 	}
-	return held, err
+	return newProblem(http.StatusGatewayTimeout, "The elections stopped after %d of them: %v", e.result.Elected, err)
 }
 
-// noteWaiting notes an election that has failed for want of evidence.
+// electLeadersRequest returns Kafka's request for some partitions. Those of one topic must follow each other.
+func (e *electionRun) electLeadersRequest(partitions []image.Place) *kmsg.ElectLeadersRequest {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.SetVersion(electLeadersVersion)
+	if e.unclean {
+		req.ElectionType = uncleanElectionType
+	}
+
+	for i, at := range partitions {
+		beginsTopic := i == 0 || at.Topic != partitions[i-1].Topic
+		if beginsTopic {
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: at.Topic})
+		}
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, at.Partition)
+	}
+	return req
+}
+
+// send has the controller hold the elections, or only plan them in a dry run.
+func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
+	holder, ok := e.server.config.Controller.(electionHolder)
+	if !ok {
+		return e.sendWithoutEvidence(req)
+	}
+	return holder.HoldElections(e.request.ctx, e.request.caller, req, e.winner, e.result.DryRun)
+}
+
+// sendWithoutEvidence is send for the Controller of another program, which cannot ask the brokers about their logs. It
+// falls back to Kafka's own elections.
+func (e *electionRun) sendWithoutEvidence(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
+	// Kafka's request cannot name a winner, so another broker might be elected.
+	if e.winner != nil {
+		return controller.Elections{}, lacksMethod("HoldElections")
+	}
+
+	if e.result.DryRun {
+		planner, ok := e.server.config.Controller.(electionPlanner)
+		if !ok {
+			return controller.Elections{}, lacksMethod("PlanElections")
+		}
+		resp, planned, err := planner.PlanElections(e.request.ctx, e.request.caller, req)
+		return controller.Elections{Response: resp, Records: planned}, err
+	}
+
+	resp, err := e.server.config.Controller.Handle(e.request.ctx, e.request.caller, req)
+	elected, _ := resp.(*kmsg.ElectLeadersResponse) // After an error there is no response.
+	return controller.Elections{Response: elected}, err
+}
+
+// addOutcomes adds each partition of the controller's response to the result.
+func (e *electionRun) addOutcomes(held controller.Elections) {
+	after := e.server.config.Controller.Image()
+	planned := held.Records
+
+	for _, topic := range held.Response.Topics {
+		for _, partition := range topic.Partitions {
+			// The controller was quicker, and the partition has such a leader by now.
+			if partition.ErrorCode == kerr.ElectionNotNeeded.Code {
+				continue
+			}
+
+			at := image.Place{Topic: topic.Topic, Partition: partition.Partition}
+			outcome := electionJSON{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
+			finding := held.Findings[at] // This is what the brokers have said about their logs.
+
+			if err := kafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
+				outcome.Detail = err.Error()
+				e.noteWaiting(partition.ErrorCode, finding.Wait)
+			} else {
+				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success.
+				if e.result.DryRun {
+					outcome.Leader = planned[0].(*records.PartitionChange).Leader
+					planned = planned[1:]
+				}
+				outcome.Elected = true
+				outcome.Detail = describeRisk(partitionAt(e.before.image, at), outcome.Leader)
+			}
+
+			outcome.Detail = strings.TrimSpace(outcome.Detail + " " + finding.Text)
+			e.addToResult(outcome)
+		}
+	}
+}
+
+// noteWaiting counts a failed election as waiting if it has only failed for want of evidence, so that a later attempt
+// may succeed. wait is the controller's advice on when to try again, or 0 if it has none.
 func (e *electionRun) noteWaiting(code int16, wait time.Duration) {
-	if code == kerr.ReplicaNotAvailable.Code || code == kerr.PolicyViolation.Code && wait > 0 {
-		e.result.Waiting++
-		e.result.WaitMillis = max(e.result.WaitMillis, wait.Milliseconds()+1)
+	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code
+	refusedForNow := code == kerr.PolicyViolation.Code && wait > 0
+	if !evidenceOutdated && !refusedForNow {
+		return
 	}
+
+	// The response has the longest of the waits.
+	waitMillis := wait.Milliseconds() + 1 // Milliseconds rounds down.
+	e.result.WaitMillis = max(e.result.WaitMillis, waitMillis)
+	e.result.Waiting++
 }
 
-func (e *electionRun) addToResult(one electionJSON) {
-	total, listed := &e.result.Failed, &e.listed.failed
-	if one.Elected {
-		total, listed = &e.result.Elected, &e.listed.elected
+// addToResult counts the outcome for one partition. It also lists it, if the caller may see its topic and the list has
+// room. Successes and failures each have their own room, so that many of one kind cannot hide the other.
+func (e *electionRun) addToResult(outcome electionJSON) {
+	var listed *int
+	if outcome.Elected {
+		e.result.Elected++
+		listed = &e.listedElected
+	} else {
+		e.result.Failed++
+		listed = &e.listedFailed
 	}
-	*total++
-	if *listed < health.MaxListed && e.before.seesTopic(one.Topic) {
+
+	if *listed < health.MaxListed && e.before.seesTopic(outcome.Topic) {
 		*listed++
-		e.result.Partitions = append(e.result.Partitions, one)
+		e.result.Partitions = append(e.result.Partitions, outcome)
 	}
 }
 
@@ -241,17 +360,21 @@ func partitionAt(img *image.Image, at image.Place) image.Partition {
 	return image.Partition{Leader: records.NoLeader}
 }
 
-// describeRisk says which records a partition loses with a new leader, or "" if that has all of them.
-func describeRisk(p image.Partition, leader int32) string {
-	holders := slices.Concat(p.ISR, p.ELR)
-	if p.HasLeader() || slices.Contains(holders, leader) {
+// describeRisk says which records a partition loses with a new leader, or "" if that has all of them. before is the
+// partition before the election.
+func describeRisk(before image.Partition, leader int32) string {
+	// The in-sync and the eligible leader replicas (KIP-966) have all acknowledged records. A partition that had a
+	// leader only gets a preferred election, whose winner is in sync.
+	complete := slices.Concat(before.ISR, before.ELR)
+	if before.HasLeader() || slices.Contains(complete, leader) {
 		return ""
 	}
-	if len(holders) == 0 {
+	if len(complete) == 0 {
 		return "No replica is known to have all acknowledged records. The election loses those that it lacks."
 	}
+
 	var names []string
-	for _, id := range holders {
+	for _, id := range complete {
 		names = append(names, idText(id))
 	}
 	return "It was out of sync, so only broker " + strings.Join(names, " or ") +

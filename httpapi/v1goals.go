@@ -1,5 +1,9 @@
 package httpapi
 
+// This file has the routes of /v1/goals, which are behind commands such as `yakt drain`. A *goal* is a state that an
+// operator asks for, such as "broker 104 is empty". The balancer in the active controller then moves replicas and
+// leaders until it is reached (docs/balancing.md). The controller checks the permissions for a change.
+
 import (
 	"bytes"
 	"context"
@@ -10,34 +14,49 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
 
+// goalRoutes returns the routes of /v1/goals.
 func (s *Server) goalRoutes() []route {
 	return []route{{
-		method: "GET", pattern: "/v1/goals", summary: "Show the balancer's goals and their progress",
+		method:      "GET",
+		pattern:     "/v1/goals",
+		summary:     "Show the balancer's goals and their progress",
 		description: "Only the active controller knows the progress, so any other node asks it.",
 		parameters: []param{{
-			name: "brokers", description: "false leaves out the brokers, which is quicker.", schema: booleanSchema(),
+			name:        "brokers",
+			description: "false leaves out the brokers, which is quicker.",
+			schema:      booleanSchema(),
 		}},
-		needsDescribe: true, read: s.getGoals, responses: jsonOf[goalsJSON](),
+		needsDescribe: true,
+		read:          s.getGoals,
+		responses:     jsonOf[goalsJSON](),
 	}, {
-		method: "POST", pattern: "/v1/goals", summary: "Preview or store a change of the balancer's goals",
+		method:      "POST",
+		pattern:     "/v1/goals",
+		summary:     "Preview or store a change of the balancer's goals",
 		description: "It needs Alter and AlterConfigs on the cluster, and AlterConfigs on the topics that move.",
 		change:      changeBy(s.changeGoals),
 	}}
 }
 
-// balancer is the part of the controller that these routes need. See topicChanger.
+// balancer is the part of the controller that these routes need. It is not in Controller, because
+// other programs may implement that interface.
 type balancer interface {
+	// ChangeGoals previews a change of the goals, and stores it if the change says so.
 	ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error)
+	// GoalProgress says how far the goals are. It returns nil unless this node is the active controller.
 	GoalProgress() *query.Progress
+	// BrokerLoads returns what each broker holds now and once the goals are reached. It reads all partitions.
 	BrokerLoads() []query.BrokerLoad
 }
 
 var _ balancer = (*controller.Controller)(nil)
 
+// goalsJSON is the response to GET /v1/goals.
 type goalsJSON struct {
 	query.Progress
 	Brokers     []query.BrokerLoad `json:"brokers"`
@@ -45,18 +64,21 @@ type goalsJSON struct {
 	Offset      int64              `json:"offset"`
 }
 
-// progressTimeout limits the wait for the active controller's progress.
+// progressTimeout limits how long another node waits for the active controller's answer to GET /v1/goals.
 const progressTimeout = 10 * time.Second
 
+// getGoals answers with the goals and their progress.
 func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	b, ok := s.config.Controller.(balancer)
 	if !ok {
 		return lacksMethod("GoalProgress")
 	}
-	brokers := r.URL.Query().Get("brokers")
-	if r.URL.Query().Has("brokers") && brokers != "true" && brokers != "false" {
-		return badRequest("The parameter brokers must be true or false, not %s.", quoted(brokers))
+	withBrokers, p := wantsBrokerLoads(r)
+	if p != nil {
+		return p
 	}
+
+	// Only the active controller knows the progress. So other nodes forward this request, although it is a read.
 	progress := b.GoalProgress()
 	if progress == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), progressTimeout)
@@ -64,22 +86,56 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 		s.forward(w, r.WithContext(ctx), nil)
 		return nil
 	}
+
 	v := s.viewerOf(r)
-	result := goalsJSON{progress.Visible(v.seesTopic), []query.BrokerLoad{}, []string{}, v.image.EndOffset()}
-	if brokers != "false" {
-		result.Brokers = append(result.Brokers, b.BrokerLoads()...)
+	result := goalsJSON{
+		Progress:    progress.Visible(v.seesTopic),
+		Brokers:     []query.BrokerLoad{},
+		Controllers: voterAddresses(v.image),
+		Offset:      v.image.EndOffset(),
 	}
-	if voters := v.image.Voters(); voters != nil {
-		for _, voter := range voters.Voters {
-			if addr, ok := voters.Address(voter.ID); ok {
-				result.Controllers = append(result.Controllers, addr)
-			}
-		}
+	if withBrokers {
+		result.Brokers = orEmpty(b.BrokerLoads())
 	}
 	writeJSON(w, http.StatusOK, result)
 	return nil
 }
 
+// wantsBrokerLoads reports whether the response is to list the brokers. It does unless the request has brokers=false.
+func wantsBrokerLoads(r *http.Request) (bool, *problem) {
+	values := r.URL.Query()
+	if !values.Has("brokers") {
+		return true, nil
+	}
+
+	text := values.Get("brokers")
+	switch text {
+	case "true":
+		return true, nil
+	case "false":
+		return false, nil
+	default:
+		return false, badRequest("The parameter brokers must be true or false, not %s.", quoted(text))
+	}
+}
+
+// voterAddresses returns the addresses of the voters in an image. The result is never nil, which would become null.
+func voterAddresses(img *image.Image) []string {
+	addresses := []string{}
+	voters := img.Voters()
+	if voters == nil {
+		return addresses
+	}
+
+	for _, voter := range voters.Voters {
+		if addr, ok := voters.Address(voter.ID); ok {
+			addresses = append(addresses, addr)
+		}
+	}
+	return addresses
+}
+
+// goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
 	Add          goalList `json:"add"`
 	Undo         goalList `json:"undo" doc:"Their running moves are cancelled; finished ones stay."`
@@ -91,65 +147,96 @@ type goalsBody struct {
 	Store        *bool    `json:"store" doc:"Without it, the request is only a dry run."`
 }
 
+// refine says in /openapi.json which numbers are too small.
 func (goalsBody) refine(s *schema) {
-	for name, least := range map[string]int64{"rate": 1 << 10, "diskLimit": 1} {
-		field := s.Properties[name]
-		field.Minimum = &least
-		s.Properties[name] = field
-	}
+	const minRate = 1 << 10 // The controller refuses less than 1 KiB a second.
+	s.setMinimum("rate", minRate)
+	s.setMinimum("diskLimit", 1)
 }
 
+// toChange returns the change in the controller's terms.
+func (body goalsBody) toChange() (query.GoalChange, *problem) {
+	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
+	if body.Rate != nil && *body.Rate <= 0 {
+		return query.GoalChange{}, badRequest("The field rate must be positive; it counts bytes a second.")
+	}
+	if body.DiskLimit != nil && *body.DiskLimit <= 0 {
+		return query.GoalChange{}, badRequest("The disk limit must be a percentage, such as 90.")
+	}
+
+	return query.GoalChange{
+		Add:          body.Add,
+		Undo:         body.Undo,
+		Rate:         valueOr(body.Rate, 0),
+		DiskLimit:    int(valueOr(body.DiskLimit, 0)),
+		AcceptStalls: isTrue(body.AcceptStalls),
+		Pause:        body.Pause,
+		ListMoves:    isTrue(body.ListMoves),
+		Store:        isTrue(body.Store),
+	}, nil
+}
+
+// changeGoals returns what a change of the goals would move. It also stores the change if the body says so.
 func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, error) {
 	b, ok := s.config.Controller.(balancer)
 	if !ok {
 		return query.Preview{}, lacksMethod("ChangeGoals")
 	}
-	change := query.GoalChange{
-		Add: body.Add, Undo: body.Undo, Pause: body.Pause,
-		AcceptStalls: isTrue(body.AcceptStalls), ListMoves: isTrue(body.ListMoves), Store: isTrue(body.Store),
+	change, p := body.toChange()
+	if p != nil {
+		return query.Preview{}, p
 	}
-	if body.Rate != nil {
-		if change.Rate = *body.Rate; change.Rate <= 0 {
-			return query.Preview{}, badRequest("The field rate must be positive; it counts bytes a second.")
-		}
-	}
-	if body.DiskLimit != nil {
-		if change.DiskLimit = int(*body.DiskLimit); change.DiskLimit <= 0 {
-			return query.Preview{}, badRequest("The disk limit must be a percentage, such as 90.")
-		}
-	}
-	p, refusal, err := b.ChangeGoals(r.ctx, r.caller, change)
-	if err := manualError(plan.ManualResponse{Refusal: refusal}, err); err != nil {
+
+	preview, refusal, err := b.ChangeGoals(r.ctx, r.caller, change)
+	if err != nil {
 		return query.Preview{}, err
 	}
+	if refusal != nil {
+		return query.Preview{}, kafkaProblem(refusal.Err, refusal.Message)
+	}
+
+	// These lists must not name topics that the caller may not describe.
 	v := s.viewerOf(r.Request)
-	p.Blocked, p.Stalling = p.Blocked.Visible(v.seesTopic), p.Stalling.Visible(v.seesTopic)
-	p.Brokers, p.Notes = append([]query.BrokerLoad{}, p.Brokers...), append([]string{}, p.Notes...)
-	return p, nil
+	preview.Blocked = preview.Blocked.Visible(v.seesTopic)
+	preview.Stalling = preview.Stalling.Visible(v.seesTopic)
+
+	preview.Brokers = orEmpty(preview.Brokers)
+	preview.Notes = orEmpty(preview.Notes)
+	return preview, nil
 }
 
-// goalList is a list of goals without unknown fields.
+// goalList is a list of goals in a body. It refuses unknown fields inside a goal, as parseBody does at the top level.
 type goalList []query.Goal
 
+// expected tells a client that has sent another value what the field must be.
 func (*goalList) expected() string {
 	return `a list of goals, such as [{"kind": "drain", "broker": 104}, {"kind": "replicas", "topic": "t", "replicas": 3}]`
 }
 
+// schema describes the type in /openapi.json.
 func (*goalList) schema() schema {
 	kind := stringSchema()
 	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
-	return schema{Type: jsonTypes{"array"}, Items: &schema{
-		Type: jsonTypes{"object"}, Required: []string{"kind"}, AdditionalProperties: new(forbiddenSchema()),
+
+	goal := schema{
+		Type: jsonTypes{"object"},
 		Properties: map[string]schema{
-			"kind": kind, "broker": brokerIDSchema(), "topic": topicNameSchema(), "replicas": integerIn(1, math.MaxInt16),
-			"topics": stringSchema(), "except": stringSchema(),
+			"kind":     kind,
+			"broker":   brokerIDSchema(),
+			"topic":    topicNameSchema(),
+			"replicas": integerIn(1, math.MaxInt16),
+			"topics":   stringSchema(),
+			"except":   stringSchema(),
 		},
-	}}
+		Required:             []string{"kind"},
+		AdditionalProperties: new(forbiddenSchema()),
+	}
+	return schema{Type: jsonTypes{"array"}, Items: &goal}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (l *goalList) UnmarshalJSON(text []byte) error {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	return d.Decode((*[]query.Goal)(l))
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode((*[]query.Goal)(l))
 }

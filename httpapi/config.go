@@ -1,0 +1,153 @@
+package httpapi
+
+// This file has what a Server gets from the node that runs it: the controller, callbacks, limits and timeouts.
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// Controller is the part of the controller that a Server uses. Many goroutines call its methods. An
+// error means that there is no response, because ctx ended or the controller is closing.
+type Controller interface {
+	// Image returns the committed image, never nil.
+	Image() *image.Image
+	// Active reports whether this node is the active controller.
+	Active() bool
+	// Leader returns the active controller, or -1 while it is unknown, and its epoch.
+	Leader() (id int32, epoch int32)
+	// WaitFor returns nil once the image contains all records below an offset.
+	WaitFor(ctx context.Context, end int64) error
+	// Handle answers a request of the Kafka protocol.
+	Handle(context.Context, access.Caller, kmsg.Request) (kmsg.Response, error)
+
+	// RegisterManually registers a broker that has no process, and so sends no heartbeats.
+	RegisterManually(context.Context, access.Caller, plan.ManualBroker) (plan.ManualResponse, error)
+	// ChangeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log directories.
+	ChangeRegistration(context.Context, access.Caller, plan.RegistrationChange) (plan.ManualResponse, error)
+	// UnregisterManually removes the broker with an id, after other brokers lead its partitions.
+	UnregisterManually(context.Context, access.Caller, int32) (plan.ManualResponse, error)
+	// CreatePartition adds the next partition to a topic.
+	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
+	// AllocateProducerIDsFor assigns the next block of producer ids to the broker with an id.
+	AllocateProducerIDsFor(context.Context, access.Caller, int32) (plan.ManualResponse, error)
+
+	// ChangesSince returns the changes committed after a time.
+	ChangesSince(ctx context.Context, timestampMs int64, maxRecords int) (controller.Changes, error)
+}
+
+// A few routes need further methods of the controller. Adding those to Controller would break other programs that
+// implement it. So each such route has a small interface of its own, and asks at run time whether the controller
+// implements that too.
+
+// lacksMethod returns the response of a route if the controller lacks a further method that the route needs.
+func lacksMethod(name string) *problem {
+	return newProblem(http.StatusInternalServerError,
+		"The controller of this server lacks the method %s; use Kafka's protocol instead.", name)
+}
+
+// Config configures a Server. A zero limit or timeout means its default.
+type Config struct {
+	NodeID     int32
+	ClusterID  string
+	Controller Controller
+	// Ready returns nil when this node can serve requests, or the reason why it cannot.
+	Ready func() error
+	// Starting returns the reason why this node has no log yet, and nil from then on. Until then only
+	// health checks, metrics and the web page are served. The error is net.ErrClosed if the node will
+	// never start. If Starting is nil, the node has started.
+	Starting func() error
+	// Outdated reports whether the users and ACLs of this node may be long out of date. If it is nil,
+	// they never are.
+	Outdated func() bool
+	// Facts asks the members of the quorum about themselves. If it is nil, /v1/health, /v1/why and
+	// /v1/can-stop fail.
+	Facts func(context.Context) (Facts, error)
+	// HostNames are the names by which browsers may reach this node, besides those of the voters.
+	HostNames []string
+	// ReadOnly refuses all changes.
+	ReadOnly bool
+	// History answers GET /v1/events. It is nil if the node keeps no history.
+	History events.History
+	// Metrics answers GET /metrics. If it is nil, that route does not exist.
+	Metrics http.Handler
+	// Authorizer checks the permissions of callers. If it is nil, everything is allowed.
+	Authorizer *access.Authorizer
+	// Dial connects to the active controller. The default is plain TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Voters returns the voters with the addresses where they run now. The default is the voters of the
+	// image, which may be out of date.
+	Voters func() *records.KRaftVoters
+	// Sender returns the other end of a connection. By default it is anonymous.
+	Sender func(net.Conn) Sender
+	// Logger must limit the rate of warnings, because clients can cause them. The default discards everything.
+	Logger *slog.Logger
+	// OnPanic is told when a handler panics, without the principal. The request then gets the status 500.
+	// It runs before the stack is unwound, so it can call debug.Stack. With nil, net/http closes the connection.
+	OnPanic func(request, principal, host string, value any)
+
+	// MaxBodiesBytes limits the bodies above 4 KiB of all requests together. The default is 32 MiB,
+	// the minimum 1 MiB.
+	MaxBodiesBytes int64
+
+	// HeaderTimeout limits the time for the header of a request to arrive. The default is 5 s.
+	HeaderTimeout time.Duration
+	// BodyTimeout limits the time for the body to arrive after the header. The default is 10 s.
+	BodyTimeout time.Duration
+	// CommitTimeout limits the wait for a change to be committed. The default is 30 s.
+	CommitTimeout time.Duration
+	// WriteTimeout runs from the request to the end of the response. The default of 1 min lets a
+	// client load the metadata of a large cluster over a slow line.
+	WriteTimeout time.Duration
+}
+
+// These are the defaults of the fields of Config with the same names.
+const (
+	defaultMaxBodiesBytes = 32 << 20
+	defaultHeaderTimeout  = 5 * time.Second
+	defaultBodyTimeout    = 10 * time.Second
+	defaultCommitTimeout  = 30 * time.Second
+	defaultWriteTimeout   = time.Minute
+)
+
+// withDefaults returns a copy in which each field that has a default, and was not set, has that default.
+func (c Config) withDefaults() Config {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Voters == nil {
+		c.Voters = func() *records.KRaftVoters { return c.Controller.Image().Voters() }
+	}
+	if c.Dial == nil {
+		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	}
+	if c.Sender == nil {
+		c.Sender = func(net.Conn) Sender { return Sender{Principal: access.Anonymous} }
+	}
+
+	c.MaxBodiesBytes = cmp.Or(c.MaxBodiesBytes, defaultMaxBodiesBytes)
+	if c.MaxBodiesBytes < maxBodyBytes {
+		c.MaxBodiesBytes = maxBodyBytes // Otherwise the largest permitted body would never find room.
+	}
+
+	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, defaultHeaderTimeout)
+	c.BodyTimeout = cmp.Or(c.BodyTimeout, defaultBodyTimeout)
+	c.CommitTimeout = cmp.Or(c.CommitTimeout, defaultCommitTimeout)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, defaultWriteTimeout)
+	return c
+}

@@ -1,0 +1,190 @@
+package httpapi
+
+// This file has the steps that surround the code of each route. There are two kinds of routes:
+//
+//   - A read answers from this node's own metadata, on any node.
+//   - A change runs on the active controller. Any other node forwards it there.
+//
+// The code of a route refuses a request by returning a *problem, which is then the response. Any other error is a
+// failure of this node: it is logged, and the client gets a general problem.
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+
+	"github.com/go-chi/chi/v5"
+
+	"yakt/controller/access"
+)
+
+// A readFunc is the code of a route that changes nothing. It either writes the response or returns an error.
+type readFunc func(http.ResponseWriter, *http.Request) error
+
+// readHandler returns the handler of a route that changes nothing. The route accepts the named query
+// parameters and no body.
+func (s *Server) readHandler(serve readFunc, queryNames ...string) http.HandlerFunc {
+	checkAndServe := func(w http.ResponseWriter, r *http.Request) error {
+		if r.ContentLength != 0 {
+			if p := s.checkNoBody(w, r); p != nil {
+				return p
+			}
+		}
+
+		// An answer from an empty image would look like an empty cluster.
+		if s.config.Controller.Image().EndOffset() == 0 {
+			return s.noMetadata()
+		}
+		return serve(w, r)
+	}
+	return s.readHandlerWithoutMetadata(checkAndServe, queryNames...)
+}
+
+// readHandlerWithoutMetadata is readHandler for a route that also answers on a node without metadata. A node that
+// has restarted without a majority may have none. The handler checks only the query string.
+func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := checkQuery(r, queryNames); p != nil {
+			writeProblem(w, p)
+			return
+		}
+		if err := serve(w, r); err != nil {
+			s.writeError(w, r, err, unreadable())
+		}
+	}
+}
+
+// checkNoBody reads the body of a request, and returns a problem unless it is empty or an object without fields.
+func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *problem {
+	body, release, p := s.readBody(w, r)
+	if p != nil {
+		return p
+	}
+	defer release()
+	return parseBody(body, &noBody{})
+}
+
+// changeRequest is a request to change metadata, whose body has been read.
+type changeRequest struct {
+	*http.Request
+	// ctx is the context for calls of the controller. It ends with the request, or after Config.CommitTimeout.
+	ctx context.Context
+	// body is the whole body, not yet parsed.
+	body []byte
+	// caller is the client that asks for the change, even if another node has forwarded the request.
+	caller access.Caller
+}
+
+// typedChange is the code of a route that changes metadata, together with the Go types that describe it in
+// /openapi.json.
+type typedChange struct {
+	// body is the struct that the body of a request is parsed into.
+	body reflect.Type
+	// result is the type of the response to a success.
+	result reflect.Type
+	// serve parses the body and makes the change.
+	serve func(*changeRequest) (result any, err error)
+}
+
+// noBody is the body of a request that needs none.
+type noBody struct{}
+
+// changeBy returns a change that parses the body of a request and passes it to serve. If serve returns an error,
+// its result is ignored.
+func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
+	return typedChange{
+		body:   reflect.TypeFor[Body](),
+		result: reflect.TypeFor[Result](),
+		serve: func(r *changeRequest) (any, error) {
+			var body Body
+			if p := parseBody(r.body, &body); p != nil {
+				return nil, p
+			}
+			return serve(r, body)
+		},
+	}
+}
+
+// changeHandler returns the handler of a route that changes metadata. The active controller serves it; any
+// other node forwards the request.
+func (s *Server) changeHandler(row route) http.HandlerFunc {
+	queryNames := row.queryNames()
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := s.checkChange(r, queryNames); p != nil {
+			writeProblem(w, p)
+			return
+		}
+
+		body, release, p := s.readBody(w, r)
+		if p != nil {
+			writeProblem(w, p)
+			return
+		}
+		defer release()
+
+		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitTimeout)
+		defer cancel()
+		if !s.config.Controller.Active() {
+			s.forward(w, r.WithContext(ctx), body)
+			return
+		}
+
+		result, err := row.change.serve(&changeRequest{Request: r, ctx: ctx, body: body, caller: s.callerOf(r)})
+		if err != nil {
+			// If the controller has not answered, the change may still be committed.
+			s.writeError(w, r, err, unknownOutcome())
+			return
+		}
+		writeJSON(w, row.successStatus(), result)
+	}
+}
+
+// checkChange returns a problem if this node refuses a change before it reads the body.
+func (s *Server) checkChange(r *http.Request, queryNames []string) *problem {
+	if s.config.ReadOnly {
+		return s.readOnly(r)
+	}
+
+	// A page of another site could otherwise change the cluster through an operator's browser.
+	if err := s.crossOrigin.Check(r); err != nil {
+		return newProblem(http.StatusForbidden,
+			"A web page of another site sent this request: %v. Use a tool such as curl instead.", err)
+	}
+	return checkQuery(r, queryNames)
+}
+
+// checkQuery returns a problem if the query string is invalid, or has an unknown or repeated parameter.
+func checkQuery(r *http.Request, known []string) *problem {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return badRequest("The query string is invalid: %v. Escape its special characters.", err)
+	}
+
+	for name, values := range query {
+		if !slices.Contains(known, name) {
+			return badRequest("Unknown parameter %s; %s.", quoted(name), acceptedNames("parameter", known))
+		}
+		if len(values) > 1 {
+			return badRequest("The parameter %s occurs twice; give it once.", name)
+		}
+	}
+	return nil
+}
+
+// pathParameter returns a parameter of the path, unescaped.
+func pathParameter(r *http.Request, name string) string {
+	text := chi.URLParam(r, name)
+
+	// The router, chi, takes the text from RawPath if that is set, and leaves its escapes in place. Otherwise it
+	// takes it from Path, which is unescaped already.
+	if r.URL.RawPath == "" {
+		return text
+	}
+	unescaped, err := url.PathUnescape(text)
+	if err != nil {
+		return text
+	}
+	return unescaped
+}

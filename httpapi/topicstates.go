@@ -1,0 +1,164 @@
+package httpapi
+
+// This file gives the topics of /v1/topics their state, such as offline or under-replicated, and filters them. The
+// state of a topic is that of its worst partition, by the same rules of package health as in /v1/why. Those rules need
+// more than the metadata: the *facts* that the members of the quorum report, for example about which brokers serve.
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/httpapi/internal/health"
+)
+
+// A partitionStateFunc returns the state of the partition with an id. Only one goroutine may call it.
+type partitionStateFunc func(t *image.Topic, id int32, p *image.Partition) health.State
+
+// viewerAndStates returns the viewer of a request, and the states of the partitions in that viewer's image.
+func (s *Server) viewerAndStates(r *http.Request) (viewer, partitionStateFunc, error) {
+	facts, err := s.recentFacts(r.Context())
+	if err != nil {
+		return viewer{}, nil, err
+	}
+	if s.config.History != nil {
+		facts.History = s.historyLookupFor(r)
+	}
+
+	v := s.viewerOf(r)
+	return v, health.States(v.image, facts), nil
+}
+
+// cachedFacts is a result of Config.Facts that further requests may use until it expires.
+type cachedFacts struct {
+	facts   Facts
+	expires time.Time
+}
+
+// factsLifetimeFactor says how long facts are cached, as a multiple of the time that it took to collect them. That is
+// milliseconds, unless a controller does not answer. Without the cache, each page of a list would then wait for that
+// controller again.
+const factsLifetimeFactor = 2
+
+// recentFacts returns the cached facts. If those have expired, it collects and caches new ones.
+func (s *Server) recentFacts(ctx context.Context) (Facts, error) {
+	cached := s.lastFacts.Load()
+	if cached != nil && time.Now().Before(cached.expires) {
+		return cached.facts, nil
+	}
+	if s.config.Facts == nil {
+		return Facts{}, nil // Without facts, the rules judge by the image alone.
+	}
+
+	began := time.Now()
+	facts, err := s.config.Facts(ctx)
+	if err != nil {
+		return Facts{}, err
+	}
+
+	lifetime := factsLifetimeFactor * time.Since(began)
+	s.lastFacts.Store(&cachedFacts{facts: facts, expires: time.Now().Add(lifetime)})
+	return facts, nil
+}
+
+// topicState returns the state of a topic's worst partition, and the number of its partitions in that state.
+func topicState(t *image.Topic, stateOf partitionStateFunc) (worst health.State, partitions int) {
+	worst = health.Well
+	for id, p := range t.Partitions() {
+		state := stateOf(t, id, &p)
+		switch {
+		case state == worst:
+			partitions++
+		case isWorse(state, worst):
+			worst = state
+			partitions = 1
+		}
+	}
+	return worst, partitions
+}
+
+// isWorse reports whether a is a worse state than b. health.AllStates has the worst one first.
+func isWorse(a, b health.State) bool {
+	return slices.Index(health.AllStates[:], a) < slices.Index(health.AllStates[:], b)
+}
+
+// stateNames returns the names of all states, the worst first.
+func stateNames() []string {
+	var names []string
+	for _, state := range health.AllStates {
+		names = append(names, string(state))
+	}
+	return names
+}
+
+// topicFilter selects topics by their partitions. The zero value selects all.
+type topicFilter struct {
+	// states has the names of the states, one of which a topic must have. If it is nil, any state will do.
+	states []string
+	// broker is the broker on which a topic must have a replica. If it is nil, any broker will do.
+	broker *int32
+}
+
+// topicFilterParameters describes the parameters that parseTopicFilter reads.
+func topicFilterParameters() []param {
+	statePattern := "(" + strings.Join(stateNames(), "|") + ")"
+	return []param{{
+		name:        "state",
+		description: "Only topics in one of these states, with commas between them.",
+		schema:      commaSeparated(statePattern),
+	}, {
+		name:        "broker",
+		description: "Only topics with a replica on this broker.",
+		schema:      brokerIDSchema(),
+	}}
+}
+
+// parseTopicFilter returns the filter in the query string of a request.
+func parseTopicFilter(r *http.Request) (topicFilter, *problem) {
+	var filter topicFilter
+	query := r.URL.Query()
+
+	if query.Has("state") {
+		filter.states = strings.Split(query.Get("state"), ",")
+		known := stateNames()
+		for _, state := range filter.states {
+			if !slices.Contains(known, state) {
+				return filter, badRequest("%s is not a state; use any of %s.", quoted(state), strings.Join(known, ", "))
+			}
+		}
+	}
+
+	if query.Has("broker") {
+		id, p := parseBrokerID(query.Get("broker"))
+		if p != nil {
+			return filter, p
+		}
+		filter.broker = &id
+	}
+	return filter, nil
+}
+
+// selects reports whether a topic meets all conditions of the filter.
+func (f topicFilter) selects(t *image.Topic, stateOf partitionStateFunc) bool {
+	if f.broker != nil && !hasReplica(t, *f.broker) {
+		return false
+	}
+	if f.states == nil {
+		return true
+	}
+	state, _ := topicState(t, stateOf)
+	return slices.Contains(f.states, string(state))
+}
+
+// hasReplica reports whether any partition of a topic has a replica on a broker.
+func hasReplica(t *image.Topic, broker int32) bool {
+	for _, p := range t.Partitions() {
+		if slices.Contains(p.Replicas, broker) {
+			return true
+		}
+	}
+	return false
+}
