@@ -2,23 +2,14 @@
 // text or JSON. The packages below have the commands, one package for each group.
 package cli
 
+// This file has the contract between a subcommand and the program. The library kong parses the command line into the
+// fields of a Command, Execute runs it and prints its Result, and package main turns the error into an exit code.
+
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"os"
-	"reflect"
-	"strconv"
-	"strings"
-	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
-
-	"yakt/cmd/internal/escape"
 )
 
 // A Command is a struct with the flags and arguments of a subcommand, in the tags of kong.
@@ -30,20 +21,21 @@ type Command interface {
 
 // A Result is what a command has found or done. Its JSON is that of encoding/json.
 type Result interface {
-	// Text writes the result for people. The writer keeps its first error for Execute.
+	// Text writes the result for people. It need not check for errors, since the writer keeps its first one for Execute.
 	Text(w io.Writer)
 }
 
 // A Stream is a result that writes itself piece by piece, as text or as JSON.
 type Stream func(stdout io.Writer) error
 
-// Text implements Result. Execute calls the function instead.
+// Text implements Result, and does nothing. Execute calls the function instead.
 func (Stream) Text(io.Writer) {}
 
-// Exit is an error that sets the exit code. Without Err, the result has said everything.
+// Exit is an error that sets the exit code of the process.
 type Exit struct {
 	Code int
-	Err  error
+	// Err is the error to print. It is nil if the result has said everything.
+	Err error
 }
 
 func (e Exit) Error() string {
@@ -55,104 +47,42 @@ func (e Exit) Error() string {
 
 func (e Exit) Unwrap() error { return e.Err }
 
-// Format gives a command the flag --json.
+// Format gives the flag --json to each command that embeds it.
 type Format struct {
 	JSON bool `help:"Print the result as JSON. Progress then goes to standard error."`
 }
 
 func (f Format) wantsJSON() bool { return f.JSON }
 
-// Execute runs a command and prints its result.
-func Execute(ctx context.Context, c Command, stdout, stderr io.Writer) error {
-	format, _ := c.(interface{ wantsJSON() bool })
-	asJSON := format != nil && format.wantsJSON()
+// Execute runs a command and prints its result, even if the command has also failed. It returns the errors of both steps.
+func Execute(ctx context.Context, command Command, stdout, stderr io.Writer) error {
+	format, hasFormat := command.(interface{ wantsJSON() bool })
+	asJSON := hasFormat && format.wantsJSON()
+
+	// With --json, standard output has nothing but the result, so that a program can parse it.
 	screen := stdout
 	if asJSON {
 		screen = stderr
 	}
-	result, err := c.Run(ctx, screen)
+
+	result, runErr := command.Run(ctx, screen)
+	if result == nil {
+		return runErr
+	}
+	printErr := printResult(stdout, result, asJSON)
+	return errors.Join(runErr, printErr)
+}
+
+// printResult writes a result as text or as indented JSON. A Stream chooses its format itself.
+func printResult(stdout io.Writer, result Result, asJSON bool) error {
 	if stream, ok := result.(Stream); ok {
-		return errors.Join(err, stream(stdout))
+		return stream(stdout)
 	}
-	switch {
-	case result == nil:
-		return err
-	case asJSON:
-		return errors.Join(err, WriteJSON(stdout, result, "  "))
+	if asJSON {
+		return WriteJSON(stdout, result, "  ")
 	}
+
 	text := bufio.NewWriter(stdout)
 	result.Text(text)
-	return errors.Join(err, text.Flush())
-}
-
-// List joins names for a sentence.
-func List(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
-
-// Entries returns the entries of a list on the command line, which commas or spaces separate.
-func Entries(args ...string) []string {
-	return strings.FieldsFunc(strings.Join(args, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-}
-
-// Decimal reads a number on the command line that fits into so many bits. A leading zero never means octal.
-func Decimal(text string, bits int) (int64, error) {
-	return strconv.ParseInt(strings.TrimSpace(text), 10, bits)
-}
-
-// Amount returns "1 broker" or "2 brokers".
-func Amount(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// IsDevice reports whether a stream is a terminal, or another device that holds no data.
-func IsDevice(stream io.Writer) bool {
-	file, _ := stream.(*os.File)
-	info, err := file.Stat() // it fails without a file
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
-
-// WriteJSON writes a value and a line break. Without an indent, that is one line. It escapes the
-// same characters as escape.Text, some of which encoding/json leaves to the terminal.
-func WriteJSON(w io.Writer, value any, indent string) error {
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
-	encoder.SetIndent("", indent)
-	if err := encoder.Encode(value); err != nil {
-		return err
-	}
-	_, err := io.WriteString(SafeJSON{w}, text.String())
-	return err
-}
-
-// SafeJSON escapes the same characters as escape.Text in JSON. Each write must have whole characters.
-type SafeJSON struct{ To io.Writer }
-
-// Write implements io.Writer.
-func (s SafeJSON) Write(text []byte) (int, error) {
-	safe := make([]byte, 0, len(text))
-	for _, r := range string(text) {
-		if r < unicode.MaxASCII || unicode.IsGraphic(r) {
-			safe = utf8.AppendRune(safe, r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			safe = fmt.Appendf(safe, `\u%04x`, unit)
-		}
-	}
-	if _, err := s.To.Write(safe); err != nil {
-		return 0, err
-	}
-	return len(text), nil
-}
-
-// Line writes a line. The texts among the arguments may come from strangers, so it escapes them.
-func Line(w io.Writer, format string, args ...any) {
-	for i, arg := range args {
-		if text := reflect.ValueOf(arg); text.Kind() == reflect.String {
-			args[i] = escape.Text(text.String())
-		}
-	}
-	fmt.Fprintf(w, format+"\n", args...)
+	return text.Flush()
 }

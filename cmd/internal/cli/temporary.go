@@ -1,5 +1,8 @@
 package cli
 
+// This file removes the temporary files of a command, even if a signal ends the process. Commands such as backup and
+// restore work on a copy of the metadata log. That copy has password hashes, so it must not stay behind.
+
 import (
 	"crypto/rand"
 	"errors"
@@ -12,53 +15,72 @@ import (
 
 // SurviveClosedOutput makes a write to a closed standard output or error fail. By default it kills
 // the process with SIGPIPE.
-func SurviveClosedOutput() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+func SurviveClosedOutput() {
+	// Go only kills the process if nobody has asked for the signal. Nothing needs to read the channel.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+}
 
-// RemoveOnExit makes sure that a command's temporary copy of the log goes, because it has password
-// hashes. Until the caller calls done, SIGTERM, SIGINT and SIGHUP call remove and end the process.
-// They do not wait for the command, whose steps can take minutes. done calls remove too.
+// RemoveOnExit makes sure that remove is called, whether the command ends by itself or by a signal.
+//
+// The caller must call done once, which calls remove and returns its error. Until then, SIGTERM, SIGINT and SIGHUP call
+// remove and end the process. They do not wait for the command, whose steps can take minutes.
 func RemoveOnExit(remove func() error) (done func() error) {
 	SurviveClosedOutput()
+
 	signals := make(chan os.Signal, 1)
-	for _, s := range []os.Signal{syscall.SIGTERM, os.Interrupt, syscall.SIGHUP} {
-		if !signal.Ignored(s) { // as by nohup
-			signal.Notify(signals, s)
+	for _, sig := range []os.Signal{syscall.SIGTERM, os.Interrupt, syscall.SIGHUP} {
+		// A signal that the process ignores, as under nohup, stays ignored.
+		if !signal.Ignored(sig) {
+			signal.Notify(signals, sig)
 		}
 	}
-	harmless := make(chan struct{})
+
+	endedWithoutSignal := make(chan struct{})
 	go func() {
-		s, ok := <-signals
-		if !ok {
-			close(harmless)
-			return
+		sig, received := <-signals
+		if received {
+			removeAndExit(sig, remove)
 		}
-		fmt.Fprintf(os.Stderr, "yakt: stopped by a signal (%v)\n", s)
-		_ = remove() // the command still runs, and may add a file meanwhile
-		if err := remove(); err != nil {
-			fmt.Fprintf(os.Stderr, "yakt: cannot remove the temporary copy: %v\n", err)
-		}
-		os.Exit(1)
+		close(endedWithoutSignal)
 	}()
+
 	return func() error {
 		err := remove()
 		signal.Stop(signals)
 		close(signals)
-		<-harmless
+
+		// If a signal has arrived, this waits until its handler ends the process.
+		<-endedWithoutSignal
 		return err
 	}
 }
 
-// TemporaryDir creates a directory that only the user can read, and removes it as Temporary does.
-// The name is chosen first, so that no signal comes between the directory and its removal.
+// removeAndExit handles a signal: it calls remove and ends the process. It never returns.
+func removeAndExit(sig os.Signal, remove func() error) {
+	fmt.Fprintf(os.Stderr, "yakt: stopped by a signal (%v)\n", sig)
+
+	// The command still runs, and may add a file during the first attempt. So only the second one counts.
+	_ = remove()
+	if err := remove(); err != nil {
+		fmt.Fprintf(os.Stderr, "yakt: cannot remove the temporary copy: %v\n", err)
+	}
+	os.Exit(1)
+}
+
+// TemporaryDir creates a directory that only the user can read, and removes it as RemoveOnExit does.
 func TemporaryDir(parent, prefix string) (dir string, done func() error, err error) {
+	// The removal is arranged before the directory exists. Otherwise a signal between the two steps would leave it behind.
 	dir = filepath.Join(parent, prefix+rand.Text())
 	done = RemoveOnExit(func() error {
-		gone := dir + ".removed" // the command must not give a half-removed directory its final name
-		_ = os.Rename(dir, gone)
-		return errors.Join(os.RemoveAll(gone), os.RemoveAll(dir))
+		// After a signal the command still runs, and may rename the directory to its final name. Moving the directory
+		// away first keeps a half-removed one from getting that name.
+		movedAway := dir + ".removed"
+		_ = os.Rename(dir, movedAway)
+		return errors.Join(os.RemoveAll(movedAway), os.RemoveAll(dir))
 	})
+
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		_ = done() // there is nothing to remove
+		_ = done() // There is nothing to remove, but the handler of the signals has to stop.
 		return "", nil, err
 	}
 	return dir, done, nil

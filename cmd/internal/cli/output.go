@@ -1,0 +1,99 @@
+package cli
+
+// This file has the helpers with which commands print. Much of what they print was chosen by others, such as client ids
+// and the names of racks. Control characters in such a text could act on the operator's terminal, or hide a part of
+// the output. So Line and WriteJSON escape them.
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"yakt/cmd/internal/escape"
+)
+
+// Line formats and writes a line. It escapes each argument whose type is a kind of string, but not the format.
+func Line(w io.Writer, format string, args ...any) {
+	for i, arg := range args {
+		value := reflect.ValueOf(arg)
+		if value.Kind() == reflect.String {
+			args[i] = escape.Text(value.String())
+		}
+	}
+	fmt.Fprintf(w, format+"\n", args...)
+}
+
+// List joins names for a sentence. It returns "none" for an empty list.
+func List(names []string) string {
+	joined := strings.Join(names, ", ")
+	if joined == "" {
+		return "none"
+	}
+	return joined
+}
+
+// Amount returns a number with a noun in the singular or plural, such as "1 broker" or "2 brokers".
+func Amount(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// IsDevice reports whether a stream is a terminal, or another device that holds no data.
+func IsDevice(stream io.Writer) bool {
+	file, isFile := stream.(*os.File)
+	if !isFile {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// WriteJSON writes a value and a line break. Without an indent, that is one line. It escapes the
+// same characters as escape.Text, some of which encoding/json leaves to the terminal.
+func WriteJSON(w io.Writer, value any, indent string) error {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetIndent("", indent)
+	if err := encoder.Encode(value); err != nil {
+		return err
+	}
+
+	_, err := io.WriteString(SafeJSON{To: w}, text.String())
+	return err
+}
+
+// SafeJSON is a writer for encoded JSON. It escapes the same characters as escape.Text, in JSON's notation, so a
+// parser still reads the same value. Each write must have whole characters.
+type SafeJSON struct{ To io.Writer }
+
+// Write implements io.Writer.
+func (s SafeJSON) Write(text []byte) (int, error) {
+	safe := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		// In strings, the encoder has escaped ASCII's control characters already, except for DEL, which is MaxASCII.
+		// Those that remain lay out the JSON, as line breaks do.
+		harmless := r < unicode.MaxASCII || unicode.IsGraphic(r)
+		if harmless {
+			safe = utf8.AppendRune(safe, r)
+			continue
+		}
+
+		// An escape of JSON stands for one unit of UTF-16, so some characters need two.
+		for _, unit := range utf16.AppendRune(nil, r) {
+			safe = fmt.Appendf(safe, `\u%04x`, unit)
+		}
+	}
+
+	if _, err := s.To.Write(safe); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
