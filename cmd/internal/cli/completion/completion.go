@@ -18,10 +18,13 @@ import (
 // Request is the first argument of the program when a script asks for suggestions.
 const Request = "__complete"
 
+// scripts has one script for each shell. When the user presses Tab, it runs the program with Request and the words of
+// the command line, and the program prints what Suggest returns.
+//
 //go:embed scripts
 var scripts embed.FS
 
-// Command is `yakt completion`.
+// Command is `yakt completion`, which prints the script for a shell.
 type Command struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
@@ -38,96 +41,129 @@ func (*Command) Help() string {
 // Run implements cli.Command.
 func (c *Command) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 	script, err := scripts.ReadFile("scripts/yakt." + c.Shell)
-	if err == nil {
-		_, err = screen.Write(script)
+	if err != nil {
+		return nil, err
 	}
+	_, err = screen.Write(script)
 	return nil, err
 }
 
-// Suggest returns the commands, flags or values that can replace the last of the words. Without a
-// suggestion, the shell completes the name of a file.
+// Suggest returns the commands, flags or values that can replace the last of the words. root is kong's tree of all
+// commands. Without a suggestion, the shell completes the name of a file.
 func Suggest(root *kong.Node, words []string) []string {
 	if len(words) == 0 {
 		return nil
 	}
-	before, typed := words[:len(words)-1], words[len(words)-1]
-	node := root
-	var pending *kong.Flag // the next word is its value
-	for _, word := range before {
-		child := slices.IndexFunc(node.Children, func(c *kong.Node) bool { return c.Name == word })
-		switch {
-		case word == "=": // bash splits --flag=value into three words
-		case pending != nil:
-			pending = nil
-		case child >= 0:
-			node = node.Children[child]
-		default:
-			if f := findFlag(node, word); f != nil && !f.IsBool() {
-				pending = f
-			}
-		}
-	}
-	var all []string
-	name, _, hasValue := strings.Cut(typed, "=")
+	typed := words[len(words)-1]
+	command, pendingFlag := parse(root, words[:len(words)-1])
+
+	var candidates []string
+	flagName, _, hasValue := strings.Cut(typed, "=")
 	switch {
-	case pending != nil:
-		all, typed = values(pending), strings.TrimPrefix(typed, "=")
+	case pendingFlag != nil:
+		candidates = flagValues(pendingFlag)
+		typed = strings.TrimPrefix(typed, "=") // In bash, the last word of "--flag=" is the "=".
 	case hasValue:
-		if f := findFlag(node, name); f != nil {
-			for _, value := range values(f) {
-				all = append(all, name+"="+value)
-			}
-		}
+		candidates = flagWithEachValue(command, flagName)
 	case strings.HasPrefix(typed, "-"):
-		for _, f := range flags(node) {
-			all = append(all, "--"+f.Name)
+		for _, flag := range visibleFlags(command) {
+			candidates = append(candidates, "--"+flag.Name)
 		}
 	default:
-		all = arguments(node)
+		candidates = arguments(command)
 	}
-	return slices.DeleteFunc(all, func(s string) bool { return !strings.HasPrefix(s, typed) })
+
+	return slices.DeleteFunc(candidates, func(candidate string) bool { return !strings.HasPrefix(candidate, typed) })
 }
 
-// flags returns the visible flags of a command, its parents and its default subcommand.
-func flags(node *kong.Node) []*kong.Flag {
-	if node.DefaultCmd != nil {
-		node = node.DefaultCmd
+// parse reads the words that are complete, and returns the subcommand that they name. If they end with a flag that
+// needs a value, pendingFlag is that flag, and the next word is its value.
+func parse(root *kong.Node, words []string) (command *kong.Node, pendingFlag *kong.Flag) {
+	command = root
+	for _, word := range words {
+		if word == "=" {
+			continue // bash splits --flag=value into three words.
+		}
+		if pendingFlag != nil {
+			pendingFlag = nil // This word is its value.
+			continue
+		}
+
+		child := slices.IndexFunc(command.Children, func(c *kong.Node) bool { return c.Name == word })
+		if child >= 0 {
+			command = command.Children[child]
+			continue
+		}
+
+		flag := findFlag(command, word)
+		if flag != nil && !flag.IsBool() {
+			pendingFlag = flag
+		}
 	}
-	return slices.Concat(node.AllFlags(true)...)
+	return command, pendingFlag
 }
 
-func findFlag(node *kong.Node, word string) *kong.Flag {
-	for _, f := range flags(node) {
-		if word == "--"+f.Name || f.Short != 0 && word == "-"+string(f.Short) {
-			return f
+// visibleFlags returns the flags of a command, its parents and its default subcommand, except for hidden ones.
+func visibleFlags(command *kong.Node) []*kong.Flag {
+	if command.DefaultCmd != nil {
+		command = command.DefaultCmd
+	}
+	const skipHidden = true
+	return slices.Concat(command.AllFlags(skipHidden)...)
+}
+
+// findFlag returns the flag that a word names in its long or its short form, or nil.
+func findFlag(command *kong.Node, word string) *kong.Flag {
+	for _, flag := range visibleFlags(command) {
+		isLongForm := word == "--"+flag.Name
+		isShortForm := flag.Short != 0 && word == "-"+string(flag.Short)
+		if isLongForm || isShortForm {
+			return flag
 		}
 	}
 	return nil
 }
 
+// flagWithEachValue returns a word of the form --flag=value for each known value of a flag. name has the dashes.
+func flagWithEachValue(command *kong.Node, name string) []string {
+	flag := findFlag(command, name)
+	if flag == nil {
+		return nil
+	}
+
+	var words []string
+	for _, value := range flagValues(flag) {
+		words = append(words, name+"="+value)
+	}
+	return words
+}
+
 // choices matches a placeholder that lists all values, such as off|read|full.
 var choices = regexp.MustCompile(`^[a-z]+(\|[a-z]+)+$`)
 
-func values(f *kong.Flag) []string {
-	if choices.MatchString(f.PlaceHolder) {
-		return strings.Split(f.PlaceHolder, "|")
+// flagValues returns the values that a flag accepts, if its placeholder in the help or its tag enum lists them.
+func flagValues(flag *kong.Flag) []string {
+	if choices.MatchString(flag.PlaceHolder) {
+		return strings.Split(flag.PlaceHolder, "|")
 	}
-	return enum(f.Value)
+	return enumValues(flag.Value)
 }
 
-func enum(v *kong.Value) []string {
-	return slices.DeleteFunc(v.EnumSlice(), func(s string) bool { return s == "" })
+// enumValues returns the values in the tag enum of a flag or an argument, except for the empty one.
+func enumValues(value *kong.Value) []string {
+	return slices.DeleteFunc(value.EnumSlice(), func(s string) bool { return s == "" })
 }
 
 // arguments returns the subcommands of a command, or the values of its first argument.
-func arguments(node *kong.Node) (all []string) {
-	for _, child := range node.Children {
+func arguments(command *kong.Node) []string {
+	var words []string
+	for _, child := range command.Children {
 		if !child.Hidden {
-			all = append(all, child.Name)
+			words = append(words, child.Name)
 		}
 	}
-	if len(node.Positional) > 0 {
-		all = append(all, enum(node.Positional[0])...)
+	if len(command.Positional) > 0 {
+		words = append(words, enumValues(command.Positional[0])...)
 	}
-	return all
+	return words
 }

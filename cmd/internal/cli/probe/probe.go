@@ -20,9 +20,14 @@ import (
 	"yakt/cmd/internal/node"
 )
 
-const timeout = 5 * time.Second
+const (
+	// timeout limits the whole probe, with all addresses that it tries.
+	timeout = 5 * time.Second
+	// maxProblemBytes limits how much of an error response is read.
+	maxProblemBytes = 1 << 16
+)
 
-// Command is `yakt probe`.
+// Command is `yakt probe`. It reads the node's own settings to find an address, and sends GET /readyz or /livez there.
 type Command struct {
 	Live bool `help:"Ask /livez instead of /readyz: succeed as long as the node runs, even without a quorum."`
 
@@ -35,49 +40,75 @@ func (*Command) Help() string {
 		"no credentials. The exit status is 0 if the node is ready, and otherwise 1, with the reason."
 }
 
-// Run implements cli.Command.
+// Run implements cli.Command. It has no result, and returns nil if the node is healthy.
 func (c *Command) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	s, err := config.LoadRunning(c.Flags)
+	settings, err := config.LoadRunning(c.Flags)
 	if err != nil {
 		return nil, err
 	}
+
 	path := "/readyz"
 	if c.Live {
 		path = "/livez"
 	}
-	return nil, check(ctx, s, path)
+	return nil, check(ctx, settings, path)
 }
 
-// check asks the address for health checks if the node has one, and otherwise its first listener.
-func check(ctx context.Context, s config.Settings, path string) error {
+// check asks the address for health checks (--health) if the node has one, and otherwise its first listener.
+func check(ctx context.Context, settings config.Settings, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	switch {
-	case s.Health != "" && s.Health != config.HealthOff:
-		return get(ctx, "http", s.Health, path)
-	case s.HTTP == config.HTTPOff:
-		return fmt.Errorf("the node serves no HTTP; give it an address with --health (%s)", config.HealthKey)
-	case !strings.HasSuffix(s.Protocol, "SSL"):
-		return get(ctx, "http", s.Addr, path)
+
+	healthUnset := settings.Health == ""
+	hasHealthAddr := !healthUnset && settings.Health != config.HealthOff
+	if hasHealthAddr {
+		return get(ctx, "http", settings.Health, path)
 	}
-	if s.Health == "" {
-		// Only a node that demands certificates has this address. Its listener would log each attempt.
-		_, text, _ := net.SplitHostPort(s.Addr)
-		port, _ := strconv.Atoi(text) // Load has checked it
-		err := get(ctx, "http", node.DefaultHealthAddr(port), path)
-		if failed := new(net.OpError); !errors.As(err, &failed) || failed.Op != "dial" {
+	if settings.HTTP == config.HTTPOff {
+		return fmt.Errorf("the node serves no HTTP; give it an address with --health (%s)", config.HealthKey)
+	}
+
+	usesTLS := strings.HasSuffix(settings.Protocol, "SSL") // The protocol is SSL or SASL_SSL.
+	if !usesTLS {
+		return get(ctx, "http", settings.Addr, path)
+	}
+
+	// Without --health, a node whose listener demands client certificates opens a default address for health checks.
+	// That address comes first, because such a listener would log each attempt of the probe. Other nodes do not have
+	// the address, so there the dial fails.
+	if healthUnset {
+		err := get(ctx, "http", defaultHealthAddr(settings.Addr), path)
+		if !isDialError(err) {
 			return err
 		}
 	}
-	return get(ctx, "https", s.Addr, path)
+	return get(ctx, "https", settings.Addr, path)
 }
 
+// defaultHealthAddr returns the default address for health checks that belongs to the address of a listener.
+func defaultHealthAddr(listenerAddr string) string {
+	// Loading the settings has checked the address.
+	_, portText, _ := net.SplitHostPort(listenerAddr)
+	port, _ := strconv.Atoi(portText)
+	return node.DefaultHealthAddr(port)
+}
+
+// isDialError reports whether an error says that no connection came about.
+func isDialError(err error) bool {
+	opErr, ok := errors.AsType[*net.OpError](err)
+	return ok && opErr.Op == "dial"
+}
+
+// get sends one GET request. It returns nil for the status 200, and otherwise an error with the node's reason.
 func get(ctx context.Context, scheme, addr, path string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+config.Reachable(addr)+path, nil)
+	url := scheme + "://" + config.Reachable(addr) + path
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	// The certificate is for the node's public name, and the request has nothing to protect.
+
+	// The certificate is not verified. It is for the node's public name, which this local address need not match, and
+	// the request has no credentials or other data to protect.
 	transport := http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
@@ -87,8 +118,11 @@ func get(ctx context.Context, scheme, addr, path string) error {
 	if response.StatusCode == http.StatusOK {
 		return nil
 	}
+
+	// A node of YAKt gives its reason in the JSON field "detail".
 	var problem struct{ Detail string }
-	if json.NewDecoder(io.LimitReader(response.Body, 1<<16)).Decode(&problem) != nil || problem.Detail == "" {
+	err = json.NewDecoder(io.LimitReader(response.Body, maxProblemBytes)).Decode(&problem)
+	if err != nil || problem.Detail == "" {
 		return fmt.Errorf("%s answers %s", request.URL, response.Status)
 	}
 	return fmt.Errorf("not ready: %s", problem.Detail)

@@ -2,7 +2,6 @@
 package settings
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,52 +18,85 @@ import (
 	"yakt/cmd/internal/security"
 )
 
-// Command is `yakt config`. It takes the flags of the server too.
+// Command is `yakt config`. It loads the settings as the server would, and takes the flags of the server too. It prints
+// each setting with its source, and what a start would complain of.
 type Command struct {
 	File string `arg:"" optional:"" help:"Properties file of a controller."`
 	config.Flags
 	cli.Format
 }
 
+// report is the result of Command. Its lists are never nil, so that the JSON has [] instead of null.
 type report struct {
 	Settings []config.Setting `json:"settings"`
-	Ignored  []string         `json:"ignored"`
-	Warnings []string         `json:"warnings"`
-	Errors   []string         `json:"errors"`
+	// Ignored has the keys that have no effect on this node.
+	Ignored []string `json:"ignored"`
+	// Warnings has the findings that do not make the command fail.
+	Warnings []string `json:"warnings"`
+	// Errors has the lines of the error with which the command fails.
+	Errors []string `json:"errors"`
 }
 
-// Run implements cli.Command. It reads the stores, but opens no port and changes nothing.
+// Run implements cli.Command. It reads the key stores and trust stores, but opens no port and changes nothing.
+// It goes on after an error, so that the report has the errors of all steps.
 func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
-	if c.Config = cmp.Or(c.File, c.Config); !c.HasProperties() {
+	if c.File != "" {
+		c.Config = c.File // The argument takes the place of --config.
+	}
+	if !c.HasProperties() {
 		return nil, errors.New("there is nothing to check; name a properties file, or add --environment")
 	}
-	s, err := config.Load(c.Flags)
-	r := report{Ignored: append([]string{}, s.Ignored...), Warnings: append([]string{}, s.Values.Warnings...)}
-	r.Settings, r.Errors = []config.Setting{}, []string{}
-	if len(s.Properties) > 0 || err == nil { // otherwise the file is unreadable
-		r.Settings = s.Effective(c.Flags)
+
+	settings, loadErr := config.Load(c.Flags)
+	result := report{
+		Settings: []config.Setting{},
+		Ignored:  append([]string{}, settings.Ignored...),
+		Warnings: append([]string{}, settings.Values.Warnings...),
+		Errors:   []string{},
 	}
-	secure, insecure := security.Load(s)
-	if insecure == nil && err == nil {
-		for _, risk := range secure.Risks((*security.Listener).OnLoopback) {
-			r.Warnings = append(r.Warnings, risk.Warning+"; "+risk.Advice)
-		}
-		isNew, obstacle := datadir.Inspect(s.DataDir) // the file may be meant for another machine
-		if isNew && obstacle == nil {
-			obstacle = s.CheckFirstStart()
-		}
-		if err := errors.Join(secure.CheckCertificates(), s.Mask(obstacle)); err != nil {
-			r.Warnings = append(r.Warnings, strings.Split(err.Error(), "\n")...)
-		}
+	unreadable := loadErr != nil && len(settings.Properties) == 0
+	if !unreadable {
+		result.Settings = settings.Effective(c.Flags)
 	}
-	logDirs, unusable := client.NewBrokerClient(s)
-	if unusable == nil {
-		r.Warnings = append(r.Warnings, logDirs.Warnings...)
+
+	nodeSecurity, securityErr := security.Load(settings)
+	if loadErr == nil && securityErr == nil {
+		result.Warnings = append(result.Warnings, startWarnings(settings, nodeSecurity)...)
 	}
-	if err = errors.Join(err, insecure, unusable); err != nil {
-		r.Errors = strings.Split(err.Error(), "\n")
+
+	// The node also acts as a client of the brokers, with a file of its own for that.
+	brokerClient, brokerClientErr := client.NewBrokerClient(settings)
+	if brokerClientErr == nil {
+		result.Warnings = append(result.Warnings, brokerClient.Warnings...)
 	}
-	return r, err
+
+	err := errors.Join(loadErr, securityErr, brokerClientErr)
+	if err != nil {
+		result.Errors = strings.Split(err.Error(), "\n")
+	}
+	return result, err
+}
+
+// startWarnings returns what a start with valid settings would complain of on this machine: risks of security, and
+// problems of the certificates and of the data directory. These are only warnings, because the file may be meant for
+// another machine.
+func startWarnings(settings config.Settings, nodeSecurity *security.Node) []string {
+	var warnings []string
+	for _, risk := range nodeSecurity.Risks((*security.Listener).OnLoopback) {
+		warnings = append(warnings, risk.Warning+"; "+risk.Advice)
+	}
+
+	isNew, startErr := datadir.Inspect(settings.DataDir)
+	if isNew && startErr == nil {
+		startErr = settings.CheckFirstStart()
+	}
+	certificateErr := nodeSecurity.CheckCertificates()
+
+	// The error may quote a secret from a config provider, which Mask keeps out of the output.
+	if err := errors.Join(certificateErr, settings.Mask(startErr)); err != nil {
+		warnings = append(warnings, strings.Split(err.Error(), "\n")...)
+	}
+	return warnings
 }
 
 // Text leaves out the errors, because the process prints them last.
@@ -72,25 +104,29 @@ func (r report) Text(w io.Writer) {
 	if len(r.Settings) == 0 {
 		return
 	}
+
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "SOURCE\tSETTING")
 	for _, s := range r.Settings {
 		fmt.Fprintf(table, "%s\t%s=%s\n", printable(s.Source), printable(s.Name), printable(s.Value))
 	}
-	_ = table.Flush() // w keeps the error
-	for _, part := range []struct {
-		title string
-		lines []string
-	}{{"These keys have no effect on this node", r.Ignored}, {"Warnings", r.Warnings}} {
-		if len(part.lines) > 0 {
-			fmt.Fprintf(w, "\n%s:\n", part.title)
-		}
-		for _, line := range part.lines {
-			fmt.Fprintf(w, "  %s\n", printable(line))
-		}
-	}
+	_ = table.Flush() // w keeps the error for the caller.
+
+	printSection(w, "These keys have no effect on this node", r.Ignored)
+	printSection(w, "Warnings", r.Warnings)
 	if len(r.Errors) == 0 {
 		fmt.Fprintln(w, "\nYAKt accepts these settings.")
+	}
+}
+
+// printSection prints some lines below a title. Without lines it prints nothing.
+func printSection(w io.Writer, title string, lines []string) {
+	if len(lines) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n%s:\n", title)
+	for _, line := range lines {
+		fmt.Fprintf(w, "  %s\n", printable(line))
 	}
 }
 
