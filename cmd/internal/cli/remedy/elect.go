@@ -19,10 +19,12 @@ import (
 	"yakt/controller/image"
 )
 
-// maxAttempts limits the requests for preferred leaders that lack records.
+// maxAttempts limits how often the request is sent while some preferred leaders still lack records.
 const maxAttempts = 5
 
-// Elect elects the leaders of partitions.
+// Elect is `yakt elect`, the counterpart of Kafka's kafka-leader-election. It elects the leaders of partitions in one of
+// two ways. By default the preferred leader takes over. An unclean election gives an offline partition a leader that
+// may lack acknowledged records, so it is a dry run until the operator accepts that with --yes.
 type Elect struct {
 	client.Flags
 	cli.Format
@@ -39,38 +41,29 @@ func (*Elect) Help() string {
 		"The exit code is 0 only if each partition has such a leader afterwards, or any leader with --unclean."
 }
 
+// electionRequest is the body of POST /v1/elections. A nil Topic or Partition stands for all.
+type electionRequest struct {
+	Topic      *string `json:"topic"`
+	Partition  *int32  `json:"partition"`
+	Unclean    bool    `json:"unclean"`
+	AcceptLoss bool    `json:"acceptLoss"`
+	Broker     *int32  `json:"broker,omitempty"`
+}
+
 // Run implements cli.Command.
 func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	if c.Topic != nil { // an empty variable of a script must not stand for all topics
+	// An empty name is refused. It may come from an empty variable of a script, and must not stand for all topics.
+	if c.Topic != nil {
 		if err := image.CheckTopicName(*c.Topic); err != nil {
 			return nil, fmt.Errorf("the name of the topic is invalid: %w", err)
 		}
 	}
-	body := struct {
-		Topic      *string `json:"topic"`
-		Partition  *int32  `json:"partition"`
-		Unclean    bool    `json:"unclean"`
-		AcceptLoss bool    `json:"acceptLoss"`
-		Broker     *int32  `json:"broker,omitempty"`
-	}{c.Topic, c.Partition, c.Unclean, c.Yes, c.Broker}
-	result := new(elections)
-	for tries := 1; ; tries++ {
-		earlier := result
-		result = &elections{unclean: c.Unclean}
-		if err := sendChange(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
-			return nil, c.withHint(err)
-		}
-		result.addEarlier(earlier)
-		if result.Waiting == 0 || tries == maxAttempts {
-			break
-		}
-		wait := time.Duration(result.WaitMillis) * time.Millisecond
-		if wait > time.Second {
-			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, since the brokers do not tell their offsets.\n",
-				wait.Round(time.Second), cli.Amount(result.Waiting, "partition"))
-		}
-		peers.Pause(ctx, wait)
+
+	result, err := c.electWithRetries(ctx, screen)
+	if err != nil {
+		return nil, c.withHint(err)
 	}
+
 	switch {
 	case result.DryRun && result.Elected > 0:
 		return result, errors.New("nothing has changed; if those brokers will not return with their data, add --yes")
@@ -80,16 +73,52 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	return result, nil
 }
 
+// electWithRetries requests the elections, and repeats that while the controller expects more of them to succeed soon.
+// The result has the successes of all attempts, and the failures of the last one.
+func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*elections, error) {
+	request := electionRequest{
+		Topic:      c.Topic,
+		Partition:  c.Partition,
+		Unclean:    c.Unclean,
+		AcceptLoss: c.Yes,
+		Broker:     c.Broker,
+	}
+
+	earlier := new(elections)
+	for attempt := 1; ; attempt++ {
+		result := &elections{unclean: c.Unclean}
+		if err := sendChange(ctx, c.Flags, "POST", "/v1/elections", request, result); err != nil {
+			return nil, err
+		}
+		result.addEarlier(earlier)
+		if result.Waiting == 0 || attempt == maxAttempts {
+			return result, nil
+		}
+		earlier = result
+
+		// Only a delay that the operator would notice is explained.
+		delay := time.Duration(result.WaitMillis) * time.Millisecond
+		if delay > time.Second {
+			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, since the brokers do not tell their offsets.\n",
+				delay.Round(time.Second), cli.Amount(result.Waiting, "partition"))
+		}
+		peers.Pause(ctx, delay)
+	}
+}
+
+// withHint adds the right command to the error if the operator has given a partition, such as orders-0, as the topic.
 func (c *Elect) withHint(err error) error {
-	switch {
-	case c.Topic == nil || c.Partition != nil:
+	namesOnlyTopic := c.Topic != nil && c.Partition == nil
+	if !namesOnlyTopic {
 		return err
-	case c.Unclean:
+	}
+	if c.Unclean {
 		return client.HintAtPartition(err, "elect", *c.Topic, "--unclean")
 	}
 	return client.HintAtPartition(err, "elect", *c.Topic)
 }
 
+// sendChange sends a request to the HTTP API of the cluster that the flags name, and decodes the response into result.
 func sendChange(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
 	cluster, err := flags.HTTPClient()
 	if err != nil {
@@ -98,26 +127,38 @@ func sendChange(ctx context.Context, flags client.Flags, method, path string, bo
 	return cluster.Change(ctx, method, path, body, result)
 }
 
-// elections is the result of Elect.
+// elections is the response of POST /v1/elections, and the result of Elect.
 type elections struct {
-	DryRun     bool `json:"dryRun"`
-	Elected    int  `json:"elected"`
-	Failed     int  `json:"failed"`
-	Partitions []struct {
-		Topic     string `json:"topic"`
-		Partition int32  `json:"partition"`
-		Elected   bool   `json:"elected"`
-		Leader    int32  `json:"leader"`
-		Detail    string `json:"detail"`
-	} `json:"partitions"`
-	Waiting    int   `json:"waiting"`
+	// DryRun says that nothing has changed. The other fields then say what would happen.
+	DryRun bool `json:"dryRun"`
+	// Elected counts the partitions that have got a new leader.
+	Elected int `json:"elected"`
+	// Failed counts the partitions that needed a new leader, and have not got one.
+	Failed int `json:"failed"`
+	// Partitions has the details of a limited number of partitions, in topics that the caller may see.
+	Partitions []partitionElection `json:"partitions"`
+	// Waiting counts the failed partitions whose preferred leader may soon have all records.
+	Waiting int `json:"waiting"`
+	// WaitMillis is the time after which the request should be repeated for the waiting partitions.
 	WaitMillis int64 `json:"waitMillis"`
-	Offset     int64 `json:"offset"`
+	// Offset is the position in the metadata log that the response is about.
+	Offset int64 `json:"offset"`
 
+	// unclean says that the operator has asked for unclean elections.
 	unclean bool
 }
 
-// addEarlier adds the elections that an earlier request has held.
+// partitionElection is the outcome for one partition.
+type partitionElection struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Elected   bool   `json:"elected"`
+	Leader    int32  `json:"leader"`
+	Detail    string `json:"detail"`
+}
+
+// addEarlier adds the elections that have succeeded in earlier attempts, which a later response no longer mentions.
+// A dry run has changed nothing, so there is nothing to add after one.
 func (e *elections) addEarlier(earlier *elections) {
 	if earlier.DryRun {
 		return
@@ -131,34 +172,60 @@ func (e *elections) addEarlier(earlier *elections) {
 }
 
 func (e *elections) Text(w io.Writer) {
-	leads, elected, failed := "leads", "got a new leader", "could not get a new leader"
+	e.printPartitions(w)
+	e.printTotals(w)
+}
+
+// printPartitions prints each outcome once, with the partitions that have it.
+func (e *elections) printPartitions(w io.Writer) {
+	leads := "leads"
 	if e.DryRun {
-		leads, elected, failed = "would lead", "would get a leader", "would stay offline"
+		leads = "would lead"
 	}
-	names := map[string][]string{} // by outcome
+
+	namesByOutcome := map[string][]string{}
 	for _, p := range e.Partitions {
 		outcome := p.Detail
 		if p.Elected {
-			outcome = strings.TrimSpace(fmt.Sprintf("Broker %d %s. %s", p.Leader, leads, outcome))
+			outcome = strings.TrimSpace(fmt.Sprintf("Broker %d %s. %s", p.Leader, leads, p.Detail))
 		}
-		names[outcome] = append(names[outcome], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+		namesByOutcome[outcome] = append(namesByOutcome[outcome], name)
 	}
-	for _, outcome := range slices.Sorted(maps.Keys(names)) {
-		fmt.Fprintf(w, "%s\n    %s\n", escape.Text(outcome), escape.Text(cli.List(names[outcome])))
+
+	for _, outcome := range slices.Sorted(maps.Keys(namesByOutcome)) {
+		names := cli.List(namesByOutcome[outcome])
+		fmt.Fprintf(w, "%s\n    %s\n", escape.Text(outcome), escape.Text(names))
 	}
-	if more := e.Elected + e.Failed - len(e.Partitions); more > 0 {
-		fmt.Fprintf(w, "Not listed: %s.\n", cli.Amount(more, "partition"))
+
+	unlisted := e.Elected + e.Failed - len(e.Partitions)
+	if unlisted > 0 {
+		fmt.Fprintf(w, "Not listed: %s.\n", cli.Amount(unlisted, "partition"))
 	}
+}
+
+// printTotals prints how many elections have succeeded and failed, or else why none was needed.
+func (e *elections) printTotals(w io.Writer) {
+	success := "got a new leader"
+	failure := "could not get a new leader"
+	if e.DryRun {
+		success = "would get a leader"
+		failure = "would stay offline"
+	}
+
 	if e.Elected > 0 {
-		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), elected)
+		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), success)
 	}
-	switch {
-	case e.Failed > 0:
-		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", cli.Amount(e.Failed, "partition"), failed)
-	case e.Elected > 0:
-	case e.unclean:
+	if e.Failed > 0 {
+		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", cli.Amount(e.Failed, "partition"), failure)
+	}
+	if e.Elected > 0 || e.Failed > 0 {
+		return
+	}
+
+	if e.unclean {
 		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
-	default:
+	} else {
 		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that one is demoted.")
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"yakt/cmd/internal/client"
 )
 
-// Unregister removes a broker that will not return.
+// Unregister is `yakt unregister`, which removes the registration of a broker that will not return. The command only
+// sends the request. The active controller makes the checks that Help describes.
 type Unregister struct {
 	client.Flags
 	cli.Format
@@ -23,18 +24,21 @@ func (*Unregister) Help() string {
 
 // Run implements cli.Command.
 func (c *Unregister) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	path := fmt.Sprint("/v1/brokers/", c.Broker)
 	var result unregistered
-	if err := sendChange(ctx, c.Flags, "DELETE", fmt.Sprint("/v1/brokers/", c.Broker), nil, &result); err != nil {
+	if err := sendChange(ctx, c.Flags, "DELETE", path, nil, &result); err != nil {
 		return nil, err
 	}
 	return result, nil
 }
 
-// unregistered is the result of Unregister.
+// unregistered is the controller's response, and the result of Unregister.
 type unregistered struct {
-	BrokerID    int32 `json:"brokerId"`
-	NumReplicas int   `json:"numReplicas"`
-	Offset      int64 `json:"offset"`
+	BrokerID int32 `json:"brokerId"`
+	// NumReplicas counts the replicas that stay assigned to the broker's id, in topics that the caller may describe.
+	NumReplicas int `json:"numReplicas"`
+	// Offset is the position in the metadata log that the response is about.
+	Offset int64 `json:"offset"`
 }
 
 func (u unregistered) Text(w io.Writer) {
