@@ -1,5 +1,9 @@
 package quorum
 
+// This file has `yakt quorum add` and `yakt quorum remove`. They send Kafka's AddRaftVoter and RemoveRaftVoter
+// (KIP-853) to the leader. These requests name a voter by its node id and by the id of its data directory, since a node
+// that returns with a new disk is another voter. The commands look the directory id up for the operator.
+
 import (
 	"context"
 	"fmt"
@@ -17,6 +21,9 @@ import (
 	"yakt/raftlog"
 )
 
+// maxAddTimeout limits the timeout in AddRaftVoter, so that its milliseconds fit into the 32 bits of the field.
+const maxAddTimeout = time.Hour
+
 // Add adds a controller to the quorum, or gives a voter a new address.
 type Add struct {
 	client.Flags
@@ -30,44 +37,57 @@ func (c *Add) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
-	p, err := config.ParsePeer(c.Node, "/")
+	peer, err := config.ParsePeer(c.Node, "/")
 	if err != nil {
 		return nil, err
 	}
-	host, port, err := config.SplitAddr(p.Addr)
+	host, port, err := config.SplitAddr(peer.Addr)
 	if err != nil {
 		return nil, err
 	}
+	node, err := identify(ctx, cluster, peer.NodeID, peer.Addr)
+	if err != nil {
+		return nil, err
+	}
+
+	// The address counts too, because the command also gives a voter a new one.
+	votesAtAddr := func(quorum *client.Quorum) bool {
+		member, found := quorum.Find(node.ID, node.DirectoryID)
+		return found && member.Votes && config.SameAddr(member.Address(), peer.Addr)
+	}
+	timeout := min(c.Timeout, maxAddTimeout)
+	newRequest := func(quorum *client.Quorum) kmsg.Request {
+		req := kmsg.NewPtrAddRaftVoterRequest()
+		req.Version = 1
+		req.ClusterID = &node.ClusterID
+		req.TimeoutMillis = int32(timeout.Milliseconds())
+		req.VoterID = node.ID
+		req.VoterDirectoryID = node.DirectoryID
+		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: quorum.Listener, Host: host, Port: port}}
+		return req
+	}
+	if err := requestChange(ctx, cluster, votesAtAddr, newRequest); err != nil {
+		return nil, err
+	}
+	return membership{ID: node.ID, Directory: node.DirectoryID.String(), Votes: true}, nil
+}
+
+// identify asks the controller at an address for its ids. It refuses one with another node id than the operator has
+// named, so that a mistyped address does not add the wrong node.
+func identify(ctx context.Context, cluster *client.Client, wantedID int32, addr string) (raftlog.Identity, error) {
 	var node raftlog.Identity
-	err = cluster.WithConnection(ctx, p.Addr, func(conn net.Conn) error {
+	err := cluster.WithConnection(ctx, addr, func(conn net.Conn) (err error) {
 		node, err = raftlog.Identify(conn)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot identify node %d; check that it runs at %s: %w", p.NodeID, p.Addr, err)
+		return node, fmt.Errorf("cannot identify node %d; check that it runs at %s: %w", wantedID, addr, err)
 	}
-	if node.ID != p.NodeID {
-		return nil, fmt.Errorf("node %d runs at %s, not node %d; correct the id or the address",
-			node.ID, p.Addr, p.NodeID)
+	if node.ID != wantedID {
+		return node, fmt.Errorf("node %d runs at %s, not node %d; correct the id or the address",
+			node.ID, addr, wantedID)
 	}
-	votes := func(q *client.Quorum) bool {
-		m, found := q.Find(node.ID, node.DirectoryID)
-		return found && m.Votes && config.SameAddr(m.Address(), p.Addr)
-	}
-	err = requestChange(ctx, cluster, votes, func(q *client.Quorum) kmsg.Request {
-		req := kmsg.NewPtrAddRaftVoterRequest()
-		req.Version = 1
-		req.ClusterID = &node.ClusterID
-		req.TimeoutMillis = int32(min(c.Timeout, time.Hour) / time.Millisecond)
-		req.VoterID = node.ID
-		req.VoterDirectoryID = node.DirectoryID
-		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: q.Listener, Host: host, Port: port}}
-		return req
-	})
-	if err != nil {
-		return nil, err
-	}
-	return membership{node.ID, node.DirectoryID.String(), true}, nil
+	return node, nil
 }
 
 // Remove removes a controller from the quorum.
@@ -87,55 +107,62 @@ func (c *Remove) run(ctx context.Context, cluster *client.Client) (cli.Result, e
 	if err != nil {
 		return nil, err
 	}
-	q, err := cluster.Describe(ctx)
+	quorum, err := cluster.Describe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m, err := name.findIn(q)
+	member, err := name.findIn(quorum)
 	if err != nil {
 		return nil, err
 	}
-	gone := func(q *client.Quorum) bool {
-		_, found := q.Find(m.ID, m.DirectoryID)
+
+	isGone := func(latest *client.Quorum) bool {
+		_, found := latest.Find(member.ID, member.DirectoryID)
 		return !found
 	}
-	err = requestChange(ctx, cluster, gone, func(*client.Quorum) kmsg.Request {
+	newRequest := func(*client.Quorum) kmsg.Request {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.ClusterID = &q.Cluster
-		req.VoterID = m.ID
-		req.VoterDirectoryID = m.DirectoryID
+		req.ClusterID = &quorum.Cluster
+		req.VoterID = member.ID
+		req.VoterDirectoryID = member.DirectoryID
 		return req
-	})
-	if err != nil {
+	}
+	if err := requestChange(ctx, cluster, isGone, newRequest); err != nil {
 		return nil, err
 	}
-	return membership{m.ID, m.Directory, false}, nil
+	return membership{ID: member.ID, Directory: member.Directory, Votes: false}, nil
 }
 
 // memberName is an argument of the form ID or ID/DIRECTORY.
 type memberName struct {
-	text      string
-	id        int32
-	directory string // empty: any
+	// text is the argument as the operator has typed it.
+	text string
+	// id is the node id.
+	id int32
+	// directory is the directory id. If it is empty, the name matches each directory of the node.
+	directory string
 }
 
 func parseMemberName(text string) (memberName, error) {
-	number, directory, hasDirectory := strings.Cut(text, "/")
+	number, directory, hasSlash := strings.Cut(text, "/")
 	id, err := strconv.ParseInt(number, 10, 32)
-	if err != nil || hasDirectory && directory == "" {
+	lacksDirectory := hasSlash && directory == ""
+	if err != nil || lacksDirectory {
 		return memberName{}, fmt.Errorf("%q is not ID or ID/DIRECTORY", text)
 	}
 	return memberName{text: text, id: int32(id), directory: directory}, nil
 }
 
-// findIn returns the only member that a name matches.
-func (name memberName) findIn(q *client.Quorum) (client.Member, error) {
+// findIn returns the only member that a name matches. Among several it does not guess, but lets the operator choose.
+func (name memberName) findIn(quorum *client.Quorum) (client.Member, error) {
 	var found []client.Member
-	for _, m := range q.Members {
-		if m.ID == name.id && (name.directory == "" || m.Directory == name.directory) {
+	for _, m := range quorum.Members {
+		directoryMatches := name.directory == "" || m.Directory == name.directory
+		if m.ID == name.id && directoryMatches {
 			found = append(found, m)
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		return client.Member{}, fmt.Errorf("the quorum has no node %s; see `yakt quorum status`", name.text)

@@ -1,8 +1,10 @@
 // Package quorum has the commands that show and change the quorum of running controllers.
 package quorum
 
+// This file lists the commands below `yakt quorum`, and has what they share: the timeout, and the loop that asks the
+// leader to add or remove a voter with Kafka's AddRaftVoter and RemoveRaftVoter (KIP-853).
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +19,7 @@ import (
 	"yakt/cmd/internal/client"
 )
 
-// Commands groups them below `yakt quorum`.
+// Commands groups the commands below `yakt quorum`.
 type Commands struct {
 	Status   Status       `cmd:"" help:"Show the leader, the voters and their progress."`
 	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or admit its new address."`
@@ -27,7 +29,7 @@ type Commands struct {
 	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`
 }
 
-// runWithTimeout runs a command that must end within --timeout.
+// runWithTimeout creates the client that the flags describe, and runs a command that must end within --timeout.
 func runWithTimeout(
 	ctx context.Context, flags client.Flags, run func(context.Context, *client.Client) (cli.Result, error),
 ) (cli.Result, error) {
@@ -35,7 +37,8 @@ func runWithTimeout(
 	if err != nil {
 		return nil, err
 	}
-	cluster.Waiting = os.Stderr
+	cluster.Waiting = os.Stderr // The client says there when it waits for a leader.
+
 	ctx, cancel := context.WithTimeout(ctx, flags.Timeout)
 	defer cancel()
 	result, err := run(ctx, cluster)
@@ -49,7 +52,8 @@ func runWithTimeout(
 type membership struct {
 	ID        int32  `json:"id"`
 	Directory string `json:"directoryId"`
-	Votes     bool   `json:"votes"`
+	// Votes is true if the controller has been added, and false if it has been removed.
+	Votes bool `json:"votes"`
 }
 
 func (m membership) Text(w io.Writer) {
@@ -60,48 +64,61 @@ func (m membership) Text(w io.Writer) {
 	fmt.Fprintf(w, "node %d (directory %s) is %s\n", m.ID, m.Directory, state)
 }
 
-// requestChange asks the leader for a change of the quorum and returns when done is true. If leadership
-// moves meanwhile, it asks the next leader. After a lost response it checks the quorum again,
-// because the change may have happened.
+// requestChange asks the leader for a change of the quorum. It returns nil once the leader has accepted the request, or
+// once done finds the change in the quorum. If leadership moves meanwhile, it asks the next leader.
 func requestChange(
 	ctx context.Context, cluster *client.Client, done func(*client.Quorum) bool,
 	newRequest func(*client.Quorum) kmsg.Request,
 ) error {
-	var lost error
+	var unansweredErr error // This is the error of the latest request that got no response.
 	return client.Retry(ctx, func() (again bool, _ error) {
-		q, err := cluster.Describe(ctx)
+		// Each attempt first looks at the quorum, because a request whose response was lost may have made the change.
+		quorum, err := cluster.Describe(ctx)
 		if err != nil {
-			return false, errors.Join(lost, err)
+			return false, errors.Join(unansweredErr, err)
 		}
-		if done(q) {
+		if done(quorum) {
 			return false, nil
 		}
-		resp, err := cluster.Request(ctx, q.LeaderAddr, newRequest(q))
+
+		response, err := cluster.Request(ctx, quorum.LeaderAddr, newRequest(quorum))
 		if err != nil {
-			lost = err
+			unansweredErr = err
 			return true, err
 		}
-		refused, message := refusalIn(resp)
-		if refused == nil {
+		refusal, message := refusalIn(response)
+		if refusal == nil {
 			return false, nil
 		}
-		if again = refused == kerr.NotLeaderForPartition; !again {
-			if q, err := cluster.Describe(ctx); err == nil && done(q) {
-				return false, nil
-			}
+
+		refusalErr := fmt.Errorf("node %d, the leader, refused: %s: %s", quorum.Leader, refusal.Message, message)
+		if refusal == kerr.NotLeaderForPartition {
+			return true, refusalErr
 		}
-		return again, fmt.Errorf("node %d, the leader, refused: %s: %s", q.Leader, refused.Message, message)
+
+		// Any other refusal is final. It is no failure, though, if the quorum has the change by now.
+		latest, err := cluster.Describe(ctx)
+		if err == nil && done(latest) {
+			return false, nil
+		}
+		return false, refusalErr
 	})
 }
 
-// refusalIn returns the error in a response to AddRaftVoter or RemoveRaftVoter, or nil.
-func refusalIn(resp kmsg.Response) (refused *kerr.Error, message string) {
+// refusalIn returns the error in a response to AddRaftVoter or RemoveRaftVoter, or nil, and the leader's explanation.
+func refusalIn(response kmsg.Response) (refusal *kerr.Error, message string) {
 	var text *string
-	switch resp := resp.(type) {
+	switch response := response.(type) {
 	case *kmsg.AddRaftVoterResponse:
-		refused, text = kerr.TypedErrorForCode(resp.ErrorCode), resp.ErrorMessage
+		refusal = kerr.TypedErrorForCode(response.ErrorCode)
+		text = response.ErrorMessage
 	case *kmsg.RemoveRaftVoterResponse:
-		refused, text = kerr.TypedErrorForCode(resp.ErrorCode), resp.ErrorMessage
+		refusal = kerr.TypedErrorForCode(response.ErrorCode)
+		text = response.ErrorMessage
 	}
-	return refused, *cmp.Or(text, new(""))
+
+	if text == nil {
+		return refusal, ""
+	}
+	return refusal, *text
 }

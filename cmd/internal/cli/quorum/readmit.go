@@ -12,7 +12,11 @@ import (
 	"yakt/raftlog"
 )
 
-// Readmit brings back a voter that was wrongly set aside as a copy.
+// Readmit is `yakt quorum readmit`, which brings back a voter that was wrongly set aside as a copy.
+//
+// A node is set aside if it seems to run on a copy of another member's data directory. It then keeps its data, but
+// takes no part in the quorum. The command asks that node itself. The node ends this verdict, and no other, once the
+// members reach this very process at its address.
 type Readmit struct {
 	client.Flags
 	cli.Format
@@ -36,9 +40,10 @@ func (c *Readmit) run(ctx context.Context, cluster *client.Client) (cli.Result, 
 	if err != nil {
 		return nil, fmt.Errorf("node %d was not readmitted: %w", node.NodeID, err)
 	}
-	return readmitted{node.NodeID}, nil
+	return readmitted{ID: node.NodeID}, nil
 }
 
+// readmitted is the result of Readmit.
 type readmitted struct {
 	ID int32 `json:"id"`
 }

@@ -1,7 +1,9 @@
 package quorum
 
+// This file has `yakt quorum status`. It prints the leader's view of the voters and observers (Kafka's DescribeQuorum),
+// and adds whether each is safe to stop. It also finds the controllers that still accept connections without TLS.
+
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,51 +31,86 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
-	q, err := cluster.DescribeStops(ctx)
+	quorum, err := cluster.DescribeStops(ctx)
 	if err != nil {
 		return nil, err
 	}
-	findPlaintext(ctx, q)
-	return quorumState{q, cluster.TLS != nil}, nil
+	fillInPlaintext(ctx, quorum)
+	return quorumState{Quorum: quorum, usesTLS: cluster.TLS != nil}, nil
 }
 
 // quorumState is the result of Status.
 type quorumState struct {
 	*client.Quorum
-	usesTLS bool // this command uses TLS
+	// usesTLS says that this command has connected with TLS.
+	usesTLS bool
 }
 
 func (q quorumState) Text(w io.Writer) {
 	fmt.Fprintf(w, "cluster %s, leader %d, epoch %d, high watermark %d\n\n", q.Cluster, q.Leader, q.Epoch, q.End)
+
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tROLE\tLOG END\tLAG\tCAUGHT UP\tSAFE TO STOP\tDIRECTORY\tENDPOINTS\tSTATE")
-	var reasons []string
+	for _, member := range q.Members {
+		fmt.Fprintln(table, tableRow(member))
+	}
+	_ = table.Flush() // w keeps the error for the caller.
+
+	remarks := q.remarks()
+	if len(remarks) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(remarks, "\n"))
+	}
+}
+
+// tableRow returns the cells of a member, with tabs between them.
+func tableRow(m client.Member) string {
+	endpoints := strings.Join(m.Endpoints, " ")
+	if endpoints == "" {
+		endpoints = "-"
+	}
+
+	cells := []string{
+		strconv.Itoa(int(m.ID)),
+		role(m),
+		formatCount(m.End),
+		formatCount(m.Lag),
+		formatAge(m.CaughtAgo),
+		string(m.Stop),
+		m.Directory,
+		endpoints,
+		m.State,
+	}
+	return strings.Join(cells, "\t")
+}
+
+// remarks returns the lines below the table, which explain what needs the operator's attention.
+func (q quorumState) remarks() []string {
+	var remarks []string
 	for _, m := range q.Members {
 		switch m.Stop {
 		case client.Harmful:
-			reasons = append(reasons, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
+			remarks = append(remarks, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
 		case client.Uncertain:
-			reasons = append(reasons, fmt.Sprintf("perhaps not safe to stop node %d: %s", m.ID, m.StopReason))
+			remarks = append(remarks, fmt.Sprintf("perhaps not safe to stop node %d: %s", m.ID, m.StopReason))
 		}
+
+		// This broker knows committed changes that the controllers lack, as after the restore of a backup.
 		if m.Lost {
-			reasons = append(reasons, fmt.Sprintf("broker %d knows records that are lost: "+
+			remarks = append(remarks, fmt.Sprintf("broker %d knows records that are lost: "+
 				"stop it only as the log of node %d advises; it is waiting and gets no metadata", m.ID, q.Leader))
 		}
-		fmt.Fprintln(table, strings.Join([]string{
-			strconv.Itoa(int(m.ID)), role(m), formatCount(m.End), formatCount(m.Lag), formatAge(m.CaughtAgo), string(m.Stop),
-			m.Directory, cmp.Or(strings.Join(m.Endpoints, " "), "-"), m.State,
-		}, "\t"))
 	}
+
+	// Without the leader's report on the brokers, the column only judges the quorum.
 	if q.Brokers == nil {
-		reasons = append(reasons, "if a voter is also a broker, SAFE TO STOP does not cover its partitions")
+		remarks = append(remarks, "if a voter is also a broker, SAFE TO STOP does not cover its partitions")
 	}
-	if open := q.plaintextNodes(); len(open) > 0 {
-		reasons = append(reasons, "plain text is still accepted by node "+strings.Join(open, ", "))
+
+	plaintextNodes := q.plaintextNodes()
+	if len(plaintextNodes) > 0 {
+		remarks = append(remarks, "plain text is still accepted by node "+strings.Join(plaintextNodes, ", "))
 	}
-	_ = table.Flush() // w keeps the error
-	if len(reasons) > 0 {
-		fmt.Fprintf(w, "\n%s\n", strings.Join(reasons, "\n"))
-	}
+	return remarks
 }
 
 func role(m client.Member) string {
@@ -99,56 +136,68 @@ func formatAge(ms int64) string {
 	if ms < 0 {
 		return "never"
 	}
-	return (time.Duration(ms) * time.Millisecond).Round(10*time.Millisecond).String() + " ago"
+	const precision = 10 * time.Millisecond
+	age := time.Duration(ms) * time.Millisecond
+	return age.Round(precision).String() + " ago"
 }
 
 // plaintextTimeout limits the question to one controller, which may be down.
 const plaintextTimeout = time.Second
 
-// findPlaintext asks all controllers at once whether they accept plain text.
-func findPlaintext(ctx context.Context, q *client.Quorum) {
+// fillInPlaintext asks all controllers at once whether they accept plain text, and stores the answers in the members.
+func fillInPlaintext(ctx context.Context, quorum *client.Quorum) {
 	ctx, cancel := context.WithTimeout(ctx, plaintextTimeout)
 	defer cancel()
-	accepts := peers.All(q.Members, func(m client.Member) *bool { return acceptsPlaintext(ctx, m.Endpoints) })
-	for i := range q.Members {
-		q.Members[i].Plaintext = accepts[i]
+
+	accepts := peers.All(quorum.Members, func(m client.Member) *bool { return acceptsPlaintext(ctx, m.Endpoints) })
+	for i := range quorum.Members {
+		quorum.Members[i].Plaintext = accepts[i]
 	}
 }
 
-// acceptsPlaintext returns whether any endpoint accepts plain text, or nil if that is unknown.
-func acceptsPlaintext(ctx context.Context, endpoints []string) (accepts *bool) {
+// acceptsPlaintext returns whether any endpoint accepts plain text. An endpoint has the form NAME://HOST:PORT. The result
+// is nil if that is unknown: there is no endpoint, or one fails before another has accepted.
+func acceptsPlaintext(ctx context.Context, endpoints []string) *bool {
+	if len(endpoints) == 0 {
+		return nil
+	}
+
 	for _, endpoint := range endpoints {
 		_, addr, _ := strings.Cut(endpoint, "://")
-		conn, err := security.Connect(ctx, addr, nil)
+		conn, err := security.Connect(ctx, addr, nil) // Without a config for TLS, it connects in plain text.
 		if err != nil {
 			return nil
 		}
 		defer conn.Close()
-		answers, err := wire.AcceptsPlaintext(ctx, conn)
+
+		accepts, err := wire.AcceptsPlaintext(ctx, conn)
 		if err != nil {
 			return nil
 		}
-		if accepts = &answers; answers {
-			break
+		if accepts {
+			return new(true)
 		}
 	}
-	return accepts
+	return new(false)
 }
 
 // plaintextNodes returns the ids of the controllers that accept plain text. It returns none if the
 // cluster has no TLS at all: neither this command uses it, nor does a controller demand it.
-func (q quorumState) plaintextNodes() (ids []string) {
-	secure := q.usesTLS
+func (q quorumState) plaintextNodes() []string {
+	var ids []string
+	clusterHasTLS := q.usesTLS
 	for _, m := range q.Members {
-		switch {
-		case m.Plaintext == nil:
-		case *m.Plaintext:
+		if m.Plaintext == nil {
+			continue // The answer is unknown, or the member is no controller.
+		}
+		if *m.Plaintext {
 			ids = append(ids, strconv.Itoa(int(m.ID)))
-		default:
-			secure = true
+		} else {
+			clusterHasTLS = true
 		}
 	}
-	if !secure {
+
+	if !clusterHasTLS {
 		return nil
 	}
 	return ids

@@ -13,7 +13,8 @@ import (
 	"yakt/raftlog"
 )
 
-// Transfer transfers leadership to another voter.
+// Transfer is `yakt quorum transfer`, which makes another voter the leader, and so the active controller. It uses
+// YAKt's own protocol between controllers.
 type Transfer struct {
 	client.Flags
 	cli.Format
@@ -26,29 +27,43 @@ func (c *Transfer) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 func (c *Transfer) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
+	leader, err := c.transfer(ctx, cluster)
+	if err != nil {
+		return nil, fmt.Errorf("leadership was not transferred: %w", err)
+	}
+	return transferred{Leader: leader}, nil
+}
+
+// transfer requests the transfer, and returns the id of the new leader.
+func (c *Transfer) transfer(ctx context.Context, cluster *client.Client) (int32, error) {
 	var answer raftlog.Transfer
-	request := func(ctx context.Context, addr string) error {
+	askAt := func(ctx context.Context, addr string) error {
 		return cluster.WithConnection(ctx, addr, func(conn net.Conn) (err error) {
 			answer, err = raftlog.AskTransfer(conn, c.To)
 			return err
 		})
 	}
-	err := cluster.Ask(ctx, request)
-	for err == nil && !answer.Done { // only the leader can transfer leadership
-		if answer.Leader < 0 {
-			err = errors.New(answer.Why)
-		} else if peers.Pause(ctx, client.RetryPause) {
-			err = request(ctx, answer.Address)
-		} else {
-			err = ctx.Err()
+	if err := cluster.Ask(ctx, askAt); err != nil {
+		return 0, err
+	}
+
+	// Only the leader can transfer leadership. Any other node names the one to ask instead.
+	for !answer.Done {
+		refused := answer.Leader < 0
+		if refused {
+			return 0, errors.New(answer.Why)
+		}
+		if !peers.Pause(ctx, client.RetryPause) {
+			return 0, ctx.Err()
+		}
+		if err := askAt(ctx, answer.Address); err != nil {
+			return 0, err
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("leadership was not transferred: %w", err)
-	}
-	return transferred{answer.Leader}, nil
+	return answer.Leader, nil
 }
 
+// transferred is the result of Transfer.
 type transferred struct {
 	Leader int32 `json:"leaderId"`
 }
