@@ -3,9 +3,12 @@
 // The active controller plans and moves; the commands only ask it.
 package balance
 
+// This file has the commands for goals. A goal is a state that the operator asks for, such as "broker 104 is empty". The
+// active controller stores it, and moves replicas and leaders until it is reached. A command that sets a goal shows a
+// preview of that work, and stores nothing without --yes. text.go prints the results, and wait.go has --wait.
+
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +22,10 @@ import (
 	"yakt/controller/query"
 )
 
-// Drain empties brokers.
+// goalsPath is the route of the HTTP API that shows the goals (GET), and previews or stores a change of them (POST).
+const goalsPath = "/v1/goals"
+
+// Drain sets the goal that some brokers have no replicas.
 type Drain struct {
 	Options
 	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of running or dead brokers."`
@@ -30,7 +36,7 @@ func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	return c.runForBrokers(ctx, screen, query.GoalDrain, c.Brokers)
 }
 
-// Demote takes the leaders off brokers.
+// Demote sets the goal that some brokers lead as few partitions as possible.
 type Demote struct {
 	Options
 	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of brokers."`
@@ -41,7 +47,7 @@ func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	return c.runForBrokers(ctx, screen, query.GoalDemote, c.Brokers)
 }
 
-// Rebalance evens out the brokers.
+// Rebalance sets the goal that the load is spread evenly over the brokers.
 type Rebalance struct {
 	Options
 	Topics []string `placeholder:"TOPIC" help:"Move only these topics. In a name, * stands for any text and ? for one character."`
@@ -51,23 +57,28 @@ type Rebalance struct {
 // Run implements cli.Command.
 func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	topics, err := joinTopicPatterns("--topics", c.Topics)
-	except, other := joinTopicPatterns("--except", c.Except)
-	if err := cmp.Or(err, other); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	except, err := joinTopicPatterns("--except", c.Except)
+	if err != nil {
 		return nil, err
 	}
 	return c.run(ctx, screen, query.Goal{Kind: query.GoalRebalance, Topics: topics, Except: except})
 }
 
-// joinTopicPatterns joins names. An empty variable of a script must not stand for all topics, or for none.
+// joinTopicPatterns joins the values of a flag with commas. It refuses a flag that is given, but names nothing:
+// an empty variable of a script must not stand for all topics, or for none.
 func joinTopicPatterns(flag string, names []string) (string, error) {
 	list := strings.Join(cli.Entries(names...), ",")
-	if names != nil && list == "" {
+	flagGiven := names != nil
+	if flagGiven && list == "" {
 		return "", fmt.Errorf("%s names no topic", flag)
 	}
 	return list, nil
 }
 
-// Replicas changes the replication factor of a topic.
+// Replicas sets the goal that a topic has another replication factor.
 type Replicas struct {
 	Options
 	Topic  string `arg:"" name:"TOPIC" help:"The name of the topic."`
@@ -90,7 +101,7 @@ type Options struct {
 	Limits
 }
 
-// Limits apply to all goals together, and end with the last one.
+// Limits apply to all goals together, and end with the last one. The fields are both flags and fields of the request.
 type Limits struct {
 	Rate         Rate   `json:"rate,omitempty" placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
 	DiskLimit    *int32 `json:"diskLimit" type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
@@ -103,20 +114,25 @@ func (*Options) Help() string {
 		"and restarts; `yakt goals` shows its progress. " + waitHelp
 }
 
+// waitHelp is a part of the help of each command that has --wait.
 const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, or stay blocked for --timeout."
 
 // goalsChange is the body of POST /v1/goals.
 type goalsChange struct {
 	Limits
-	Add       []query.Goal `json:"add,omitempty"`
-	Undo      []query.Goal `json:"undo,omitempty"`
-	Pause     *bool        `json:"pause"`
-	ListMoves bool         `json:"listMoves"`
-	Store     bool         `json:"store"`
+	// Add has the goals to set.
+	Add []query.Goal `json:"add,omitempty"`
+	// Undo has the goals to remove.
+	Undo []query.Goal `json:"undo,omitempty"`
+	// Pause pauses all goals if it is true, and resumes them if it is false. If it is nil, they stay as they are.
+	Pause *bool `json:"pause"`
+	// ListMoves asks for the new replicas of each partition that would change.
+	ListMoves bool `json:"listMoves"`
+	// Store makes the change take effect. Without it, the controller only answers with a preview.
+	Store bool `json:"store"`
 }
 
-const goalsPath = "/v1/goals"
-
+// runForBrokers is run with one goal of the same kind for each broker.
 func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
 	var goals []query.Goal
 	for _, id := range ids {
@@ -125,64 +141,101 @@ func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind quer
 	return o.run(ctx, screen, goals...)
 }
 
-// run previews, stores or removes goals.
+// run previews, stores or removes goals. Afterwards it writes the file of --plan, or waits for --wait.
 func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal) (cli.Result, error) {
-	body := goalsChange{Add: goals, Limits: o.Limits, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
-	switch {
-	case o.Plan != "" && (body.Store || o.Wait):
-		return nil, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
-	case o.Wait && !body.Store:
-		return nil, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
-	case o.Undo:
-		body.Add, body.Undo = nil, goals
+	request, err := o.newRequest(goals)
+	if err != nil {
+		return nil, err
 	}
 	cluster, err := o.HTTPClient()
 	if err != nil {
 		return nil, err
 	}
-	p := &preview{options: o, goals: goals}
-	if err := cluster.Change(ctx, "POST", goalsPath, body, &p.Preview); err != nil {
+
+	result := &preview{options: o, goals: goals}
+	if err := cluster.Change(ctx, "POST", goalsPath, request, &result.Preview); err != nil {
 		return nil, err
 	}
-	if moves := (planFile{1, append([]query.PartitionOrder{}, p.Assignments...)}); o.Plan == "-" {
-		p.Text(os.Stderr) // the plan goes on to another program
-		return moves, nil
-	} else if o.Plan != "" {
-		var text bytes.Buffer
-		moves.Text(&text)
-		if err := os.WriteFile(o.Plan, text.Bytes(), 0o666); err != nil {
-			return nil, fmt.Errorf("--plan: %w", err)
-		}
+	if o.Plan != "" {
+		return o.exportPlan(result)
 	}
 	if !o.Wait {
-		return p, nil
+		return result, nil
 	}
-	p.Text(screen)
-	end, err := waitForGoals(ctx, cluster, screen, body.Add)
-	return &waitResult{p.Preview, end}, err
+
+	result.Text(screen)
+	last, err := waitForGoals(ctx, cluster, screen, request.Add)
+	return &waitResult{Preview: result.Preview, Progress: last}, err
+}
+
+// newRequest returns the request for some goals. It refuses flags that contradict each other.
+func (o *Options) newRequest(goals []query.Goal) (goalsChange, error) {
+	wantsPlan := o.Plan != ""
+	stores := o.Yes || o.Undo // An undo takes effect without --yes.
+	if wantsPlan && (stores || o.Wait) {
+		return goalsChange{}, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
+	}
+	if o.Wait && !stores {
+		return goalsChange{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
+	}
+
+	request := goalsChange{Limits: o.Limits, ListMoves: wantsPlan, Store: stores}
+	if o.Undo {
+		request.Undo = goals
+	} else {
+		request.Add = goals
+	}
+	return request, nil
+}
+
+// planOnStdout is the value of --plan that stands for standard output.
+const planOnStdout = "-"
+
+// exportPlan writes the moves of a preview to the file of --plan, and returns the result of the command.
+func (o *Options) exportPlan(result *preview) (cli.Result, error) {
+	// The list is never nil, so that a plan without moves has [] instead of null.
+	plan := planFile{Version: 1, Partitions: append([]query.PartitionOrder{}, result.Assignments...)}
+
+	// Another program reads the plan from standard output, so the preview goes to standard error.
+	if o.Plan == planOnStdout {
+		result.Text(os.Stderr)
+		return plan, nil
+	}
+
+	var text bytes.Buffer
+	plan.Text(&text)
+	if err := os.WriteFile(o.Plan, text.Bytes(), 0o666); err != nil {
+		return nil, fmt.Errorf("--plan: %w", err)
+	}
+	return result, nil
 }
 
 // waitResult is the result of a command that has shown its preview and waited.
 type waitResult struct {
 	query.Preview
+	// Progress is the state of the goals at the end of the wait. It is nil if that is unknown.
 	Progress *progress `json:"progress,omitempty"`
 }
 
-func (o *waitResult) Text(w io.Writer) {
-	if o.Progress != nil {
-		o.Progress.Text(w)
+// Text leaves out the preview, which the command has printed before the wait.
+func (r *waitResult) Text(w io.Writer) {
+	if r.Progress != nil {
+		r.Progress.Text(w)
 	}
 }
 
-// planFile is what kafka-reassign-partitions reads.
+// planFile is the file that Kafka's tool kafka-reassign-partitions reads.
 type planFile struct {
 	Version    int                    `json:"version"`
 	Partitions []query.PartitionOrder `json:"partitions"`
 }
 
-func (f planFile) Text(w io.Writer) { _ = json.NewEncoder(w).Encode(f) } // the caller notices a failed write
+// Text writes JSON too, since that is the format of the file.
+func (f planFile) Text(w io.Writer) {
+	_ = json.NewEncoder(w).Encode(f) // The caller notices a failed write.
+}
 
-// Goals shows the stored goals, and changes what they have in common.
+// Goals is `yakt goals`. It shows the stored goals, and changes what they have in common: the limits and the pause.
 type Goals struct {
 	client.Flags
 	cli.Format
@@ -201,39 +254,49 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := goalsChange{Limits: c.Limits, Store: true}
-	if c.Pause || c.Resume {
-		body.Pause = &c.Pause
-	}
-	if body.Pause != nil || c.Limits != (Limits{}) {
-		if err := cluster.Change(ctx, "POST", goalsPath, body, new(query.Preview)); err != nil {
-			return nil, err
-		}
+	if err := c.storeChanges(ctx, cluster); err != nil {
+		return nil, err
 	}
 	if c.Pause {
 		cli.Line(screen, "No further move starts, not even for a policy, until `yakt goals --resume`.")
 	}
-	var p *progress
+
+	var result *progress
 	if c.Wait {
-		p, err = waitForGoals(ctx, cluster, screen, nil)
+		result, err = waitForGoals(ctx, cluster, screen, nil)
 	} else {
-		p, err = fetchProgress(ctx, cluster, goalsPath)
+		result, err = fetchProgress(ctx, cluster, goalsPath)
 	}
-	if p == nil {
-		return nil, err
+	if result == nil {
+		return nil, err // As a cli.Result, the nil pointer would not be nil.
 	}
-	return p, err
+	return result, err
 }
 
-// Rate is in bytes a second.
+// storeChanges sends the limits, --pause and --resume to the controller. Without these flags it sends nothing.
+func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error {
+	changesPause := c.Pause || c.Resume
+	changesLimits := c.Limits != Limits{}
+	if !changesPause && !changesLimits {
+		return nil
+	}
+
+	request := goalsChange{Limits: c.Limits, Store: true}
+	if changesPause {
+		request.Pause = &c.Pause // It is false with --resume.
+	}
+	return cluster.Change(ctx, "POST", goalsPath, request, new(query.Preview))
+}
+
+// Rate is the value of --rate, in bytes a second.
 type Rate int64
 
-// UnmarshalText implements encoding.TextUnmarshaler.
+// UnmarshalText implements encoding.TextUnmarshaler, with which kong reads a rate such as 100MiB.
 func (r *Rate) UnmarshalText(text []byte) error {
-	bytes, err := query.ParseRate(string(text))
-	*r = Rate(bytes)
+	bytesPerSecond, err := query.ParseRate(string(text))
+	*r = Rate(bytesPerSecond)
 	return err
 }
 
-// flag returns the rate as --rate reads it.
+// flag returns the flag --rate with this value, for a command that the operator can paste.
 func (r Rate) flag() string { return "--rate=" + query.RateText(int64(r)) }

@@ -1,5 +1,9 @@
 package balance
 
+// This file has `yakt policy` and `yakt protect`. A policy is a rule by which the active controller acts without being
+// asked: it drains a dead broker, moves replicas off a full disk, or refuses a request. docs/policies.md explains them.
+// All these commands use one route of the HTTP API, and print the policies that are in force afterwards.
+
 import (
 	"context"
 	"errors"
@@ -16,6 +20,9 @@ import (
 	"yakt/controller/query"
 )
 
+// policiesPath is the route of the HTTP API that shows the policies (GET), and changes them (POST).
+const policiesPath = "/v1/policies"
+
 // Policy groups the commands below `yakt policy`.
 type Policy struct {
 	Show ShowPolicies `cmd:"" default:"withargs" help:"Show what is in force. This is the default."`
@@ -23,7 +30,7 @@ type Policy struct {
 	Hold HoldPolicies `cmd:"" help:"Start no automatic move for some time, as during planned work."`
 }
 
-// PolicyFlags are those of each command for policies.
+// PolicyFlags are the flags of each command for policies.
 type PolicyFlags struct {
 	client.Flags
 	cli.Format
@@ -52,19 +59,21 @@ func (*SetPolicies) Help() string {
 func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	set := map[string]string{}
 	for _, pair := range cli.Entries(c.Values...) {
-		name, value, ok := strings.Cut(pair, "=")
-		if _, repeated := set[name]; !ok || repeated {
+		name, value, hasValue := strings.Cut(pair, "=")
+		_, repeated := set[name]
+		if !hasValue || repeated {
 			return nil, fmt.Errorf("%.60q: give each policy once, as NAME=VALUE without spaces, such as repair.after=30m", pair)
 		}
 		set[name] = value
 	}
+
 	if len(set) == 0 {
 		return nil, errors.New("no policy is named; add one such as repair.after=30m")
 	}
 	return c.send(ctx, &policyChange{Set: set})
 }
 
-// HoldPolicies holds automatic moves off.
+// HoldPolicies keeps the policies from starting moves for some time.
 type HoldPolicies struct {
 	PolicyFlags
 	Time string `arg:"" name:"TIME" help:"Such as 90m, 2h or 1d; off ends it. Running moves finish."`
@@ -84,51 +93,61 @@ type Protect struct {
 
 // Run implements cli.Command.
 func (c *Protect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	change := &policyChange{Protect: cli.Entries(c.Topics...)}
-	if len(change.Protect) == 0 {
+	topics := cli.Entries(c.Topics...)
+	if len(topics) == 0 {
 		return nil, errors.New("no topic is named")
 	}
 	if c.Undo {
-		change.Protect, change.Unprotect = nil, change.Protect
+		return c.send(ctx, &policyChange{Unprotect: topics})
 	}
-	return c.send(ctx, change)
+	return c.send(ctx, &policyChange{Protect: topics})
 }
 
-// policyChange is the body of POST /v1/policies.
+// policyChange is the body of POST /v1/policies. What it does not mention stays as it is.
 type policyChange struct {
-	Set       map[string]string `json:"set,omitempty"`
-	Protect   []string          `json:"protect,omitempty"`
-	Unprotect []string          `json:"unprotect,omitempty"`
-	Hold      *string           `json:"hold,omitempty"`
+	// Set has the new values of some policies, by name.
+	Set map[string]string `json:"set,omitempty"`
+	// Protect has names and patterns of topics that may no longer be deleted.
+	Protect []string `json:"protect,omitempty"`
+	// Unprotect has names and patterns whose protection ends.
+	Unprotect []string `json:"unprotect,omitempty"`
+	// Hold is the time for which no automatic move starts, as the operator has typed it.
+	Hold *string `json:"hold,omitempty"`
 }
 
-// send makes a change, or only reads without one.
+// send makes a change, and returns the policies after it. If change is nil, it only reads them.
 func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Result, error) {
 	cluster, err := f.HTTPClient()
 	if err != nil {
 		return nil, err
 	}
-	p := &policies{onlyTopics: change != nil && len(change.Protect)+len(change.Unprotect) > 0}
+
+	result := new(policies)
 	if change == nil {
-		err = cluster.Change(ctx, "GET", "/v1/policies", nil, p)
+		err = cluster.Change(ctx, "GET", policiesPath, nil, result)
 	} else {
-		err = cluster.Change(ctx, "POST", "/v1/policies", change, p)
+		result.onlyTopics = len(change.Protect) > 0 || len(change.Unprotect) > 0
+		err = cluster.Change(ctx, "POST", policiesPath, change, result)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return p, nil
+	return result, nil
 }
 
-// policies is the response of that route.
+// policies is the response of /v1/policies, and the result of the commands in this file.
 type policies struct {
 	query.Policies
-	Notes  []string `json:"notes"`
-	Offset int64    `json:"offset"`
+	// Notes has the controller's remarks for the operator.
+	Notes []string `json:"notes"`
+	// Offset is the position in the metadata log that the response is about.
+	Offset int64 `json:"offset"`
 
-	onlyTopics bool // the command concerns only topics
+	// onlyTopics says that the command concerns only protected topics, so the text leaves out the other policies.
+	onlyTopics bool
 }
 
+// policyMeanings has the explanation that is printed beside each policy.
 var policyMeanings = map[string]string{
 	"max.partitions":            "most partitions in the cluster",
 	"max.partitions.per.broker": "most replicas on a broker",
@@ -149,6 +168,7 @@ func (p *policies) Text(w io.Writer) {
 		cli.Line(table, "")
 		table.Flush()
 	}
+
 	cli.Line(w, "Protected topics: %s", cli.List(p.Protected))
 	if !p.HeldUntil.IsZero() {
 		cli.Line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))

@@ -1,5 +1,8 @@
 package balance
 
+// This file prints the two answers of the balancer for people: the preview of the work that a goal would mean, and the
+// progress of the stored goals. A goal is a state that the operator has asked for, such as "broker 104 is empty".
+
 import (
 	"fmt"
 	"io"
@@ -12,42 +15,64 @@ import (
 	"yakt/controller/query"
 )
 
-// preview is the result of a command that sets a goal.
+// preview is the result of a command that sets or removes a goal.
 type preview struct {
 	query.Preview
+	// options has the flags of that command.
 	options *Options
-	goals   []query.Goal // of one kind
+	// goals has the goals that the command names. There is at least one, and all are of the same kind.
+	goals []query.Goal
 }
 
-// command returns the command for the goals.
-func (p *preview) command(flags ...string) string {
-	var args, own []string
-	for _, g := range p.goals {
-		more, scope := g.Words()
-		args, own = append(args, more...), scope
+// command returns the command line that sets the goals, with some more flags.
+func (p *preview) command(moreFlags ...string) string {
+	// Only a command for brokers has several goals, one for each argument. Their flags are the same.
+	var args, goalFlags []string
+	for _, goal := range p.goals {
+		var goalArgs []string
+		goalArgs, goalFlags = goal.Words()
+		args = append(args, goalArgs...)
 	}
-	return query.Command(string(p.goals[0].Kind), args, append(own, flags...)...)
+	return query.Command(string(p.goals[0].Kind), args, append(goalFlags, moreFlags...)...)
 }
 
+// hasWork reports whether a preview has anything to do, including what is blocked for now.
 func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
 
 func (p *preview) Text(w io.Writer) {
-	o := p.options
-	if o.Undo {
+	// The preview of an undo still counts the moves that it cancels, so its numbers would mislead.
+	if p.options.Undo {
 		cli.Line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.",
 			strings.TrimPrefix(p.command(), "yakt "))
 		return
 	}
+
+	p.printTotals(w)
+	printBrokers(w, p.Brokers, p.Sized)
+	printPartitions(w, "Cannot move now", p.Blocked)
+	printPartitions(w, "No writes with acks=all while moving", p.Stalling)
+	for _, note := range p.Notes {
+		cli.Line(w, "\nNote: %s", note)
+	}
+	p.printNextStep(w)
+}
+
+// printTotals prints how much work there is. The bytes and the time are only known if the brokers have told their sizes.
+func (p *preview) printTotals(w io.Writer) {
 	if hasWork(p.Preview) {
 		cli.Line(w, "Replicas to copy:  %d", p.Moves)
 	} else {
 		cli.Line(w, "Nothing has to move.")
 	}
-	if p.Sized && p.Moves > 0 {
-		cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-		cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), query.BytesText(p.Rate))
-	} else if p.Moves > 0 {
-		cli.Line(w, "Rate:              %s/s for each broker", query.BytesText(p.Rate))
+
+	if p.Moves > 0 {
+		rate := query.BytesText(p.Rate)
+		if p.Sized {
+			cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
+			cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), rate)
+		} else {
+			cli.Line(w, "Rate:              %s/s for each broker", rate)
+		}
 	}
 	if p.Drops > 0 {
 		cli.Line(w, "Replicas to drop:  %d", p.Drops)
@@ -55,40 +80,52 @@ func (p *preview) Text(w io.Writer) {
 	if p.LeaderChanges > 0 {
 		cli.Line(w, "Leaders to change: %d", p.LeaderChanges)
 	}
-	printBrokers(w, p.Brokers, p.Sized)
-	printPartitions(w, "Cannot move now", p.Blocked)
-	printPartitions(w, "No writes with acks=all while moving", p.Stalling)
-	for _, note := range p.Notes {
-		cli.Line(w, "\nNote: %s", note)
-	}
+}
+
+// printNextStep says what the command has changed, and how the operator can go on.
+func (p *preview) printNextStep(w io.Writer) {
+	planPath := p.options.Plan
 	switch {
-	case o.Wait:
+	case p.options.Wait:
+		// The progress follows.
 	case p.Stored:
-		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s",
-			query.Command("goals", nil, append([]string{"--wait"}, o.connectionFlags()...)...))
-	case o.Plan == "-":
-	case o.Plan != "" && len(p.Assignments) == 0:
-		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
-	case o.Plan != "":
-		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, cli.Amount(len(p.Assignments), "partition"))
-	case !hasWork(p.Preview) && p.goals[0].Broker == nil: // only those of brokers count once they are reached
+		flags := append([]string{"--wait"}, p.options.connectionFlags()...)
+		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", query.Command("goals", nil, flags...))
+	case planPath == planOnStdout:
+		// The plan follows.
+	case planPath != "" && len(p.Assignments) == 0:
+		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", planPath)
+	case planPath != "":
+		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", planPath, cli.Amount(len(p.Assignments), "partition"))
 	default:
-		flags := o.connectionFlags()
-		if o.Rate != 0 {
-			flags = append(flags, o.Rate.flag())
-		}
-		if o.DiskLimit != nil {
-			flags = append(flags, fmt.Sprint("--disk-limit=", *o.DiskLimit))
-		}
-		if p.Stalling.Count > 0 {
-			flags = append(flags, "--accept-stalls")
-		}
-		aim := "start"
-		if !hasWork(p.Preview) {
-			aim = "keep it that way"
-		}
-		cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(append(flags, "--yes", "--wait")...))
+		p.printHowToStore(w)
 	}
+}
+
+// printHowToStore prints the command that stores the goals, unless that would have no effect.
+func (p *preview) printHowToStore(w io.Writer) {
+	aim := "start"
+	if !hasWork(p.Preview) {
+		// Only the goals for brokers stay in force once they are reached.
+		staysInForce := p.goals[0].Broker != nil
+		if !staysInForce {
+			return
+		}
+		aim = "keep it that way"
+	}
+
+	flags := p.options.connectionFlags()
+	if p.options.Rate != 0 {
+		flags = append(flags, p.options.Rate.flag())
+	}
+	if p.options.DiskLimit != nil {
+		flags = append(flags, fmt.Sprint("--disk-limit=", *p.options.DiskLimit))
+	}
+	if p.Stalling.Count > 0 {
+		flags = append(flags, "--accept-stalls")
+	}
+	flags = append(flags, "--yes", "--wait")
+	cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(flags...))
 }
 
 // connectionFlags returns the flags with which a further command reaches the same cluster.
@@ -105,102 +142,139 @@ func (o *Options) connectionFlags() (flags []string) {
 // progress is the response of GET /v1/goals.
 type progress struct {
 	query.Progress
-	Brokers     []query.BrokerLoad `json:"brokers"`
-	Controllers []string           `json:"controllers"`
-	Offset      int64              `json:"offset"`
+	// Brokers has what each broker holds now, and what it will hold once the goals are reached.
+	Brokers []query.BrokerLoad `json:"brokers"`
+	// Controllers has the addresses of the voters, which the command can ask after a failover.
+	Controllers []string `json:"controllers"`
+	// Offset is the position in the metadata log that the response is about.
+	Offset int64 `json:"offset"`
 
-	uneven string // what a rebalance that has ended could not change
-	waited bool   // for goals, which may have ended with their work
+	// uneven says what a rebalance that has ended could not change. Only --wait sets it.
+	uneven string
+	// waited says that --wait has seen some goals reached. Goals may lack them, since some goals end with their work.
+	waited bool
 }
 
 func (p *progress) Text(w io.Writer) {
 	var goals []string
-	for _, g := range p.Goals {
-		goals = append(goals, g.String())
+	for _, goal := range p.Goals {
+		goals = append(goals, goal.String())
 	}
+
+	reached := p.State == query.GoalsReached
 	switch {
-	case p.State == query.GoalsReached && p.uneven != "":
+	case reached && p.uneven != "":
 		cli.Line(w, "The balancer has done what it can, and no throttle remains. %s", p.uneven)
-	case p.State == query.GoalsReached && p.waited:
+	case reached && p.waited:
 		cli.Line(w, "All goals are reached, and no throttle remains.")
-	case p.State == query.GoalsReached && goals == nil:
+	case reached && len(goals) == 0:
 		cli.Line(w, "There are no goals.")
 	default:
 		cli.Line(w, "Goals: %s", cli.List(goals))
 		cli.Line(w, "State: %s", p.summary())
 	}
-	if p.State != query.GoalsReached {
+	if !reached {
 		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
 	}
-	printBrokers(w, p.Brokers, slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 }))
+
+	hasSizes := slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 })
+	printBrokers(w, p.Brokers, hasSizes)
 	printPartitions(w, "Cannot move now", p.Blocked)
 	printPartitions(w, "Slow or waiting", p.Slow())
-	if p.State == query.GoalsReached && goals != nil {
+
+	if reached && len(goals) > 0 {
 		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
 	}
-	if slices.ContainsFunc(p.Goals, func(g query.Goal) bool { return g.Kind == query.GoalDrain && g.Policy != "" }) {
+	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
 		cli.Line(w, "The drain of a policy ends by itself if its broker returns.")
 	}
 }
 
+// isDrainByPolicy reports whether a goal is the drain of a dead broker that the controller has set by itself.
+func isDrainByPolicy(goal query.Goal) bool { return goal.Kind == query.GoalDrain && goal.Policy != "" }
+
 // summary returns the state in one line.
 func (p *progress) summary() string {
 	text := string(p.State)
-	if _, done := p.Done(); p.State != query.GoalsReached && p.State != query.GoalsPlanning {
-		text += fmt.Sprintf(", %s, %d running", done, len(p.Running))
+	if p.State != query.GoalsReached && p.State != query.GoalsPlanning {
+		_, doneText := p.Done()
+		text += fmt.Sprintf(", %s, %d running", doneText, len(p.Running))
 	}
 	if p.Blocked.Count > 0 {
 		text += fmt.Sprintf(", %d blocked", p.Blocked.Count)
 	}
-	if text += "."; p.Reason != "" {
+	text += "."
+
+	if p.Reason != "" {
 		text += " " + p.Reason
 	}
 	if p.RateNeeded > 0 {
-		text += " A move cannot catch up; run `" + query.Command("goals", nil, Rate((p.RateNeeded>>20+1)<<20).flag()) + "`."
+		raiseRate := query.Command("goals", nil, nextWholeMiB(p.RateNeeded).flag())
+		text += " A move cannot catch up; run `" + raiseRate + "`."
 	}
 	return text
 }
 
-func printBrokers(w io.Writer, brokers []query.BrokerLoad, sized bool) {
+// nextWholeMiB returns the lowest rate in whole MiB that exceeds a positive number of bytes a second.
+func nextWholeMiB(bytesPerSecond int64) Rate {
+	const mib = 1 << 20
+	return Rate((bytesPerSecond/mib + 1) * mib)
+}
+
+// printBrokers prints a table with the load of each broker, now and at the goal. Only with sizes has it a column for data.
+func printBrokers(w io.Writer, brokers []query.BrokerLoad, hasSizes bool) {
 	if len(brokers) == 0 {
 		return
 	}
-	change := func(now, goal string) string {
-		if now == goal {
-			return now
-		}
-		return now + " → " + goal
-	}
+
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "\nbroker\track\treplicas\tleaders"+map[bool]string{true: "\tdata"}[sized])
+	header := "\nbroker\track\treplicas\tleaders"
+	if hasSizes {
+		header += "\tdata"
+	}
+	fmt.Fprintln(table, header)
+
 	for _, b := range brokers {
-		rack, data := "-", ""
+		rack := "-"
 		if b.Rack != "" {
 			rack = escape.Text(b.Rack)
 		}
-		if sized {
-			data = "\t" + change(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
+		replicas := formatChange(fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.Goal.Replicas))
+		leaders := formatChange(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders))
+		dataColumn := ""
+		if hasSizes {
+			dataColumn = "\t" + formatChange(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack,
-			change(fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.Goal.Replicas)),
-			change(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders)), data)
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack, replicas, leaders, dataColumn)
 	}
 	table.Flush()
+}
+
+// formatChange returns a cell such as "4 → 0", or only one value if it stays the same.
+func formatChange(now, goal string) string {
+	if now == goal {
+		return now
+	}
+	return now + " → " + goal
 }
 
 // maxShownPartitions limits the partitions of a list on a terminal.
 const maxShownPartitions = 10
 
+// printPartitions prints the first partitions of a list below a title, each with its reason. For none it prints nothing.
 func printPartitions(w io.Writer, title string, all query.NamedPartitions) {
 	if all.Count == 0 {
 		return
 	}
+
 	cli.Line(w, "\n%s: %s", title, cli.Amount(all.Count, "partition"))
 	shown := all.First[:min(len(all.First), maxShownPartitions)]
 	for _, p := range shown {
 		cli.Line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
 	}
-	if more := all.Count - len(shown); more > 0 {
+
+	more := all.Count - len(shown)
+	if more > 0 {
 		cli.Line(w, "    and %d more", more)
 	}
 }

@@ -1,7 +1,9 @@
 package balance
 
+// This file has --wait. It polls the controllers for the progress of the balancer's goals, and shows it until they are
+// reached. The command only watches: if it ends early, the controllers keep the goals and go on moving replicas.
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,130 +25,225 @@ import (
 )
 
 const (
-	pollInterval    = 500 * time.Millisecond // between two questions
-	minLineInterval = 5 * time.Second        // between two lines that differ only in their numbers
+	// pollInterval is the time between two requests for the progress.
+	pollInterval = 500 * time.Millisecond
+	// minLineInterval is the least time between two printed lines that differ only in their numbers.
+	minLineInterval = 5 * time.Second
+	// pollPath asks for the progress without the load of each broker, which is quicker.
+	pollPath = goalsPath + "?brokers=false"
 )
 
-// fetchProgress returns the progress. It tries for the timeout while there is no active controller, and adds
-// all controllers to the client's servers, so that later calls survive the loss of one.
-func fetchProgress(ctx context.Context, cluster *client.Client, path string) (p *progress, _ error) {
+// fetchProgress returns the progress. It retries for the client's timeout while there is no active controller. It also
+// adds all controllers to the client's servers, so that later calls survive the loss of one.
+func fetchProgress(ctx context.Context, cluster *client.Client, path string) (*progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	askOne := func(ctx context.Context, addr string) error {
+
+	var result *progress
+	askAt := func(ctx context.Context, addr string) error {
 		answer := new(progress)
-		switch err := cluster.GetJSON(ctx, addr, path, answer); {
-		case isRefusal(err):
-			return client.Final{Err: err}
-		case err != nil:
+		err := cluster.GetJSON(ctx, addr, path, answer)
+		if isRefusal(err) {
+			return client.Final{Err: err} // The other nodes would say the same.
+		}
+		if err != nil {
 			return err
 		}
-		p = answer
-		cluster.Prefer(append([]string{addr}, p.Controllers...)...)
+
+		result = answer
+		cluster.Prefer(append([]string{addr}, answer.Controllers...)...)
 		return nil
 	}
+
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		err := cluster.Ask(ctx, askOne)
-		return !isRefusal(err) && (client.Status(err) != 0 || len(cluster.Servers) > 1), err
+		err := cluster.Ask(ctx, askAt)
+		if isRefusal(err) {
+			return false, err
+		}
+
+		// If the only known server does not answer at all, the command fails at once.
+		answered := client.Status(err) != 0
+		return answered || len(cluster.Servers) > 1, err
 	})
-	return p, err
+	return result, err
 }
 
-// isRefusal reports whether the request is at fault. Unlike a change, it is repeated after any failure of a node.
-func isRefusal(err error) bool { return client.Status(err) != 0 && client.Status(err) < 500 }
+// isRefusal reports whether a node has answered that the request itself is at fault. Any other failure is one of a
+// node. Unlike a change, a read is repeated after each of those.
+func isRefusal(err error) bool {
+	const firstServerError = 500 // The HTTP statuses from here on are failures of the server.
+	status := client.Status(err)
+	return status != 0 && status < firstServerError
+}
 
-// waitForGoals shows the progress until the goals are reached, or will not be without the operator. It
-// follows the given goals, or else those that are stored at first.
+// waitForGoals shows the progress until the goals are reached, or will not be without the operator. It follows the given
+// goals, or if those are nil, the ones that are stored at first. It returns the last progress, or nil if that is unknown.
 func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer, goals []query.Goal) (*progress, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	bar := newProgressBar(screen)
 	defer bar.erase()
-	p, err := fetchProgress(ctx, cluster, goalsPath+"?brokers=false")
+
+	current, err := fetchProgress(ctx, cluster, pollPath)
 	if err == nil && goals == nil {
-		goals = p.Goals
+		goals = current.Goals
 	}
-	for moved := time.Now(); ; p, err = fetchProgress(ctx, cluster, goalsPath+"?brokers=false") {
-		switch {
-		case ctx.Err() != nil:
+
+	lastUnblocked := time.Now()
+	for {
+		if ctx.Err() != nil {
 			return nil, errors.New("stopped waiting; the controllers keep the goals, and `yakt goals` shows them")
-		case err != nil:
-			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
-		case p.State == query.GoalsReached:
-			err := p.checkVanished(ctx, cluster, goals)
-			p.waited = err == nil && len(goals) > 0
-			return p, err
-		case p.State == query.GoalsPaused:
-			return p, errors.New("the goals are paused; `yakt goals --resume` continues them")
-		case p.State != query.GoalsBlocked:
-			moved = time.Now()
-		case time.Since(moved) >= cluster.Timeout:
-			return p, fmt.Errorf("the goals have been blocked for %v; they stay, and continue once the cause is gone",
-				cluster.Timeout)
 		}
-		bar.show(p)
+		if err != nil {
+			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
+		}
+
+		switch current.State {
+		case query.GoalsReached:
+			err := current.confirmReached(ctx, cluster, goals)
+			return current, err
+		case query.GoalsPaused:
+			return current, errors.New("the goals are paused; `yakt goals --resume` continues them")
+		case query.GoalsBlocked:
+			if time.Since(lastUnblocked) >= cluster.Timeout {
+				return current, fmt.Errorf("the goals have been blocked for %v; they stay, and continue once the cause is gone",
+					cluster.Timeout)
+			}
+		default:
+			lastUnblocked = time.Now()
+		}
+
+		bar.show(current)
 		peers.Pause(ctx, pollInterval)
+		current, err = fetchProgress(ctx, cluster, pollPath)
 	}
 }
 
-// checkVanished returns an error if a goal is no longer stored, but would still mean work.
-func (p *progress) checkVanished(ctx context.Context, cluster *client.Client, goals []query.Goal) error {
-	for _, g := range goals {
-		if slices.ContainsFunc(p.Goals, func(s query.Goal) bool { return s.String() == g.String() }) {
+// confirmReached checks that the goals for which the command has waited are really reached, and notes that in p.
+//
+// The controller also reports the state "reached" if it has no goals. A goal may be gone because its work is done, but
+// also because somebody has undone it. So the command asks for a preview of each goal that is gone. Otherwise --wait
+// could succeed for a drain whose broker still has replicas.
+func (p *progress) confirmReached(ctx context.Context, cluster *client.Client, goals []query.Goal) error {
+	for _, goal := range goals {
+		if p.isStored(goal) {
 			continue
 		}
-		var rest query.Preview
-		err := cluster.Change(ctx, "POST", goalsPath, goalsChange{Add: []query.Goal{g}}, &rest)
-		switch problem, _ := errors.AsType[*client.Problem](err); {
-		case problem != nil && problem.Name == kerr.BrokerIDNotRegistered.Message: // nothing is left of the broker
-		case err != nil:
-			return fmt.Errorf("the goal `%v` is gone, and may not have been reached: %w", g, err)
-		case hasWork(rest):
-			return fmt.Errorf("the goal `%v` is gone but not reached: somebody has undone it, or the cluster has "+
-				"changed since; see `yakt events --type goal`", g)
+
+		remaining, err := checkNoWorkLeft(ctx, cluster, goal)
+		if err != nil {
+			return err
 		}
-		p.uneven = cmp.Or(p.uneven, rest.Uneven)
+		if p.uneven == "" {
+			p.uneven = remaining.Uneven
+		}
 	}
+
+	p.waited = len(goals) > 0
 	return nil
 }
 
-// progressBar shows the progress: in one line on a terminal, and else in a line for each change.
-type progressBar struct {
-	to       io.Writer
-	terminal bool
-	state    string // what the last line said, without its numbers
-	text     string
-	shown    time.Time
+// isStored reports whether the controller still has a goal.
+func (p *progress) isStored(goal query.Goal) bool {
+	return slices.ContainsFunc(p.Goals, func(stored query.Goal) bool { return stored.String() == goal.String() })
 }
 
+// checkNoWorkLeft returns the preview of a goal that is no longer stored. It fails if the goal would still mean work.
+func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal query.Goal) (query.Preview, error) {
+	var remaining query.Preview
+	request := goalsChange{Add: []query.Goal{goal}} // Without Store, the request changes nothing.
+	err := cluster.Change(ctx, "POST", goalsPath, request, &remaining)
+
+	problem, _ := errors.AsType[*client.Problem](err)
+	nothingLeftOfBroker := problem != nil && problem.Name == kerr.BrokerIDNotRegistered.Message
+	switch {
+	case nothingLeftOfBroker:
+		return remaining, nil
+	case err != nil:
+		return remaining, fmt.Errorf("the goal `%v` is gone, and may not have been reached: %w", goal, err)
+	case hasWork(remaining):
+		return remaining, fmt.Errorf("the goal `%v` is gone but not reached: somebody has undone it, or the cluster has "+
+			"changed since; see `yakt events --type goal`", goal)
+	}
+	return remaining, nil
+}
+
+// The control sequences for a terminal.
+const (
+	// eraseLine moves the cursor to the start of its line, and erases that line.
+	eraseLine = "\r\x1b[K"
+	// wrapOff makes the terminal cut off a line that is too long.
+	wrapOff = "\x1b[?7l"
+	// wrapOn makes it wrap such a line again.
+	wrapOn = "\x1b[?7h"
+)
+
+// progressBar shows the progress. On a terminal it redraws one line. Elsewhere, as in a log file, it prints a line for
+// each change.
+type progressBar struct {
+	to io.Writer
+	// terminal says that the writer understands control sequences.
+	terminal bool
+	// lastState stands for what the latest progress has said, without its numbers.
+	lastState string
+	// lastLine is the latest line that was printed to stay.
+	lastLine string
+	// lastLineAt is the time at which lastLine was printed.
+	lastLineAt time.Time
+}
+
+// newProgressBar prints an empty line, and returns a bar that begins below it.
 func newProgressBar(to io.Writer) *progressBar {
 	fmt.Fprintln(to)
 	return &progressBar{to: to, terminal: cli.IsDevice(to) && os.Getenv("TERM") != "dumb"}
 }
 
+// show updates the display with the newest progress.
 func (b *progressBar) show(p *progress) {
-	const width = 20
-	part, done := p.Done()
-	state, text := fmt.Sprint(p.State, p.Reason, p.RateNeeded > 0), escape.Text(p.summary())
+	state := fmt.Sprint(p.State, p.Reason, p.RateNeeded > 0)
+	line := escape.Text(p.summary())
+
+	b.erase()
+	if b.needsLine(p, state, line) {
+		fmt.Fprintln(b.to, line)
+		b.lastLine = line
+		b.lastLineAt = time.Now()
+	}
+	b.lastState = state
+
 	if b.terminal {
-		b.erase()
-	}
-	explains := p.Reason != "" || p.RateNeeded > 0 || p.State == query.GoalsBlocked
-	if b.terminal && state != b.state && explains ||
-		!b.terminal && (state != b.state || text != b.text && time.Since(b.shown) >= minLineInterval) {
-		fmt.Fprintln(b.to, text)
-		b.text, b.shown = text, time.Now()
-	}
-	if b.state = state; b.terminal {
-		filled := int(part * width)
-		// A line that wraps could not be erased, so the terminal is told to cut it off.
-		fmt.Fprintf(b.to, "\x1b[?7l[%s%s] %3.0f %%  %s\x1b[?7h",
-			strings.Repeat("#", filled), strings.Repeat("-", width-filled), 100*part, done)
+		b.draw(p)
 	}
 }
 
-// erase erases the bar.
+// needsLine reports whether a progress gets a line that stays. state and line are as in lastState and lastLine.
+func (b *progressBar) needsLine(p *progress, state, line string) bool {
+	stateChanged := state != b.lastState
+
+	// On a terminal the bar has the numbers. A line is only needed to explain why moves wait or are too slow.
+	if b.terminal {
+		explainsDelay := p.Reason != "" || p.RateNeeded > 0 || p.State == query.GoalsBlocked
+		return stateChanged && explainsDelay
+	}
+
+	newNumbersDue := line != b.lastLine && time.Since(b.lastLineAt) >= minLineInterval
+	return stateChanged || newNumbersDue
+}
+
+// draw prints the bar without a line break, so that erase can remove it.
+func (b *progressBar) draw(p *progress) {
+	const width = 20
+	fraction, doneText := p.Done()
+	filled := int(fraction * width)
+
+	// A line that wraps could not be erased, so the terminal is told to cut it off.
+	fmt.Fprintf(b.to, wrapOff+"[%s%s] %3.0f %%  %s"+wrapOn,
+		strings.Repeat("#", filled), strings.Repeat("-", width-filled), 100*fraction, doneText)
+}
+
+// erase removes the bar from a terminal.
 func (b *progressBar) erase() {
 	if b.terminal {
-		fmt.Fprint(b.to, "\r\x1b[K")
+		fmt.Fprint(b.to, eraseLine)
 	}
 }
