@@ -1,25 +1,25 @@
 // Package events has the command that prints and follows the history of a cluster.
 package events
 
+// This file has the flags of `yakt events`, and reads the stored events page by page. Each node derives a history of
+// events, such as "topic deleted", from the metadata log, and serves it at GET /v1/events. The id of an event is a
+// position in that log, so a reader can continue after it at any node. follow.go reads new events as they happen, and
+// print.go formats them.
+
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
 	"yakt/controller/events"
 )
 
@@ -38,14 +38,17 @@ type Command struct {
 	JSON      bool   `xor:"form" help:"Print each event as one line of JSON."`
 	Recreate  bool   `xor:"form" help:"Print the command that creates each deleted topic again, without its records."`
 
-	notes io.Writer // nil: standard error
+	// notes gets the remarks about the events, in tests. If it is nil, they go to standard error.
+	notes io.Writer
 }
 
 const (
+	// defaultLimit is how many of the newest events are printed without --limit.
 	defaultLimit = 100
-	maxPageSize  = 1000
-	// idleTimeout ends a stream. A node sends something every ten seconds.
-	idleTimeout = 30 * time.Second
+	// maxPageSize limits the events that one request asks for.
+	maxPageSize = 1000
+	// firstPosition is the id before all events.
+	firstPosition = "0-0"
 )
 
 // Run implements cli.Command. It prints the events as they arrive, and has no result.
@@ -54,30 +57,36 @@ func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error)
 	if err != nil {
 		return nil, err
 	}
-	to, err := c.OrLocal().Client()
+	if err := c.checkRange(); err != nil {
+		return nil, err
+	}
+	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{Command: c, client: to, filters: filters, out: bufio.NewWriter(stdout), after: c.After}
+
+	r := &reader{flags: c, cluster: cluster, filters: filters, out: bufio.NewWriter(stdout), after: c.After}
 	return nil, r.run(ctx)
 }
 
-// filters checks the flags, and returns the parameters of all requests.
+// filters checks the flags that select events, and returns them as the parameters that each request has.
 func (c *Command) filters() (url.Values, error) {
 	filters := url.Values{}
-	for name, value := range map[string]string{"topic": c.Topic, "principal": c.Principal, "type": c.Type} {
-		if value != "" {
-			filters.Set(name, value)
-		}
-	}
-	if c.Recreate && c.Type != "" {
-		return nil, errors.New("--recreate shows only deleted topics; remove --type")
-	} else if c.Recreate {
-		filters.Set("type", string(events.TopicDeleted))
-	}
+	setUnlessEmpty(filters, "topic", c.Topic)
+	setUnlessEmpty(filters, "principal", c.Principal)
+	setUnlessEmpty(filters, "type", c.Type)
 	if c.Broker != nil {
 		filters.Set("broker", strconv.Itoa(int(*c.Broker)))
 	}
+
+	if c.Recreate {
+		if c.Type != "" {
+			return nil, errors.New("--recreate shows only deleted topics; remove --type")
+		}
+		filters.Set("type", string(events.TopicDeleted))
+	}
+
+	// An age becomes a time here, so that all requests mean the same moment.
 	if c.Since != "" {
 		since, err := events.ParseSince(c.Since, time.Now())
 		if err != nil {
@@ -85,227 +94,205 @@ func (c *Command) filters() (url.Values, error) {
 		}
 		filters.Set("since", since.UTC().Format(time.RFC3339Nano))
 	}
-	if _, err := events.ParsePosition(c.After); c.After != "" && err != nil {
-		return nil, fmt.Errorf("--after: %w", err)
-	}
-	if c.Limit != nil && (*c.Limit < 0 || *c.Limit == 0 && !c.Follow) {
-		return nil, errors.New("--limit must be 1 or more, or 0 with --follow")
-	}
-	if c.Limit != nil && c.Follow && c.hasStart() {
-		return nil, errors.New("--follow prints every event from --since or --after on; remove --limit")
-	}
 	return filters, nil
 }
 
+func setUnlessEmpty(parameters url.Values, name, value string) {
+	if value != "" {
+		parameters.Set(name, value)
+	}
+}
+
+// checkRange checks --after and --limit.
+func (c *Command) checkRange() error {
+	if c.After != "" {
+		if _, err := events.ParsePosition(c.After); err != nil {
+			return fmt.Errorf("--after: %w", err)
+		}
+	}
+	if c.Limit == nil {
+		return nil
+	}
+
+	minLimit := 1
+	if c.Follow {
+		minLimit = 0 // The command then prints only new events.
+	}
+	if *c.Limit < minLimit {
+		return errors.New("--limit must be 1 or more, or 0 with --follow")
+	}
+	if c.Follow && c.hasStart() {
+		return errors.New("--follow prints every event from --since or --after on; remove --limit")
+	}
+	return nil
+}
+
+// hasStart reports whether the operator has said where to begin. Otherwise the command prints the newest events.
 func (c *Command) hasStart() bool { return c.Since != "" || c.After != "" }
 
-// reader prints the events of one run.
+// reader fetches and prints the events of one run of the command.
 type reader struct {
-	*Command
-	client  *client.Client
+	flags   *Command
+	cluster *client.Client
+	// filters has the parameters that each request has.
 	filters url.Values
-	out     *bufio.Writer
-	after   string // the id up to which everything is printed
+	// out buffers standard output.
+	out *bufio.Writer
+	// after is the id up to which everything is printed, and at which the next request for later events continues.
+	after string
+	// printed counts the events that have been printed.
 	printed int
 }
 
+// run prints the stored events and the remarks about them, and then with --follow the new events.
 func (r *reader) run(ctx context.Context) error {
-	read := r.printNewest
-	if r.hasStart() {
-		read = r.printFromStart
+	var page events.Page
+	var err error
+	if r.flags.hasStart() {
+		page, err = r.printFromStart(ctx)
+	} else {
+		page, err = r.printNewest(ctx)
 	}
-	page, err := read(ctx)
-	if err = cmp.Or(err, r.out.Flush()); err != nil {
+
+	// The events that were read before an error are printed too.
+	flushErr := r.out.Flush()
+	if err != nil {
 		return err
 	}
-	since, _ := time.Parse(time.RFC3339, r.filters.Get("since"))
-	begins := page.Begins.Local().Format(time.RFC3339)
-	switch {
-	case r.Follow && !r.hasStart():
-	case page.Previous != "":
-		r.note("There may be earlier events; add --since or --limit.")
-	case page.More && r.hasStart():
-		r.note("There may be more events; continue with --after " + r.after + ".")
-	case !page.Whole && r.After == "" && since.Before(page.Begins):
-		r.note("The history of this node begins at " + begins + "; earlier changes are unknown.")
-	case r.printed == 0 && !r.Follow:
-		r.note("No event matches.")
+	if flushErr != nil {
+		return flushErr
 	}
-	if page.Previous == "" && since.Before(page.Thinned) && !r.Follow {
-		r.note("To make room, this node has dropped the changes of ISRs and leaders up to " +
-			page.Thinned.Local().Format(time.RFC3339) + ".")
-	}
-	if !r.Follow {
+
+	r.noteMissingEvents(page)
+	if !r.flags.Follow {
 		return nil
 	}
 	return r.follow(ctx)
 }
 
-func (r *reader) note(text string) { fmt.Fprintln(cmp.Or(r.notes, io.Writer(os.Stderr)), text) }
+// noteMissingEvents says why the output may lack events, so that the operator does not take it for all that has
+// happened. page is the one that was fetched last.
+func (r *reader) noteMissingEvents(page events.Page) {
+	// Without --since this is the zero time, which is before any history.
+	since, _ := time.Parse(time.RFC3339, r.filters.Get("since"))
+	hasEarlierPages := page.Previous != ""
+	reachesBeforeHistory := !page.Whole && r.flags.After == "" && since.Before(page.Begins)
 
-// path returns the request with the filters and some more parameters, as names and values.
-func (r *reader) path(more ...string) string {
-	query := maps.Clone(r.filters)
-	for i := 0; i < len(more); i += 2 {
-		if more[i+1] != "" {
-			query.Set(more[i], more[i+1])
-		}
+	switch {
+	case r.flags.Follow && !r.flags.hasStart():
+		// The operator has not asked for any part of the past.
+	case hasEarlierPages:
+		r.note("There may be earlier events; add --since or --limit.")
+	case page.More && r.flags.hasStart():
+		r.note("There may be more events; continue with --after " + r.after + ".")
+	case reachesBeforeHistory:
+		begins := page.Begins.Local().Format(time.RFC3339)
+		r.note("The history of this node begins at " + begins + "; earlier changes are unknown.")
+	case r.printed == 0 && !r.flags.Follow:
+		r.note("No event matches.")
 	}
-	return "/v1/events?" + query.Encode()
+
+	// A node whose history is full first drops the oldest changes of ISRs and leaders, up to the time Thinned.
+	reachesThinnedPart := !hasEarlierPages && since.Before(page.Thinned)
+	if reachesThinnedPart && !r.flags.Follow {
+		r.note("To make room, this node has dropped the changes of ISRs and leaders up to " +
+			page.Thinned.Local().Format(time.RFC3339) + ".")
+	}
 }
 
-func (r *reader) fetchPage(ctx context.Context, limit int, direction, id string) (page events.Page, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+// note prints a remark. It goes to standard error, so that standard output has only events.
+func (r *reader) note(text string) {
+	to := r.flags.notes
+	if to == nil {
+		to = os.Stderr
+	}
+	fmt.Fprintln(to, text)
+}
+
+// path returns the path of a request with the filters and some more parameters. It leaves out those that are empty.
+func (r *reader) path(more map[string]string) string {
+	parameters := maps.Clone(r.filters)
+	for name, value := range more {
+		setUnlessEmpty(parameters, name, value)
+	}
+	return "/v1/events?" + parameters.Encode()
+}
+
+// fetchPage returns up to limit events from the first server that answers. direction says whether they are those
+// "before" or "after" an id, which may be empty.
+func (r *reader) fetchPage(ctx context.Context, limit int, direction, id string) (events.Page, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.flags.Timeout)
 	defer cancel()
-	path := r.path("limit", strconv.Itoa(min(limit, maxPageSize)), direction, id)
-	err = r.client.Ask(ctx, func(ctx context.Context, addr string) error {
-		page = events.Page{}
-		return r.client.GetJSON(ctx, addr, path, &page)
+
+	pageSize := min(limit, maxPageSize)
+	path := r.path(map[string]string{"limit": strconv.Itoa(pageSize), direction: id})
+
+	var page events.Page
+	err := r.cluster.Ask(ctx, func(ctx context.Context, addr string) error {
+		page = events.Page{} // A server that has failed may have left a part of its response.
+		return r.cluster.GetJSON(ctx, addr, path, &page)
 	})
 	return page, err
 }
 
-// printNewest prints the newest events, and returns the oldest page.
+// printNewest prints the newest events, and returns the oldest page. It fetches the pages backwards, and then prints
+// all events in their order.
 func (r *reader) printNewest(ctx context.Context) (page events.Page, err error) {
-	limit := *cmp.Or(r.Limit, new(defaultLimit))
+	limit := defaultLimit
+	if r.flags.Limit != nil {
+		limit = *r.flags.Limit
+	}
+
 	var all []events.Event
-	for r.after == "" || len(all) < limit && page.Previous != "" {
-		if page, err = r.fetchPage(ctx, max(1, limit-len(all)), "before", page.Previous); err != nil {
+	for {
+		// Even with --limit 0 one page is needed, since it says where --follow begins.
+		wanted := max(1, limit-len(all))
+		page, err = r.fetchPage(ctx, wanted, "before", page.Previous)
+		if err != nil {
 			return page, err
 		}
-		all, r.after = append(page.Events, all...), cmp.Or(r.after, page.Next, "0-0")
+		all = append(page.Events, all...)
+
+		// The first page has the newest events, so later ones continue at its end.
+		if r.after == "" {
+			r.after = page.Next
+		}
+		if r.after == "" {
+			r.after = firstPosition
+		}
+
+		if len(all) >= limit || page.Previous == "" {
+			break
+		}
 	}
-	return page, r.print(all[max(0, len(all)-limit):]...)
+
+	if len(all) > limit {
+		all = all[len(all)-limit:]
+	}
+	return page, r.print(all...)
 }
 
 // printFromStart prints the events from --since or --after on, and returns the last page.
-func (r *reader) printFromStart(ctx context.Context) (page events.Page, err error) {
-	for limit := maxPageSize; ; {
-		if r.Limit != nil {
-			limit = *r.Limit - r.printed
+func (r *reader) printFromStart(ctx context.Context) (events.Page, error) {
+	limit := r.flags.Limit
+	for {
+		wanted := maxPageSize
+		if limit != nil {
+			wanted = *limit - r.printed
 		}
-		if page, err = r.fetchPage(ctx, limit, "after", r.after); err != nil {
+		page, err := r.fetchPage(ctx, wanted, "after", r.after)
+		if err != nil {
 			return page, err
 		}
+
 		r.after = page.Next
-		if err := r.print(page.Events...); err != nil || !page.More || r.Limit != nil && r.printed >= *r.Limit {
+		if err := r.print(page.Events...); err != nil {
 			return page, err
 		}
-	}
-}
 
-// follow prints new events until no server has answered for the timeout, or all refuse the caller.
-func (r *reader) follow(ctx context.Context) error {
-	servers := r.client.Servers
-	answered, refusals, attempts := time.Now(), 0, 0
-	err := client.Retry(ctx, func() (again bool, _ error) {
-		began, err := r.stream(ctx, servers[attempts%len(servers)])
-		if attempts++; began {
-			answered, refusals = time.Now(), 0
-		}
-		if err := r.out.Flush(); err != nil {
-			return false, err
-		}
-		if status := client.Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
-			refusals++
-		}
-		return refusals < len(servers) && time.Since(answered) < r.Timeout,
-			fmt.Errorf("%w\nto continue without missing an event, add --after %s", err, r.after)
-	})
-	return cmp.Or(ctx.Err(), err)
-}
-
-// stream prints the server-sent events of one node until that fails.
-func (r *reader) stream(ctx context.Context, addr string) (began bool, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watchdog := time.AfterFunc(min(r.Timeout, 10*time.Second), cancel)
-	defer watchdog.Stop()
-	body, err := r.client.Get(ctx, addr, r.path("after", r.after), map[string]string{"Accept": "text/event-stream"})
-	if err != nil {
-		return false, err
-	}
-	defer body.Close()
-	var id, name, data string
-	for lines := bufio.NewReader(body); ; {
-		if lines.Buffered() == 0 && r.out.Flush() != nil {
-			return true, nil // the writer keeps its error
-		}
-		watchdog.Reset(idleTimeout)
-		line, err := lines.ReadString('\n')
-		if watchdog.Stop(); err != nil {
-			return true, fmt.Errorf("%s: the stream has ended: %w", addr, err)
-		}
-		switch field, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": "); {
-		case field == "id":
-			id = value
-		case field == "event":
-			name = value
-		case field == "data":
-			data = value
-		case line == "\n":
-			if err := r.handleMessage(id, name, data); err != nil {
-				return true, fmt.Errorf("%s: %w", addr, err)
-			}
-			id, name, data = "", "", ""
+		limitReached := limit != nil && r.printed >= *limit
+		if limitReached || !page.More {
+			return page, nil
 		}
 	}
-}
-
-// handleMessage prints a message of a stream. After one named end, the node closes the stream, and the
-// next request learns the reason again.
-func (r *reader) handleMessage(id, name, data string) error {
-	if name == "" && data != "" {
-		var e events.Event
-		if err := json.Unmarshal([]byte(data), &e); err != nil {
-			return err
-		}
-		if err := r.print(e); err != nil {
-			return err
-		}
-	}
-	if _, err := events.ParsePosition(id); err == nil {
-		r.after = id
-	}
-	return nil
-}
-
-func (r *reader) print(all ...events.Event) (err error) {
-	for _, e := range all {
-		switch r.printed++; {
-		case r.JSON:
-			err = cli.WriteJSON(r.out, e, "")
-		case r.Recreate && e.Type == events.TopicDeleted:
-			const unknown = "# Its definition is unknown: an earlier release has written this event, or you may not describe its configs."
-			_, err = fmt.Fprintf(r.out, "# %s\n%s\n", formatEvent(e), escape.Text(cmp.Or(e.Recreation(), unknown)))
-		case r.Recreate:
-			_, err = fmt.Fprintln(r.out, "#", formatEvent(e))
-		default:
-			_, err = fmt.Fprintln(r.out, formatEvent(e))
-		}
-	}
-	return err
-}
-
-// formatEvent returns an event for a terminal. The client id comes last and in quotes, because anyone can
-// choose it.
-func formatEvent(e events.Event) string {
-	var author []string
-	if e.Principal != "" {
-		author = append(author, "by "+e.Principal)
-	}
-	if e.Address != "" {
-		author = append(author, "from "+e.Address)
-	}
-	if e.ForwardedBy != "" {
-		author = append(author, "through "+e.ForwardedBy)
-	}
-	if e.ClientID != "" {
-		author = append(author, "with client "+strconv.Quote(e.ClientID))
-	}
-	text := fmt.Sprintf("%s  %-9s %s", e.Time.Local().Format(time.RFC3339), e.ID, e.Text)
-	if author != nil {
-		text += "  (" + strings.Join(author, " ") + ")"
-	}
-	return escape.Text(text)
 }
