@@ -2,6 +2,10 @@
 // A node computes the answers; the commands find the node that knows best, and show them.
 package status
 
+// This file has what the three commands share: their exit codes, and the search for the best answer. They must also work
+// while the cluster is in trouble. Each node answers from what it knows, and marks its answer as stale if it may lack
+// the newest metadata. A command only settles for a stale answer if no node has a better one.
+
 import (
 	"context"
 	"errors"
@@ -18,14 +22,17 @@ import (
 
 // The exit codes are those of Nagios plugins, which most monitoring systems understand.
 const (
-	exitWarning  = 1
-	exitFailure  = 2
+	// exitWarning says that there is a warning, or that it is unknown whether a stop is safe.
+	exitWarning = 1
+	// exitFailure says that a check has failed, or that a stop is not safe.
+	exitFailure = 2
+	// exitNoAnswer says that the command has got no verdict, for whatever reason.
 	exitNoAnswer = 3
 )
 
-// exitFor returns the error that gives a verdict its exit code.
-func exitFor[Verdict ~string](v Verdict) error {
-	switch v {
+// exitFor returns the error that gives a verdict its exit code. A verdict that it does not know counts as a failure.
+func exitFor[Verdict ~string](verdict Verdict) error {
+	switch verdict {
 	case "ok", "yes":
 		return nil
 	case "warning", "unknown":
@@ -34,85 +41,125 @@ func exitFor[Verdict ~string](v Verdict) error {
 	return cli.Exit{Code: exitFailure}
 }
 
+// noAnswer gives an error the code exitNoAnswer. With the usual code 1, a script would take it for a warning.
 func noAnswer(err error) error { return cli.Exit{Code: exitNoAnswer, Err: err} }
 
 const (
-	// headStart is how long a node is asked alone. One that is frozen must not use up the time.
+	// headStart is how long a node is asked alone, before the next one is asked too. One that is frozen must not use up
+	// the time.
 	headStart = 500 * time.Millisecond
-	// staleAnswerTimeout is how long the others may take once there is a stale answer. A node needs four seconds
+	// staleAnswerTimeout is how long the other nodes may take once there is a stale answer. A node needs four seconds
 	// if another one is frozen.
 	staleAnswerTimeout = 6 * time.Second
 )
 
+// A freshnessFunc tells whether an answer is stale, and the offset of the metadata log that it is about.
+type freshnessFunc[Answer any] func(*Answer) (stale bool, offset int64)
+
 // attempt is the outcome of asking one node.
 type attempt[Answer any] struct {
-	addr   string
+	addr string
+	// answer is never nil, but it only counts if err is nil.
 	answer *Answer
-	health *httpapi.Health // of that node; empty if it was not needed
+	// health is that node's answer to healthPath, which names the other controllers. It is empty if it was not needed.
+	health *httpapi.Health
 	err    error
 }
 
-// ask returns the first answer that is up to date, or else the newest. about tells whether an
-// answer is stale, and its offset. The client keeps the addresses that the nodes name, and next
-// begins with the one that has answered.
+// ask sends GET to one node after the other. It returns the first answer that is up to date, or else the stale one with
+// the highest offset. The client keeps the addresses that the nodes name, and next begins with the one that has answered.
 func ask[Answer any](
-	ctx context.Context, cluster *client.Client, path string, about func(*Answer) (stale bool, offset int64),
-) (best *Answer, _ error) {
+	ctx context.Context, cluster *client.Client, path string, freshness freshnessFunc[Answer],
+) (*Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
+	askOne := func(ctx context.Context, addr string) attempt[Answer] {
+		return askAt(ctx, cluster, addr, path, freshness)
+	}
+
 	var failures []error
-	newest := int64(-1)
-	for got := range peers.Staggered(ctx, &cluster.Servers, headStart, func(ctx context.Context, addr string) attempt[Answer] {
-		return askAt(ctx, cluster, addr, path, about)
-	}) {
+	var bestStale *Answer
+	bestOffset := int64(-1)
+	for got := range peers.Staggered(ctx, &cluster.Servers, headStart, askOne) {
+		// The loop also gets to the servers that are added here.
 		cluster.AddServers(otherControllers(got.health)...)
-		switch stale, offset := about(got.answer); {
-		case client.Refused(got.err):
-			return nil, got.err
-		case got.err != nil:
+
+		if client.Refused(got.err) {
+			return nil, got.err // The other nodes would refuse the request too.
+		}
+		if got.err != nil {
 			failures = append(failures, got.err)
-		case !stale:
+			continue
+		}
+
+		stale, offset := freshness(got.answer)
+		if !stale {
 			cluster.Prefer(got.addr)
 			return got.answer, nil
-		case offset > newest:
-			if best == nil {
-				defer time.AfterFunc(staleAnswerTimeout, cancel).Stop()
+		}
+		if offset > bestOffset {
+			// The first stale answer shortens the wait for the other nodes.
+			if bestStale == nil {
+				timer := time.AfterFunc(staleAnswerTimeout, cancel)
+				defer timer.Stop()
 			}
-			best, newest = got.answer, offset
+			bestStale = got.answer
+			bestOffset = offset
 		}
 	}
-	if best != nil {
-		return best, nil
+
+	if bestStale != nil {
+		return bestStale, nil
 	}
-	err := errors.Join(failures...)
-	if client.DialFailed(err) && client.Status(err) == 0 {
-		err = fmt.Errorf("%w\nno controller answers; start one, or check --server", err)
-	}
-	return nil, err
+	return nil, joinFailures(failures)
 }
 
-// askAt asks one node. If that has no current answer, its health names the others.
+// joinFailures returns the errors of all nodes as one. It adds advice if a dial has failed and no node has answered.
+func joinFailures(failures []error) error {
+	err := errors.Join(failures...)
+	anyAnswered := client.Status(err) != 0
+	if client.DialFailed(err) && !anyAnswered {
+		return fmt.Errorf("%w\nno controller answers; start one, or check --server", err)
+	}
+	return err
+}
+
+// askAt asks one node. If that has no current answer, askAt also fetches its health, which names the other nodes.
 func askAt[Answer any](
-	ctx context.Context, cluster *client.Client, addr, path string, about func(*Answer) (bool, int64),
+	ctx context.Context, cluster *client.Client, addr, path string, freshness freshnessFunc[Answer],
 ) attempt[Answer] {
 	got := attempt[Answer]{addr: addr, answer: new(Answer), health: new(httpapi.Health)}
 	got.err = cluster.GetJSON(ctx, addr, path, got.answer)
+
+	// For `yakt status`, the answer is the health itself.
 	if health, ok := any(got.answer).(*httpapi.Health); ok {
 		got.health = health
-	} else if stale, _ := about(got.answer); stale || client.Status(got.err) == http.StatusServiceUnavailable {
-		_ = cluster.GetJSON(ctx, addr, healthPath, got.health) // it only adds addresses
+		return got
+	}
+
+	stale, _ := freshness(got.answer)
+	unavailable := client.Status(got.err) == http.StatusServiceUnavailable
+	if stale || unavailable {
+		_ = cluster.GetJSON(ctx, addr, healthPath, got.health) // It only adds addresses, so a failure does no harm.
 	}
 	return got
 }
 
-// otherControllers returns the addresses that a node names. Those that a copy knows belong to its original.
-func otherControllers(health *httpapi.Health) (addrs []string) {
-	if slices.ContainsFunc(health.Checks, func(c httpapi.HealthCheck) bool { return c.Code == "CONTROLLER_NOT_ADMITTED" }) {
+// otherControllers returns the addresses of the other controllers that a node names.
+func otherControllers(health *httpapi.Health) []string {
+	// A node that its quorum has not admitted may run on a copy of a member's data directory. The addresses that it
+	// knows then belong to the original cluster, and the command would describe that one instead of the copy.
+	notAdmitted := slices.ContainsFunc(health.Checks, func(check httpapi.HealthCheck) bool {
+		return check.Code == "CONTROLLER_NOT_ADMITTED"
+	})
+	if notAdmitted {
 		return nil
 	}
-	for _, c := range health.Controllers {
-		if c.ID != health.NodeID && c.Address != "" {
-			addrs = append(addrs, c.Address)
+
+	var addrs []string
+	for _, controller := range health.Controllers {
+		if controller.ID != health.NodeID && controller.Address != "" {
+			addrs = append(addrs, controller.Address)
 		}
 	}
 	return addrs

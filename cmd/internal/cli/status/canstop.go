@@ -12,7 +12,9 @@ import (
 	"yakt/httpapi"
 )
 
-// CanStop says whether brokers and controllers can stop together.
+// CanStop is `yakt can-stop`, which says whether some brokers and controllers can be down together without harm to a
+// partition or to the quorum. A node computes the answer, and says "unknown" if it lacks the evidence for a yes.
+// ask.go chooses that node, and has the exit codes.
 type CanStop struct {
 	client.Flags
 	cli.Format
@@ -26,24 +28,36 @@ func (*CanStop) Help() string {
 
 // Run implements cli.Command.
 func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	ids := cli.Entries(c.IDs...) // if kong read them, a wrong one would have another exit code
-	for i, text := range ids {
-		id, err := cli.Decimal(text, 32)
-		if err != nil || id < 0 {
-			return nil, noAnswer(fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", text))
-		}
-		ids[i] = strconv.FormatInt(id, 10)
+	ids, err := c.nodeIDs()
+	if err != nil {
+		return nil, noAnswer(err)
 	}
 	cluster, err := c.HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	stop, err := ask(ctx, cluster, "/v1/can-stop?ids="+strings.Join(ids, ","),
-		func(s *httpapi.CanStop) (bool, int64) { return s.Stale, s.Offset })
+
+	path := "/v1/can-stop?ids=" + strings.Join(ids, ",")
+	freshness := func(s *httpapi.CanStop) (bool, int64) { return s.Stale, s.Offset }
+	stop, err := ask(ctx, cluster, path, freshness)
 	if err != nil {
 		return nil, noAnswer(err)
 	}
 	return prediction{stop}, exitFor(stop.Answer)
+}
+
+// nodeIDs checks the arguments, and returns them as plain decimal numbers. They are strings to kong, because a wrong
+// number would otherwise end the command with another exit code than exitNoAnswer.
+func (c *CanStop) nodeIDs() ([]string, error) {
+	var ids []string
+	for _, text := range cli.Entries(c.IDs...) {
+		id, err := cli.Decimal(text, 32)
+		if err != nil || id < 0 {
+			return nil, fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", text)
+		}
+		ids = append(ids, strconv.FormatInt(id, 10))
+	}
+	return ids, nil
 }
 
 // prediction is the result of CanStop.

@@ -1,5 +1,9 @@
 package status
 
+// This file has `yakt status`. A node runs the health checks of docs/health.md, and answers with a verdict and the
+// problems that it has found. The command prints that once, waits until all is well (--wait), or prints each change
+// (--watch). ask.go chooses the node, and has the exit codes.
+
 import (
 	"context"
 	"errors"
@@ -18,6 +22,7 @@ import (
 	"yakt/httpapi"
 )
 
+// healthPath is the route of the HTTP API that answers with the health of the cluster.
 const healthPath = "/v1/health"
 
 // pollInterval is the time between two questions of --watch and --wait.
@@ -39,180 +44,244 @@ func (*Status) Help() string {
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	cluster, err := c.HTTPClient()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, noAnswer(err)
-	case c.Watch:
+	}
+	if c.Watch {
 		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, cluster, w) }), nil
 	}
-	r := askHealth(ctx, cluster)
+
+	latest := askHealth(ctx, cluster)
 	if c.Wait {
-		r = c.wait(ctx, cluster, r, screen)
+		latest = c.wait(ctx, cluster, latest, screen)
 	}
-	if r.err != nil {
-		return r.failed(c.JSON), noAnswer(r.err)
+	if latest.err == nil {
+		return latest, exitFor(latest.Verdict)
 	}
-	return r, exitFor(r.Verdict)
+
+	// With --json there is a result even without an answer. People only need the error.
+	if c.JSON {
+		return newNoAnswerReport(latest.err), noAnswer(latest.err)
+	}
+	return nil, noAnswer(latest.err)
 }
 
-// report is the result of Status.
+// report is the outcome of asking for the health. If there is an answer, it is also the result of Status.
 type report struct {
 	*httpapi.Health
+	// err says why there is no answer. Health is then nil.
 	err error
 }
 
+// askHealth returns the health from the node that knows best.
 func askHealth(ctx context.Context, cluster *client.Client) report {
-	health, err := ask(ctx, cluster, healthPath, func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset })
-	return report{health, err}
+	freshness := func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset }
+	health, err := ask(ctx, cluster, healthPath, freshness)
+	return report{Health: health, err: err}
 }
 
-// noAnswerReport is the JSON of a status without an answer.
+// noAnswerReport is the result of Status if no node has answered. It is printed with --json and with --watch.
 type noAnswerReport struct {
 	Verdict string    `json:"verdict"`
 	Summary string    `json:"summary"`
 	Time    time.Time `json:"time"`
 }
 
-func (s noAnswerReport) Text(w io.Writer) {
-	fmt.Fprintln(w, "NO ANSWER:", escape.Text(strings.ReplaceAll(s.Summary, "\n", "; ")))
+func newNoAnswerReport(err error) noAnswerReport {
+	now := time.Now().UTC().Truncate(time.Millisecond)
+	return noAnswerReport{Verdict: "no-answer", Summary: err.Error(), Time: now}
 }
 
-// failed returns the result without an answer. People only need the error.
-func (r report) failed(wanted bool) cli.Result {
-	if !wanted {
-		return nil
-	}
-	return noAnswerReport{"no-answer", r.err.Error(), time.Now().UTC().Truncate(time.Millisecond)}
+func (r noAnswerReport) Text(w io.Writer) {
+	oneLine := strings.ReplaceAll(r.Summary, "\n", "; ")
+	fmt.Fprintln(w, "NO ANSWER:", escape.Text(oneLine))
 }
 
-// fingerprint changes when the status has changed in more than details.
-func (r report) fingerprint() string {
-	if r.err != nil {
-		return "no answer"
-	}
-	gist := fmt.Sprint(r.Summary, r.LeaderID)
-	for _, check := range r.Checks {
-		gist += check.Summary
-	}
-	return gist
-}
-
-// wait asks again until all is well, and returns the last answer. It ends early if waiting cannot
-// help.
-func (c *Status) wait(ctx context.Context, cluster *client.Client, r report, screen io.Writer) report {
+// wait asks again until all is well, and returns the last answer. It ends early if waiting cannot help.
+func (c *Status) wait(ctx context.Context, cluster *client.Client, latest report, screen io.Writer) report {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	for said := ""; r.err == nil && r.Verdict != "ok" || r.err != nil && !isUnauthorized(r.err); {
-		reason := "no controller answers"
-		if r.err == nil {
-			reason = r.Summary
-		} else if p, ok := errors.AsType[*client.Problem](r.err); ok {
-			reason = p.Error()
-		}
-		if reason != said {
+
+	printedReason := ""
+	for latest.worthWaiting() {
+		reason := latest.reasonToWait()
+		if reason != printedReason {
 			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, escape.Text(reason))
-			said = reason
+			printedReason = reason
 		}
 		if !peers.Pause(ctx, pollInterval) {
 			break
 		}
-		if next := askHealth(ctx, cluster); next.err == nil || !client.Ended(ctx) {
-			r = next
+
+		// A request that the end of the wait has cut short says nothing about the cluster, so the one before it counts.
+		next := askHealth(ctx, cluster)
+		cutShort := next.err != nil && client.Ended(ctx)
+		if !cutShort {
+			latest = next
 		}
 	}
-	return r
+	return latest
+}
+
+// worthWaiting reports whether something is wrong that may pass. Wrong credentials will not.
+func (r report) worthWaiting() bool {
+	if r.err != nil {
+		return !isUnauthorized(r.err)
+	}
+	return r.Verdict != "ok"
+}
+
+// reasonToWait says in one line what is wrong.
+func (r report) reasonToWait() string {
+	if r.err == nil {
+		return r.Summary
+	}
+	if problem, ok := errors.AsType[*client.Problem](r.err); ok {
+		return problem.Error()
+	}
+	return "no controller answers"
 }
 
 // isUnauthorized reports whether an error is that of wrong credentials.
 func isUnauthorized(err error) bool { return client.Status(err) == http.StatusUnauthorized }
 
-// watch prints each new status, until ctx ends.
-func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer) (err error) {
-	for last := ""; err == nil; {
-		r := askHealth(ctx, cluster)
-		var result cli.Result = r
-		switch {
-		case ctx.Err() != nil:
+// watch prints each new status. It ends when ctx does, a node refuses the credentials, or the output fails.
+func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer) error {
+	lastFingerprint := ""
+	var printErr error
+	for printErr == nil {
+		latest := askHealth(ctx, cluster)
+		if ctx.Err() != nil {
 			return nil
-		case isUnauthorized(r.err):
-			return noAnswer(r.err)
-		case r.err != nil:
-			result = r.failed(true)
 		}
-		switch {
-		case r.fingerprint() == last:
-		case c.JSON:
-			err = cli.WriteJSON(w, result, "")
-		default:
-			var text strings.Builder
-			result.Text(&text)
-			_, err = fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), &text)
+		if isUnauthorized(latest.err) {
+			return noAnswer(latest.err)
 		}
-		last = r.fingerprint()
+
+		fingerprint := latest.fingerprint()
+		if fingerprint != lastFingerprint {
+			printErr = c.printChange(w, latest)
+			lastFingerprint = fingerprint
+		}
 		peers.Pause(ctx, pollInterval)
 	}
-	return noAnswer(err)
+	return noAnswer(printErr)
+}
+
+// fingerprint returns a text that changes when the status has changed in more than details, such as its offset.
+func (r report) fingerprint() string {
+	if r.err != nil {
+		return "no answer"
+	}
+	text := fmt.Sprint(r.Summary, r.LeaderID)
+	for _, check := range r.Checks {
+		text += check.Summary
+	}
+	return text
+}
+
+// printChange prints one status of --watch: as a line of JSON, or as text below the time.
+func (c *Status) printChange(w io.Writer, latest report) error {
+	var result cli.Result = latest
+	if latest.err != nil {
+		result = newNoAnswerReport(latest.err)
+	}
+	if c.JSON {
+		return cli.WriteJSON(w, result, "")
+	}
+
+	var text strings.Builder
+	result.Text(&text)
+	_, err := fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), text.String())
+	return err
 }
 
 func (r report) Text(w io.Writer) {
 	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), r.Summary)
 	printChecks(w, r.Checks)
-	var controllers []string
-	for _, c := range r.Controllers {
-		state := c.Role
-		switch {
-		case c.Reason == "starting":
-			state = "starting or waiting"
-		case !c.Reachable:
-			state = "no answer"
-		}
-		controllers = append(controllers, fmt.Sprintf("%d (%s)", c.ID, state))
-	}
+
 	cli.Line(w, "")
-	cli.Line(w, "controllers: %s", cli.List(controllers))
-	if n := r.Counts; r.Offset > 0 {
-		unknown := ""
-		if n.UnknownBrokers > 0 {
-			unknown = fmt.Sprintf(", %d unknown", n.UnknownBrokers)
-		}
-		cli.Line(w, "brokers:     %d of %d active%s", n.ActiveBrokers, n.Brokers, unknown)
-		cli.Line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
+	r.printControllers(w)
+	hasMetadata := r.Offset > 0
+	if hasMetadata {
+		r.printCounts(w)
 	}
 	printDisks(w, r.Disks)
 	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
 }
 
-// printDisks prints the fullest log directories.
-func printDisks(w io.Writer, disks []query.Disk) {
-	const most = 12
-	disks = slices.SortedStableFunc(slices.Values(disks), func(a, b query.Disk) int { return b.Percent - a.Percent })
-	title := "disks:"
-	for _, d := range disks[:min(len(disks), most)] {
-		cli.Line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
-		title = ""
+// printControllers prints one line that has each controller with its role, or with the reason why it has none.
+func (r report) printControllers(w io.Writer) {
+	var controllers []string
+	for _, controller := range r.Controllers {
+		state := controller.Role
+		switch {
+		case controller.Reason == "starting":
+			state = "starting or waiting"
+		case !controller.Reachable:
+			state = "no answer"
+		}
+		controllers = append(controllers, fmt.Sprintf("%d (%s)", controller.ID, state))
 	}
-	if len(disks) > most {
-		cli.Line(w, "%-12s and %d that are less full; --json has all", title, len(disks)-most)
+	cli.Line(w, "controllers: %s", cli.List(controllers))
+}
+
+// printCounts prints how many brokers and partitions there are, and how many of them are well.
+func (r report) printCounts(w io.Writer) {
+	counts := r.Counts
+	unknown := ""
+	if counts.UnknownBrokers > 0 {
+		unknown = fmt.Sprintf(", %d unknown", counts.UnknownBrokers)
+	}
+	cli.Line(w, "brokers:     %d of %d active%s", counts.ActiveBrokers, counts.Brokers, unknown)
+	cli.Line(w, "partitions:  %d, of which %d in trouble", counts.Partitions, counts.Troubled)
+}
+
+// maxShownDisks limits the log directories on a terminal.
+const maxShownDisks = 12
+
+// printDisks prints the fullest log directories of the brokers.
+func printDisks(w io.Writer, disks []query.Disk) {
+	fullestFirst := slices.Clone(disks)
+	slices.SortStableFunc(fullestFirst, func(a, b query.Disk) int { return b.Percent - a.Percent })
+	shown := fullestFirst[:min(len(disks), maxShownDisks)]
+
+	title := "disks:"
+	for _, d := range shown {
+		cli.Line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
+		title = "" // Only the first line has it.
+	}
+
+	more := len(disks) - len(shown)
+	if more > 0 {
+		cli.Line(w, "%-12s and %d that are less full; --json has all", title, more)
 	}
 }
 
-// maxShown limits the objects of a check on a terminal.
+// maxShown limits the objects of a check, and the partitions of `yakt why`, on a terminal.
 const maxShown = 5
 
+// printChecks prints what each check has found: its summary, the first objects that it concerns, and the remedy.
 func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
 	for _, check := range checks {
 		cli.Line(w, "")
 		cli.Line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)
+
 		shown := check.Objects[:min(len(check.Objects), maxShown)]
-		for _, o := range shown {
-			cli.Line(w, "    %s %s: %s", o.Kind, o.Name, o.Detail)
+		for _, object := range shown {
+			cli.Line(w, "    %s %s: %s", object.Kind, object.Name, object.Detail)
 		}
-		switch more := check.Total - len(shown); {
-		case more > 0 && len(shown) == len(check.Objects):
+
+		// Total also counts the objects that the node has left out, because the caller has no permission to see them.
+		more := check.Total - len(shown)
+		allListedAreShown := len(shown) == len(check.Objects)
+		switch {
+		case more > 0 && allListedAreShown:
 			cli.Line(w, "    %d in topics that you may not describe", more)
 		case more > 0:
 			cli.Line(w, "    and %d more", more)
 		}
+
 		if check.Remedy != "" {
 			cli.Line(w, "    Remedy: %s", check.Remedy)
 		}

@@ -15,7 +15,8 @@ import (
 	"yakt/httpapi"
 )
 
-// Why explains the state of a topic's partitions.
+// Why is `yakt why`, which explains the state of a topic's partitions: why one is in trouble, since when, and what helps.
+// A node computes the answer. ask.go chooses that node, and has the exit codes.
 type Why struct {
 	client.Flags
 	cli.Format
@@ -23,7 +24,7 @@ type Why struct {
 	Partition *uint32 `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all that are in trouble)."`
 }
 
-// Help implements kong.HelpProvider.
+// Help implements kong.HelpProvider. The exit codes are those of Status.
 func (*Why) Help() string { return new(Status).Help() }
 
 // Run implements cli.Command.
@@ -35,12 +36,15 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, noAnswer(err)
 	}
+
 	path := "/v1/why/" + url.PathEscape(c.Topic)
 	if c.Partition != nil {
 		path += fmt.Sprintf("?partition=%d", *c.Partition)
 	}
-	why, err := ask(ctx, cluster, path, func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset })
+	freshness := func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset }
+	why, err := ask(ctx, cluster, path, freshness)
 	if err != nil {
+		// The operator may have given a partition, such as orders-0, as the topic.
 		if c.Partition == nil {
 			err = client.HintAtPartition(err, "why", c.Topic)
 		}
@@ -54,36 +58,48 @@ type explanation struct{ *httpapi.Why }
 
 func (e explanation) Text(w io.Writer) {
 	cli.Line(w, "%s: %s", strings.ToUpper(string(e.Verdict)), e.Summary)
+
 	shown := e.Partitions[:min(len(e.Partitions), maxShown)]
 	for _, p := range shown {
-		field := func(name, text string) {
-			if text != "" {
-				cli.Line(w, "    %-18s%s", name+":", text)
-			}
-		}
 		leader := "none"
 		if p.Leader >= 0 {
 			leader = strconv.Itoa(int(p.Leader))
 		}
+
+		// The node's history of events tells since when the partition is in this state, if it goes back that far.
+		since := ""
+		if p.LastChange != nil {
+			changedAt := formatWithAge(p.LastChange.Time, e.Time)
+			since = fmt.Sprintf("%s, offset %d. %s", changedAt, p.LastChange.Offset, p.LastChange.Cause)
+		} else if !e.HistoryBegins.IsZero() {
+			since = "longer than the history, which begins at " + formatWithAge(e.HistoryBegins, e.Time) + "."
+		}
+
 		cli.Line(w, "")
 		cli.Line(w, "%s-%d is %s: leader %s, replicas %v, ISR %v, ELR %v",
 			p.Topic, p.Partition, p.State, leader, p.Replicas, p.ISR, p.ELR)
-		field("Reason", p.Reason)
-		if change := p.LastChange; change != nil {
-			field("Since", fmt.Sprintf("%s, offset %d. %s", formatWithAge(change.Time, e.Time), change.Offset, change.Cause))
-		} else if !e.HistoryBegins.IsZero() {
-			field("Since", "longer than the history, which begins at "+formatWithAge(e.HistoryBegins, e.Time)+".")
-		}
-		field("Remedy", p.Remedy)
-		field("Unclean election", p.UncleanElection)
+		printField(w, "Reason", p.Reason)
+		printField(w, "Since", since)
+		printField(w, "Remedy", p.Remedy)
+		printField(w, "Unclean election", p.UncleanElection)
 	}
-	if more := e.Total - len(shown); more > 0 {
+
+	more := e.Total - len(shown)
+	if more > 0 {
 		cli.Line(w, "")
 		cli.Line(w, "and %d more; add the number of a partition, or --json", more)
 	}
 }
 
-// formatWithAge returns a time with its age.
+// printField prints one indented line about a partition, unless its text is empty.
+func printField(w io.Writer, name, text string) {
+	if text != "" {
+		cli.Line(w, "    %-18s%s", name+":", text)
+	}
+}
+
+// formatWithAge returns a time in the local zone, with its age. A time in the future has the age zero.
 func formatWithAge(t, now time.Time) string {
-	return fmt.Sprintf("%s (%v ago)", t.Local().Format(time.DateTime+" MST"), max(now.Sub(t), 0).Round(time.Second))
+	age := max(now.Sub(t), 0)
+	return fmt.Sprintf("%s (%v ago)", t.Local().Format(time.DateTime+" MST"), age.Round(time.Second))
 }
