@@ -2,16 +2,17 @@
 // directory of a stopped node, write a backup, and restore one.
 package data
 
+// This file has `yakt backup`. It fetches the committed metadata log from the running controllers, as a broker does, into
+// a temporary directory in Apache's layout. It replays that copy to check it, and then packs it into one tar archive.
+// Both have password hashes. series.go has --keep.
+
 import (
-	"archive/tar"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"yakt/cmd/internal/cli"
@@ -35,55 +36,78 @@ type Backup struct {
 // standardStream is the file name of standard input and output.
 const standardStream = "-"
 
+// bytesPerMiB converts bytes for the messages about progress.
+const bytesPerMiB = 1 << 20
+
 // Run implements cli.Command.
 func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	file := c.File
-	switch {
-	case c.Keep != nil && (*c.Keep < 1 || file == standardStream):
+	toStdout := c.File == standardStream
+	inSeries := c.Keep != nil
+	if inSeries && (*c.Keep < 1 || toStdout) {
 		return nil, errors.New("--keep needs a directory, and a number from 1")
-	case c.Keep != nil:
-		file = filepath.Join(file, nextInSeries)
-	case file == standardStream:
+	}
+	if toStdout {
 		return cli.Stream(func(stdout io.Writer) error { return c.stream(ctx, stdout) }), nil
 	}
+
+	file := c.File
+	if inSeries {
+		file = filepath.Join(c.File, nextInSeries)
+	}
+	// A mistyped name must not replace a file that is no backup.
 	if err := migrate.CheckBackupName(file); err != nil {
 		return nil, err
 	}
+
+	// The reservation keeps a second command from removing or completing the unfinished files of this one.
 	var result cli.Result
-	err := migrate.Reserve(file, func() error {
-		dir := migrate.CopyBeside(file) // the next backup continues it if this process is killed
-		remove := cli.RemoveOnExit(func() error {
-			return errors.Join(migrate.RemoveCopy(dir), os.RemoveAll(migrate.Unfinished(file)))
-		})
-		s, err := c.save(ctx, dir, file, screen)
-		if err := errors.Join(err, remove()); err != nil {
-			return err
-		}
-		if c.Keep != nil {
-			err = s.joinSeries(*c.Keep)
-		}
-		result = s
+	err := migrate.Reserve(file, func() (err error) {
+		result, err = c.writeFile(ctx, file, screen)
 		return err
 	})
 	return result, err
 }
 
-// stream prints nothing before the whole backup has been checked in a temporary file.
+// writeFile writes the backup to a file that the caller has reserved. If only the steps of --keep fail, the backup is
+// complete, and there is a result beside the error.
+func (c *Backup) writeFile(ctx context.Context, file string, screen io.Writer) (cli.Result, error) {
+	// The copy has a fixed name, so the next backup continues it if this process is killed.
+	copyDir := migrate.CopyBeside(file)
+	cleanUp := cli.RemoveOnExit(func() error {
+		return errors.Join(migrate.RemoveCopy(copyDir), os.RemoveAll(migrate.Unfinished(file)))
+	})
+	backup, saveErr := c.save(ctx, copyDir, file, screen)
+	cleanUpErr := cleanUp()
+	if err := errors.Join(saveErr, cleanUpErr); err != nil {
+		return nil, err
+	}
+
+	if c.Keep == nil {
+		return backup, nil
+	}
+	err := backup.joinSeries(*c.Keep)
+	return backup, err
+}
+
+// stream writes the backup to standard output, and everything else to standard error. It prints nothing of the backup
+// before all of it has been checked in a temporary file.
 func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
 	if cli.IsDevice(stdout) {
 		return errors.New("standard output is a terminal or a device; add > FILE, " +
 			"and run kubectl exec or docker exec without -t")
 	}
-	dir, remove, err := cli.TemporaryDir(os.TempDir(), "yakt-backup-")
+	dir, cleanUp, err := cli.TemporaryDir(os.TempDir(), "yakt-backup-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
-	s, err := c.save(ctx, filepath.Join(dir, "copy"), filepath.Join(dir, "backup"), os.Stderr)
+	defer func() { err = errors.Join(err, cleanUp()) }()
+
+	backup, err := c.save(ctx, filepath.Join(dir, "copy"), filepath.Join(dir, "backup"), os.Stderr)
 	if err != nil {
 		return err
 	}
-	file, err := os.Open(s.File)
+
+	file, err := os.Open(backup.File)
 	if err != nil {
 		return err
 	}
@@ -91,32 +115,62 @@ func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
 	if _, err := io.Copy(stdout, file); err != nil {
 		return err
 	}
-	s.File = standardStream
+
+	backup.File = standardStream
 	if c.JSON {
-		return cli.WriteJSON(os.Stderr, s, "  ")
+		return cli.WriteJSON(os.Stderr, backup, "  ")
 	}
-	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", s.backupSummary)
+	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", backup.backupSummary)
 	return nil
 }
 
-// save copies the log to dir, and writes the file from there.
-func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (savedBackup, error) {
+// save copies the log of the cluster to copyDir, and writes the file from there.
+func (c *Backup) save(ctx context.Context, copyDir, file string, screen io.Writer) (savedBackup, error) {
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return savedBackup{}, err
 	}
-	if err := logcopy.Fetch(ctx, cluster, dir, screen); err != nil {
+	if err := logcopy.Fetch(ctx, cluster, copyDir, screen); err != nil {
 		return savedBackup{}, err
 	}
-	packed, err := pack(dir, file, screen)
-	return savedBackup{File: file, backupSummary: packed}, err
+
+	summary, err := pack(copyDir, file, screen)
+	return savedBackup{File: file, backupSummary: summary}, err
 }
 
+// pack writes a copy of the log into a file. It first replays the whole log, so that a log that YAKt cannot read is
+// noticed now, and not when the backup is needed.
+func pack(copyDir, file string, screen io.Writer) (_ backupSummary, err error) {
+	steps := progress.New(screen)
+	log, err := datadir.OpenApache(copyDir, steps)
+	if err != nil {
+		return backupSummary{}, err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+
+	img, err := datadir.ReplayApache(log, steps)
+	if err != nil {
+		return backupSummary{}, err
+	}
+	// Apache's controllers commit a large change in several batches, as a metadata transaction (KIP-868). A restore would
+	// refuse a log that ends inside one.
+	if img.InTransaction() {
+		return backupSummary{}, errors.New("the cluster is in the middle of a large change; run the command again")
+	}
+
+	showProgress := func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes/bytesPerMiB) }
+	manifest, err := log.Pack(file, time.Now(), showProgress)
+	return summaryOf(manifest, img), err
+}
+
+// savedBackup is the result of Backup.
 type savedBackup struct {
 	File string `json:"file"`
 	backupSummary
+	// Deleted has the older backups that --keep has deleted.
 	Deleted []string `json:"deleted,omitempty"`
-	Spared  []string `json:"spared,omitempty"` // beyond --keep
+	// Spared has the older backups that stay although they exceed --keep, because the new one may not replace them.
+	Spared []string `json:"spared,omitempty"`
 }
 
 func (s savedBackup) Text(w io.Writer) {
@@ -130,95 +184,36 @@ func (s savedBackup) Text(w io.Writer) {
 	}
 }
 
-// pack writes the file, after a replay of the whole log.
-func pack(dir, file string, screen io.Writer) (_ backupSummary, err error) {
-	steps := progress.New(screen)
-	a, err := datadir.OpenApache(dir, steps)
-	if err != nil {
-		return backupSummary{}, err
-	}
-	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err := datadir.ReplayApache(a, steps)
-	if err != nil {
-		return backupSummary{}, err
-	}
-	if img.InTransaction() { // a large change of Apache's controllers
-		return backupSummary{}, errors.New("the cluster is in the middle of a large change; run the command again")
-	}
-	b, err := a.Pack(file, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
-	return summaryOf(b, img), err
-}
-
-// backupSummary describes a backup.
+// backupSummary says what a backup holds. It is a part of the results of Backup and Restore.
 type backupSummary struct {
-	Cluster    string    `json:"clusterId"`
-	End        int64     `json:"endOffset"`
-	Epoch      int32     `json:"epoch"`
-	Time       time.Time `json:"time"`
-	Topics     int       `json:"topics"`
-	Partitions int       `json:"partitions"`
-	Brokers    int       `json:"brokers"`
+	Cluster string `json:"clusterId"`
+	// End is the offset after the last record.
+	End int64 `json:"endOffset"`
+	// Epoch is the leader epoch of the last batch.
+	Epoch int32 `json:"epoch"`
+	// Time is when the backup was written.
+	Time time.Time `json:"time"`
+
+	Topics     int `json:"topics"`
+	Partitions int `json:"partitions"`
+	Brokers    int `json:"brokers"`
 }
 
-func summaryOf(b migrate.Backup, img *image.Image) backupSummary {
-	return backupSummary{b.Cluster, b.End, b.Epoch, b.Time, img.NumTopics(), img.NumPartitions(), img.NumBrokers()}
+// summaryOf returns the summary of a backup, from its manifest and the image at the end of its log.
+func summaryOf(manifest migrate.Backup, img *image.Image) backupSummary {
+	return backupSummary{
+		Cluster:    manifest.Cluster,
+		End:        manifest.End,
+		Epoch:      manifest.Epoch,
+		Time:       manifest.Time,
+		Topics:     img.NumTopics(),
+		Partitions: img.NumPartitions(),
+		Brokers:    img.NumBrokers(),
+	}
 }
 
-func (c backupSummary) String() string {
+func (s backupSummary) String() string {
 	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%s, %s, %s",
-		c.Cluster, c.End, c.Epoch, c.Time.Format(time.RFC3339),
-		cli.Amount(c.Topics, "topic"), cli.Amount(c.Partitions, "partition"), cli.Amount(c.Brokers, "broker"))
-}
-
-// The names in the directory of `yakt backup --keep`. Each run begins under the same name, so it
-// holds the same lock and removes what a killed one has left.
-const (
-	nextInSeries = "next.backup"
-	seriesLayout = "yakt-20060102T150405.000Z.backup"
-)
-
-// joinSeries names a complete backup after its time, and then deletes the oldest ones beside it.
-//
-// Controllers that lose all their volumes start an empty cluster, whose backups succeed. So a backup
-// only goes if the new one is of the same cluster, and its log is at least as far.
-func (s *savedBackup) joinSeries(keep int) error {
-	dir, name := filepath.Dir(s.File), s.Time.Format(seriesLayout)
-	if err := os.Rename(s.File, filepath.Join(dir, name)); err != nil {
-		return err
-	}
-	s.File = filepath.Join(dir, name)
-	entries, err := os.ReadDir(dir) // the oldest first
-	if err != nil {
-		return err
-	}
-	others := slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-		_, err := time.Parse(seriesLayout, e.Name())
-		return err != nil || e.Name() == name
-	})
-	for _, e := range others[:max(0, len(others)+1-keep)] {
-		file := filepath.Join(dir, e.Name())
-		if old, err := readManifest(file); err != nil || old.Cluster != s.Cluster || old.Epoch > s.Epoch || old.End > s.End {
-			s.Spared = append(s.Spared, file)
-			continue
-		}
-		if err := os.Remove(file); err != nil {
-			return err
-		}
-		s.Deleted = append(s.Deleted, file)
-	}
-	return nil
-}
-
-// readManifest reads the first file in a backup.
-func readManifest(path string) (b migrate.Backup, _ error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return b, err
-	}
-	defer file.Close()
-	archive := tar.NewReader(file)
-	if _, err = archive.Next(); err == nil {
-		err = json.NewDecoder(archive).Decode(&b)
-	}
-	return b, err
+		s.Cluster, s.End, s.Epoch, s.Time.Format(time.RFC3339),
+		cli.Amount(s.Topics, "topic"), cli.Amount(s.Partitions, "partition"), cli.Amount(s.Brokers, "broker"))
 }

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,31 +26,41 @@ type Export struct {
 	To  string `required:"" placeholder:"OUT" help:"The directory in which to create __cluster_metadata-0."`
 	cli.Format
 
-	segmentBytes int64 // 0: Kafka's default
+	// segmentBytes is the size of a segment, for tests. If it is 0, Kafka's default applies.
+	segmentBytes int64
 }
 
 // Run implements cli.Command.
 func (c *Export) Run(context.Context, io.Writer) (_ cli.Result, err error) {
-	s, err := datadir.OpenStopped(c.Dir)
+	stopped, err := datadir.OpenStopped(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.Close()) }()
+	defer func() { err = errors.Join(err, stopped.Close()) }()
+
+	// The command replaces nothing, so it only goes on if the name is known to be free.
 	dir := filepath.Join(c.To, datadir.MetadataDir)
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s already exists; choose another directory with --to", dir)
 	}
-	names, err := exportTo(dir, s, cmp.Or(c.segmentBytes, migrate.SegmentBytes))
+
+	segmentBytes := c.segmentBytes
+	if segmentBytes == 0 {
+		segmentBytes = migrate.SegmentBytes
+	}
+	names, err := exportTo(dir, stopped, segmentBytes)
 	if err != nil {
 		return nil, err
 	}
-	result := exported{storedLog: storedLogOf(s)}
+
+	result := exported{storedLog: storedLogOf(stopped)}
 	for _, name := range names {
 		result.Files = append(result.Files, filepath.Join(dir, name))
 	}
 	return result, nil
 }
 
+// exported is the result of Export: the log, and the paths of the files that now have it.
 type exported struct {
 	storedLog
 	Files []string `json:"files"`
@@ -67,19 +76,20 @@ func (e exported) Text(w io.Writer) {
 // exportTo creates dir and returns the names of its files. It writes to a temporary directory
 // first, so that dir only appears when it is complete. Only the user can read the files, because
 // they contain password hashes.
-func exportTo(dir string, s *offline.Directory, segmentBytes int64) (names []string, err error) {
+func exportTo(dir string, stopped *offline.Directory, segmentBytes int64) (names []string, err error) {
 	parent := filepath.Dir(dir)
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return nil, err
 	}
-	part, remove, err := cli.TemporaryDir(parent, filepath.Base(dir)+".part-")
+	unfinished, cleanUp, err := cli.TemporaryDir(parent, filepath.Base(dir)+".part-")
 	if err != nil {
 		return nil, err
 	}
-	defer remove() // after the rename it does not exist
-	names, err = migrate.Export(s, part, segmentBytes)
+	defer cleanUp() // After the rename, there is nothing left to remove.
+
+	names, err = migrate.Export(stopped, unfinished, segmentBytes)
 	if err != nil {
 		return nil, err
 	}
-	return names, os.Rename(part, dir)
+	return names, os.Rename(unfinished, dir)
 }

@@ -1,5 +1,11 @@
 package data
 
+// This file has `yakt quorum recover`, the last resort after a majority of the voters is lost. It can lose committed
+// changes, so most of this file explains the consequences to the operator. Package offline changes the directory.
+//
+// The command also ends the verdict of a node that is set aside. Such a node was excluded from its quorum, for example
+// because its log differs from that of the others, and has stored the reason.
+
 import (
 	"context"
 	"encoding/json"
@@ -31,70 +37,100 @@ const maxPrintedBatches = 20
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
 	storedLog
-	Needed      bool              `json:"needed"`             // It is false if the node can serve alone already.
-	SetAside    string            `json:"setAside,omitempty"` // This is the verdict that the recovery ends.
-	Done        bool              `json:"done"`
-	Uncommitted []json.RawMessage `json:"uncommittedBatches"` // the first ones
+	// Needed is false if the node can serve alone already.
+	Needed bool `json:"needed"`
+	// SetAside is the verdict that the recovery ends. It is empty if the node is not set aside.
+	SetAside string `json:"setAside,omitempty"`
+	// Done says that the directory has been changed.
+	Done bool `json:"done"`
+	// Uncommitted has the first batches that are not known to be committed, and that the recovery commits.
+	Uncommitted []json.RawMessage `json:"uncommittedBatches"`
 
-	dir, addr   string
-	members     []string
+	// dir is the data directory.
+	dir string
+	// addr is the address of the node, at which the other controllers will join it.
+	addr string
+	// members has a line of text for each member of the old quorum.
+	members []string
+	// moreBatches counts the batches that did not fit into Uncommitted.
 	moreBatches int
 }
 
 // Run implements cli.Command.
 func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err error) {
-	s, err := datadir.OpenStopped(c.Dir)
+	stopped, err := datadir.OpenStopped(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	r := &recovery{storedLog: storedLogOf(s), SetAside: s.Verdict(), dir: c.Dir, addr: s.Self().Addr}
-	r.Needed = !s.Alone() || r.SetAside != ""
-	if !r.Needed {
-		return r, nil
+	defer func() { err = errors.Join(err, stopped.Close()) }()
+
+	result := &recovery{storedLog: storedLogOf(stopped), SetAside: stopped.Verdict(), dir: c.Dir, addr: stopped.Self().Addr}
+	// Even an only voter does not serve while it is set aside.
+	result.Needed = !stopped.Alone() || result.SetAside != ""
+	if !result.Needed {
+		return result, nil
 	}
-	img, err := datadir.ReplayLog(s, progress.New(screen))
+
+	// The recovery commits the whole log. So this release must be able to replay all of it, and support its features.
+	img, err := datadir.ReplayLog(stopped, progress.New(screen))
 	if err != nil {
 		return nil, err
 	}
-	if all := datadir.UnsupportedFeatures(img); len(all) > 0 {
+	unsupported := datadir.UnsupportedFeatures(img)
+	if len(unsupported) > 0 {
 		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the release of YAKt that has "+
-			"run on it", all[0].Name, all[0].Level, c.Dir)
+			"run on it", unsupported[0].Name, unsupported[0].Level, c.Dir)
 	}
-	err = r.addDetails(s)
-	if err == nil && c.Yes {
-		err, r.Done = s.Recover(img.AfterLoss(time.Now())), true
-	}
-	if err != nil {
+
+	result.addMembers(stopped)
+	if err := result.addUncommitted(stopped); err != nil {
 		return nil, err
 	}
-	return r, nil
+	if !c.Yes {
+		return result, nil
+	}
+
+	// Lost records may have given out epochs of partitions. The records of AfterLoss skip those epochs, because a broker
+	// would take their second use for the first one, and a replica could then keep wrong messages.
+	if err := stopped.Recover(img.AfterLoss(time.Now())); err != nil {
+		return nil, err
+	}
+	result.Done = true
+	return result, nil
 }
 
-// addDetails adds the members, and the batches that the recovery commits.
-func (r *recovery) addDetails(s *offline.Directory) error {
-	for _, m := range s.Members() {
+// addMembers adds a line for each member that the node's log lists.
+func (r *recovery) addMembers(stopped *offline.Directory) {
+	for _, m := range stopped.Members() {
 		role := "voter"
 		if !m.Voter {
 			role = "not a voter yet"
 		}
-		if m == s.Self() {
+		if m == stopped.Self() {
 			role += ", this node"
 		}
 		r.members = append(r.members,
 			fmt.Sprintf("node %d at %s, directory id %s: %s", m.NodeID, m.Addr, m.DirectoryID, role))
 	}
-	for b, err := range s.Batches() {
-		switch {
-		case err != nil:
+}
+
+// addUncommitted adds the batches that the recovery commits: the first ones as JSON, and the number of the others.
+func (r *recovery) addUncommitted(stopped *offline.Directory) error {
+	var dump Dump // Without flags, it hides secrets.
+	for batch, err := range stopped.Batches() {
+		if err != nil {
 			return err
-		case b.BaseOffset() < r.Committed:
-		case len(r.Uncommitted) == maxPrintedBatches:
-			r.moreBatches++
-		default:
-			line, _ := new(Dump).appendBatch(nil, b) // the JSON of an unreadable record has the error
-			r.Uncommitted = append(r.Uncommitted, line)
 		}
+		if batch.BaseOffset() < r.Committed {
+			continue
+		}
+		if len(r.Uncommitted) == maxPrintedBatches {
+			r.moreBatches++
+			continue
+		}
+
+		line, _ := dump.appendBatch(nil, batch) // The JSON of an unreadable record has the error.
+		r.Uncommitted = append(r.Uncommitted, line)
 	}
 	return nil
 }
@@ -105,6 +141,15 @@ func (r *recovery) Text(w io.Writer) {
 		fmt.Fprintln(w, "This node is the only voter. There is nothing to recover; start it as usual.")
 		return
 	}
+
+	r.printQuorum(w)
+	r.printUncommitted(w)
+	r.printLoss(w)
+	r.printNextStep(w)
+}
+
+// printQuorum prints the old members, and the role that this node has after the recovery.
+func (r *recovery) printQuorum(w io.Writer) {
 	fmt.Fprintf(w, "\nMembers of the quorum:\n  %s\n", strings.Join(r.members, "\n  "))
 	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in an epoch that no other one can reach.")
 	if r.SetAside != "" {
@@ -113,6 +158,10 @@ func (r *recovery) Text(w io.Writer) {
 		fmt.Fprintln(w, "The recovery ends that. Stop all other controllers before you start this node, "+
 			"or it may give way to them.")
 	}
+}
+
+// printUncommitted prints the records that the recovery commits, although the old quorum may not have.
+func (r *recovery) printUncommitted(w io.Writer) {
 	fmt.Fprintf(w, "\nIn this log, %s.\n", r.certainty())
 	if r.Committed < r.End {
 		fmt.Fprintf(w, "The recovery commits these %d records, offsets %d to %d:\n",
@@ -124,24 +173,35 @@ func (r *recovery) Text(w io.Writer) {
 	if r.moreBatches > 0 {
 		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n", r.moreBatches, query.Command("dump", []string{r.dir}))
 	}
+}
 
+// printLoss prints what the recovery may lose. Usually that is only what follows this log. But the log of a node that is
+// set aside may differ from that of the others before its end too.
+func (r *recovery) printLoss(w io.Writer) {
 	lost := fmt.Sprintf("more records, from offset %d on", r.End)
-	condition := "If the other controllers are lost for good"
 	if r.SetAside != "" {
 		lost = "records that this log lacks, at any offset"
-		condition = "To continue this log and give up theirs"
 	}
 	fmt.Fprintf(w, `
 The other controllers may have committed %s. These are lost.
 A broker that knows any of them waits and keeps serving clients. Once this node runs, it logs each
 such broker, with the step that it needs.
 `, lost)
-	if !r.Done {
-		fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
-			condition, query.Command("quorum recover", []string{r.dir}, "--yes"))
+}
+
+// printNextStep prints how to start the recovered quorum, or after a dry run how to carry the recovery out.
+func (r *recovery) printNextStep(w io.Writer) {
+	if r.Done {
+		fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
+			"Never start another old controller on its old data directory.\n"+
+			"Move these directories elsewhere, and start their controllers with empty ones and: -e %[1]d/%s\n", r.NodeID, r.addr)
 		return
 	}
-	fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
-		"Never start another old controller on its old data directory.\n"+
-		"Move these directories elsewhere, and start their controllers with empty ones and: -e %[1]d/%s\n", r.NodeID, r.addr)
+
+	condition := "If the other controllers are lost for good"
+	if r.SetAside != "" {
+		condition = "To continue this log and give up theirs"
+	}
+	fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
+		condition, query.Command("quorum recover", []string{r.dir}, "--yes"))
 }

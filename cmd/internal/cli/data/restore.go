@@ -1,5 +1,9 @@
 package data
 
+// This file has `yakt restore`. A backup is an archive of the metadata log in Apache's layout. The command unpacks it
+// into a temporary directory, checks it, and continues that log in a new data directory, as a migration from Apache's
+// controllers does. All changes since the backup are lost, so a dry run first explains what that means.
+
 import (
 	"context"
 	"errors"
@@ -31,76 +35,95 @@ type Restore struct {
 
 // Run implements cli.Command.
 func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
-	var r restored
-	if err := migrate.Reserve(c.DataDir, func() error { return c.restore(&r, screen) }); err != nil {
+	// The reservation keeps a second command from removing or completing the unfinished files of this one.
+	var result restored
+	err := migrate.Reserve(c.DataDir, func() (err error) {
+		result, err = c.restore(screen)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
-	return r, nil
+	return result, nil
 }
 
-func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
+// restore checks the backup, and with --yes writes the data directory, which the caller has reserved.
+func (c *Restore) restore(screen io.Writer) (_ restored, err error) {
+	// The data directory must be new or empty. What a node has left while it only waited to join a quorum does not count.
 	if err := migrate.ClearAbandonedJoin(c.DataDir); err != nil {
-		return err
+		return restored{}, err
 	}
 	if err := migrate.CheckMove(nil, c.DataDir); err != nil {
-		return err
+		return restored{}, err
 	}
+
+	// The unpacked files have password hashes, so they must not stay behind.
 	steps := progress.New(screen)
-	dir := migrate.UnpackDir(c.DataDir)
-	remove := cli.RemoveOnExit(func() error { return os.RemoveAll(dir) })
-	defer func() { err = errors.Join(err, remove()) }()
-	b, err := c.unpack(dir, func(bytes int64) { steps.Show("read %d MiB of the backup", bytes>>20) })
+	unpackDir := migrate.UnpackDir(c.DataDir)
+	cleanUp := cli.RemoveOnExit(func() error { return os.RemoveAll(unpackDir) })
+	defer func() { err = errors.Join(err, cleanUp()) }()
+	manifest, err := c.unpack(unpackDir, steps)
 	if err != nil {
-		return err
+		return restored{}, err
 	}
-	a, err := datadir.OpenApache(dir, steps)
+
+	log, err := datadir.OpenApache(unpackDir, steps)
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.File, err)
+		return restored{}, fmt.Errorf("%s: %w", c.File, err)
 	}
-	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err := datadir.CheckLog(a, steps)
+	defer func() { err = errors.Join(err, log.Close()) }()
+	img, err := datadir.CheckLog(log, steps)
 	if err != nil {
-		return err
+		return restored{}, err
 	}
-	if err := c.fillInIdentity(a, img); err != nil {
-		return err
+	if err := c.fillInIdentity(log, img); err != nil {
+		return restored{}, err
 	}
-	*r = restored{backupSummary: summaryOf(b, img), DataDir: c.DataDir, NodeID: *c.NodeID, Addr: c.Advertise, Written: c.Yes}
-	for broker := range img.Brokers() {
-		if !broker.Manual() {
-			r.brokers = append(r.brokers, strconv.Itoa(int(broker.ID)))
-		}
+
+	result := restored{
+		backupSummary: summaryOf(manifest, img),
+		DataDir:       c.DataDir,
+		NodeID:        *c.NodeID,
+		Addr:          c.Advertise,
+		Written:       c.Yes,
+		brokers:       realBrokers(img),
 	}
 	if !c.Yes {
-		return nil
+		return result, nil
 	}
-	return c.write(a, img, steps)
+	return result, c.write(log, img, steps)
 }
 
-func (c *Restore) unpack(dir string, progress func(int64)) (migrate.Backup, error) {
+// unpack checks the backup in the file or on standard input, and writes its files to a directory.
+func (c *Restore) unpack(dir string, steps *progress.Reporter) (migrate.Backup, error) {
+	showProgress := func(bytes int64) { steps.Show("read %d MiB of the backup", bytes/bytesPerMiB) }
 	if c.File != standardStream {
-		return migrate.Unpack(c.File, dir, progress)
+		return migrate.Unpack(c.File, dir, showProgress)
 	}
+
 	if cli.IsDevice(os.Stdin) {
 		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, " +
 			"and give kubectl exec or docker exec the flag -i without -t")
 	}
-	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, progress)
+	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, showProgress)
 }
 
-// fillInIdentity takes the id and the address of an old controller, unless the flags have others.
-func (c *Restore) fillInIdentity(a *migrate.Apache, img *image.Image) error {
+// fillInIdentity sets NodeID and Advertise to those of an old controller, unless the flags have others, and checks both.
+func (c *Restore) fillInIdentity(log *migrate.Apache, img *image.Image) error {
 	if c.NodeID == nil {
-		if a.Voters == nil || len(a.Voters.Voters) == 0 {
+		// The log of a static quorum (controller.quorum.voters) does not name its voters.
+		if log.Voters == nil || len(log.Voters.Voters) == 0 {
 			return errors.New("the backup does not name the controllers; choose an id for the new one with -i")
 		}
-		c.NodeID = &a.Voters.Voters[0].ID
+		firstVoter := &log.Voters.Voters[0]
+		c.NodeID = &firstVoter.ID
 	}
 	if err := datadir.CheckNoBroker(img, *c.NodeID); err != nil {
 		return err
 	}
+
 	if c.Advertise == "" {
-		c.Advertise, _ = a.Voters.Address(*c.NodeID)
+		c.Advertise, _ = log.Voters.Address(*c.NodeID)
 	}
 	if c.Advertise == "" {
 		return errors.New("the backup has no address of this controller; add it with -a, as brokers know it")
@@ -109,24 +132,43 @@ func (c *Restore) fillInIdentity(a *migrate.Apache, img *image.Image) error {
 	return err
 }
 
-// write copies the log and ends it with records that protect the data on the brokers.
-func (c *Restore) write(a *migrate.Apache, img *image.Image, steps *progress.Reporter) error {
-	err := a.Restore(c.DataDir, *c.NodeID, c.Advertise, img.AfterLoss(time.Now()), func(offset int64) {
-		steps.Offset("copied", offset, a.End)
-	})
-	if err != nil {
-		return err
+// realBrokers returns the ids of the brokers in an image. It leaves out those that a person or a script has registered,
+// which have no process.
+func realBrokers(img *image.Image) []string {
+	var ids []string
+	for broker := range img.Brokers() {
+		if !broker.Manual() {
+			ids = append(ids, strconv.Itoa(int(broker.ID)))
+		}
 	}
-	return a.Finish(c.DataDir)
+	return ids
 }
 
+// write copies the log into the data directory, and ends it with records that protect the data on the brokers.
+func (c *Restore) write(log *migrate.Apache, img *image.Image, steps *progress.Reporter) error {
+	// Changes after the backup may have given out epochs of partitions. These records skip those epochs, because a broker
+	// would take their second use for the first one, and a replica could then keep wrong messages.
+	restoration := img.AfterLoss(time.Now())
+
+	showProgress := func(offset int64) { steps.Offset("copied", offset, log.End) }
+	if err := log.Restore(c.DataDir, *c.NodeID, c.Advertise, restoration, showProgress); err != nil {
+		return err
+	}
+
+	// The directory gets its name only now, so no node can start on a part of the log.
+	return log.Finish(c.DataDir)
+}
+
+// restored is the result of Restore.
 type restored struct {
 	backupSummary
 	DataDir string `json:"dataDir"`
 	NodeID  int32  `json:"nodeId"`
 	Addr    string `json:"address"`
-	Written bool   `json:"written"`
+	// Written is false after a dry run.
+	Written bool `json:"written"`
 
+	// brokers has the ids of the brokers in the backup. Each has a copy of the log, which may be newer.
 	brokers []string
 }
 
@@ -146,6 +188,7 @@ Never start an old controller again. This command names each broker that knows n
 `, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr))
 }
 
+// explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
 func (r restored) explain(w io.Writer) {
 	fmt.Fprintf(w, `
 Each broker has a copy of this log, which may be newer. Leave the brokers running. Copy meta.properties

@@ -6,23 +6,33 @@ import (
 	"yakt/raftlog/offline"
 )
 
-// storedLog describes the log in the data directory of a stopped node.
+// storedLog describes the log in the data directory of a stopped node. `yakt dump`, `yakt export` and
+// `yakt quorum recover` print it, so that the operator knows whose log it is and how far to trust it.
 type storedLog struct {
 	NodeID    int32  `json:"nodeId"`
 	Cluster   string `json:"clusterId"`
 	Directory string `json:"directoryId"`
-	Start     int64  `json:"startOffset"`
-	End       int64  `json:"endOffset"`
-	Epoch     int32  `json:"epoch"`
-	// Committed is the end of the part that is known to be committed. raft does not store the
+	// Start is the first offset of the log. The metadata before it is in a snapshot.
+	Start int64 `json:"startOffset"`
+	// End is the offset after the last record.
+	End int64 `json:"endOffset"`
+	// Epoch is the leader epoch of the last batch.
+	Epoch int32 `json:"epoch"`
+	// Committed is the end of the part that is known to be committed. More may be, but raft does not store the
 	// commit index.
 	Committed int64 `json:"committedOffset"`
 }
 
-func storedLogOf(s *offline.Directory) storedLog {
-	self := s.Self()
+func storedLogOf(stopped *offline.Directory) storedLog {
+	self := stopped.Self()
 	return storedLog{
-		self.NodeID, s.ClusterID(), self.DirectoryID.String(), s.StartOffset(), s.EndOffset(), s.Epoch(), s.Committed(),
+		NodeID:    self.NodeID,
+		Cluster:   stopped.ClusterID(),
+		Directory: self.DirectoryID.String(),
+		Start:     stopped.StartOffset(),
+		End:       stopped.EndOffset(),
+		Epoch:     stopped.Epoch(),
+		Committed: stopped.Committed(),
 	}
 }
 
