@@ -16,7 +16,8 @@ import (
 	"yakt/cmd/internal/security"
 )
 
-// Check rehearses the migration of a running cluster to YAKt, and reports on one page.
+// Check is `yakt migrate check`. It rehearses the migration of a running cluster to YAKt, and reports on one page. It works
+// on a temporary copy of the metadata log, so the cluster does not change. Package rehearsal has the checks.
 type Check struct {
 	client.Flags `set:"server_help=Running controllers; one is enough. Also --from."`
 	cli.Format
@@ -30,43 +31,57 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 	if err != nil {
 		return nil, err
 	}
+
+	// Without the properties of an old controller, the settings stay nil and are not checked.
 	var settings *rehearsal.Settings
-	if flags := (config.Flags{Config: c.Config, Sources: c.Sources}); flags.HasProperties() {
-		if settings, err = rehearsal.ReadSettings(flags); err != nil {
+	flags := config.Flags{Config: c.Config, Sources: c.Sources}
+	if flags.HasProperties() {
+		settings, err = rehearsal.ReadSettings(flags)
+		if err != nil {
 			return nil, err
 		}
 	}
-	dir, remove, err := cli.TemporaryDir(os.TempDir(), "yakt-check-")
+
+	// The copy of the log has password hashes, so it must not stay behind.
+	copyDir, cleanUp, err := cli.TemporaryDir(os.TempDir(), "yakt-check-")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, cleanUp()) }()
+
 	if err := checkServer(ctx, cluster); err != nil {
 		return nil, err
 	}
-	r, err := rehearsal.Run(ctx, cluster, settings, dir, screen)
-	switch {
-	case err != nil:
+	report, err := rehearsal.Run(ctx, cluster, settings, copyDir, screen)
+	if err != nil {
 		return nil, err
-	case !r.Ready():
-		return r, errors.New("this cluster cannot migrate to YAKt yet; see above")
 	}
-	return r, nil
+	if !report.Ready() {
+		return report, errors.New("this cluster cannot migrate to YAKt yet; see above")
+	}
+	return report, nil
 }
 
-// checkServer refuses a single server that would never serve the log. The rehearsal reports all
-// other failures.
+// serverCheckTimeout limits the question of checkServer. It is short, since the rehearsal goes on without an answer.
+const serverCheckTimeout = peers.Timeout / 2
+
+// checkServer refuses a single server that would never serve the log: a broker, or a node of YAKt that waits to take
+// over. The rehearsal reports all other failures.
 func checkServer(ctx context.Context, cluster *client.Client) error {
 	if len(cluster.Servers) != 1 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(peers.Timeout/2, cluster.Timeout))
-	defer cancel()
 	addr := cluster.Servers[0]
-	switch status, err := takeover.Ask(ctx, cluster.Caller(), addr, false); {
-	case errors.Is(err, security.ErrBroker):
+
+	ctx, cancel := context.WithTimeout(ctx, min(serverCheckTimeout, cluster.Timeout))
+	defer cancel()
+	const hasNews = false // The command only asks, and has no change of its own to announce.
+	status, err := takeover.Ask(ctx, cluster.Caller(), addr, hasNews)
+
+	if errors.Is(err, security.ErrBroker) {
 		return fmt.Errorf("%s: %w; set --server to a running controller", addr, err)
-	case status.Role == takeover.Waiting:
+	}
+	if status.Role == takeover.Waiting {
 		return fmt.Errorf("%s runs YAKt and waits to take over; `yakt migrate status` has the result of its check", addr)
 	}
 	return nil

@@ -1,7 +1,12 @@
 package migration
 
+// This file has `yakt migrate out --server`, which hands a running quorum back to Apache's controllers. The leader first
+// rehearses that on all nodes. With --yes it then commits a last entry, after which the log takes no more changes
+// (docs/decisions/0031). Each node then writes the directory on which Apache's controller will start. If the cluster
+// has come from combined nodes, which are broker and controller in one process, those get the log back instead.
+// Package handback does the work. This file starts it, waits, and prints the outcome.
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,13 +16,14 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/records"
 )
 
 // handBack is Out with --server.
 func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	if c.Dir != "" || c.To != "" || c.Controllers != "" || c.Undo || c.AcceptLoss {
+	if c.hasFlagsForStoppedNode() {
 		return nil, errors.New("--server hands back a running quorum, whose nodes know their directories; " +
 			"remove either it, or the directory, --to, -c, --undo and --accept-loss")
 	}
@@ -25,33 +31,58 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	if err != nil {
 		return nil, err
 	}
-	a, err := handback.Start(ctx, cluster, c.Yes)
-	switch {
-	case err != nil:
+
+	answer, err := handback.Start(ctx, cluster, c.Yes)
+	if err != nil {
 		return nil, err
-	case a.Entry == nil && a.Plan.Ready():
-		return rehearsedOut{true, a.Plan}, nil
-	case a.Entry == nil:
-		return rehearsedOut{false, a.Plan}, errors.New("the quorum cannot hand back yet; nothing has changed")
 	}
-	fmt.Fprintln(screen, "The quorum has committed its last entry, and accepts no more changes.")
-	last := records.ParseHandBack(a.Entry)
-	done := handedBackLive{Epoch: last.Epoch, End: last.Last.EndOffset()}
-	if a.Plan != nil {
-		done.Kafka, done.Notes = a.Plan.Kafka, a.Plan.Notes
+
+	// The last entry may also be that of an earlier run of the command, which then goes on from there.
+	committed := answer.Entry != nil
+	if committed {
+		fmt.Fprintln(screen, "The quorum has committed its last entry, and accepts no more changes.")
+		return awaitHandBack(ctx, cluster, answer)
 	}
-	if done.Combined = !last.Lists(a.Self.ID); done.Combined {
+
+	result := rehearsedOut{Ready: answer.Plan.Ready(), Plan: answer.Plan}
+	if !result.Ready {
+		return result, errors.New("the quorum cannot hand back yet; nothing has changed")
+	}
+	return result, nil
+}
+
+// hasFlagsForStoppedNode reports whether the command has arguments that only apply without --server.
+func (c *Out) hasFlagsForStoppedNode() bool {
+	namesTarget := c.Dir != "" || c.To != "" || c.Controllers != ""
+	return namesTarget || c.Undo || c.AcceptLoss
+}
+
+// awaitHandBack waits until the nodes have done their part. answer has the quorum's last entry, and may lack a plan.
+func awaitHandBack(ctx context.Context, cluster *client.Client, answer handback.Answer) (cli.Result, error) {
+	lastEntry := records.ParseHandBack(answer.Entry)
+	result := handedBackLive{Epoch: lastEntry.Epoch, End: lastEntry.Last.EndOffset()}
+	if answer.Plan != nil {
+		result.Kafka = answer.Plan.Kafka
+		result.Notes = answer.Plan.Notes
+	}
+
+	// The entry lists the next voters. If the node that has answered is not among them, they are the combined nodes.
+	result.Combined = !lastEntry.Lists(answer.Self.ID)
+	if result.Combined {
 		if err := handback.AwaitCombined(ctx, cluster); err != nil {
 			return nil, err
 		}
-		return done, nil
+		return result, nil
 	}
-	done.Nodes, err = handback.Await(ctx, cluster, last, a.Plan)
-	return done, err
+
+	nodes, err := handback.Await(ctx, cluster, lastEntry, answer.Plan)
+	result.Nodes = nodes
+	return result, err
 }
 
 // rehearsedOut is the result of Out with --server, if nothing has changed.
 type rehearsedOut struct {
+	// Ready says that nothing prevents the hand-back.
 	Ready bool `json:"ready"`
 	*handback.Plan
 }
@@ -62,24 +93,31 @@ func (r rehearsedOut) Text(w io.Writer) {
 	for _, text := range slices.Concat(r.Problems, r.Notes) {
 		fmt.Fprintln(w, "cluster:", text)
 	}
-	if r.Ready && r.Combined != nil {
-		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, the combined nodes become the voters again.")
-	} else if r.Ready {
-		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, changes wait until Apache's controllers run.")
-	} else {
+
+	switch {
+	case !r.Ready:
 		fmt.Fprintln(w, "\nNOT READY.")
+	case r.Combined != nil:
+		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, the combined nodes become the voters again.")
+	default:
+		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, changes wait until Apache's controllers run.")
 	}
 }
 
 // handedBackLive is the result of Out with --server, once the last entry is committed.
 type handedBackLive struct {
-	Epoch int32           `json:"epoch"`
-	End   int64           `json:"endOffset"`
-	Kafka string          `json:"oldestKafka,omitempty"`
+	// Epoch is the leader epoch in which Apache's controllers start.
+	Epoch int32 `json:"epoch"`
+	// End is the offset after the log that Apache's controllers get.
+	End int64 `json:"endOffset"`
+	// Kafka is the oldest release that can read the log. It is empty if this run has seen no rehearsal.
+	Kafka string `json:"oldestKafka,omitempty"`
+	// Nodes says how far each of YAKt's nodes has come. It is empty if Combined is set.
 	Nodes []handback.Node `json:"nodes"`
-	Notes []string        `json:"notes,omitempty"`
-
-	Combined bool `json:"combined,omitempty"` // the combined nodes have the log, and lead
+	// Notes has the rehearsal's remarks about the whole cluster.
+	Notes []string `json:"notes,omitempty"`
+	// Combined says that the combined nodes have the log, and lead.
+	Combined bool `json:"combined,omitempty"`
 }
 
 func (h handedBackLive) Text(w io.Writer) {
@@ -92,7 +130,9 @@ func (h handedBackLive) Text(w io.Writer) {
 	for _, text := range h.Notes {
 		fmt.Fprintln(w, "cluster:", text)
 	}
-	if !slices.ContainsFunc(h.Nodes, func(n handback.Node) bool { return n.State == handback.HandedBack }) {
+
+	anyHandedBack := slices.ContainsFunc(h.Nodes, func(n handback.Node) bool { return n.State == handback.HandedBack })
+	if !anyHandedBack {
 		return
 	}
 	fmt.Fprint(w, "\nOn each node that has handed back, stop and disable YAKt, and start Apache's controller")
@@ -102,21 +142,28 @@ func (h handedBackLive) Text(w io.Writer) {
 	fmt.Fprintln(w, ".")
 }
 
+// writeNodes prints a table of nodes, and below it their problems and notes.
 func writeNodes(w io.Writer, nodes []handback.Node) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ID\tENDPOINT\tSTATE\tAPACHE'S DIRECTORY")
-	var remarks []string
 	for _, n := range nodes {
-		dir := cmp.Or(n.Dir, "-")
+		dir := n.Dir
+		if dir == "" {
+			dir = "-"
+		}
 		if n.Owner != "" {
 			dir += ", for user " + n.Owner
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", n.ID, n.Endpoint, n.State, dir)
+	}
+	table.Flush()
+
+	var remarks []string
+	for _, n := range nodes {
 		for _, text := range slices.Concat(n.Problems, n.Notes) {
 			remarks = append(remarks, fmt.Sprintf("node %d: %s\n", n.ID, text))
 		}
 	}
-	table.Flush()
 	if len(remarks) > 0 {
 		fmt.Fprint(w, "\n", strings.Join(remarks, ""))
 	}

@@ -1,5 +1,10 @@
 package migration
 
+// This file has `yakt migrate in`, the migration by hand from Apache's controllers to YAKt. The command writes a data
+// directory from the newest log of the stopped controllers. It seals their directories, with a marker because of which
+// no controller starts on them, so that at most one of the two sides can run. With --server it copies the log ahead of
+// time, while the old controllers still run. Package byhand does the work, and this file prints the next steps.
+
 import (
 	"context"
 	"errors"
@@ -34,32 +39,51 @@ type In struct {
 }
 
 // Run implements cli.Command.
-func (c *In) Run(ctx context.Context, screen io.Writer) (result cli.Result, err error) {
+func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	cluster, err := c.Client()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case c.Dir == "" && (len(cluster.Servers) == 0 || c.Undo):
+	}
+	// Running controllers can take the place of a directory, except for an undo.
+	needsDir := len(cluster.Servers) == 0 || c.Undo
+	if needsDir && c.Dir == "" {
 		return nil, errors.New("the log directory of the old controller is missing; add it after `migrate in`")
-	case c.NodeID != nil && *c.NodeID < 0:
+	}
+	if c.NodeID != nil && *c.NodeID < 0 {
 		return nil, errors.New("the id is negative; set -i to 0 or more")
 	}
-	in := &byhand.In{
-		Dirs: c.dirs(), DataDir: c.DataDir, NodeID: c.NodeID, Advertise: c.Advertise,
-		Yes: c.Yes, AcceptLoss: c.AcceptLoss, Cluster: cluster, Screen: screen,
+
+	job := &byhand.In{
+		Dirs:       c.dirs(),
+		DataDir:    c.DataDir,
+		NodeID:     c.NodeID,
+		Advertise:  c.Advertise,
+		Yes:        c.Yes,
+		AcceptLoss: c.AcceptLoss,
+		Cluster:    cluster,
+		Screen:     screen,
 	}
-	if !c.Yes && !c.Undo && c.Server == "" { // it only reads
-		return c.migrateOrUndo(ctx, in)
+
+	// Even a dry run writes with --server: it keeps a copy of the log beside the data directory.
+	dryRun := !c.Yes && !c.Undo
+	onlyReads := dryRun && c.Server == ""
+	if onlyReads {
+		return c.migrateOrUndo(ctx, job)
 	}
+
+	// The reservation keeps a second command from removing or completing the unfinished files of this one.
+	var result cli.Result
 	err = migrate.Reserve(c.DataDir, func() (err error) {
-		if result, err = c.migrateOrUndo(ctx, in); err != nil || !c.Yes && !c.Undo {
-			return err
+		result, err = c.migrateOrUndo(ctx, job)
+		if err != nil || dryRun {
+			return err // The copy stays, and the next run continues it.
 		}
 		return migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
 	})
 	return result, err
 }
 
+// dirs returns all old directories that the arguments name.
 func (c *In) dirs() []string {
 	if c.Dir == "" {
 		return nil
@@ -67,38 +91,64 @@ func (c *In) dirs() []string {
 	return append([]string{c.Dir}, c.Others...)
 }
 
-func (c *In) migrateOrUndo(ctx context.Context, in *byhand.In) (cli.Result, error) {
-	if c.Undo { // unless the new side has ever led
-		if err := migrate.Undo(in.Dirs, c.DataDir); err != nil {
+// migrateOrUndo does what the flags ask for, and returns the result that fits how far it has come.
+func (c *In) migrateOrUndo(ctx context.Context, job *byhand.In) (cli.Result, error) {
+	// Undo refuses once a node has started on the new directory, since brokers can then know records that the old
+	// ones lack.
+	if c.Undo {
+		if err := migrate.Undo(job.Dirs, c.DataDir); err != nil {
 			return nil, datadir.WithStopAdvice(err)
 		}
-		return startable{in.Dirs, "The old controller can start on %s again."}, nil
+		return startable{Dirs: job.Dirs, format: "The old controller can start on %s again."}, nil
 	}
-	o, err := in.Run(ctx)
+
+	outcome, err := job.Run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if o.Copy != "" {
-		return prepared{o.Copy, o.Committed}, nil
-	}
-	done := continued{c.DataDir, *in.NodeID, in.Advertise, nil, o.Lossy, o.Warning, o.Logs}
-	compared := comparison{others: "brokers"}
-	for _, old := range o.Logs {
-		done.Sealed, compared.Logs = append(done.Sealed, old.Dir()), append(compared.Logs, byhand.EndOf(old))
-		if !old.Follows() {
-			compared.others = "controllers"
-		}
+	oldControllersRun := outcome.Copy != ""
+	if oldControllersRun {
+		return prepared{Copy: outcome.Copy, End: outcome.Committed}, nil
 	}
 	if !c.Yes {
-		return compared, nil
+		return compareLogs(outcome.Logs), nil
 	}
-	return done, nil
+
+	// Run has filled in the id and the address, if the flags had none.
+	result := continued{
+		DataDir: c.DataDir,
+		NodeID:  *job.NodeID,
+		Addr:    job.Advertise,
+		Lossy:   outcome.Lossy,
+		Warning: outcome.Warning,
+		logs:    outcome.Logs,
+	}
+	for _, old := range outcome.Logs {
+		result.Sealed = append(result.Sealed, old.Dir())
+	}
+	return result, nil
+}
+
+// compareLogs returns the result of a dry run. The operator is to compare the logs with those of the other controllers,
+// or with those of the other brokers if all of them are copies that brokers keep.
+func compareLogs(logs []*migrate.Apache) comparison {
+	result := comparison{others: "brokers"}
+	for _, old := range logs {
+		result.Logs = append(result.Logs, byhand.EndOf(old))
+		isOfBroker := old.Follows()
+		if !isOfBroker {
+			result.others = "controllers"
+		}
+	}
+	return result
 }
 
 // prepared is the result of In while the old controllers run, without --yes.
 type prepared struct {
+	// Copy is the directory that has the copy of their log.
 	Copy string `json:"copy"`
-	End  int64  `json:"endOffset"`
+	// End is the offset up to which the copy has that log.
+	End int64 `json:"endOffset"`
 }
 
 func (p prepared) Text(w io.Writer) {
@@ -108,32 +158,40 @@ func (p prepared) Text(w io.Writer) {
 
 // continued is the result of In with --yes.
 type continued struct {
-	DataDir string   `json:"dataDir"`
-	NodeID  int32    `json:"nodeId"`
-	Addr    string   `json:"address"`
-	Sealed  []string `json:"sealed"`
-	Lossy   bool     `json:"mayLackChanges"`
-	Warning string   `json:"warning"`
+	DataDir string `json:"dataDir"`
+	NodeID  int32  `json:"nodeId"`
+	Addr    string `json:"address"`
+	// Sealed has the old directories.
+	Sealed []string `json:"sealed"`
+	// Lossy says that acknowledged changes may be missing.
+	Lossy bool `json:"mayLackChanges"`
+	// Warning is a text for the operator, which may be empty.
+	Warning string `json:"warning"`
 
+	// logs has the logs in the old directories.
 	logs []*migrate.Apache
 }
 
-// endsWithRetirement reports whether a log ends with a take-over from combined nodes that has not finished.
+// endsWithRetirement reports whether a log ends with a take-over from combined nodes that has not finished. Those nodes
+// are broker and controller in one process. The retirement is the record that makes a node of YAKt the only voter.
 func endsWithRetirement(old *migrate.Apache) bool {
-	var e election.Electorate
-	for b, err := range old.Batches() {
+	// The migration has replayed the log without an error, so errors are not expected here.
+	var electorate election.Electorate
+	for batch, err := range old.Batches() {
 		if err == nil {
-			_ = e.ApplyBatch(b) // the log has been replayed
+			_ = electorate.ApplyBatch(batch)
 		}
 	}
-	return e.Successor != nil
+	return electorate.Successor != nil
 }
 
 func (c continued) Text(w io.Writer) {
+	// The text below ends this sentence.
 	fmt.Fprintf(w, "\n%s continues the log", c.DataDir)
 	for _, old := range c.logs {
 		fmt.Fprintf(w, ", and %s is sealed", old.Dir())
 	}
+
 	if slices.ContainsFunc(c.logs, endsWithRetirement) {
 		fmt.Fprintln(w, ".\nThis log has retired combined nodes. Start YAKt's nodes as before, with --take-over, and seal nothing else.")
 		return
@@ -145,8 +203,11 @@ On each of the other controllers:
   yakt migrate seal OLD-DIR
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
 `, c.NodeID, query.ShellWord(c.Addr), query.ShellWord(c.DataDir))
+
+	// The directory of a broker has been sealed like the others, but the broker has to start on it again.
 	for _, old := range c.logs {
-		if old.Follows() {
+		isOfBroker := old.Follows()
+		if isOfBroker {
 			fmt.Fprintf(w, "Once the node runs, let the broker start again:\n  %s\n",
 				query.Command("migrate seal", []string{old.Dir()}, "--undo"))
 		}

@@ -2,6 +2,8 @@
 // docs/migration.md leads to the procedures, and the packages in cmd/internal/migration do the work.
 package migration
 
+// This file lists the commands below `yakt migrate`, and has the results that several of them share.
+
 import (
 	"fmt"
 	"io"
@@ -10,7 +12,7 @@ import (
 	"yakt/cmd/internal/migration/byhand"
 )
 
-// Commands groups them below `yakt migrate`.
+// Commands groups the commands below `yakt migrate`.
 type Commands struct {
 	Check    Check    `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
 	Status   Status   `cmd:"" help:"Show each controller of a migration, the brokers that follow, and the next step."`
@@ -21,11 +23,13 @@ type Commands struct {
 	Seal     Seal     `cmd:"" help:"Prevent an old controller from starting again on its directory."`
 }
 
-// comparison is the result of In and Out without --yes.
+// comparison is the result of In and Out without --yes. It tells the operator how to find the newest of the stopped
+// nodes' logs. Any other one may lack committed changes.
 type comparison struct {
 	Logs []byhand.LogEnd `json:"logs"`
 
-	others string // the kind of nodes to compare with
+	// others names the kind of nodes to compare with: "controllers" or "brokers".
+	others string
 }
 
 // Text leaves out the logs, because the command has shown each one when it had read it.
@@ -40,7 +44,8 @@ with the highest epoch, and among equals the highest end. There, add --yes.
 type startable struct {
 	Dirs []string `json:"dirs"`
 
-	format string // with one verb, for the directories
+	// format is the sentence for people. It has one verb, for the directories.
+	format string
 }
 
 func (s startable) Text(w io.Writer) { fmt.Fprintf(w, s.format+"\n", strings.Join(s.Dirs, ", ")) }

@@ -1,5 +1,9 @@
 package migration
 
+// This file has `yakt migrate out`, the hand-back: Apache's controllers continue the metadata log of YAKt's. At most one
+// of the two sides may be able to start. So the command seals YAKt's directory, with a marker because of which no
+// node starts on it. Package migrate has the steps on disk.
+
 import (
 	"context"
 	"errors"
@@ -37,20 +41,19 @@ type Out struct {
 
 // Run implements cli.Command.
 func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	switch {
-	case c.Server != "":
+	if c.Server != "" {
 		return c.handBack(ctx, screen)
-	case c.Dir == "":
+	}
+	if c.Dir == "" {
 		return nil, errors.New("name a running controller with --server, or the directory of a stopped one")
-	case c.To == "":
+	}
+	if c.To == "" {
 		return nil, errors.New("--to is missing; add a new directory for the folders of Apache's controllers")
 	}
 	if c.Undo {
-		if err := migrate.Reserve(c.To, func() error { return migrate.UndoOut(c.Dir, c.To) }); err != nil {
-			return nil, datadir.WithStopAdvice(err)
-		}
-		return startable{[]string{c.Dir}, "The node can start on %s again."}, nil
+		return c.undo()
 	}
+
 	controllers, err := parseControllers(c.Controllers)
 	if err != nil {
 		return nil, err
@@ -58,28 +61,77 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if !c.Yes {
 		return c.report(screen)
 	}
+	return c.writeFolders(controllers, screen)
+}
+
+// undo removes the folders in --to, and lets the node start again. UndoOut refuses that once a controller has started on
+// one of them, since brokers can then know records that the node lacks.
+func (c *Out) undo() (cli.Result, error) {
+	err := migrate.Reserve(c.To, func() error { return migrate.UndoOut(c.Dir, c.To) })
+	if err != nil {
+		return nil, datadir.WithStopAdvice(err)
+	}
+	return startable{Dirs: []string{c.Dir}, format: "The node can start on %s again."}, nil
+}
+
+// report is the dry run. It prints where the node's log ends, and what Apache's controllers will treat differently.
+func (c *Out) report(screen io.Writer) (cli.Result, error) {
+	stopped, err := datadir.OpenStopped(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+
+	end := byhand.LogEnd{
+		NodeID:  stopped.Self().NodeID,
+		Cluster: stopped.ClusterID(),
+		Epoch:   stopped.Epoch(),
+		End:     stopped.EndOffset(),
+	}
+	fmt.Fprintln(screen, end)
+
+	// Apache's controllers may read a log that YAKt cannot replay. img is then nil, and the warning covers that.
+	img, _ := datadir.ReplayLog(stopped, nil)
+	fmt.Fprint(screen, byhand.Warning(img))
+
+	result := comparison{Logs: []byhand.LogEnd{end}, others: "controllers"}
+	return result, stopped.Close()
+}
+
+// writeFolders writes a folder with the log for each of Apache's controllers, and seals the directory of the node.
+func (c *Out) writeFolders(controllers []migrate.Controller, screen io.Writer) (cli.Result, error) {
 	steps := progress.New(screen)
+
+	// A quorum that still runs can commit changes that this log lacks. CheckOut refuses that without --accept-loss.
 	warning, err := byhand.CheckOut(c.Dir, c.AcceptLoss, screen)
 	if err != nil {
 		return nil, err
 	}
-	copied := func(folder string, offset int64) { steps.Show("folder %s: copied up to offset %d", folder, offset) }
-	err = migrate.Reserve(c.To, func() error { return migrate.Out(c.Dir, c.To, c.ListenerName, controllers, copied) })
+
+	// The reservation keeps a second command from removing or completing the unfinished files of this one.
+	showProgress := func(folder string, offset int64) { steps.Show("folder %s: copied up to offset %d", folder, offset) }
+	err = migrate.Reserve(c.To, func() error {
+		return migrate.Out(c.Dir, c.To, c.ListenerName, controllers, showProgress)
+	})
 	if err != nil {
 		return nil, datadir.WithStopAdvice(err)
 	}
-	done := handedBack{Sealed: c.Dir, Warning: warning}
-	for _, to := range controllers {
-		done.Folders = append(done.Folders, filepath.Join(c.To, strconv.Itoa(int(to.ID))))
+
+	result := handedBack{Sealed: c.Dir, Warning: warning}
+	for _, controller := range controllers {
+		folder := filepath.Join(c.To, strconv.Itoa(int(controller.ID)))
+		result.Folders = append(result.Folders, folder)
 	}
-	return done, nil
+	return result, nil
 }
 
-// handedBack is the result of Out with --yes.
+// handedBack is the result of Out with a directory and --yes.
 type handedBack struct {
-	Sealed  string   `json:"sealed"`
+	// Sealed is the data directory of YAKt's node.
+	Sealed string `json:"sealed"`
+	// Folders has the new log directory of each of Apache's controllers.
 	Folders []string `json:"folders"`
-	Warning string   `json:"warning"`
+	// Warning says what the log may lack, and what Apache's controllers will treat differently. It may be empty.
+	Warning string `json:"warning"`
 }
 
 func (h handedBack) Text(w io.Writer) {
@@ -88,34 +140,26 @@ func (h handedBack) Text(w io.Writer) {
 		h.Sealed, strings.Join(h.Folders, "\n  "), h.Warning)
 }
 
-func (c *Out) report(screen io.Writer) (cli.Result, error) {
-	s, err := datadir.OpenStopped(c.Dir)
-	if err != nil {
-		return nil, err
-	}
-	end := byhand.LogEnd{NodeID: s.Self().NodeID, Cluster: s.ClusterID(), Epoch: s.Epoch(), End: s.EndOffset()}
-	fmt.Fprintln(screen, end)
-	img, _ := datadir.ReplayLog(s, nil) // the warning covers a failure
-	fmt.Fprint(screen, byhand.Warning(img))
-	return comparison{[]byhand.LogEnd{end}, "controllers"}, s.Close()
-}
-
 // parseControllers reads a list such as 1@10.0.0.1:9093,2@10.0.0.2:9093.
-func parseControllers(list string) (all []migrate.Controller, err error) {
+func parseControllers(list string) ([]migrate.Controller, error) {
+	var all []migrate.Controller
 	for _, entry := range config.List(list) {
-		p, err := config.ParsePeer(entry, "@")
+		peer, err := config.ParsePeer(entry, "@")
 		if err != nil {
 			return nil, err
 		}
-		host, port, err := config.SplitAddr(p.Addr)
+		host, port, err := config.SplitAddr(peer.Addr)
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(all, func(c migrate.Controller) bool { return c.ID == p.NodeID }) {
-			return nil, fmt.Errorf("-c has two controllers with the id %d", p.NodeID)
+
+		repeated := slices.ContainsFunc(all, func(c migrate.Controller) bool { return c.ID == peer.NodeID })
+		if repeated {
+			return nil, fmt.Errorf("-c has two controllers with the id %d", peer.NodeID)
 		}
-		all = append(all, migrate.Controller{ID: p.NodeID, Host: host, Port: port})
+		all = append(all, migrate.Controller{ID: peer.NodeID, Host: host, Port: port})
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("-c is empty; add the controllers as ID@HOST:PORT")
 	}

@@ -13,7 +13,9 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// Seal seals the directories of the controllers whose log is not continued.
+// Seal is `yakt migrate seal`, for the directories of the controllers whose log is not continued. A seal is a marker
+// because of which no controller starts on a directory; the log stays there. Without it, old controllers could start
+// again and elect a leader of their own beside the new ones.
 type Seal struct {
 	Dirs []string `arg:"" name:"dir" help:"Directories of stopped controllers, with meta.properties in them."`
 	Undo bool     `help:"Let the controllers start again. Only use this if the new side has never started."`
@@ -22,37 +24,53 @@ type Seal struct {
 
 // Run implements cli.Command. After an error, the result has the directories before it.
 func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
-	change, done := migrate.Seal, seals{}
-	if c.Undo {
-		change = takeover.GiveBack
-	}
+	done := seals{}
 	for _, dir := range c.Dirs {
-		if err := change(dir); err != nil {
+		if err := c.sealOrUndo(dir); err != nil {
 			return done, datadir.WithStopAdvice(err)
 		}
+
 		_, err := os.Stat(filepath.Join(dir, datadir.MetadataDir))
-		done = append(done, seal{Dir: dir, Sealed: !c.Undo, HasLog: !os.IsNotExist(err)})
+		hasLog := !os.IsNotExist(err)
+		done = append(done, seal{Dir: dir, Sealed: !c.Undo, HasLog: hasLog})
 	}
 	return done, nil
 }
 
+// sealOrUndo seals one directory, or with --undo removes its seal. GiveBack refuses that if a take-over has come too far.
+func (c *Seal) sealOrUndo(dir string) error {
+	if c.Undo {
+		return takeover.GiveBack(dir)
+	}
+	return migrate.Seal(dir)
+}
+
+// seals is the result of Seal.
 type seals []seal
 
+// seal is the state of one directory after the command.
 type seal struct {
 	Dir    string `json:"dir"`
 	Sealed bool   `json:"sealed"`
-	HasLog bool   `json:"hasMetadataLog"`
+	// HasLog says that the metadata log is in this directory. A node of Kafka can have several directories, and only the
+	// seal of that one keeps it from starting.
+	HasLog bool `json:"hasMetadataLog"`
 }
 
 func (all seals) Text(w io.Writer) {
 	for _, s := range all {
-		state := "sealed; no controller starts on it"
-		if !s.Sealed {
-			state = "a controller can start on it again"
-		} else if !s.HasLog {
-			state = "sealed, but it has no metadata log, so Kafka can start without it; " +
-				"seal metadata.log.dir, or else the first of log.dirs"
-		}
-		fmt.Fprintf(w, "%s: %s\n", s.Dir, state)
+		fmt.Fprintf(w, "%s: %s\n", s.Dir, s.state())
 	}
+}
+
+// state says whether a controller can start on the directory.
+func (s seal) state() string {
+	switch {
+	case !s.Sealed:
+		return "a controller can start on it again"
+	case !s.HasLog:
+		return "sealed, but it has no metadata log, so Kafka can start without it; " +
+			"seal metadata.log.dir, or else the first of log.dirs"
+	}
+	return "sealed; no controller starts on it"
 }

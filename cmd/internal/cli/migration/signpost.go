@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,10 @@ import (
 	"yakt/cmd/internal/migration/signpost"
 )
 
-// Signpost is `yakt signpost`. Its client flags are for the new controllers.
+// Signpost is `yakt signpost`. After a migration to new addresses, the brokers still have the old ones in their files. A
+// signpost runs at such an address, and only tells them where the active controller is.
+//
+// It is a server for the brokers, with the TLS and SASL of --config. Its client flags are for the new controllers.
 type Signpost struct {
 	Addr   string `short:"a" required:"" placeholder:"OLD-HOST:PORT" help:"Address of the old controller."`
 	To     string `placeholder:"HOST:PORT,…" help:"Addresses of the new controllers."`
@@ -30,41 +32,52 @@ func (c *Signpost) Serve(ctx context.Context, logger *slog.Logger, stdout io.Wri
 	if _, _, err := config.SplitListener(c.Addr); err != nil {
 		return fmt.Errorf("-a: %w", err)
 	}
-	// Brokers use the first listener.
-	s, err := config.LoadListener(config.Flags{Config: c.Config, Sources: c.Sources}, c.Addr)
+
+	// Of the old controller's listeners, brokers use the first one.
+	settings, err := config.LoadListener(config.Flags{Config: c.Config, Sources: c.Sources}, c.Addr)
 	if err != nil {
 		return err
 	}
-	for _, warning := range s.Values.Warnings {
+	for _, warning := range settings.Values.Warnings {
 		logger.Warn("doubtful setting", "reason", warning)
 	}
-	to, err := c.newControllers()
+
+	// --to and --server mean the same, and the client only reads the latter.
+	if c.To != "" {
+		c.Server = c.To
+	}
+	if err := c.checkNewControllers(); err != nil {
+		return err
+	}
+	cluster, err := c.Client()
 	if err != nil {
 		return err
 	}
-	return signpost.Serve(ctx, s, to, logger, func(addr string) {
+
+	printNextSteps := func(addr string) {
 		fmt.Fprintf(stdout, "This signpost at %s redirects brokers to the new controllers.\n"+
 			"Put the new addresses into the properties files of all brokers:\n"+
 			"  controller.quorum.bootstrap.servers=%s\n"+
 			"Once each broker has restarted with that, stop the signpost.\n", addr, c.Server)
-	})
+	}
+	return signpost.Serve(ctx, settings, cluster, logger, printNextSteps)
 }
 
-// newControllers returns the client for the new controllers.
-func (c *Signpost) newControllers() (*client.Client, error) {
-	c.Server = cmp.Or(c.To, c.Server)
+// checkNewControllers checks the addresses to which the signpost redirects brokers.
+func (c *Signpost) checkNewControllers() error {
 	addrs := config.List(c.Server)
+	if len(addrs) == 0 {
+		return errors.New("--to is empty; add the addresses of the new controllers as HOST:PORT")
+	}
+
 	for _, addr := range addrs {
 		if _, _, err := config.SplitAddr(addr); err != nil {
-			return nil, fmt.Errorf("--to: %w", err)
+			return fmt.Errorf("--to: %w", err)
 		}
 		if config.SameAddr(addr, c.Addr) {
-			return nil, fmt.Errorf("--to has %s, the address of the signpost itself; "+
+			return fmt.Errorf("--to has %s, the address of the signpost itself; "+
 				"a controller there redirects brokers without help", addr)
 		}
 	}
-	if len(addrs) == 0 {
-		return nil, errors.New("--to is empty; add the addresses of the new controllers as HOST:PORT")
-	}
-	return c.Client()
+	return nil
 }

@@ -13,7 +13,8 @@ import (
 	"yakt/cmd/internal/migration/survey"
 )
 
-// Status shows how far a migration has come, in either direction.
+// Status is `yakt migrate status`, which shows how far a migration has come, in either direction. Package survey asks all
+// controllers, Apache's and YAKt's, and decides on the next step. This file prints its report.
 type Status struct {
 	client.Flags `set:"server_help=Controllers of either kind; one that answers is enough."`
 	cli.Format
@@ -25,55 +26,78 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	r, err := survey.Take(ctx, cluster, screen)
+	report, err := survey.Take(ctx, cluster, screen)
 	if err != nil {
 		return nil, err
 	}
-	return surveyResult{r}, nil
+	return surveyResult{report}, nil
 }
 
 // surveyResult is the result of Status.
 type surveyResult struct{ *survey.Report }
 
 func (r surveyResult) Text(w io.Writer) {
+	r.printControllers(w)
+	r.printFollowers(w)
+	r.printPlainBrokerSettings(w)
+	fmt.Fprintf(w, "Next: %s\n", r.Next)
+}
+
+// printControllers prints a table that says what runs at the address of each controller.
+func (r surveyResult) printControllers(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS")
 	for _, c := range r.Controllers {
-		id, runs := "?", string(c.Runs)
+		id := "?"
 		if c.NodeID >= 0 {
 			id = strconv.Itoa(int(c.NodeID))
 		}
+
+		runs := string(c.Runs)
 		if c.Combined {
 			runs += ", combined"
 		}
 		if c.Leads {
 			runs += ", active"
 		}
-		if r.Active == c.Runs && !c.Votes {
+		// A missing vote is only worth a remark for the kind of controller that runs the cluster now.
+		isOfActiveKind := c.Runs == r.Active
+		if isOfActiveKind && !c.Votes {
 			runs += ", does not vote"
 		}
 		if c.Detail != "" {
 			runs += ": " + c.Detail
 		}
+
 		fmt.Fprintf(table, "%s\t%s\t%s\n", id, escape.Text(c.Address), escape.Text(runs))
 	}
 	table.Flush()
+}
+
+// printFollowers prints the brokers that follow the active controller, or that no controller is active.
+func (r surveyResult) printFollowers(w io.Writer) {
 	if r.Active == "" {
 		fmt.Fprintln(w, "\nNo controller is active, so topics and configs cannot change.")
-	} else {
-		var ids []string
-		for _, id := range r.Followed {
-			ids = append(ids, strconv.Itoa(int(id)))
-		}
-		fmt.Fprintf(w, "\nBrokers that follow %s: %s\n", r.Active, cli.List(ids))
+		return
 	}
+
+	var ids []string
+	for _, id := range r.Followed {
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	fmt.Fprintf(w, "\nBrokers that follow %s: %s\n", r.Active, cli.List(ids))
+}
+
+// printPlainBrokerSettings prints the properties with which a combined node, which is broker and controller in one
+// process, becomes a broker only.
+func (r surveyResult) printPlainBrokerSettings(w io.Writer) {
 	for _, c := range r.Controllers {
-		if len(c.PlainBroker) > 0 {
-			fmt.Fprintf(w, "\nThese lines make node %d a plain broker:\n", c.NodeID)
-			for _, line := range c.PlainBroker {
-				fmt.Fprintln(w, "   ", escape.Text(line))
-			}
+		if len(c.PlainBroker) == 0 {
+			continue
+		}
+		fmt.Fprintf(w, "\nThese lines make node %d a plain broker:\n", c.NodeID)
+		for _, line := range c.PlainBroker {
+			fmt.Fprintln(w, "   ", escape.Text(line))
 		}
 	}
-	fmt.Fprintf(w, "Next: %s\n", r.Next)
 }

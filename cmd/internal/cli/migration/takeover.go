@@ -1,5 +1,10 @@
 package migration
 
+// This file has `yakt migrate take-over`, for clusters of combined nodes, which are broker and controller in one process.
+// YAKt's nodes wait beside them and follow their log. On this command one of them wins an election among Apache's
+// voters and retires them, so that no broker has to restart (docs/decisions/0035). That node does the checks and the
+// work, in package combined. The command only asks it, waits, and prints the outcome.
+
 import (
 	"context"
 	"errors"
@@ -29,55 +34,85 @@ func (c *TakeOver) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	question := combined.Check
 	if c.Yes {
 		question = combined.Commit
 	}
 	addr, plan, err := combined.Ask(ctx, cluster, question)
-	switch {
-	case err != nil:
-		return nil, err
-	case plan != nil && !plan.Ready:
-		return checkedTakeOver{plan}, errors.New("YAKt cannot take over yet; nothing has changed")
-	case plan != nil && !c.Yes:
-		return checkedTakeOver{plan}, nil
-	}
-	q, err := combined.Await(ctx, cluster, addr)
 	if err != nil {
 		return nil, err
 	}
-	return takenOver{Cluster: q.Cluster, Leader: q.Leader, Epoch: q.Epoch}, nil
+
+	// There is no plan if YAKt has taken over already. The command then reports that, with or without --yes.
+	if plan != nil {
+		if !plan.Ready {
+			return checkedTakeOver{plan}, errors.New("YAKt cannot take over yet; nothing has changed")
+		}
+		if !c.Yes {
+			return checkedTakeOver{plan}, nil
+		}
+	}
+
+	quorum, err := combined.Await(ctx, cluster, addr)
+	if err != nil {
+		return nil, err
+	}
+	return takenOver{Cluster: quorum.Cluster, Leader: quorum.Leader, Epoch: quorum.Epoch}, nil
 }
 
-// checkedTakeOver is the result of TakeOver if nothing has changed.
+// checkedTakeOver is the result of TakeOver if nothing has changed. In its plan, Voters has the combined nodes, and Nodes
+// has YAKt's.
 type checkedTakeOver struct{ *combined.Plan }
 
 func (r checkedTakeOver) Text(w io.Writer) {
-	remarks := slices.Clone(r.Problems)
+	var nodeProblems []string
 	if len(r.Nodes) > 0 {
-		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "NODE\tADDRESS\tRUNS\tSTATE")
-		for i, n := range slices.Concat(r.Voters, r.Nodes) {
-			runs, state := "YAKt, waiting", "ready"
-			if i < len(r.Voters) {
-				runs = "Apache, combined"
-			}
-			if n.Problem != "" {
-				state, remarks = "not ready", append(remarks, fmt.Sprintf("node %d: %s", n.ID, n.Problem))
-			}
-			fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", n.ID, escape.Text(n.Address), runs, state)
-		}
-		table.Flush()
-		fmt.Fprintln(w)
+		r.printTable(w)
+		nodeProblems = r.nodeProblems()
 	}
-	for _, text := range slices.Concat(remarks, r.Notes) {
+	for _, text := range slices.Concat(r.Problems, nodeProblems, r.Notes) {
 		fmt.Fprintf(w, "%s\n\n", escape.Text(text))
 	}
-	if r.Ready {
-		fmt.Fprintf(w, "READY. Nothing has changed. With --yes, node %d takes over, and changes wait for a few seconds.\n", r.Nodes[0].ID)
-	} else {
+
+	if !r.Ready {
 		fmt.Fprintln(w, "NOT READY.")
+		return
 	}
+	candidate := r.Nodes[0] // The node that was asked comes first.
+	fmt.Fprintf(w, "READY. Nothing has changed. With --yes, node %d takes over, and changes wait for a few seconds.\n", candidate.ID)
+}
+
+// printTable prints whether each node of either kind is ready.
+func (r checkedTakeOver) printTable(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS\tSTATE")
+	printRows(table, r.Voters, "Apache, combined")
+	printRows(table, r.Nodes, "YAKt, waiting")
+	table.Flush()
+	fmt.Fprintln(w)
+}
+
+// printRows prints the rows of the table for nodes that all run the same program.
+func printRows(table io.Writer, nodes []combined.Row, runs string) {
+	for _, n := range nodes {
+		state := "ready"
+		if n.Problem != "" {
+			state = "not ready"
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", n.ID, escape.Text(n.Address), runs, state)
+	}
+}
+
+// nodeProblems returns the reason for each node that is not ready, in the order of the table.
+func (r checkedTakeOver) nodeProblems() []string {
+	var problems []string
+	for _, n := range slices.Concat(r.Voters, r.Nodes) {
+		if n.Problem != "" {
+			problems = append(problems, fmt.Sprintf("node %d: %s", n.ID, n.Problem))
+		}
+	}
+	return problems
 }
 
 // takenOver is the result of TakeOver once YAKt's quorum serves.
