@@ -3,6 +3,13 @@
 // start, and names the remedy for an error of the disk.
 package datadir
 
+// This file looks at a data directory before a node starts on it. YAKt needs no format: a node takes a directory without
+// an identity (meta.properties) for a new one. So each directory that only looks new, or that belongs to Apache Kafka,
+// must be recognized here, before anything is written.
+//
+// A directory is sealed if a migration has given its log to other controllers. Its meta.properties then has another
+// name, store.SealedFile, and a marker in its place keeps any controller from starting.
+
 import (
 	"errors"
 	"fmt"
@@ -18,49 +25,73 @@ import (
 	"yakt/records"
 )
 
+const (
+	// splitFolder exists while a migration or a restore moves its finished files up into the data directory.
+	splitFolder = ".yakt-whole"
+	// ownIdentityPrefix is how YAKt begins meta.properties. Kafka begins it differently, because Java adds the date.
+	ownIdentityPrefix = "#\nversion=1\n"
+)
+
 // Inspect reports whether a data directory is empty. It changes nothing, and refuses a
 // directory that a start would harm or take for a new one.
 func Inspect(dir string) (isNew bool, err error) {
-	d, err := listDataDir(dir)
+	listing, err := listDataDir(dir)
 	if err != nil {
 		return false, fmt.Errorf("cannot read the data directory: %w", err)
 	}
-	hasIdentity := d.has(store.MetaFile) || d.has(store.SealedFile)
-	switch {
-	case d.belongsToApache():
+	if listing.belongsToApache() {
 		return false, apacheDirError(dir)
-	case d.has(store.MetaFile) && !d.has(store.DatabaseDir): // a node creates that folder first
+	}
+
+	// A node creates the folder of its database before its identity. So this node has had a log, and must not start with
+	// an empty one under the same identity.
+	if listing.has(store.MetaFile) && !listing.has(store.DatabaseDir) {
 		return false, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Put that folder back. "+
 			"If it is lost: %s", dir, store.MetaFile, store.DatabaseDir, store.DamageAdvice)
-	case !hasIdentity && Exists(migrate.Unfinished(dir)), !hasIdentity && d.has(".yakt-whole"):
-		return false, fmt.Errorf("`yakt migrate` or `yakt restore` has not finished %s; repeat that command, "+
-			"or choose another directory with -d", dir)
+	}
+
+	// A migration or a restore puts the identity in place last. Until then its directory would pass for a new one.
+	hasIdentity := listing.has(store.MetaFile) || listing.has(store.SealedFile)
+	if !hasIdentity {
+		unfinished := Exists(migrate.Unfinished(dir)) || listing.has(splitFolder)
+		if unfinished {
+			return false, fmt.Errorf("`yakt migrate` or `yakt restore` has not finished %s; repeat that command, "+
+				"or choose another directory with -d", dir)
+		}
 	}
 	return !hasIdentity, checkAccess(dir)
 }
 
 // dirListing is what a start can learn of a directory without a lock.
 type dirListing struct {
-	names    []string
-	metadata []string // the names in MetadataDir
-	identity string   // meta.properties; the original one if the directory is sealed
+	// names has the names of the directory's entries.
+	names []string
+	// metadata has the names of the entries in its folder MetadataDir.
+	metadata []string
+	// identity is the text of meta.properties, or of the original one if the directory is sealed. It is empty without one.
+	identity string
 }
 
-func listDataDir(dir string) (d dirListing, err error) {
-	if d.names, err = listNames(dir); err != nil {
-		return d, err
+// listDataDir reads the listing of a directory. That of a directory that does not exist is empty.
+func listDataDir(dir string) (listing dirListing, err error) {
+	listing.names, err = listNames(dir)
+	if err != nil {
+		return listing, err
 	}
-	if d.metadata, err = listNames(filepath.Join(dir, MetadataDir)); err != nil {
-		return d, err
+	listing.metadata, err = listNames(filepath.Join(dir, MetadataDir))
+	if err != nil {
+		return listing, err
 	}
+
+	// The sealed file comes first, because meta.properties beside it is only the marker.
 	for _, name := range []string{store.SealedFile, store.MetaFile} {
-		if d.has(name) {
+		if listing.has(name) {
 			text, err := os.ReadFile(filepath.Join(dir, name))
-			d.identity = string(text)
-			return d, err
+			listing.identity = string(text)
+			return listing, err
 		}
 	}
-	return d, nil
+	return listing, nil
 }
 
 func (d dirListing) has(name string) bool { return slices.Contains(d.names, name) }
@@ -71,28 +102,46 @@ func (d dirListing) has(name string) bool { return slices.Contains(d.names, name
 // Which files there are depends on the release and the role. After a format, meta.properties can be
 // the only one.
 func (d dirListing) belongsToApache() bool {
-	onlyKafkas := func(name string) bool { return name == "quorum-state" || strings.HasSuffix(name, ".log") }
-	if d.has("bootstrap.checkpoint") || d.has("recovery-point-offset-checkpoint") ||
-		slices.ContainsFunc(d.metadata, onlyKafkas) {
+	if d.hasFileOnlyKafkaWrites() {
 		return true
 	}
-	formatted := slices.Contains(d.metadata, records.SnapshotID{}.FileName())
-	foreign := d.identity != "" && !strings.HasPrefix(d.identity, "#\nversion=1\n") // Java adds the date
-	if d.has(store.DatabaseDir) {                                                   // of a mistaken start, or of a migration, which copies that checkpoint
-		return formatted && foreign
+
+	// Some releases of the format tool write a checkpoint at offset 0.
+	hasFormatCheckpoint := slices.Contains(d.metadata, records.SnapshotID{}.FileName())
+	hasKafkaIdentity := d.identity != "" && !strings.HasPrefix(d.identity, ownIdentityPrefix)
+
+	// YAKt's database settles nothing, since a mistaken start may have left it in a directory of Kafka. But beside it, one
+	// sign is not enough: a migration copies that checkpoint, and a node may have begun on a formatted meta.properties.
+	if d.has(store.DatabaseDir) {
+		return hasFormatCheckpoint && hasKafkaIdentity
 	}
-	return formatted || foreign
+	return hasFormatCheckpoint || hasKafkaIdentity
 }
 
+// hasFileOnlyKafkaWrites reports whether the directory has a file that never occurs in a data directory of YAKt.
+func (d dirListing) hasFileOnlyKafkaWrites() bool {
+	if d.has("bootstrap.checkpoint") || d.has("recovery-point-offset-checkpoint") {
+		return true
+	}
+	// YAKt keeps its vote and its log in the database, and only snapshots in MetadataDir.
+	return slices.ContainsFunc(d.metadata, func(name string) bool {
+		return name == "quorum-state" || strings.HasSuffix(name, ".log")
+	})
+}
+
+// apacheDirError refuses a directory of Apache Kafka, with the advice that fits how far a migration has come there.
 func apacheDirError(dir string) error {
 	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote) {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it; "+
 			"start this node with --take-over again", dir)
 	}
-	if to := migrate.MovedTo(dir); to != "" {
+
+	movedTo := migrate.MovedTo(dir)
+	if movedTo != "" {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed it and "+
-			"moved its log to %s; name that directory with -d", dir, to)
+			"moved its log to %s; name that directory with -d", dir, movedTo)
 	}
+
 	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To migrate its cluster, add --take-over "+
 		"(YAKT_TAKE_OVER=true); see docs/migration.md. To start a new cluster, choose an empty "+
 		"directory with -d (log.dirs); YAKt needs no format", dir)
@@ -101,26 +150,40 @@ func apacheDirError(dir string) error {
 // checkAccess finds the files that this user cannot use, before the database changes any.
 func checkAccess(dir string) error {
 	for _, folder := range []string{store.DatabaseDir, MetadataDir} {
-		folder = filepath.Join(dir, folder)
-		names, err := listNames(folder)
-		if err == nil {
-			err = checkWritable(folder)
-		}
-		for _, name := range names {
-			_, isSnapshot := records.ParseSnapshotFileName(name)
-			// Closing LOCK would release a lock of this process.
-			if err == nil && (isSnapshot || filepath.Base(folder) == store.DatabaseDir && name != "LOCK") {
-				err = checkReadable(filepath.Join(folder, name))
-			}
-		}
-		if err != nil {
+		if err := checkFolder(dir, folder); err != nil {
 			return fmt.Errorf("cannot use the data directory: %w", err)
 		}
 	}
 	return nil
 }
 
-// checkReadable accepts a missing file, which a running node may just have removed.
+// checkFolder checks that this user can create files in a folder of a data directory, and read those that a node needs.
+func checkFolder(dir, folder string) error {
+	path := filepath.Join(dir, folder)
+	names, err := listNames(path)
+	if err != nil {
+		return err
+	}
+	if err := checkWritable(path); err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		_, isSnapshot := records.ParseSnapshotFileName(name)
+		// The database's file LOCK is not opened, because closing it would release a lock that this process has on it.
+		isDatabaseFile := folder == store.DatabaseDir && name != "LOCK"
+		if !isSnapshot && !isDatabaseFile {
+			continue
+		}
+		if err := checkReadable(filepath.Join(path, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkReadable checks that this user can open a file. It accepts a missing one, which a running node may
+// just have removed.
 func checkReadable(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -134,13 +197,15 @@ func checkReadable(path string) error {
 
 // WarnOfOtherOwner tells root that the next start as the service's user will fail.
 func WarnOfOtherOwner(dir string, logger *slog.Logger) {
-	if owner, other := otherOwner(filepath.Join(dir, store.MetaFile)); other && os.Geteuid() == 0 {
+	owner, isOtherUser := otherOwner(filepath.Join(dir, store.MetaFile))
+	isRoot := os.Geteuid() == 0
+	if isRoot && isOtherUser {
 		logger.Warn("running as root on the data directory of another user, who may be unable to use the new files",
 			"dir", dir, "owner", owner, "advice", "before that user starts the node, run: "+chownCommand(owner, dir))
 	}
 }
 
-// listNames returns no names for a directory that does not exist.
+// listNames returns the names of a directory's entries, and none for a directory that does not exist.
 func listNames(dir string) (names []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

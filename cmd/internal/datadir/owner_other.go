@@ -2,6 +2,8 @@
 
 package datadir
 
+// This file stands in for owner_unix.go on systems without Unix's owners and permissions. Its checks find nothing.
+
 func otherOwner(string) (name string, other bool) { return "", false }
 
 func checkWritable(string) error { return nil }

@@ -2,25 +2,33 @@
 
 package datadir
 
+// This file asks a Unix system about the owners and permissions of files, for the checks and the advice of this package.
+
 import (
 	"os"
 	"syscall"
 )
 
-// otherOwner returns the owner of a file, if that is not the user of this process.
+// otherOwner returns the owner of a file, if that is known and is not the user of this process.
 func otherOwner(path string) (name string, other bool) {
 	var stat syscall.Stat_t
-	if syscall.Stat(path, &stat) != nil || int(stat.Uid) == os.Geteuid() {
+	if err := syscall.Stat(path, &stat); err != nil {
 		return "", false
 	}
-	return userName(int(stat.Uid)), true
+
+	owner := int(stat.Uid)
+	if owner == os.Geteuid() {
+		return "", false
+	}
+	return userName(owner), true
 }
 
 // checkWritable returns an error if a folder exists, and this process cannot create files in it.
 func checkWritable(dir string) error {
-	const writable = 2 // W_OK
-	if err := syscall.Access(dir, writable); err != nil && err != syscall.ENOENT {
-		return &os.PathError{Op: "write", Path: dir, Err: err}
+	const writable = 2 // This is W_OK of access(2).
+	err := syscall.Access(dir, writable)
+	if err == nil || err == syscall.ENOENT {
+		return nil
 	}
-	return nil
+	return &os.PathError{Op: "write", Path: dir, Err: err}
 }

@@ -1,5 +1,9 @@
 package datadir
 
+// This file has the note in which a data directory remembers how its node was secured. Security comes from the node's
+// settings, so a start with a forgotten --config would open the cluster to anybody. Package node compares its settings
+// with the note, and refuses such a start. Without a note, as after a migration, the log shows a part of the same.
+
 import (
 	"path/filepath"
 	"slices"
@@ -15,9 +19,12 @@ const protectionFile = "security.json"
 
 // Protection is the security that a data directory expects of its next start.
 type Protection struct {
-	TLS            bool `json:"tls"`            // on any listener
-	Authentication bool `json:"authentication"` // on any listener
-	Authorizer     bool `json:"authorizer"`
+	// TLS says that at least one listener has TLS.
+	TLS bool `json:"tls"`
+	// Authentication says that at least one listener authenticates its clients.
+	Authentication bool `json:"authentication"`
+	// Authorizer says that the node checks the permissions of its clients.
+	Authorizer bool `json:"authorizer"`
 	// ACLs means that a migrated or restored log has some. They may be meant for the brokers alone,
 	// so they only call for an authorizer if there is no properties file to say otherwise.
 	ACLs bool `json:"acls,omitempty"`
@@ -35,24 +42,35 @@ func (p Protection) Write(dir string) error {
 }
 
 // ProtectionOf returns what a log shows of the security of a controller, or of all controllers if
-// that one has never registered.
+// that one has never registered. A registration (KIP-919) has the security protocol of each listener.
 func ProtectionOf(img *image.Image, node int32) Protection {
 	p := Protection{ACLs: HasACLs(img)}
 	_, registered := img.Controller(node)
-	for c := range img.Controllers() {
-		if registered && c.ControllerID != node {
+	for controller := range img.Controllers() {
+		if registered && controller.ControllerID != node {
 			continue
 		}
-		for _, e := range c.EndPoints {
-			if e.SecurityProtocol < 0 || int(e.SecurityProtocol) >= len(plan.SecurityProtocols) {
-				continue
-			}
-			parts := strings.Split(plan.SecurityProtocols[e.SecurityProtocol], "_")
-			p.TLS = p.TLS || slices.Contains(parts, "SSL")
-			p.Authentication = p.Authentication || slices.Contains(parts, "SASL")
+		for _, endpoint := range controller.EndPoints {
+			p.addListener(int(endpoint.SecurityProtocol))
 		}
 	}
 	return p
+}
+
+// addListener adds what a listener's security protocol implies. It ignores an id that stands for no known protocol.
+func (p *Protection) addListener(protocolID int) {
+	if protocolID < 0 || protocolID >= len(plan.SecurityProtocols) {
+		return
+	}
+
+	// The names are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.
+	parts := strings.Split(plan.SecurityProtocols[protocolID], "_")
+	if slices.Contains(parts, "SSL") {
+		p.TLS = true
+	}
+	if slices.Contains(parts, "SASL") {
+		p.Authentication = true
+	}
 }
 
 // HasACLs reports whether an image has any ACL.
