@@ -37,8 +37,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-a-single-voter", // a directory that was formatted with --standalone wins alone
 		File: here + "evidence.go",
-		Old:  "return len(own.Voters) == 1 &&",
-		New:  "return false &&",
+		Old:  "if len(own.Voters) != 1 {",
+		New:  "if true {",
 	}, logsNeverMix},
 
 	// No majority without the whole log.
@@ -51,14 +51,14 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "release-the-winners-votes", // a record of YAKt's quorum frees a seal that it depends on
 		File: here + "agreement.go",
-		Old:  " && !migratedBetween(s.Epoch, e.Epoch)",
+		Old:  " && !migratedBetween(own.Epoch, evidence.Epoch)",
 		New:  "",
 	}, noOldMajority},
 	{harness.Defect{
 		Name: "half-is-a-majority", // a log wins with too few votes
 		File: here + "agreement.go",
-		Old:  "return n > len(of.Voters)/2",
-		New:  "return n >= len(of.Voters)/2",
+		Old:  "return counted > len(log.Voters)/2",
+		New:  "return counted >= len(log.Voters)/2",
 	}, nothingIsLost},
 
 	// The status leads on.

@@ -1,10 +1,18 @@
 package agreement
 
+// A quorum of YAKt hands its log back to Apache's controllers by committing one last entry, which names them as the
+// voters. A node that was down may miss that entry, and later find Apache's controllers at its peers' addresses. This
+// file decides when that proves the commit. Without a proof the node must not hand back, because YAKt's quorum may
+// still run. See docs/decisions/0031-a-last-entry-hands-back.md.
+
 // ApachePeer is one of Apache's controllers, which a node of YAKt finds at the address of a peer.
 type ApachePeer struct {
+	// Epoch is the leader epoch that the controller knows.
 	Epoch int32
-	Leads bool // and has committed in its epoch
-	// RunsOnHandedBack asks whether it has the directory id that one of the node's voters hands back.
+	// Leads means that the controller leads, and has committed a record in its epoch.
+	Leads bool
+	// RunsOnHandedBack reports whether the controller has the directory id that one of the node's voters hands back.
+	// It is a function because it sends requests, which are needed only if nothing else is a proof.
 	RunsOnHandedBack func() bool
 }
 
@@ -12,13 +20,19 @@ type ApachePeer struct {
 // hands back if it is among them.
 type Proof int
 
-// The proofs.
+// The results of ProveHandBack. The first two are no proof.
 const (
-	OldController Proof = iota // none: the peer is from before the migration to YAKt
+	// OldController means that the peer is from before the migration to YAKt, so it proves nothing.
+	OldController Proof = iota
+	// NoProofYet means that the peer is newer than the node, but nothing shows yet that it continues the node's log.
 	NoProofYet
-	OwnEntry      // the node has stored that very entry
-	LeadersVoters // the peer names the voters
-	OwnVoters     // they are those of the node, whose vote Apache's leader may need
+	// OwnEntry means that the node has stored the very entry that was committed, which names the voters.
+	OwnEntry
+	// LeadersVoters means that the peer leads Apache's quorum, and names the voters.
+	LeadersVoters
+	// OwnVoters means that Apache's voters are those in the node's own log. The node does not wait for Apache to have
+	// a leader, because that may need its vote.
+	OwnVoters
 )
 
 // ProveHandBack returns what a peer proves to a node in this epoch. entryEpoch is that of Apache's
@@ -27,7 +41,8 @@ func ProveHandBack(epoch, entryEpoch int32, peer ApachePeer) Proof {
 	switch {
 	case peer.Epoch <= epoch:
 		return OldController
-	case peer.Epoch == entryEpoch: // only a directory that was written from this entry starts in its epoch
+	case peer.Epoch == entryEpoch:
+		// Only a directory that was written from this entry starts in its epoch, and none is written before the commit.
 		return OwnEntry
 	case peer.Leads:
 		return LeadersVoters

@@ -1,86 +1,132 @@
 package agreement
 
+// In a take-over, one node continues the log of Apache's controllers, and the others join its quorum. A node that joins
+// gives up the log in its own directory. This file decides which running quorum deserves that, and explains to the
+// operator why a node neither wins nor joins.
+
 import "slices"
 
-// Quorum is what one node shows of its quorum of YAKt. Older releases show neither voters nor places.
+// Quorum is what one node shows of its quorum of YAKt. Older releases show neither Voters nor Places.
 type Quorum struct {
-	Address   string
-	Epoch     int32
-	Voters    []Voter // Apache's, whose log it continues
-	Places    []Place // oldest first
-	Replaying bool    // the node does not know the places yet
+	// Address is that of the node which has answered.
+	Address string
+	// Epoch is the leader epoch of YAKt's quorum, or 0 if the node does not know it yet.
+	Epoch int32
+	// Voters are the voters of Apache's quorum, whose log this quorum continues.
+	Voters []Voter
+	// Places has each point at which other controllers have continued the log, oldest first.
+	Places []Place
+	// Replaying means that the node is still reading its log, and does not know the Places yet.
+	Replaying bool
 }
 
-// Place is the end of a log that other controllers have continued.
+// Place is the end of a log that other controllers have continued, as in a take-over or a hand-back.
 type Place struct {
+	// LastEpoch is the leader epoch of the last batch in the old log.
 	LastEpoch int32 `json:"lastEpoch"`
-	End       int64 `json:"endOffset"`
-	Epoch     int32 `json:"epoch"` // the first one after it
+	// End is the offset after the last record of the old log.
+	End int64 `json:"endOffset"`
+	// Epoch is the first leader epoch of the controllers that have continued it.
+	Epoch int32 `json:"epoch"`
 }
 
-// A Reason says why a node does not go on. It is empty if there is none.
+// A Reason says why a node does not go on. It is empty if there is none. Nodes send it to each other and to commands.
 type Reason string
 
 // The reasons.
 const (
-	NoLog        Reason = "no-log"        // Apache's directory is empty
-	Left         Reason = "left"          // the node has been in YAKt's quorum
-	OtherVoters  Reason = "other-voters"  // a quorum shares no voter with its log
-	LacksRecords Reason = "lacks-records" // a quorum continues a log that ends before its evidence
-	Superseded   Reason = "superseded"    // another migration has replaced its log
-	NotAlone     Reason = "not-alone"     // its log has a single voter, but there are other controllers
-	Vetoed       Reason = "vetoed"        // all logs that could win end before its evidence
-	Bound        Reason = "bound"         // another node may win with its vote
-	Agreeing     Reason = "agreeing"
+	// NoLog means that Apache's directory is empty.
+	NoLog Reason = "no-log"
+	// Left means that the node has left the agreement, because it has been in YAKt's quorum.
+	Left Reason = "left"
+	// OtherVoters means that a running quorum shares no voter with the node's log.
+	OtherVoters Reason = "other-voters"
+	// LacksRecords means that a running quorum continues a log that ends before the node's evidence.
+	LacksRecords Reason = "lacks-records"
+	// Superseded means that another migration has replaced the node's log.
+	Superseded Reason = "superseded"
+	// NotAlone means that the node's log has a single voter, but there are other controllers.
+	NotAlone Reason = "not-alone"
+	// Vetoed means that all logs that could win end before the node's evidence.
+	Vetoed Reason = "vetoed"
+	// Bound means that another node may win with this node's vote.
+	Bound Reason = "bound"
+	// Agreeing means that enough nodes take part, and their election is under way.
+	Agreeing Reason = "agreeing"
 )
 
-// JoinAddresses returns the addresses through which a node may join a quorum. One refusal counts for all nodes
-// in its epoch, because some of them may not show what their log continues.
-func JoinAddresses(own State, v View) (through []string) {
+// JoinAddresses returns the addresses through which a node may join a running quorum.
+func JoinAddresses(own State, v View) []string {
+	var addresses []string
 	for _, q := range v.Quorums {
-		lacks := func(p Quorum) bool { return p.Epoch == q.Epoch && whyRefused(own, v, p) == LacksRecords }
-		if q.cameAfter(own.Log) && !q.Replaying && whyRefused(own, v, q) == "" && !slices.ContainsFunc(v.Quorums, lacks) {
-			through = append(through, q.Address)
+		// A node that still replays cannot show that its log lacks records, so it would be a way around a veto.
+		if !q.cameAfter(own.Log) || q.Replaying {
+			continue
+		}
+		if whyRefused(own, v, q) == "" && !epochLacksRecords(own, v, q.Epoch) {
+			addresses = append(addresses, q.Address)
 		}
 	}
-	return through
+	return addresses
 }
 
-// cameAfter reports whether a quorum came after a log. A cluster that was started by mistake may have the
-// same id, but not the epoch.
+// epochLacksRecords reports whether any running node in an epoch shows that its log lacks committed records. That counts
+// against all nodes in the epoch, because some of them may not show what their log continues.
+func epochLacksRecords(own State, v View, epoch int32) bool {
+	return slices.ContainsFunc(v.Quorums, func(q Quorum) bool {
+		return q.Epoch == epoch && whyRefused(own, v, q) == LacksRecords
+	})
+}
+
+// cameAfter reports whether a migration lies between a log and this quorum. A cluster that was started by mistake may
+// have the same cluster id, but not the jump of the epoch. An empty log has no epoch to compare.
 func (q Quorum) cameAfter(l Log) bool {
 	return q.Epoch > 0 && (l.End == 0 || migratedBetween(l.LastEpoch, q.Epoch))
 }
 
-// whyRefused returns why a node must not give up its log for that of a quorum. A winner serves only
-// after a majority has joined, so this also stops one that has won before the evidence arrived.
+// whyRefused returns why a node must not give up its log for that of a quorum, or nothing. A winner serves only
+// after a majority has joined, so a refusal also stops one that has won before the evidence arrived.
 func whyRefused(own State, v View, q Quorum) Reason {
-	e := vetoEvidence(own, v)
-	i := slices.IndexFunc(q.Places, func(p Place) bool { return p.Epoch > max(e.Epoch, own.LastEpoch) })
-	switch {
-	case own.Phase == Done || v.AcceptLoss || !q.cameAfter(own.Log):
-	case len(q.Voters) > 0 && !Related(own.Log, Log{Node: -1, Voters: q.Voters}):
+	if own.Phase == Done || v.AcceptLoss || !q.cameAfter(own.Log) {
+		return ""
+	}
+	if len(q.Voters) > 0 && !relatedToVoters(own.Log, q.Voters) {
 		return OtherVoters
-	case i >= 0 && e.Vetoes(q.Places[i].LastEpoch, q.Places[i].End):
+	}
+
+	// The quorum's log may have been through several migrations. The one that matters is the first after all that this
+	// node knows: the log that it has continued must reach the evidence.
+	evidence := vetoEvidence(own, v)
+	latestKnownEpoch := max(evidence.Epoch, own.LastEpoch)
+	i := slices.IndexFunc(q.Places, func(p Place) bool { return p.Epoch > latestKnownEpoch })
+	if i >= 0 && evidence.Vetoes(q.Places[i].LastEpoch, q.Places[i].End) {
 		return LacksRecords
 	}
 	return ""
 }
 
 // WaitReason returns what keeps a node from winning or joining, and the address of a quorum that it refuses.
-// Without a reason, it waits for further controllers to be replaced.
+// Without a reason, the node waits for further controllers to be replaced.
 func WaitReason(own State, v View) (why Reason, quorum string) {
-	i := slices.IndexFunc(v.Quorums, func(q Quorum) bool { return whyRefused(own, v, q) != "" })
-	switch {
-	case own.End == 0:
+	if own.End == 0 {
 		return NoLog, ""
-	case own.Phase == Done:
+	}
+	if own.Phase == Done {
 		return Left, ""
-	case i >= 0:
-		return whyRefused(own, v, v.Quorums[i]), v.Quorums[i].Address
+	}
+
+	for _, q := range v.Quorums {
+		refusal := whyRefused(own, v, q)
+		if refusal != "" {
+			return refusal, q.Address
+		}
+	}
+
+	switch {
 	case mayNotBeAlone(own.Log, v):
 		return NotAlone, ""
 	case migratedBetween(own.Epoch, vetoEvidence(own, v).Epoch):
+		// This comes before Vetoed, which would advise --accept-loss although another quorum has the records.
 		return Superseded, ""
 	case allLogsVetoed(own, v):
 		return Vetoed, ""
@@ -92,12 +138,14 @@ func WaitReason(own State, v View) (why Reason, quorum string) {
 	return "", ""
 }
 
-// KeepsSeal returns why a stopped node must not give its directory back to Apache's controller.
+// KeepsSeal returns why a stopped node must not give its directory back to Apache's controller, or nothing. If a log has
+// won or may win with this node's help, the directory could give Apache a majority beside YAKt's.
 func (n Note) KeepsSeal(node int32) Reason {
+	votedForAnother := n.hasVoted() && n.Vote.Node != node
 	switch {
 	case n.Phase == Won || n.Phase == Done:
 		return Left
-	case n.Phase == Sealed && n.Vote != Vote{} && n.Vote.Node != node:
+	case n.Phase == Sealed && votedForAnother:
 		return Bound
 	}
 	return ""

@@ -1,5 +1,9 @@
 package agreement
 
+// `yakt migrate status` asks what runs at the address of each controller, and tells the operator one thing to do. This
+// file chooses that step, for a take-over by YAKt and for a hand-back to Apache's controllers. Package survey collects
+// the facts, and has the words for each action.
+
 import "slices"
 
 // A Role says what runs at the address of a controller.
@@ -7,26 +11,44 @@ type Role string
 
 // The roles. A node reports only the first three itself.
 const (
-	Apache      Role = "Apache"
-	Waiting     Role = "waiting" // YAKt with --take-over, before it is in a quorum
-	Running     Role = "YAKt"
+	// Apache is one of Apache's controllers.
+	Apache Role = "Apache"
+	// Waiting is a node of YAKt with --take-over, before it is in a quorum.
+	Waiting Role = "waiting"
+	// Running is a node of YAKt that has a log, or is joining a quorum.
+	Running Role = "YAKt"
+	// HandingBack is a node that knows of a hand-back, but has not finished its part.
 	HandingBack Role = "handing back"
-	HandedBack  Role = "handed back"
-	Silent      Role = "no answer"
+	// HandedBack is a node that has finished its part of a hand-back, and only reports that.
+	HandedBack Role = "handed back"
+	// Silent is an address at which nothing answers.
+	Silent Role = "no answer"
 )
 
 // Controller is what the status knows of one controller.
 type Controller struct {
-	Node  int32 // -1: unknown
-	Runs  Role
-	Epoch int32 // the highest one that a node of YAKt knows
-	// LastEpoch is that of a waiting node's log. A host that was never replaced may know a later Epoch.
+	// Node is the node id, or -1 if it is unknown.
+	Node int32
+	Runs Role
+	// Epoch is the highest leader epoch that a node of YAKt knows.
+	Epoch int32
+	// LastEpoch is the epoch of the last batch in a waiting node's log. A host that was never replaced may know a
+	// later Epoch.
 	LastEpoch int32
-	// The active controller has this id among its voters, has lately heard from that voter, or from any
-	// replica with this id. A controller that has lost its directory only follows.
-	Leads, Listed, Votes, Follows bool
-	// A waiting node may tell the operator not to go on. Older releases name no Reason.
+
+	// Leads means that this is the active controller.
+	Leads bool
+	// Listed means that the active controller has this node id among its voters.
+	Listed bool
+	// Votes means that the active controller has lately heard from that voter.
+	Votes bool
+	// Follows means that the active controller has lately heard from any replica with this node id. A controller that
+	// has lost its directory follows, but does not vote.
+	Follows bool
+
+	// Blocks means that a waiting node tells the operator not to go on.
 	Blocks bool
+	// Reason is why a waiting node does not go on. Older releases name none.
 	Reason Reason
 }
 
@@ -35,80 +57,140 @@ type Action int
 
 // The actions. Each one but the last concerns one controller.
 const (
-	StartApache    Action = iota // instead of the node that has handed back
-	AwaitHandBack                // which it cannot finish yet
-	StartVoter                   // of Apache's quorum, with either program
-	Unblock                      // do what the waiting node says, before going on
-	AwaitApache                  // which does not know its id yet
-	CheckFormat                  // of Apache's controller that does not follow the leader
-	AddVoter                     // to Apache's quorum
-	StayOrReplace                // Apache's quorum is whole
-	Replace                      // Apache's controller with a node that takes over
-	MountOrReplace               // the same, unless a waiting node only lacks its volume
-	StartNode                    // with --take-over
-	ShowHandBack                 // run Apache's controller again, so that a node learns of the hand-back
-	FollowAdvice                 // do what the waiting node says
-	Recover                      // all nodes run, but have no leader
-	AwaitVote                    // the node's /readyz says why it does not vote
-	Finished                     // all controllers vote in YAKt's quorum
+	// StartApache is to start Apache's controller instead of a node that has handed back.
+	StartApache Action = iota
+	// AwaitHandBack is to wait for a node that cannot finish its hand-back yet.
+	AwaitHandBack
+	// StartVoter is to start a voter of Apache's quorum, with either program.
+	StartVoter
+	// Unblock is to do what a waiting node says, before going on.
+	Unblock
+	// AwaitApache is to wait for one of Apache's controllers that does not tell its id yet.
+	AwaitApache
+	// CheckFormat is to find out whether one of Apache's controllers, which does not follow the leader, was formatted again.
+	CheckFormat
+	// AddVoter is to add a controller to the voters of Apache's quorum.
+	AddVoter
+	// StayOrReplace is to do nothing, since Apache's quorum is whole, or to begin a migration.
+	StayOrReplace
+	// Replace is to replace one of Apache's controllers with a node that takes over.
+	Replace
+	// MountOrReplace is to mount the volume that a waiting node lacks, and to Replace only if that is lost.
+	MountOrReplace
+	// StartNode is to start a node with --take-over.
+	StartNode
+	// ShowHandBack is to run Apache's controller again, so that a node learns of the hand-back that it has missed.
+	ShowHandBack
+	// FollowAdvice is to do what a waiting node says.
+	FollowAdvice
+	// Recover is to find out why the nodes have no leader, although all of them run.
+	Recover
+	// AwaitVote is to wait for a node that does not vote yet. Its /readyz says why.
+	AwaitVote
+	// Finished means that all controllers vote in YAKt's quorum.
+	Finished
 )
 
-// NextStep returns the next action, and the index of its controller. active is the role of the
-// controller that leads, or empty.
-func NextStep(all []Controller, active Role) (action Action, index int) {
-	has := func(fits func(Controller) bool) bool {
-		index = slices.IndexFunc(all, fits)
-		return index >= 0
-	}
-	runs := func(role Role) bool { return has(func(c Controller) bool { return c.Runs == role }) }
-	onlyJoins := func(c Controller) bool { return c.Reason == NoLog || c.Reason == Left }
-	missedBySome := func(waiting Controller) bool {
-		return waiting.Runs == Waiting && waiting.Reason == "" && slices.ContainsFunc(all, func(c Controller) bool {
-			return c.Runs == Running && c.Epoch > 0 && migratedBetween(c.Epoch, waiting.Epoch) &&
-				!migratedBetween(waiting.LastEpoch, c.Epoch)
-		})
-	}
-	switch {
-	case runs(HandedBack):
-		action = StartApache
-	case runs(HandingBack):
-		action = AwaitHandBack
-	case active == Apache && has(func(c Controller) bool { return c.Runs == Silent && c.Listed }):
-		action = StartVoter
-	case active == Apache && has(func(c Controller) bool { return c.Blocks && !c.needsOthers() }):
-		action = Unblock
-	case has(func(c Controller) bool { return c.Runs == Apache && c.Node < 0 }):
-		action = AwaitApache
-	case active == Apache && has(func(c Controller) bool { return c.Runs == Apache && !c.Follows }):
-		action = CheckFormat
-	case active == Apache && has(func(c Controller) bool { return c.Runs == Apache && !c.Votes }):
-		action = AddVoter
-	case has(func(c Controller) bool { return c.Runs == Apache && !c.Leads }), runs(Apache):
-		action = Replace
-		if active == Apache && slices.ContainsFunc(all, onlyJoins) {
-			action = MountOrReplace
-		} else if active == Apache && !slices.ContainsFunc(all, func(c Controller) bool { return c.Runs != Apache }) {
-			action = StayOrReplace
-		}
-	case runs(Silent):
-		action = StartNode
-	case has(Controller.needsOperator):
-		action = FollowAdvice
-	case active == "" && has(missedBySome):
-		action = ShowHandBack
-	case runs(Waiting):
-		action = FollowAdvice
-	case active != Running:
-		action, index = Recover, 0
-	case has(func(c Controller) bool { return !c.Votes }):
-		action = AwaitVote
-	default:
-		action = Finished
-	}
-	return action, index
+// A rule calls for an action on the first controller to which it applies.
+type rule struct {
+	action    Action
+	appliesTo func(Controller) bool
 }
 
-// needsOthers reports whether a waiting node has a reason that ends when YAKt's quorum runs.
+// NextStep returns the next action, and the index of its controller, which is -1 for Finished. active is the role of
+// the controller that leads, or empty.
+func NextStep(all []Controller, active Role) (action Action, index int) {
+	for _, r := range rules(all, active) {
+		i := slices.IndexFunc(all, r.appliesTo)
+		if i >= 0 {
+			return r.action, i
+		}
+	}
+
+	// No rule applies, so all controllers run YAKt.
+	if active != Running {
+		return Recover, 0
+	}
+	nonVoter := slices.IndexFunc(all, func(c Controller) bool { return !c.Votes })
+	if nonVoter >= 0 {
+		return AwaitVote, nonVoter
+	}
+	return Finished, -1
+}
+
+// rules returns the rules for controllers that do not run in YAKt's quorum, the most urgent one first.
+func rules(all []Controller, active Role) []rule {
+	apacheLeads := active == Apache
+	replace := replaceAction(all, active)
+
+	return []rule{
+		// A hand-back cannot be undone, so it is finished first.
+		{StartApache, runs(HandedBack)},
+		{AwaitHandBack, runs(HandingBack)},
+
+		// Apache's quorum is made whole before it loses another voter.
+		{StartVoter, func(c Controller) bool { return apacheLeads && c.Runs == Silent && c.Listed }},
+		{Unblock, func(c Controller) bool { return apacheLeads && c.Blocks && !c.needsOthers() }},
+		{AwaitApache, func(c Controller) bool { return c.Runs == Apache && c.Node < 0 }},
+		{CheckFormat, func(c Controller) bool { return apacheLeads && c.Runs == Apache && !c.Follows }},
+		{AddVoter, func(c Controller) bool { return apacheLeads && c.Runs == Apache && !c.Votes }},
+
+		// Apache's leader is replaced last, which gives the shortest pause.
+		{replace, func(c Controller) bool { return c.Runs == Apache && !c.Leads }},
+		{replace, runs(Apache)},
+
+		// None of Apache's controllers is left.
+		{StartNode, runs(Silent)},
+		{FollowAdvice, Controller.needsOperator},
+		{ShowHandBack, func(c Controller) bool { return active == "" && c.hasHandBackThatOthersMissed(all) }},
+		{FollowAdvice, runs(Waiting)},
+	}
+}
+
+// runs returns a test for the controllers with a role.
+func runs(role Role) func(Controller) bool {
+	return func(c Controller) bool { return c.Runs == role }
+}
+
+// replaceAction returns the action for the next of Apache's controllers. While Apache still has a leader, the operator
+// may have a better choice than to replace it.
+func replaceAction(all []Controller, active Role) Action {
+	if active != Apache {
+		return Replace
+	}
+
+	lacksVolume := func(c Controller) bool { return c.Reason == NoLog || c.Reason == Left }
+	if slices.ContainsFunc(all, lacksVolume) {
+		return MountOrReplace
+	}
+
+	isNotApache := func(c Controller) bool { return c.Runs != Apache }
+	if !slices.ContainsFunc(all, isNotApache) {
+		return StayOrReplace
+	}
+	return Replace
+}
+
+// hasHandBackThatOthersMissed reports whether this node has handed back and waits to take over again, while another
+// one still runs in the quorum from before. That one learns of the hand-back only from Apache's controller.
+func (c Controller) hasHandBackThatOthersMissed(all []Controller) bool {
+	if c.Runs != Waiting || c.Reason != "" {
+		return false
+	}
+
+	return slices.ContainsFunc(all, func(other Controller) bool {
+		if other.Runs != Running || other.Epoch <= 0 {
+			return false
+		}
+		knowsLaterMigration := migratedBetween(other.Epoch, c.Epoch)
+		// A host whose log is from before the other's quorum was never replaced, and has only heard of an election.
+		neverReplaced := migratedBetween(c.LastEpoch, other.Epoch)
+		return knowsLaterMigration && !neverReplaced
+	})
+}
+
+// needsOthers reports whether a waiting node has a reason that ends when YAKt's quorum runs. To wait for such a node
+// would stop the migration for ever.
 func (c Controller) needsOthers() bool {
 	return slices.Contains([]Reason{NoLog, Left, Superseded, Bound}, c.Reason)
 }
