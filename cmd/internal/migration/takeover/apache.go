@@ -1,5 +1,9 @@
 package takeover
 
+// While a node waits to take over, the other controllers may still run Apache Kafka and have a leader. This file has
+// the node's requests to them. It finds that leader, redirects brokers to it, and rehearses the migration with its log.
+// After a win, it deposes a leader that is left.
+
 import (
 	"context"
 	"errors"
@@ -19,124 +23,157 @@ import (
 	"yakt/controller/image"
 )
 
-// rehearsalFolder is in Apache's directory, because a container may have no other place to write.
+// rehearsalFolder holds the files of a rehearsal. It is in Apache's directory, because a container may have no other
+// place to write.
 const rehearsalFolder = "yakt-rehearsal"
-
-// apacheClient returns a client for the controllers that still run Apache Kafka.
-func (t *Takeover) apacheClient(f facts) *client.Client {
-	c := &client.Client{Timeout: peers.Timeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
-	for addr, s := range f.peers {
-		if s.Role == Apache {
-			c.Servers = append(c.Servers, addr)
-		}
-	}
-	slices.Sort(c.Servers)
-	return c
-}
-
-// watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it once.
-func (t *Takeover) watchApache(ctx context.Context) {
-	var failed time.Time
-	for peers.Pause(ctx, maxPollInterval) {
-		f := t.snapshot()
-		q, err := t.describeApache(ctx, f)
-		t.update(func(f *facts) {
-			if f.apacheHasLeader = err == nil; f.apacheHasLeader {
-				f.apacheLeader = q.Leader
-			} else if !f.rehearsed {
-				f.rehearsalErr = err
-			}
-		})
-		if err != nil {
-			continue
-		}
-		t.followLeader(q)
-		if !f.rehearsed && len(f.problems) == 0 && time.Since(failed) > retryInterval {
-			t.rehearse(ctx, q)
-			failed = time.Now()
-		}
-	}
-}
 
 var errNoApache = errors.New("none of Apache's controllers answers")
 
-func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum, error) {
-	c := t.apacheClient(f)
-	if len(c.Servers) == 0 {
+// apacheClient returns a client for the controllers that still run Apache Kafka.
+func (t *Takeover) apacheClient(f facts) *client.Client {
+	apache := &client.Client{Timeout: peers.Timeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
+	for addr, p := range f.peers {
+		if p.status.Role == Apache {
+			apache.Servers = append(apache.Servers, addr)
+		}
+	}
+	slices.Sort(apache.Servers)
+	return apache
+}
+
+// watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it until one rehearsal passes.
+func (t *Takeover) watchApache(ctx context.Context) {
+	var lastRehearsal time.Time
+	for peers.Pause(ctx, maxPollInterval) {
+		f := t.snapshot()
+		quorum, err := t.findApacheLeader(ctx, f)
+		if err != nil {
+			t.noteNoLeader(err)
+			continue
+		}
+
+		t.update(func(f *facts) {
+			f.apacheHasLeader = true
+			f.apacheLeader = quorum.Leader
+		})
+		t.followLeader(quorum)
+
+		needsRehearsal := !f.rehearsed && len(f.problems) == 0
+		if needsRehearsal && time.Since(lastRehearsal) > retryInterval {
+			t.rehearse(ctx, quorum)
+			lastRehearsal = time.Now()
+		}
+	}
+}
+
+// noteNoLeader notes why the node has no leader to rehearse with. A rehearsal that has passed stays valid.
+func (t *Takeover) noteNoLeader(err error) {
+	t.update(func(f *facts) {
+		f.apacheHasLeader = false
+		if !f.rehearsed {
+			f.rehearsalErr = err
+		}
+	})
+}
+
+// findApacheLeader returns Apache's quorum as its leader describes it, and notes that leader's high watermark as
+// evidence. It fails if there is no leader, or if its quorum is not the one that this node's log belongs to.
+func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quorum, error) {
+	apache := t.apacheClient(f)
+	if len(apache.Servers) == 0 {
 		return nil, errNoApache
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	q, err := c.DescribeOnce(ctx)
-	switch {
-	case err != nil:
+	quorum, err := apache.DescribeOnce(ctx)
+	if err != nil {
 		return nil, err
-	case q.Cluster != f.cluster:
-		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
-			q.LeaderAddr, q.Cluster, t.settings.ApacheDir, f.cluster)
 	}
-	switch t.noteLeader(f.log, q) {
+	if quorum.Cluster != f.cluster {
+		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
+			quorum.LeaderAddr, quorum.Cluster, t.settings.ApacheDir, f.cluster)
+	}
+
+	whyNot := t.noteLeader(f.log, quorum)
+	switch whyNot {
 	case agreement.Superseded:
 		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
-			"if this node is to join it later, empty that directory", q.Epoch, t.settings.ApacheDir)
+			"if this node is to join it later, empty that directory", quorum.Epoch, t.settings.ApacheDir)
 	case agreement.OtherVoters:
 		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
 			"them was formatted again. If that quorum is the real one, empty this directory; if not, stop that "+
 			"controller, and empty its directory",
-			q.LeaderAddr, t.settings.ApacheDir)
+			quorum.LeaderAddr, t.settings.ApacheDir)
 	}
-	return q, nil
+	return quorum, nil
 }
 
-// followLeader redirects brokers to a leader, and notes the addresses of voters that were added.
-func (t *Takeover) followLeader(q *client.Quorum) {
-	if leader, ok := q.LeaderAt(t.settings.ListenerName); ok {
+// followLeader redirects brokers to a leader, and notes the addresses of voters that were added, so that they are polled.
+func (t *Takeover) followLeader(quorum *client.Quorum) {
+	if leader, ok := quorum.LeaderAt(t.settings.ListenerName); ok {
 		t.signpost.Follow(leader)
 	}
+
 	t.update(func(f *facts) {
-		for _, m := range q.Voters() {
-			_, known := f.peers[m.Address()]
-			if !known && m.ID != f.log.Node && len(m.Endpoints) > 0 && !config.SameAddr(m.Address(), t.settings.Advertise) {
-				f.peers[m.Address()] = peer{}
+		for _, voter := range quorum.Voters() {
+			if len(voter.Endpoints) == 0 {
+				continue
+			}
+			addr := voter.Address()
+			_, known := f.peers[addr]
+			isSelf := voter.ID == f.log.Node || config.SameAddr(addr, t.settings.Advertise)
+			if !known && !isSelf {
+				f.peers[addr] = peer{}
 			}
 		}
 	})
 }
 
-// rehearse does what `yakt migrate check` does, with the credentials of this node.
-func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
-	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", q.Leader)
-	r, err := rehearsal.OnNode(ctx, t.apacheClient(t.snapshot()), t.settings, filepath.Join(t.settings.ApacheDir, rehearsalFolder))
+// rehearse does what `yakt migrate check` does, with the credentials of this node, and notes the result.
+func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
+	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", quorum.Leader)
+	apache := t.apacheClient(t.snapshot())
+	dir := filepath.Join(t.settings.ApacheDir, rehearsalFolder)
+	report, err := rehearsal.OnNode(ctx, apache, t.settings, dir)
+
 	t.update(func(f *facts) {
 		f.rehearsalErr = err
 		if err != nil {
 			return
 		}
-		// A controller that is down is no reason against this node, if the operator goes on anyway.
-		f.rehearsalProblems = r.Problems
-		if len(r.Unreachable) > 0 {
-			f.rehearsalErr = errors.New(strings.Join(r.Unreachable, "; "))
+
+		// A controller that is down fails the rehearsal, but is no problem of this node. So the node can still vote if
+		// the operator goes on anyway.
+		f.rehearsalProblems = report.Problems
+		if len(report.Unreachable) > 0 {
+			f.rehearsalErr = errors.New(strings.Join(report.Unreachable, "; "))
 		}
-		f.rehearsed = r.Ready()
+		f.rehearsed = report.Ready()
 	})
 }
 
-// depose calls an election among the controllers that still run Apache Kafka. One of them may lead
-// without a majority, and would keep its brokers until it notices that. The election is in one of
-// Apache's epochs, and nobody can win it with an empty log.
+// depose calls an election among the controllers that still run Apache Kafka, and does not wait for their answers.
+// One of them may lead without a majority, and would keep its brokers until it notices that. A Vote request of a later
+// epoch ends its term at once.
+//
+// The election is in Apache's next epoch, not in YAKt's. The request shows an empty log, so nobody can win it.
 func (t *Takeover) depose(ctx context.Context) {
 	f := t.snapshot()
-	c := t.apacheClient(f)
-	for _, addr := range c.Servers {
+	apache := t.apacheClient(f)
+	for _, addr := range apache.Servers {
+		candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node}
 		req := kmsg.NewPtrVoteRequest()
 		req.ClusterID = &f.cluster
-		req.Topics = []kmsg.VoteRequestTopic{{Topic: image.MetadataTopic, Partitions: []kmsg.VoteRequestTopicPartition{
-			{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node},
-		}}}
+		req.Topics = []kmsg.VoteRequestTopic{{
+			Topic:      image.MetadataTopic,
+			Partitions: []kmsg.VoteRequestTopicPartition{candidate},
+		}}
+
 		t.background.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 			defer cancel()
-			if _, err := c.Request(ctx, addr, req); err != nil {
+			if _, err := apache.Request(ctx, addr, req); err != nil {
 				t.logger.Debug("cannot call an election at Apache's controller", "address", addr, "err", err)
 			}
 		})

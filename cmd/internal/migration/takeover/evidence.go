@@ -1,5 +1,9 @@
 package takeover
 
+// A volume may be an old copy, whose log lacks committed records. So a node that waits to take over collects evidence
+// of what is committed: the high watermarks that its checkpoint, Apache's leader and the brokers show. Package
+// agreement lets no log win that ends before them.
+
 import (
 	"context"
 	"fmt"
@@ -14,6 +18,9 @@ import (
 	"yakt/records"
 )
 
+// fetchVersionWithHighWatermark is the first version of Fetch in which a replica sends its own high watermark.
+const fetchVersionWithHighWatermark = 18
+
 // checkpointEvidence returns the end of Apache's checkpoint, which has only committed records.
 func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
 	if old.Checkpoint == nil {
@@ -23,28 +30,34 @@ func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
 	return agreement.Evidence{Offset: old.Checkpoint.EndOffset, Epoch: old.Checkpoint.Epoch, Source: source}
 }
 
-// noteLeader notes the high watermark of a leader, and returns why this node cannot rehearse with it.
-func (t *Takeover) noteLeader(own agreement.Log, q *client.Quorum) agreement.Reason {
+// noteLeader notes the high watermark of a leader. It returns why this node cannot rehearse with it, or nothing.
+func (t *Takeover) noteLeader(own agreement.Log, quorum *client.Quorum) agreement.Reason {
 	var voters []agreement.Voter
-	for _, m := range q.Voters() {
-		v := agreement.Voter{ID: m.ID}
-		if m.DirectoryID != records.ZeroUUID {
-			v.Directory = m.DirectoryID.String()
+	for _, member := range quorum.Voters() {
+		voter := agreement.Voter{ID: member.ID}
+		if member.DirectoryID != records.ZeroUUID {
+			voter.Directory = member.DirectoryID.String()
 		}
-		voters = append(voters, v)
+		voters = append(voters, voter)
 	}
-	e, whyNot := agreement.LeaderEvidence(own, q.Epoch, q.End, voters)
-	e.Source = fmt.Sprintf("Apache's leader %d", q.Leader)
-	t.update(func(f *facts) { f.committed = f.committed.Merge(e) })
+
+	evidence, whyNot := agreement.LeaderEvidence(own, quorum.Epoch, quorum.End, voters)
+	evidence.Source = fmt.Sprintf("Apache's leader %d", quorum.Leader)
+	t.addEvidence(evidence)
 	return whyNot
 }
 
-// fetchPermission returns the check of a broker's permission, by the ACLs in Apache's log.
+func (t *Takeover) addEvidence(evidence agreement.Evidence) {
+	t.update(func(f *facts) { f.committed = f.committed.Merge(evidence) })
+}
+
+// fetchPermission returns the check whether a caller may fetch the log as a broker, by the ACLs in Apache's log.
 func fetchPermission(a *access.Authorizer, img *image.Image) func(access.Caller) bool {
 	return func(from access.Caller) bool { return a.Allowed(img, from, access.ClusterAction, access.Cluster) }
 }
 
-// Begin answers brokers as a signpost, until the node's controller does.
+// Begin answers brokers until the node's controller does. It only redirects them to Apache's leader, and takes the
+// evidence in their Fetch requests.
 func (t *Takeover) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		t.noteFetch(from, fetch)
@@ -52,17 +65,26 @@ func (t *Takeover) Begin(ctx context.Context, from access.Caller, req kmsg.Reque
 	return t.signpost.Begin(ctx, from, req)
 }
 
-// noteFetch notes the high watermark of a broker. A Fetch has it since version 18.
+// noteFetch notes the high watermark of a broker.
 func (t *Takeover) noteFetch(from access.Caller, req *kmsg.FetchRequest) {
 	f := t.snapshot()
-	if f.mayFetch == nil || req.Version < 18 || req.ClusterID == nil || *req.ClusterID != f.cluster ||
-		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || !f.mayFetch(from) {
+	if f.mayFetch == nil || req.Version < fetchVersionWithHighWatermark {
 		return
 	}
-	at := req.Topics[0].Partitions[0]
-	e := agreement.BrokerEvidence(f.log, at.LastFetchedEpoch, at.FetchOffset, at.HighWatermark)
-	e.Source = fmt.Sprintf("broker %d", req.ReplicaState.ID)
-	if f.committed.Merge(e) != f.committed {
-		t.update(func(f *facts) { f.committed = f.committed.Merge(e) })
+
+	// Only an authorized broker of this cluster counts. Otherwise any client could stop the migration with a veto.
+	sameCluster := req.ClusterID != nil && *req.ClusterID == f.cluster
+	hasOnePartition := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
+	if !sameCluster || !hasOnePartition || !f.mayFetch(from) {
+		return
+	}
+
+	position := req.Topics[0].Partitions[0]
+	evidence := agreement.BrokerEvidence(f.log, position.LastFetchedEpoch, position.FetchOffset, position.HighWatermark)
+	evidence.Source = fmt.Sprintf("broker %d", req.ReplicaState.ID)
+
+	// Most requests show nothing new, and need not wake Run.
+	if f.committed.Merge(evidence) != f.committed {
+		t.addEvidence(evidence)
 	}
 }

@@ -59,12 +59,12 @@ func TestNodeThatStillReplaysIsNoWayAroundAVeto(t *testing.T) {
 	joiner := Status{Role: Running, Cluster: "c", Epoch: epoch, Replaying: true}
 	for committed, joins := range map[int64]bool{10: true, 11: false} {
 		f.committed.Offset = committed
-		if f.peers = map[string]peer{"b:1": {Status: joiner}}; len(f.joinAddresses()) > 0 {
+		if f.peers = map[string]peer{"b:1": {status: joiner}}; len(f.joinAddresses()) > 0 {
 			t.Errorf("committed %d: the node joins a log that it knows nothing about", committed)
 		}
 		replayed := joiner
 		replayed.Replaying, replayed.Places = false, []agreement.Place{{LastEpoch: 2, End: 10, Epoch: epoch}}
-		if f.peers["b:1"] = (peer{Status: replayed}); len(f.joinAddresses()) > 0 != joins {
+		if f.peers["b:1"] = (peer{status: replayed}); len(f.joinAddresses()) > 0 != joins {
 			t.Errorf("committed %d: the node joins through %v", committed, f.joinAddresses())
 		}
 	}

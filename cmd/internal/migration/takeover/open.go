@@ -1,5 +1,9 @@
 package takeover
 
+// This file has the start of a node with --take-over. The node has two directories: that of the Apache controller which
+// it replaces, and its own data directory. An earlier process may have been killed at any step, so open first finds out
+// how far the take-over has come.
+
 import (
 	"context"
 	"errors"
@@ -21,50 +25,44 @@ import (
 	"yakt/raftlog/store"
 )
 
-// open reads Apache's directory, and reports whether the data directory has a log already.
+// open reads Apache's directory, and reports whether the data directory has a log already. If so, nothing is left
+// to take over.
 func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	s := t.settings
 	if s.ApacheDir == s.DataDir && migrate.BelongsToYakt(s.DataDir) {
 		return true, nil
 	}
+
 	if hasLog(s.ApacheDir) && !datadir.Exists(s.DataDir, store.MetaFile) {
 		if err := t.lockApacheLog(ctx); err != nil {
 			return false, err
 		}
 	}
-	n, id, err := readNote(s.ApacheDir)
+	phase, err := t.loadNote()
 	if err != nil {
 		return false, err
 	}
-	if id != nil {
-		if err := t.checkIdentity(*id); err != nil {
-			return false, err
-		}
-	}
-	t.update(func(f *facts) {
-		f.note, f.committed = n, n.Committed
-		if id != nil {
-			f.cluster = id.Cluster
-		}
-	})
-	if err := t.cleanUp(n.Phase); err != nil {
+	if err := t.cleanUp(phase); err != nil {
 		return false, err
 	}
-	if n.Phase != agreement.Won || t.apacheLog == nil {
-		switch isNew, err := datadir.Inspect(s.DataDir); {
-		case err != nil:
+
+	// A winner that was killed before its data directory was complete writes that again, whatever is in it.
+	resumesWin := phase == agreement.Won && t.apacheLog != nil
+	if !resumesWin {
+		hasData, err := t.inspectDataDir(phase)
+		if err != nil {
 			return false, err
-		case !isNew && n.Phase == agreement.Open && hasLog(s.ApacheDir):
-			return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s continues "+
-				"Apache's log, run `%[3]s`. Only if it is left from a trial, empty it",
-				s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
-		case !isNew:
+		}
+		if hasData {
 			return true, t.leave()
 		}
 	}
+
 	if t.apacheLog != nil {
 		return false, t.checkApacheLog()
 	}
+
+	// Neither directory has a log, so the node can only join others.
 	if len(t.Addresses()) == 0 {
 		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
 			"Mount its volume, or correct log.dirs. To start a new cluster, leave out --take-over", s.ApacheDir)
@@ -73,39 +71,20 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	return false, nil
 }
 
-// cleanUp finishes or removes what a killed process has left. It looks first, because a read-only disk
-// also refuses to remove what it lacks.
-func (t *Takeover) cleanUp(phase agreement.Phase) (err error) {
-	s := t.settings
-	if datadir.Exists(s.ApacheDir, rehearsalFolder) {
-		err = os.RemoveAll(filepath.Join(s.ApacheDir, rehearsalFolder))
-	}
-	hasNotWon := phase == agreement.Sealed || phase == agreement.Open && t.apacheLog != nil
-	if part := migrate.Unfinished(s.DataDir); hasNotWon && datadir.Exists(part) {
-		err = errors.Join(err, os.RemoveAll(part))
-	}
-	if phase != agreement.Open && !datadir.Exists(s.ApacheDir, store.MetaFile) { // Apache's image would format it
-		err = errors.Join(err, t.seal())
-	}
-	return err
-}
-
-// seal keeps Apache's controller from starting on its directory.
-func (t *Takeover) seal() error {
-	if t.apacheLog != nil {
-		return t.apacheLog.Seal(t.settings.DataDir)
-	}
-	return migrate.Seal(t.settings.ApacheDir)
-}
-
-// lockApacheLog reads Apache's log. A controller closes its port a moment before it releases the directory.
-func (t *Takeover) lockApacheLog(ctx context.Context) (err error) {
-	for first := true; ; first = false {
-		if t.apacheLog, err = migrate.OpenApache(t.settings.ApacheDir); !errors.Is(err, store.ErrInUse) {
+// lockApacheLog locks Apache's directory, and reads its log. It waits while the directory is in use, because a
+// controller closes its port a moment before it releases the directory.
+func (t *Takeover) lockApacheLog(ctx context.Context) error {
+	warned := false
+	for {
+		var err error
+		t.apacheLog, err = migrate.OpenApache(t.settings.ApacheDir)
+		if !errors.Is(err, store.ErrInUse) {
 			return err
 		}
-		if first {
+
+		if !warned {
 			t.logger.Warn("waiting until Apache's controller has stopped", "dir", t.settings.ApacheDir)
+			warned = true
 		}
 		if !peers.Pause(ctx, client.RetryPause) {
 			return ctx.Err()
@@ -113,6 +92,30 @@ func (t *Takeover) lockApacheLog(ctx context.Context) (err error) {
 	}
 }
 
+// loadNote takes the cluster id and the promises of earlier processes from Apache's directory into the facts.
+// It returns how far this node has come.
+func (t *Takeover) loadNote() (agreement.Phase, error) {
+	stored, identity, err := readNote(t.settings.ApacheDir)
+	if err != nil {
+		return "", err
+	}
+	if identity != nil {
+		if err := t.checkIdentity(*identity); err != nil {
+			return "", err
+		}
+	}
+
+	t.update(func(f *facts) {
+		f.note = stored
+		f.committed = stored.Committed
+		if identity != nil {
+			f.cluster = identity.Cluster
+		}
+	})
+	return stored.Phase, nil
+}
+
+// checkIdentity refuses the directory of another node or cluster than the settings name.
 func (t *Takeover) checkIdentity(id store.Identity) error {
 	s := t.settings
 	switch {
@@ -126,49 +129,128 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 	return nil
 }
 
-// checkApacheLog replays Apache's log, and looks for reasons not to continue it.
-func (t *Takeover) checkApacheLog() (err error) {
+// cleanUp finishes or removes what a killed process has left. It looks before it removes, because a read-only disk
+// also refuses to remove what it lacks.
+func (t *Takeover) cleanUp(phase agreement.Phase) error {
 	s := t.settings
+	var err error
+	if datadir.Exists(s.ApacheDir, rehearsalFolder) {
+		err = os.RemoveAll(filepath.Join(s.ApacheDir, rehearsalFolder))
+	}
+
+	// A candidate writes its data directory before it counts as the winner. What is left of that would block this start.
+	hasNotWon := phase == agreement.Sealed || (phase == agreement.Open && t.apacheLog != nil)
+	unfinished := migrate.Unfinished(s.DataDir)
+	if hasNotWon && datadir.Exists(unfinished) {
+		err = errors.Join(err, os.RemoveAll(unfinished))
+	}
+
+	// A kill in the middle of a seal leaves no meta.properties, and Apache's container image would format the directory.
+	if phase != agreement.Open && !datadir.Exists(s.ApacheDir, store.MetaFile) {
+		err = errors.Join(err, t.seal())
+	}
+	return err
+}
+
+// seal keeps Apache's controller from starting on its directory.
+func (t *Takeover) seal() error {
+	if t.apacheLog != nil {
+		return t.apacheLog.Seal(t.settings.DataDir)
+	}
+	return migrate.Seal(t.settings.ApacheDir)
+}
+
+// inspectDataDir reports whether the data directory has a log. If Apache's unsealed directory has one too, only the
+// operator knows which of them is the cluster's, so that is an error.
+func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err error) {
+	s := t.settings
+	isNew, err := datadir.Inspect(s.DataDir)
+	if err != nil || isNew {
+		return false, err
+	}
+
+	if phase == agreement.Open && hasLog(s.ApacheDir) {
+		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s continues "+
+			"Apache's log, run `%[3]s`. Only if it is left from a trial, empty it",
+			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
+	}
+	return true, nil
+}
+
+// checkApacheLog replays Apache's log, and notes in the facts what speaks against continuing it. Such problems keep the
+// node waiting, so that it can report them. An error ends the process.
+func (t *Takeover) checkApacheLog() error {
+	s := t.settings
+	checkpoint := checkpointEvidence(t.apacheLog) // CheckLog may replace Apache's checkpoint by one of its own.
+
+	var err error
 	var unfit datadir.UnfitError
-	checkpoint := checkpointEvidence(t.apacheLog)
-	if t.image, err = datadir.CheckLog(t.apacheLog, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
+	t.image, err = datadir.CheckLog(t.apacheLog, progress.New(io.Discard))
+	if err != nil && !errors.As(err, &unfit) {
 		return err
 	}
-	t.security.Users.SetFallbackImage(t.image)
+	t.security.Users.SetFallbackImage(t.image) // Callers log in as the users in Apache's log.
+
 	log := logWithAddresses(t.apacheLog, t.image, s)
-	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
-		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })
-		return nil // it is too late to refuse the log
+	markChecked := func(f *facts) {
+		f.log = log
+		f.note.Voters = log.Voters
+		f.checked = true
 	}
-	report := rehearsal.OfStopped(t.apacheLog, t.image, rehearsal.Accepted(s))
-	for _, n := range report.Notes {
-		t.logger.Info("note on the migration", "note", n)
+
+	phase := t.snapshot().note.Phase
+	if phase == agreement.Won || phase == agreement.Done {
+		t.update(markChecked)
+		return nil // It is too late to refuse the log.
+	}
+
+	report := t.findProblems(unfit)
+	mayFetch := fetchPermission(s.Authorizer, t.image)
+	t.update(func(f *facts) {
+		markChecked(f)
+		f.problems = report.Problems
+		f.misconfigured = len(report.OfSettings) > 0
+		f.mayFetch = mayFetch
+		f.committed = f.committed.Merge(checkpoint)
+
+		// The attempt must rise with each seal, but a directory that was given back has no note. The clock replaces it.
+		if f.note.Phase == agreement.Open {
+			f.note.Attempt = time.Now().UnixMilli()
+		}
+	})
+
+	if err := migrate.CheckSeal(s.ApacheDir); err != nil {
+		return err
+	}
+	return checkWritable(s.DataDir)
+}
+
+// findProblems compares Apache's log with the settings, and logs what the operator should know but may ignore.
+// unfit is the reason why YAKt cannot continue the log, or empty.
+func (t *Takeover) findProblems(unfit datadir.UnfitError) *rehearsal.Report {
+	report := rehearsal.OfStopped(t.apacheLog, t.image, rehearsal.Accepted(t.settings))
+	for _, text := range report.Notes {
+		t.logger.Info("note on the migration", "note", text)
 	}
 	if t.apacheLog.Follows() {
 		t.logger.Warn("this controller is no voter in Apache's log, but becomes one when it joins YAKt's quorum",
 			"advice", "if it is meant to be an observer, stop it")
 	}
+
 	if unfit != "" {
 		report.Problems = append(report.Problems, string(unfit))
 	}
-	var listed []int32
-	for _, v := range s.Voters {
-		listed = append(listed, v.NodeID)
+
+	// The voters of a static quorum are in the settings. If those have changed, it is unclear what a majority is.
+	var configured []int32
+	for _, voter := range t.settings.Voters {
+		configured = append(configured, voter.NodeID)
 	}
-	if slices.Sort(listed); t.apacheLog.Voters == nil && len(listed) > 0 && !slices.Equal(listed, t.apacheLog.VoterIDs()) {
+	slices.Sort(configured)
+	isStatic := t.apacheLog.Voters == nil
+	if isStatic && len(configured) > 0 && !slices.Equal(configured, t.apacheLog.VoterIDs()) {
 		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but "+
-			"Apache last ran with %v; use the file of that run", listed, t.apacheLog.VoterIDs()))
+			"Apache last ran with %v; use the file of that run", configured, t.apacheLog.VoterIDs()))
 	}
-	admits := fetchPermission(s.Authorizer, t.image)
-	t.update(func(f *facts) {
-		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		f.misconfigured, f.mayFetch, f.committed = len(report.OfSettings) > 0, admits, f.committed.Merge(checkpoint)
-		if f.note.Phase == agreement.Open {
-			f.note.Attempt = time.Now().UnixMilli()
-		}
-	})
-	if err := migrate.CheckSeal(s.ApacheDir); err != nil {
-		return err
-	}
-	return checkWritable(s.DataDir)
+	return report
 }

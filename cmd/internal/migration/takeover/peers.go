@@ -1,5 +1,8 @@
 package takeover
 
+// A node that waits to take over polls each other controller for its Status, with one goroutine for each address. The
+// answers go into the node's facts, and may name further controllers.
+
 import (
 	"context"
 	"errors"
@@ -15,132 +18,115 @@ import (
 )
 
 const (
-	// The pause between two questions to a controller is short after any change, and then grows.
+	// minPollInterval is the pause between two questions to a controller after any change. It is short because the
+	// cluster has no active controller while the nodes agree.
 	minPollInterval = 10 * time.Millisecond
+	// maxPollInterval is the pause to which it grows while nothing changes.
 	maxPollInterval = 500 * time.Millisecond
 )
 
-// peer has the last answer from an address, or why there was none.
-type peer struct {
-	Status
-	failure string
-	isSelf  bool // the address leads to this node
-}
-
-// snapshot returns a copy of the facts.
-func (t *Takeover) snapshot() facts {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	f := t.facts
-	f.peers = maps.Clone(f.peers)
-	return f
-}
-
-func (f facts) state() agreement.State {
-	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
-	s.Fit = f.checked && len(f.problems)+len(f.rehearsalProblems) == 0 && f.writeErr == nil
-	return agreement.AsParticipant(s, f.view())
-}
-
-func (f facts) view() agreement.View {
-	v := agreement.View{Rehearsed: f.rehearsed, AcceptLoss: f.acceptLoss}
-	for _, addr := range slices.Sorted(maps.Keys(f.peers)) {
-		s := f.peers[addr]
-		if s.Role == Waiting && s.Cluster == f.cluster && s.State.Node != f.log.Node {
-			v.Peers = append(v.Peers, s.State)
-		}
-		if s.Role == Running && (f.cluster == "" || s.Cluster == f.cluster) {
-			v.Quorums = append(v.Quorums, agreement.Quorum{
-				Address: addr, Epoch: s.Epoch, Voters: s.Voters, Places: s.Places, Replaying: s.Replaying,
-			})
-		}
-		v.ApacheNearby = v.ApacheNearby || s.Role == Apache || s.Role == "" && s.failure == ""
-	}
-	v.OthersNamed = slices.ContainsFunc(f.configuredAddrs, func(addr string) bool {
-		isOwn := func(v agreement.Voter) bool { return v.ID == f.log.Node && config.SameAddr(v.Address, addr) }
-		return !f.peers[addr].isSelf && !slices.ContainsFunc(f.log.Voters, isOwn)
-	})
-	return v
-}
-
-// joinAddresses returns the addresses of the nodes whose quorum this one may join.
-func (f facts) joinAddresses() []string { return agreement.JoinAddresses(f.state(), f.view()) }
-
-// Addresses returns those of all other controllers that this node has heard of.
+// Addresses returns those of all other controllers that this node has heard of: from its settings, from Apache's
+// log or leader, and from its peers. They are sorted.
 func (t *Takeover) Addresses() []string {
 	f := t.snapshot()
-	all := slices.AppendSeq(t.settings.ControllerAddrs(), maps.Keys(f.peers))
+	addresses := slices.AppendSeq(t.settings.ControllerAddrs(), maps.Keys(f.peers))
+
 	voters := slices.Clone(f.note.Voters)
-	for _, s := range f.peers {
-		if s.Cluster == f.cluster || f.cluster == "" {
-			voters = append(voters, s.Voters...)
+	for _, p := range f.peers {
+		if f.mayBelongTo(p.status.Cluster) {
+			voters = append(voters, p.status.Voters...)
 		}
 	}
-	for _, v := range voters {
-		if v.ID != t.settings.NodeID && v.Address != "" {
-			all = append(all, v.Address)
+	for _, voter := range voters {
+		if voter.ID != t.settings.NodeID && voter.Address != "" {
+			addresses = append(addresses, voter.Address)
 		}
 	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(addr string) bool {
-		return config.SameAddr(addr, t.settings.Advertise)
-	})
+
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
+	isOwn := func(addr string) bool { return config.SameAddr(addr, t.settings.Advertise) }
+	return slices.DeleteFunc(addresses, isOwn)
 }
 
-// startPolling starts to ask each new address, until ctx ends.
+// startPolling starts a goroutine for each address that has none yet. They run until ctx ends.
 func (t *Takeover) startPolling(ctx context.Context) {
 	addresses := t.Addresses()
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, addr := range addresses {
-		if t.pollWakeups[addr] == nil {
-			now := make(chan struct{}, 1)
-			t.pollWakeups[addr], t.facts.peers[addr] = now, peer{}
-			t.background.Go(func() { t.poll(ctx, addr, now) })
+		if t.pollWakeups[addr] != nil {
+			continue
 		}
+		wakeup := make(chan struct{}, 1)
+		t.pollWakeups[addr] = wakeup
+		t.facts.peers[addr] = peer{}
+		t.background.Go(func() { t.poll(ctx, addr, wakeup) })
 	}
 }
 
-// pollNow ends the pauses between questions.
+// pollNow lets each goroutine ask its address at once.
 func (t *Takeover) pollNow() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, now := range t.pollWakeups {
-		wake(now)
+	for _, wakeup := range t.pollWakeups {
+		wake(wakeup)
 	}
 }
 
-func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
-	var told agreement.Note
-	for pause := minPollInterval; ; pause = min(pause+pause/2, maxPollInterval) {
+// poll asks one address for its status until ctx ends, and backs off while the answers stay the same.
+func (t *Takeover) poll(ctx context.Context, addr string, wakeup <-chan struct{}) {
+	// announced is this node's note at the last question that was answered. If the note has changed since, the next
+	// question says so, and the peer asks back at once.
+	var announced agreement.Note
+	interval := minPollInterval
+
+	for {
 		before := t.snapshot()
-		var s peer
-		asking, cancel := context.WithTimeout(ctx, peers.Timeout)
-		status, err := Ask(asking, t.security.Newcomer(), addr, before.note.Note != told)
-		cancel()
-		switch {
-		case ctx.Err() != nil:
+		hasNews := before.note.Note != announced
+		status, err := t.askPeer(ctx, addr, hasNews)
+		if ctx.Err() != nil {
 			return
-		case err != nil:
-			s.failure, s.isSelf = err.Error(), errors.Is(err, link.ErrItself)
-		default:
-			s.Status, told = status, before.note.Note
 		}
-		last := before.peers[addr].Status
-		last.State.Committed = s.State.Committed // it rises all the time
-		if !reflect.DeepEqual(s.Status, last) {
-			pause = minPollInterval
+
+		var answer peer
+		if err != nil {
+			answer.failure = err.Error()
+			answer.isSelf = errors.Is(err, link.ErrItself)
+		} else {
+			answer.status = status
+			announced = before.note.Note
+		}
+
+		if statusChanged(before.peers[addr].status, answer.status) {
+			interval = minPollInterval
 		}
 		t.update(func(f *facts) {
-			f.peers[addr] = s
-			f.committed = agreement.KnownEvidence(f.state(), f.view())
+			f.peers[addr] = answer
+			f.committed = agreement.KnownEvidence(f.state(), f.view()) // The evidence stays if the peer goes away.
 		})
+
 		select {
-		case <-time.After(pause):
-		case <-now:
-			pause = minPollInterval
+		case <-time.After(interval):
+		case <-wakeup:
+			interval = minPollInterval
 		case <-ctx.Done():
 			return
 		}
+		interval = min(interval+interval/2, maxPollInterval)
 	}
+}
+
+// askPeer is Ask as this node, with a timeout.
+func (t *Takeover) askPeer(ctx context.Context, addr string, hasNews bool) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	return Ask(ctx, t.security.Newcomer(), addr, hasNews)
+}
+
+// statusChanged reports whether two answers differ in more than the high watermark, which rises all the time.
+func statusChanged(before, after Status) bool {
+	before.State.Committed = after.State.Committed
+	return !reflect.DeepEqual(after, before)
 }

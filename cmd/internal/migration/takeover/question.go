@@ -1,5 +1,9 @@
 package takeover
 
+// This file has the one RPC of a take-over, by which nodes and commands ask a controller how far it is. It is part of
+// YAKt's own protocol between controllers. Both ends may run different releases, so its number and its JSON names
+// must stay.
+
 import (
 	"context"
 	"errors"
@@ -10,74 +14,89 @@ import (
 	"yakt/raftlog"
 )
 
-// Question asks a node for its Status. It is true if that of the caller has changed.
+// Question asks a node for its Status. The request is true if the caller's own status has changed.
 const Question peers.RPC[bool, Status] = 200
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
 
-// The roles.
+// The roles that a Status can have. Package agreement explains them.
 const (
 	Apache  = agreement.Apache
 	Waiting = agreement.Waiting
 	Running = agreement.Running
 )
 
-// Status is the place of one controller in a migration. Of Apache's, only the Role is known.
+// Status is how far one controller has come in a migration. Of Apache's controllers, only the Role is known.
 type Status struct {
 	Role    Role   `json:"role"`
 	NodeID  int32  `json:"nodeId"`
 	Cluster string `json:"clusterId"`
-	Epoch   int32  `json:"epoch"` // of YAKt's quorum
+	// Epoch is the leader epoch of YAKt's quorum.
+	Epoch int32 `json:"epoch"`
 	// Voters are those of Apache's quorum, if this node has replaced one of them.
 	Voters []agreement.Voter `json:"voters"`
-	// Places are those at which the log of YAKt's quorum was continued. Older releases show none.
+	// Places are the points at which other controllers have continued the log of YAKt's quorum. Older releases show none.
 	Places []agreement.Place `json:"continued,omitempty"`
-	// Replaying means that the node does not know them yet, so it is no guide to its quorum.
+	// Replaying means that the node does not know the Places yet, so nobody can judge its quorum by this answer.
 	Replaying bool `json:"replaying,omitempty"`
 
-	Combined *Combined `json:"combined,omitempty"` // nil unless the node runs beside combined nodes
+	// Combined is nil unless the node runs beside combined nodes.
+	Combined *Combined `json:"combined,omitempty"`
 
-	// Only a waiting node has these.
-	State     agreement.State  `json:"state,omitzero"`
-	Rehearsed bool             `json:"rehearsed"`
-	WhyNot    string           `json:"whyNot"` // empty: the next controller may be replaced
-	Reason    agreement.Reason `json:"reason,omitempty"`
+	// State has the node's log and its vote. Only a waiting node has it, and the fields below.
+	State agreement.State `json:"state,omitzero"`
+	// Rehearsed says that the node has passed a rehearsal with Apache's quorum.
+	Rehearsed bool `json:"rehearsed"`
+	// WhyNot tells the operator why not to go on. If it is empty, the next controller may be replaced.
+	WhyNot string `json:"whyNot"`
+	// Reason says for programs what keeps the node from winning or joining.
+	Reason agreement.Reason `json:"reason,omitempty"`
 }
 
-// Combined is the part of a Status about a take-over from combined nodes.
+// Combined is the part of a Status about a take-over from combined nodes, which are both broker and controller.
 type Combined struct {
+	// Nodes are the combined nodes.
 	Nodes []agreement.Voter `json:"nodes"`
-	Peers []agreement.Voter `json:"peers"` // YAKt's nodes, beginning with this one
-	// Listeners has the lines of a node's file without its controller, by the node's id.
+	// Peers are YAKt's nodes, beginning with the one that answers.
+	Peers []agreement.Voter `json:"peers"`
+	// Listeners has, by the id of a combined node, the lines about listeners that its file needs as a plain broker.
 	Listeners map[int32][]string `json:"listeners"`
 
-	Step    string `json:"step,omitempty"`    // of the attempt that is running
-	Failure string `json:"failure,omitempty"` // of the last attempt
-	Retired bool   `json:"retired,omitempty"` // its copy of the log ends with a retirement
+	// Step says how far the running attempt to take over is. It is empty if none is running.
+	Step string `json:"step,omitempty"`
+	// Failure says why the last attempt has failed.
+	Failure string `json:"failure,omitempty"`
+	// Retired says that the node's copy of the log ends with the records that retire the old voters.
+	Retired bool `json:"retired,omitempty"`
 }
 
-// Answer returns the answerer of Question. It calls changed if the caller has news.
+// Answer returns the handler of Question. It calls changed if the caller has news. An unauthenticated caller gets
+// no answer.
 func Answer(status func() Status, changed func()) raftlog.Answerer {
-	return Question.Handler(func(_ context.Context, news bool, from raftlog.Sender) *Status {
+	return Question.Handler(func(_ context.Context, hasNews bool, from raftlog.Sender) *Status {
 		if from.Unknown {
 			return nil
 		}
-		if news {
+		if hasNews {
 			changed()
 		}
 		return new(status())
 	})
 }
 
-// Ask returns the status of the controller at an address, which may be one of Apache's.
-func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Status, error) {
-	if isApache, err := security.ProbeApache(ctx, addr, from.TLS); isApache || err != nil {
+// Ask returns the status of the controller at an address, which may be one of Apache's. hasNews tells a node that the
+// caller's own status has changed.
+func Ask(ctx context.Context, from peers.Caller, addr string, hasNews bool) (Status, error) {
+	// Apache's controllers do not speak YAKt's protocol, so a request of Kafka's finds out first who is there.
+	isApache, err := security.ProbeApache(ctx, addr, from.TLS)
+	if isApache || err != nil {
 		return Status{Role: Apache, NodeID: -1}, err
 	}
-	s, err := Question.Call(ctx, from, addr, news)
+
+	status, err := Question.Call(ctx, from, addr, hasNews)
 	if errors.Is(err, peers.ErrUnknownRPC) {
 		err = errors.New("it runs a release of YAKt without --take-over, has handed back, or is stopping")
 	}
-	return s, err
+	return status, err
 }

@@ -1,5 +1,8 @@
 package takeover
 
+// The operator replaces one of Apache's controllers after the other, and must know when to go on. This file turns the
+// facts of a waiting node into that answer, for /readyz, for `yakt migrate status` and for the node's log.
+
 import (
 	"errors"
 	"fmt"
@@ -20,78 +23,128 @@ func (t *Takeover) Ready() (waits bool, err error) {
 // Status returns the answer of this node to Question, until its log is open.
 func (t *Takeover) Status() Status {
 	f := t.snapshot()
-	s := Status{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.note.NewEpoch}
-	s.Voters = f.note.Voters
+	status := Status{
+		Role:    Running,
+		NodeID:  f.log.Node,
+		Cluster: f.cluster,
+		Epoch:   f.note.NewEpoch,
+		Voters:  f.note.Voters,
+	}
 	if f.note.Continued.End > 0 {
-		s.Places = []agreement.Place{f.note.Continued}
+		status.Places = []agreement.Place{f.note.Continued}
 	}
-	if !f.finished {
-		s.Role, s.State, s.Rehearsed = Waiting, f.state(), f.rehearsed
-		if err := t.whyNot(f); err != nil {
-			s.WhyNot = err.Error()
-		}
-		if f.checked {
-			s.Reason, _ = agreement.WaitReason(s.State, f.view())
-		}
+	if f.finished {
+		return status
 	}
-	return s
+
+	status.Role = Waiting
+	status.State = f.state()
+	status.Rehearsed = f.rehearsed
+	if err := t.whyNot(f); err != nil {
+		status.WhyNot = err.Error()
+	}
+	if f.checked { // Before that, each log would look empty.
+		status.Reason, _ = agreement.WaitReason(status.State, f.view())
+	}
+	return status
 }
 
+// whyNot returns why the operator must not replace the next controller yet, or nil.
 func (t *Takeover) whyNot(f facts) error {
-	s, own := t.settings, f.state()
-	why, quorum := agreement.WaitReason(own, f.view())
+	if err := t.whyUnfit(f); err != nil {
+		return err
+	}
+	if err := t.whyAgreementWaits(f); err != nil {
+		return err
+	}
+	return f.whyNotRehearsed()
+}
+
+// whyUnfit returns what is wrong with this node's own log, settings or disk, or nil.
+func (t *Takeover) whyUnfit(f facts) error {
 	switch {
 	case !f.checked:
-		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
-	case len(f.problems)+len(f.rehearsalProblems) > 0:
-		return errors.New(strings.Join(slices.Concat(f.problems, f.rehearsalProblems), "; "))
+		return fmt.Errorf("this node is reading Apache's log in %s", t.settings.ApacheDir)
+	case f.hasProblems():
+		problems := slices.Concat(f.problems, f.rehearsalProblems)
+		return errors.New(strings.Join(problems, "; "))
 	case f.writeErr != nil:
 		return fmt.Errorf("this node cannot continue the log: %w", f.writeErr)
-	case why == agreement.NoLog:
+	}
+	return nil
+}
+
+// whyAgreementWaits puts the agreement's reason into words, with a remedy. It returns nil if the node only waits for
+// further controllers to be replaced.
+func (t *Takeover) whyAgreementWaits(f facts) error {
+	s := t.settings
+	own := f.state()
+	why, quorum := agreement.WaitReason(own, f.view())
+
+	switch why {
+	case agreement.NoLog:
 		return fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
 			"once YAKt has taken over. If a volume is missing, stop this node and mount it%s", s.ApacheDir, f.describePeers())
-	case why == agreement.Left:
+	case agreement.Left:
 		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
 			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.describePeers())
-	case why == agreement.OtherVoters:
+	case agreement.OtherVoters:
 		return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
 			"them was formatted again. If that quorum is the real one, empty that directory; "+
 			"if not, stop the quorum%s", quorum, s.ApacheDir, f.describePeers())
-	case why == agreement.LacksRecords:
+	case agreement.LacksRecords:
 		return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
 			"take-over cannot finish\" in docs/recovery.md, or join it with --accept-loss%s",
 			f.describeEvidence(), quorum, f.describePeers())
-	case why == agreement.NotAlone:
+	case agreement.NotAlone:
 		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
 			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
 			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.describePeers())
-	case why == agreement.Superseded:
+	case agreement.Superseded:
 		return fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
 			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
 			"in docs/recovery.md%s", f.committed.Source, s.ApacheDir, f.describePeers())
-	case why == agreement.Vetoed:
+	case agreement.Vetoed:
 		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
 			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
 			"for good, start each waiting node with --accept-loss%s", f.describeEvidence(), f.describePeers())
-	case why == agreement.Bound:
+	case agreement.Bound:
 		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
 			own.Vote.Node, f.describePeers())
-	case why == agreement.Agreeing:
+	case agreement.Agreeing:
 		return errors.New("the controllers are agreeing on one log")
-	case f.rehearsed && own.Phase == agreement.Sealed:
+	}
+	return nil
+}
+
+// whyNotRehearsed returns why the node has not yet rehearsed and sealed its directory. It returns nil if it has, or
+// if the operator should not wait for that.
+func (f facts) whyNotRehearsed() error {
+	switch {
+	case f.rehearsed && f.state().Phase == agreement.Sealed:
 		return nil
 	case f.apacheHasLeader && f.rehearsalErr == nil:
 		return errors.New("this node is rehearsing the migration")
-	case !f.apacheHasLeader && slices.ContainsFunc(slices.Collect(maps.Values(f.peers)), func(p peer) bool {
-		return p.Rehearsed && p.Cluster == f.cluster
-	}):
-		return nil // neither side has a majority, and only the next controller can change that
+	case !f.apacheHasLeader && f.peerHasRehearsed():
+		// Neither side has a majority, and only the next controller can change that.
+		return nil
 	case f.rehearsalErr != nil:
 		return fmt.Errorf("this node cannot rehearse: %w%s", f.rehearsalErr, f.describePeers())
 	}
 	return errors.New("this node is looking for the other controllers")
 }
 
+// peerHasRehearsed reports whether another waiting node of this cluster has passed a rehearsal.
+func (f facts) peerHasRehearsed() bool {
+	for _, p := range f.peers {
+		if p.status.Rehearsed && p.status.Cluster == f.cluster {
+			return true
+		}
+	}
+	return false
+}
+
+// describeEvidence says who has shown the highest high watermark, as the beginning of a sentence.
 func (f facts) describeEvidence() string {
 	return fmt.Sprintf("%s has shown that the log is committed up to offset %d", f.committed.Source, f.committed.Offset)
 }
@@ -99,37 +152,60 @@ func (f facts) describeEvidence() string {
 // describePeers describes the other controllers, as the end of a sentence.
 func (f facts) describePeers() (text string) {
 	for _, addr := range slices.Sorted(maps.Keys(f.peers)) {
-		switch s := f.peers[addr]; {
-		case s.failure != "":
-			text += fmt.Sprintf("; %s does not answer (%s)", addr, s.failure)
-		case s.Role != Apache && s.Cluster != f.cluster && s.Cluster != "" && f.cluster != "":
-			text += fmt.Sprintf("; %s belongs to the cluster %q", addr, s.Cluster)
-		case s.Role == Running:
-			text += fmt.Sprintf("; %s runs YAKt, but does not continue this log "+
-				`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
-		case s.Role == Waiting && s.State.End > 0 && !s.State.Fit: // that may be all that this node waits for
-			cause, _, _ := strings.Cut(strings.ReplaceAll(s.WhyNot, "\n", "; "), "; ")
-			text += fmt.Sprintf("; %s: waiting, and says: %s", addr, cause)
-		case s.Role != "":
-			text += fmt.Sprintf("; %s: %s", addr, s.Role)
-		}
+		text += f.describePeer(addr)
 	}
 	return text
 }
 
-// logReadiness logs whether to go on, if the first reason differs from the last one. It returns that reason.
-func (t *Takeover) logReadiness(last string) string {
+// describePeer returns a clause about one address that begins with a semicolon, or nothing if it has not been asked yet.
+func (f facts) describePeer(addr string) string {
+	status := f.peers[addr].status
+	failure := f.peers[addr].failure
+	clustersKnown := status.Role != Apache && status.Cluster != "" && f.cluster != ""
+	isUnfitWithLog := status.State.End > 0 && !status.State.Fit
+
+	switch {
+	case failure != "":
+		return fmt.Sprintf("; %s does not answer (%s)", addr, failure)
+	case clustersKnown && status.Cluster != f.cluster:
+		return fmt.Sprintf("; %s belongs to the cluster %q", addr, status.Cluster)
+	case status.Role == Running:
+		return fmt.Sprintf("; %s runs YAKt, but does not continue this log "+
+			`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
+	case status.Role == Waiting && isUnfitWithLog:
+		// The peer's problem may be all that this node waits for, so the operator should see it here too.
+		cause := firstClause(strings.ReplaceAll(status.WhyNot, "\n", "; "))
+		return fmt.Sprintf("; %s: waiting, and says: %s", addr, cause)
+	case status.Role != "":
+		return fmt.Sprintf("; %s: %s", addr, status.Role)
+	}
+	return ""
+}
+
+// firstClause returns the main reason in a text of whyNot, without the remedy and the peers after the first semicolon.
+func firstClause(text string) string {
+	clause, _, _ := strings.Cut(text, "; ")
+	return clause
+}
+
+// logReadiness logs whether to go on, unless the main reason is the one that was logged last. It returns that reason
+// for the next call.
+func (t *Takeover) logReadiness(lastReason string) string {
 	f := t.snapshot()
 	err := t.whyNot(f)
-	reason, _, _ := strings.Cut(fmt.Sprint(err), "; ")
+	reason := firstClause(fmt.Sprint(err)) // A nil error prints as <nil>, so "go on" is logged once too.
+	if reason == lastReason {
+		return reason
+	}
+
 	switch {
-	case reason == last:
 	case err == nil && !f.apacheHasLeader:
 		t.logger.Warn("go on at once: neither Apache's controllers nor YAKt's have a majority")
 	case err == nil:
 		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
 			"advice", fmt.Sprintf("node %d leads; leave it until the end for the shortest pause", f.apacheLeader))
-	case strings.Contains(err.Error(), "; "), !f.state().Fit:
+	case strings.Contains(err.Error(), "; ") || !f.state().Fit:
+		// The ordinary steps have a single clause. More of them are a remedy, or describe the peers.
 		t.logger.Warn("do not go on yet", "why", err)
 	default:
 		t.logger.Info("taking over", "step", err)

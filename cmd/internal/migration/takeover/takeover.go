@@ -2,11 +2,17 @@
 // --take-over, between the opening of its port and that of its log, until the node has a data
 // directory or a quorum to join.
 //
-//	takeover.go   the steps of one node; package agreement decides on them
-//	open.go       locks, tidies and checks Apache's directory at the start
+// The node locks the directory of the stopped controller, rehearses the migration, and seals the directory, so that
+// Apache cannot start on it again. Once a majority has done that, the nodes elect the newest of their logs. The winner
+// converts it to a data directory, and the others join its quorum. Package agreement makes these decisions, and this
+// package carries them out. See docs/decisions/0032-a-majority-of-sealed-directories.md.
+//
+//	takeover.go   the steps of one node
+//	facts.go      what the node knows, and its form for package agreement
+//	open.go       locks, cleans up and checks Apache's directory at the start
 //	directory.go  Apache's directory and the note in it; giving it back
 //	continue.go   writes the data directory of the winner
-//	peers.go      watches the other controllers
+//	peers.go      polls the other controllers
 //	question.go   what they tell each other
 //	apache.go     rehearses with Apache's quorum, and redirects brokers to its leader
 //	evidence.go   notes the high watermarks that others show
@@ -17,6 +23,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -38,137 +45,170 @@ import (
 const retryInterval = 15 * time.Second
 
 // A Takeover is the work of one node. Any goroutine may call its methods while Run is running.
+//
+// Background goroutines ask the other controllers, and only update the facts. Run alone acts on them.
 type Takeover struct {
-	signpost     *controller.Signpost
-	settings     config.Settings
-	security     *security.Node
-	logger       *slog.Logger
-	apacheLog    *migrate.Apache // nil: there is no log
-	image        *image.Image    // at its end
-	factsChanged chan struct{}   // wakes Run
-	background   sync.WaitGroup
+	// signpost answers brokers meanwhile, and redirects them to Apache's leader.
+	signpost *controller.Signpost
+	settings config.Settings
+	security *security.Node
+	logger   *slog.Logger
 
-	mu          sync.Mutex
-	facts       facts
-	pollWakeups map[string]chan struct{} // by address; each wakes the goroutine that asks there
-}
+	// apacheLog is Apache's locked directory. It is nil if that has no log, or if the data directory has its own.
+	apacheLog *migrate.Apache
+	// image is the metadata at the end of apacheLog.
+	image *image.Image
 
-// facts are all that the steps and the readiness depend on.
-type facts struct {
-	cluster  string // empty: Apache's directory is not formatted
-	log      agreement.Log
-	note     note
-	finished bool // Run has returned
+	// factsChanged wakes Run.
+	factsChanged chan struct{}
+	// background counts the goroutines that Run has started.
+	background sync.WaitGroup
 
-	peers           map[string]peer // by address
-	apacheHasLeader bool            // Apache's quorum has a leader
-	apacheLeader    int32
-	committed       agreement.Evidence // the highest high watermark that anybody has shown
-
-	configuredAddrs []string // the addresses of other controllers in the settings
-	acceptLoss      bool
-	mayFetch        func(access.Caller) bool // as a broker; nil until the log is read
-
-	checked           bool
-	problems          []string // of this node's log and settings
-	misconfigured     bool     // one of them is in the settings, so the node cannot even join
-	rehearsalProblems []string
-	rehearsalErr      error // what kept the last rehearsal from an answer
-	rehearsed         bool
-	writeErr          error // the last failure to write the data directory
+	// mu guards the fields below.
+	mu    sync.Mutex
+	facts facts
+	// pollWakeups has a channel for each address that is polled. It wakes the goroutine that asks there.
+	pollWakeups map[string]chan struct{}
 }
 
 // A Result tells the node how to open its log.
 type Result struct {
-	Cluster string // empty: that of the directory or the peers
-	Peers   []raftlog.Peer
+	// Cluster is the cluster id. If it is empty, that of the data directory or of the peers applies.
+	Cluster string
+	// Peers are the controllers through which a node with an empty data directory joins.
+	Peers []raftlog.Peer
 }
 
 // New returns a take-over that has not begun. The settings must have the advertised address.
 func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Takeover {
 	return &Takeover{
-		signpost: controller.NewSignpost(func(int32, access.Caller) {}),
-		settings: s, security: secure, logger: logger,
-		factsChanged: make(chan struct{}, 1), pollWakeups: map[string]chan struct{}{},
+		signpost:     controller.NewSignpost(func(int32, access.Caller) {}),
+		settings:     s,
+		security:     secure,
+		logger:       logger,
+		factsChanged: make(chan struct{}, 1),
+		pollWakeups:  map[string]chan struct{}{},
 		facts: facts{
-			log: agreement.Log{Node: s.NodeID}, peers: map[string]peer{},
-			configuredAddrs: s.ControllerAddrs(), acceptLoss: s.AcceptLoss,
+			log:             agreement.Log{Node: s.NodeID},
+			peers:           map[string]peer{},
+			configuredAddrs: s.ControllerAddrs(),
+			acceptLoss:      s.AcceptLoss,
 		},
 	}
 }
 
 // Run returns once the data directory has a log, or a quorum runs that the node can join. Until
 // then it answers other controllers at port, and closes that afterwards.
-func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err error) {
+func (t *Takeover) Run(ctx context.Context, port net.Listener) (_ Result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		t.update(func(f *facts) { f.finished, f.mayFetch = true, nil })
+		t.markFinished()
 		if t.apacheLog != nil {
 			err = errors.Join(err, t.apacheLog.Close())
 		}
-		t.apacheLog, t.image = nil, nil
+		t.apacheLog = nil
+		t.image = nil
 	}()
+
 	hasData, err := t.open(ctx)
 	if err != nil || hasData {
 		return t.result(nil), errors.Join(err, port.Close())
 	}
-	sender := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
-	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
-	defer link.Listen(port, nil, t.security.Newcomer().Hello, answers, sender, t.logger).Close()
+
+	server := t.answerPeers(port)
+	defer server.Close()
+
 	if t.apacheLog != nil && t.snapshot().note.Phase != agreement.Done {
 		t.background.Go(func() { t.watchApache(ctx) })
 	}
-	for said := ""; ; {
-		t.startPolling(ctx)
-		f := t.snapshot()
-		if quorum := f.joinAddresses(); len(quorum) > 0 && !f.misconfigured {
-			t.logger.Info("YAKt has taken over the cluster; joining it", "through", quorum[0])
-			return t.result(quorum), t.leave()
-		}
-		switch changed, err := t.step(ctx, f); {
-		case err != nil || t.snapshot().note.Phase == agreement.Done && changed:
-			return t.result(nil), err
-		case changed:
-			t.pollNow()
-			continue
-		}
-		said = t.logReadiness(said)
-		select {
-		case <-t.factsChanged:
-		case <-ctx.Done():
-			return r, ctx.Err()
-		}
-	}
+	return t.winOrJoin(ctx)
 }
 
 // Wait returns when the goroutines of Run have ended. A rehearsal can outlast it.
 func (t *Takeover) Wait() { t.background.Wait() }
 
-// step takes the next step of the agreement, if there is one.
+// markFinished notes that Run returns. The Takeover outlives it, so this also lets go of the image in mayFetch.
+func (t *Takeover) markFinished() {
+	t.update(func(f *facts) {
+		f.finished = true
+		f.mayFetch = nil
+	})
+}
+
+// answerPeers serves the Status of this node to other controllers and to commands, until the result is closed.
+func (t *Takeover) answerPeers(port net.Listener) io.Closer {
+	identify := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
+	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
+	return link.Listen(port, nil, t.security.Newcomer().Hello, handlers, identify, t.logger)
+}
+
+// winOrJoin takes one step of the agreement after the other, until this node has continued its log or may join a quorum.
+func (t *Takeover) winOrJoin(ctx context.Context) (Result, error) {
+	loggedReason := ""
+	for {
+		t.startPolling(ctx)
+		f := t.snapshot()
+
+		// A problem in the log does not keep a node from joining, since it then copies the quorum's log.
+		quorum := f.joinAddresses()
+		if len(quorum) > 0 && !f.misconfigured {
+			t.logger.Info("YAKt has taken over the cluster; joining it", "through", quorum[0])
+			return t.result(quorum), t.leave()
+		}
+
+		changed, err := t.step(ctx, f)
+		if err != nil {
+			return t.result(nil), err
+		}
+		if changed {
+			hasContinuedLog := t.snapshot().note.Phase == agreement.Done
+			if hasContinuedLog {
+				return t.result(nil), nil
+			}
+			t.pollNow() // The next question tells each peer that there is news, so it asks back at once.
+			continue
+		}
+
+		loggedReason = t.logReadiness(loggedReason)
+		select {
+		case <-t.factsChanged:
+		case <-ctx.Done():
+			return Result{}, ctx.Err()
+		}
+	}
+}
+
+// step takes the next step of the agreement, if there is one. changed says that another may follow at once.
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
-	if f.note.Phase == agreement.Won { // before a crash
+	// The node had won before a crash. The others rely on that, so it can only finish.
+	if f.note.Phase == agreement.Won {
 		if err := t.writeDataDir(&f.note); err != nil {
 			return false, err
 		}
 		return true, t.publishDataDir(ctx)
 	}
-	own, next := f.state(), f.note
-	next.Committed = agreement.KnownEvidence(own, f.view())
-	switch next.Note = agreement.NextNote(own, f.view()); {
-	case next.Note == own.Note && own.Phase == agreement.Sealed && next.Committed != f.note.Committed:
-		return false, t.storeNote(next) // a restart must not forget the evidence
-	case next.Note == own.Note:
+
+	own := f.state()
+	view := f.view()
+	next := f.note
+	next.Committed = agreement.KnownEvidence(own, view)
+	next.Note = agreement.NextNote(own, view)
+
+	if next.Note == own.Note {
+		// A restart must not forget the evidence, or an old copy could win afterwards.
+		hasNewEvidence := next.Committed != f.note.Committed
+		if own.Phase == agreement.Sealed && hasNewEvidence {
+			return false, t.storeNote(next)
+		}
 		return false, nil
+	}
+
+	switch {
 	case f.note.Phase == agreement.Open:
-		if err := migrate.WriteNote(notePath(t.settings.ApacheDir), next); err != nil {
+		if err := t.enterAgreement(next, f.log); err != nil {
 			return false, err
 		}
-		if err := t.seal(); err != nil {
-			return false, err
-		}
-		t.logger.Info("sealed Apache's directory", "dir", t.settings.ApacheDir, "epoch", f.log.LastEpoch, "end", f.log.End)
-		t.update(func(f *facts) { f.note = next })
 		return true, nil
 	case next.Phase == agreement.Won:
 		return true, t.win(ctx, next, f)
@@ -176,7 +216,24 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 	return true, t.storeNote(next)
 }
 
-// storeNote makes a note durable, and only then lets others see it.
+// enterAgreement seals Apache's directory, so that the node may vote.
+//
+// The note is written first, because after a crash a sealed directory without one would count as having left the
+// agreement. Others see the note last, because they rely on Apache being unable to start here.
+func (t *Takeover) enterAgreement(sealed note, log agreement.Log) error {
+	if err := migrate.WriteNote(notePath(t.settings.ApacheDir), sealed); err != nil {
+		return err
+	}
+	if err := t.seal(); err != nil {
+		return err
+	}
+
+	t.logger.Info("sealed Apache's directory", "dir", t.settings.ApacheDir, "epoch", log.LastEpoch, "end", log.End)
+	t.update(func(f *facts) { f.note = sealed })
+	return nil
+}
+
+// storeNote makes a note durable, and only then lets others see it. So no crash takes back a vote that was counted.
 func (t *Takeover) storeNote(n note) error {
 	if err := migrate.WriteNote(notePath(t.settings.ApacheDir), n); err != nil {
 		return err
@@ -188,43 +245,39 @@ func (t *Takeover) storeNote(n note) error {
 // leave ends the part of this node in the agreement, and keeps Apache away from its directory.
 func (t *Takeover) leave() error {
 	f := t.snapshot()
-	if f.cluster == "" || f.note.Phase == agreement.Done {
+	isFormatted := f.cluster != ""
+	if !isFormatted || f.note.Phase == agreement.Done {
 		return nil
 	}
-	wasOpen := f.note.Phase == agreement.Open
-	f.note.Phase = agreement.Done
-	if err := t.storeNote(f.note); err != nil || !wasOpen {
+
+	done := f.note
+	done.Phase = agreement.Done
+	if err := t.storeNote(done); err != nil {
 		return err
 	}
-	return t.seal()
+
+	if f.note.Phase == agreement.Open {
+		return t.seal()
+	}
+	return nil
 }
 
-// result names the members of a running quorum first, and then the controllers that may become some.
+// result names the members of a running quorum first, and then the controllers that may become some. It leaves out
+// Apache's controllers, and running nodes whose quorum this node may not join.
 func (t *Takeover) result(quorum []string) Result {
 	f := t.snapshot()
-	r := Result{Cluster: cmp.Or(f.cluster, t.settings.ClusterID)}
+	addresses := quorum
 	for _, addr := range t.Addresses() {
-		if s := f.peers[addr]; !slices.Contains(quorum, addr) && s.Role != Running && s.Role != Apache {
-			quorum = append(quorum, addr)
+		role := f.peers[addr].status.Role
+		mayBecomeMember := role != Running && role != Apache
+		if mayBecomeMember && !slices.Contains(addresses, addr) {
+			addresses = append(addresses, addr)
 		}
 	}
-	for _, addr := range quorum {
-		r.Peers = append(r.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
-	}
-	return r
-}
 
-// update changes the facts, and wakes Run.
-func (t *Takeover) update(change func(*facts)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	change(&t.facts)
-	wake(t.factsChanged)
-}
-
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+	result := Result{Cluster: cmp.Or(f.cluster, t.settings.ClusterID)}
+	for _, addr := range addresses {
+		result.Peers = append(result.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
 	}
+	return result
 }
