@@ -1,7 +1,10 @@
 package handback
 
+// Before a quorum hands its log back to Apache's controllers, each node checks that it could write Apache's directory,
+// and that Apache's controller would start as this node with the same properties. This file has that check. It also
+// finds the oldest release of Kafka that can read the log.
+
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,68 +13,87 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/records"
+)
+
+const (
+	// readBytes is how much of the log one read asks for.
+	readBytes = 1 << 20
+	// firstWithVoters is the first metadata.version of Kafka 3.9. Older releases know no voters in the log (KIP-853),
+	// which each hand-back writes.
+	firstWithVoters records.MetadataVersion = 21
 )
 
 // checkSelf rehearses the hand-back on this node.
 func (m *Member) checkSelf() Node {
 	m.checking.Lock()
 	defer m.checking.Unlock()
-	log, own := m.log.Load(), m.diskSteps()
-	n := Node{ID: own.Node, State: Ready, Dir: own.ApacheDir, Problems: checkProperties(m.settings)}
+
+	log := m.log.Load()
+	steps := m.diskSteps()
+	node := Node{ID: steps.Node, State: Ready, Dir: steps.ApacheDir, Problems: checkProperties(m.settings)}
+
 	size, err := logSize(log)
 	if err == nil {
 		_, epoch := log.Leader()
-		n.Owner, err = own.Check(epoch, size)
+		node.Owner, err = steps.Check(epoch, size)
 	}
 	if err != nil {
-		n.Problems = append(n.Problems, err.Error())
+		node.Problems = append(node.Problems, err.Error())
 	}
+
 	if apacheDir(m.settings) == "" {
-		n.Notes = append(n.Notes, "its properties name no directory; give Apache's controller log.dirs="+n.Dir)
+		node.Notes = append(node.Notes, "its properties name no directory; give Apache's controller log.dirs="+node.Dir)
 	}
-	if _, err := os.Stat(n.Dir); errors.Is(err, os.ErrNotExist) && len(n.Problems) == 0 {
-		n.Notes = append(n.Notes, fmt.Sprintf("%s does not exist; if it needs a volume, or another owner than %s, "+
-			"prepare it first", n.Dir, n.Owner))
+	if len(node.Problems) > 0 {
+		node.State = NotReady
+		return node
 	}
-	if len(n.Problems) > 0 {
-		n.State = NotReady
+
+	if _, err := os.Stat(node.Dir); errors.Is(err, os.ErrNotExist) {
+		node.Notes = append(node.Notes, fmt.Sprintf("%s does not exist; if it needs a volume, or another owner than %s, "+
+			"prepare it first", node.Dir, node.Owner))
 	}
-	return n
+	return node
 }
 
-// checkProperties finds the flags that make this node differ from the controller which Apache would
-// start with the same properties. Keys that they lack are left to Apache's own file.
+// checkProperties finds the properties that flags of this node override. Apache's controller has no such flags, so it
+// would not be the voter that the last entry names. Keys that the properties lack are left to Apache's own file.
 func checkProperties(s config.Settings) (problems []string) {
-	differs := func(key, own string) {
-		problems = append(problems, fmt.Sprintf("its properties have %s=%s, but Apache's controller needs %s; "+
-			"correct them, and restart the node", key, s.Properties[key], own))
-	}
 	value := func(key string) string { return strings.TrimSpace(s.Properties[key]) }
-	if id, err := strconv.Atoi(value("node.id")); err == nil && id != int(s.NodeID) {
-		differs("node.id", fmt.Sprint(s.NodeID))
+	mustBe := func(key, needed string) {
+		problems = append(problems, fmt.Sprintf("its properties have %s=%s, but Apache's controller needs %s; "+
+			"correct them, and restart the node", key, s.Properties[key], needed))
 	}
-	if slices.Contains(config.List(value("process.roles")), "broker") {
-		differs("process.roles", "only the role controller")
+
+	id, err := strconv.Atoi(value("node.id"))
+	if err == nil && id != int(s.NodeID) {
+		mustBe("node.id", fmt.Sprint(s.NodeID))
 	}
-	if names := config.List(value("controller.listener.names")); len(names) > 0 &&
-		!strings.EqualFold(names[0], s.ListenerName) {
-		differs("controller.listener.names", s.ListenerName+" first")
+
+	roles := config.List(value("process.roles"))
+	if slices.Contains(roles, "broker") {
+		mustBe("process.roles", "only the role controller")
 	}
+
+	names := config.List(value("controller.listener.names"))
+	if len(names) > 0 && !strings.EqualFold(names[0], s.ListenerName) {
+		mustBe("controller.listener.names", s.ListenerName+" first")
+	}
+
 	_, port, _ := net.SplitHostPort(s.Addr)
-	isOwn := func(l string) bool {
-		return strings.HasPrefix(strings.ToUpper(l), s.ListenerName+"://") && strings.HasSuffix(l, ":"+port)
+	isOwn := func(listener string) bool {
+		hasOwnName := strings.HasPrefix(strings.ToUpper(listener), s.ListenerName+"://")
+		return hasOwnName && strings.HasSuffix(listener, ":"+port)
 	}
-	if all := config.List(value("listeners")); len(all) > 0 && !slices.ContainsFunc(all, isOwn) {
-		differs("listeners", s.ListenerName+"://"+s.Addr)
+	listeners := config.List(value("listeners"))
+	if len(listeners) > 0 && !slices.ContainsFunc(listeners, isOwn) {
+		mustBe("listeners", s.ListenerName+"://"+s.Addr)
 	}
 	return problems
 }
@@ -86,10 +108,12 @@ func logSize(log *raftlog.Log) (size int64, err error) {
 		size += file.Size()
 		file.Close()
 	}
-	err = eachBatch(log, func(b records.Batch) { size += int64(len(b)) })
+
+	err = eachBatch(log, func(batch records.Batch) { size += int64(len(batch)) })
 	return size, err
 }
 
+// snapshots returns the oldest and the latest snapshot of a log, or fewer if it has fewer.
 func snapshots(log *raftlog.Log) []records.SnapshotID {
 	oldest, found := log.OldestSnapshot()
 	latest, _ := log.LatestSnapshot()
@@ -99,103 +123,100 @@ func snapshots(log *raftlog.Log) []records.SnapshotID {
 	return slices.Compact([]records.SnapshotID{oldest, latest})
 }
 
-// eachBatch calls f with the committed batches. It skips those that a snapshot replaces meanwhile.
-func eachBatch(log *raftlog.Log, f func(records.Batch)) error {
-	for offset, end := log.StartOffset(), log.EndOffset(); offset < end; {
-		data, err := log.Read(offset, 1<<20)
-		if start := log.StartOffset(); err != nil && offset < start {
-			offset, err = start, nil
-		}
-		for err == nil && len(data) > 0 {
-			var b records.Batch
-			if b, data, err = records.ParseBatch(data); err == nil {
-				f(b)
-				offset = b.EndOffset()
-			}
-		}
+// eachBatch calls visit with the committed batches. It skips those that a snapshot replaces meanwhile.
+func eachBatch(log *raftlog.Log, visit func(records.Batch)) error {
+	offset := log.StartOffset()
+	end := log.EndOffset()
+	for offset < end {
+		data, err := log.Read(offset, readBytes)
 		if err != nil {
-			return err
+			// The log may have dropped this part since the last read. Any other error is real.
+			start := log.StartOffset()
+			if offset >= start {
+				return err
+			}
+			offset = start
+		}
+
+		for len(data) > 0 {
+			batch, rest, err := records.ParseBatch(data)
+			if err != nil {
+				return err
+			}
+			visit(batch)
+			offset = batch.EndOffset()
+			data = rest
 		}
 	}
 	return nil
 }
 
-// balancerTimeout lets the balancer finish a round, such as the one that cancels moves after an undo.
-const balancerTimeout = 3 * time.Second
-
-// checkGoals returns a problem while the balancer has throttles, or may set some before the last
-// entry. Apache's controller would leave them for ever.
-//
-// A move cannot be cancelled while its partition has no leader. So that there is always a way back,
-// throttles are no problem once all goals are undone. The notes then say how to remove them.
-func (m *Member) checkGoals(ctx context.Context) (problems []string) {
-	ctx, cancel := context.WithTimeout(ctx, balancerTimeout)
-	defer cancel()
-	for {
-		p := m.controller.GoalProgress()
-		if p == nil { // this node no longer leads, so it will commit nothing
-			return nil
-		}
-		rests := p.State == query.GoalsReached || p.State == query.GoalsPaused
-		switch {
-		case rests && !query.Throttling(m.controller.Image()):
-			return nil
-		case peers.Pause(ctx, 50*time.Millisecond):
-		case len(p.Goals) == 0:
-			return nil
-		default:
-			return []string{"the balancer is not done, and Apache's controller would leave its throttles for ever; " +
-				"run `yakt goals --pause`, and wait until `yakt goals` lists no running move. " +
-				"To cancel the moves instead, remove each goal with --undo"}
-		}
-	}
-}
-
-// firstWithVoters is the first metadata.version of Kafka 3.9. Older releases know no voters in the log.
-const firstWithVoters records.MetadataVersion = 21
-
 // oldestKafka returns the oldest release that knows all feature levels in the log, such as 4.1.
-// A level that was lowered again counts while the log has its record.
+// A level that was lowered again counts while the log has its record, since Apache's controller has to read that.
 func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
-	newest := max(firstWithVoters, img.MetadataVersion())
-	see := func(r records.Record) {
-		if f, ok := r.(*records.FeatureLevel); ok {
-			newest = max(newest, introducedBy(f))
+	needed := max(firstWithVoters, img.MetadataVersion())
+	visit := func(record records.Record) {
+		if level, ok := record.(*records.FeatureLevel); ok {
+			needed = max(needed, introducedBy(level))
 		}
 	}
+
 	for _, id := range snapshots(log) {
-		file, err := log.OpenSnapshot(id)
-		if err == nil {
-			err = errors.Join(datadir.EachRecord(io.NewSectionReader(file, 0, file.Size()), see), file.Close())
-		}
-		if err != nil {
+		if err := eachSnapshotRecord(log, id, visit); err != nil {
 			return "", err
 		}
 	}
-	err := eachBatch(log, func(b records.Batch) {
-		for raw, err := range b.Records() {
-			if err == nil && !b.Control() && records.KeyOf(raw.Value) == records.KeyFeatureLevel {
-				all, _ := b.Decode() // the node has applied it
-				for _, r := range all {
-					see(r)
-				}
-				return
-			}
+
+	err := eachBatch(log, func(batch records.Batch) {
+		if !hasFeatureLevel(batch) {
+			return
+		}
+		decoded, _ := batch.Decode() // It cannot fail, since the node has applied the batch.
+		for _, record := range decoded {
+			visit(record)
 		}
 	})
-	release, _, _ := strings.Cut(newest.String(), "-")
+
+	release, _, _ := strings.Cut(needed.String(), "-") // 4.1-IV0 becomes 4.1.
 	return release, err
 }
 
-// introducedBy returns the first metadata.version whose clusters have a feature level by default.
-func introducedBy(f *records.FeatureLevel) records.MetadataVersion {
-	if f.Name == records.FeatureMetadataVersion {
-		return records.MetadataVersion(f.Level)
+// eachSnapshotRecord calls visit with each record of a snapshot.
+func eachSnapshotRecord(log *raftlog.Log, id records.SnapshotID, visit func(records.Record)) error {
+	file, err := log.OpenSnapshot(id)
+	if err != nil {
+		return err
 	}
-	reaches := func(d *records.FeatureLevel) bool { return d.Name == f.Name && d.Level >= f.Level }
-	for v := records.MinMetadataVersion; f.Level > 0 && v <= records.LatestMetadataVersion; v++ {
-		if slices.ContainsFunc(records.FeatureDefaults(v), reaches) {
-			return v
+	err = datadir.EachRecord(io.NewSectionReader(file, 0, file.Size()), visit)
+	return errors.Join(err, file.Close())
+}
+
+// hasFeatureLevel reports whether a batch has a FeatureLevel record, without the cost of decoding its records.
+func hasFeatureLevel(batch records.Batch) bool {
+	for raw, err := range batch.Records() {
+		if err == nil && !batch.Control() && records.KeyOf(raw.Value) == records.KeyFeatureLevel {
+			return true
+		}
+	}
+	return false
+}
+
+// introducedBy returns the first metadata.version whose clusters have a feature level by default. It returns 0 for a
+// feature that is off, or a level that no version has by default.
+func introducedBy(feature *records.FeatureLevel) records.MetadataVersion {
+	if feature.Name == records.FeatureMetadataVersion {
+		return records.MetadataVersion(feature.Level)
+	}
+	if feature.Level <= 0 {
+		return 0
+	}
+
+	reachesLevel := func(byDefault *records.FeatureLevel) bool {
+		return byDefault.Name == feature.Name && byDefault.Level >= feature.Level
+	}
+	for version := records.MinMetadataVersion; version <= records.LatestMetadataVersion; version++ {
+		if slices.ContainsFunc(records.FeatureDefaults(version), reachesLevel) {
+			return version
 		}
 	}
 	return 0

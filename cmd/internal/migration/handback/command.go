@@ -1,5 +1,9 @@
 package handback
 
+// This file has the first half of `yakt migrate out` for a running quorum. The command finds the leader, and asks it to
+// rehearse a hand-back to Apache's controllers. With --yes it then asks it to commit the last entry of YAKt's log.
+// Both questions are safe to repeat, because a node that knows of that entry only shows it.
+
 import (
 	"cmp"
 	"context"
@@ -7,8 +11,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -27,108 +29,148 @@ const (
 	rehearsalTimeout = 15 * time.Second
 )
 
+var errApache = errors.New("this is one of Apache's controllers; name a node of YAKt")
+
 // Start rehearses a hand-back at the leader, and with commit ends the log if all nodes are ready. The
 // answer has the last entry, or else a plan.
 func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, error) {
-	a, err := askLeader(ctx, cluster, Rehearse)
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		err = fmt.Errorf("%w; set --server to a running controller", err)
-	} else if errors.Is(err, os.ErrInvalid) && !cluster.HasConfig { // the handshake was refused
-		err = errors.New("the controllers require authentication; add --command-config")
+	answer, err := askLeader(ctx, cluster, Rehearse)
+	switch {
+	case err != nil:
+		return answer, withAdvice(err, cluster)
+	case answer.Entry != nil:
+		// An earlier command has ended the log already.
+		return answer, checkNoLaterQuorum(ctx, cluster, answer)
+	case answer.Plan.Ready() && commit:
+		return commitPlan(ctx, cluster, answer.Plan)
 	}
-	if err == nil && a.Entry != nil {
-		err = checkNoLaterQuorum(ctx, cluster, a)
-	}
-	if err == nil && a.Entry == nil && a.Plan.Ready() && commit {
-		for _, n := range a.Plan.Nodes { // any of them may know the outcome if the leader fails
-			if n.State != Down {
-				cluster.AddServers(n.Address())
-			}
-		}
-		plan := a.Plan
-		if a, err = askLeader(ctx, cluster, Commit); err != nil {
-			err = fmt.Errorf("%w\nthe quorum may or may not have handed back; repeat the command", err)
-		}
-		a.Plan = cmp.Or(a.Plan, plan)
-	}
-	return a, err
+	return answer, nil
 }
 
-// checkNoLaterQuorum refuses the answer of a node that is left from an earlier hand-back. After the
-// last entry, none of its peers can have a leader.
-func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, a Answer) error {
+// withAdvice names the flag that can end an error of the first question, if there is one.
+func withAdvice(err error, cluster *client.Client) error {
+	handshakeRefused := errors.Is(err, os.ErrInvalid)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w; set --server to a running controller", err)
+	case handshakeRefused && !cluster.HasConfig:
+		return errors.New("the controllers require authentication; add --command-config")
+	}
+	return err
+}
+
+// commitPlan asks the leader to commit the last entry. The answer has a plan even if it is not the leader's.
+func commitPlan(ctx context.Context, cluster *client.Client, rehearsed *Plan) (Answer, error) {
+	// If the leader fails meanwhile, any of these nodes may know the outcome.
+	for _, node := range rehearsed.Nodes {
+		if node.State != Down {
+			cluster.AddServers(node.Address())
+		}
+	}
+
+	answer, err := askLeader(ctx, cluster, Commit)
+	if err != nil {
+		err = fmt.Errorf("%w\nthe quorum may or may not have handed back; repeat the command", err)
+	}
+	if answer.Plan == nil {
+		answer.Plan = rehearsed
+	}
+	return answer, err
+}
+
+// checkNoLaterQuorum refuses the answer of a node that is left from an earlier hand-back, while YAKt has taken over again.
+// The command would otherwise report a hand-back although YAKt leads. After a last entry that is current, none of the
+// voters in it can rehearse as a leader.
+func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
-	voters := records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters
-	return cmp.Or(peers.All(voters, func(v records.Voter) error {
-		if peer, _ := AskNode(ctx, cluster, peers.AddrOf(v), Rehearse); peer.Plan == nil {
+
+	voters := records.ParseHandBack(answer.Entry).Last.KRaftVoters().Voters
+	refusals := peers.All(voters, func(voter records.Voter) error {
+		addr := peers.AddrOf(voter)
+		peer, _ := AskNode(ctx, cluster, addr, Rehearse) // A node that fails shows no later quorum.
+		if peer.Plan == nil {
 			return nil
 		}
 		return fmt.Errorf("node %d is left from an earlier hand-back, and YAKt leads again at %s; "+
-			"nothing has changed, so repeat the command with --server %[2]s", a.Self.ID, peers.AddrOf(v))
-	})...)
+			"nothing has changed, so repeat the command with --server %[2]s", answer.Self.ID, addr)
+	})
+	return cmp.Or(refusals...) // The first one is enough.
 }
 
 // AskNode is Ask for a command. Its error says what else runs at the address.
 func AskNode(ctx context.Context, cluster *client.Client, addr string, q Question) (Answer, error) {
-	a, err := Ask(ctx, cluster.Caller(), addr, q)
+	answer, err := Ask(ctx, cluster.Caller(), addr, q)
 	if err == nil || errors.Is(err, ErrOlder) {
-		return a, err
+		return answer, err
 	}
-	switch isApache, other := security.ProbeApache(ctx, addr, cluster.TLS); {
+
+	isApache, probeErr := security.ProbeApache(ctx, addr, cluster.TLS)
+	switch {
 	case isApache:
-		return a, errApache
-	case errors.Is(other, security.ErrBroker):
-		return a, fmt.Errorf("%w; name a node of YAKt", other)
+		return answer, errApache
+	case errors.Is(probeErr, security.ErrBroker):
+		return answer, fmt.Errorf("%w; name a node of YAKt", probeErr)
 	}
-	return a, err
-}
-
-var errApache = errors.New("this is one of Apache's controllers; name a node of YAKt")
-
-// askLeader returns an answer with a plan or the last entry. It waits while there is no leader, and
-// after a lost answer to Commit.
-func askLeader(ctx context.Context, cluster *client.Client, q Question) (answer Answer, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
-	defer cancel()
-	var waitsFor error // the last failure that may pass
-	err := client.Retry(ctx, func() (again bool, _ error) {
-		var failures []error
-		for _, addr := range cluster.Servers { // a share of the time, as in cluster.Ask, could cut a rehearsal short
-			a, passes, err := askOne(ctx, cluster, addr, q)
-			if err == nil {
-				answer = a
-				return false, nil
-			}
-			if passes && (waitsFor == nil || ctx.Err() == nil) {
-				waitsFor = err
-			}
-			failures = append(failures, err)
-		}
-		return waitsFor != nil, cmp.Or(waitsFor, errors.Join(failures...))
-	})
 	return answer, err
 }
 
-// askOne asks a node, and then the leader that it names. passes tells whether a retry may succeed.
-func askOne(ctx context.Context, cluster *client.Client, addr string, q Question) (a Answer, passes bool, err error) {
+// askLeader tries each server until one answer has a plan or the last entry. It retries while there is no leader, and
+// after a lost answer to Commit.
+func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+
+	var result Answer
+	// lastRetriable is the last failure that a retry may end. After one of them, the command tries until its timeout.
+	var lastRetriable error
+	err := client.Retry(ctx, func() (again bool, _ error) {
+		// cluster.Ask would give each server only a share of the time, which could cut a rehearsal short.
+		var failures []error
+		for _, addr := range cluster.Servers {
+			answer, retriable, err := askOne(ctx, cluster, addr, q)
+			if err == nil {
+				result = answer
+				return false, nil
+			}
+
+			// A failure after the timeout must not replace the reason for which the command has waited.
+			if retriable && (lastRetriable == nil || ctx.Err() == nil) {
+				lastRetriable = err
+			}
+			failures = append(failures, err)
+		}
+
+		if lastRetriable != nil {
+			return true, lastRetriable
+		}
+		return false, errors.Join(failures...)
+	})
+	return result, err
+}
+
+// askOne asks a node, and then the leader that it names. retriable tells whether an error may be temporary.
+func askOne(ctx context.Context, cluster *client.Client, addr string, q Question) (a Answer, retriable bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rehearsalTimeout)
 	defer cancel()
-	if a, err = AskNode(ctx, cluster, addr, q); err == nil && a.Leader != "" {
-		addr, passes = a.Leader, true
-		if a, err = AskNode(ctx, cluster, addr, q); errors.As(err, new(*net.OpError)) { // no fault of --server
+
+	a, err = AskNode(ctx, cluster, addr, q)
+	redirected := err == nil && a.Leader != ""
+	if redirected {
+		addr = a.Leader
+		a, err = AskNode(ctx, cluster, addr, q)
+		if errors.As(err, new(*net.OpError)) {
+			// The error is not wrapped, or withAdvice would blame --server for it.
 			return a, true, fmt.Errorf("the last leader does not answer (%v); %s", err, majorityAdvice)
 		}
 	}
+
 	switch {
 	case errors.Is(err, ErrOlder) && q == Rehearse:
-		if s, _ := takeover.Ask(ctx, cluster.Caller(), addr, false); s.Role == takeover.Waiting {
-			return a, false, fmt.Errorf("%s has not taken over, so it has nothing to hand back; "+
-				"`yakt migrate status` has the next step", addr)
-		}
-		return a, false, fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
+		return a, false, explainUnknownQuestion(ctx, cluster, addr, err)
 	case err != nil:
-		return a, passes || q == Commit, fmt.Errorf("%s: %w", addr, err)
+		// Another leader may follow the one that was named. And a Commit without an answer may have succeeded.
+		return a, redirected || q == Commit, fmt.Errorf("%s: %w", addr, err)
 	case a.Refusal != "":
 		return a, a.Retry, fmt.Errorf("%s: %s", addr, a.Refusal)
 	case a.Entry == nil && a.Plan == nil:
@@ -137,85 +179,12 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	return a, false, nil
 }
 
-// Await asks the nodes until each one has handed back, has failed, or is down. The plan may be nil.
-func Await(ctx context.Context, cluster *client.Client, last *records.HandBack, plan *Plan) ([]Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
-	defer cancel()
-	voters := last.Last.KRaftVoters().Voters
-	slices.SortFunc(voters, func(a, b records.Voter) int { return cmp.Compare(a.ID, b.ID) })
-	nodes := peers.All(voters, func(v records.Voter) Node {
-		patience := cluster.Timeout // it has just answered, and may have a large log to write
-		wasDown := func(n Node) bool { return n.ID == v.ID && n.State == Down }
-		if plan == nil {
-			patience = downTimeout
-		} else if slices.ContainsFunc(plan.Nodes, wasDown) {
-			patience = 0
-		}
-		return awaitNode(ctx, cluster, v, patience)
-	})
-	finished := 0
-	for _, n := range nodes {
-		switch n.State {
-		case HandedBack, Apache:
-			finished++
-		case Down:
-		default:
-			return nodes, fmt.Errorf("node %d has not finished; it keeps trying, so correct the cause and "+
-				"repeat the command", n.ID)
-		}
+// explainUnknownQuestion tells a node that still waits to take over from one of an older release. Both cause ErrOlder.
+func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr string, err error) error {
+	status, _ := takeover.Ask(ctx, cluster.Caller(), addr, false) // After a failure, the role is not Waiting.
+	if status.Role == takeover.Waiting {
+		return fmt.Errorf("%s has not taken over, so it has nothing to hand back; "+
+			"`yakt migrate status` has the next step", addr)
 	}
-	if 2*finished <= len(voters) {
-		return nodes, errors.New("no majority is known to have handed back; start YAKt on the nodes that are down")
-	}
-	return nodes, nil
-}
-
-func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, patience time.Duration) Node {
-	var n Node
-	for start := time.Now(); ; {
-		attempt, cancel := context.WithTimeout(ctx, downTimeout)
-		a, err := AskNode(attempt, cluster, peers.AddrOf(v), State)
-		cancel()
-		switch {
-		case errors.Is(err, errApache):
-			n = Node{State: Apache}
-		case err == nil && a.Self.ID == v.ID:
-			n = a.Self
-		case n.State == "" || ctx.Err() == nil:
-			n = Node{State: Down, Notes: []string{
-				"unless it has handed back already, start YAKt there once more before Apache's controller",
-			}}
-		}
-		n.ID, n.Endpoint = v.ID, Endpoint(v)
-		if n.State == HandedBack || n.State == Apache || len(n.Problems) > 0 ||
-			n.State == Down && time.Since(start) >= patience || !peers.Pause(ctx, client.RetryPause) {
-			return n
-		}
-	}
-}
-
-// AwaitCombined asks the nodes until one has seen that the combined nodes lead again.
-func AwaitCombined(ctx context.Context, cluster *client.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
-	defer cancel()
-	for why := ""; ; {
-		if !client.Ended(ctx) {
-			why = "no node of YAKt answers; start them again"
-		}
-		for a := range peers.Staggered(ctx, &cluster.Servers, 0, func(ctx context.Context, addr string) Answer {
-			ctx, cancel := context.WithTimeout(ctx, downTimeout)
-			defer cancel()
-			a, _ := Ask(ctx, cluster.Caller(), addr, State)
-			return a
-		}) {
-			if a.Self.State == HandedBack {
-				return nil
-			} else if a.Entry != nil {
-				why = cmp.Or(strings.Join(a.Self.Problems, "; "), "YAKt's nodes go on trying, so keep them running")
-			}
-		}
-		if !peers.Pause(ctx, client.RetryPause) {
-			return fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
-		}
-	}
+	return fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
 }

@@ -1,8 +1,14 @@
 // Package handback hands a running quorum back to Apache's controllers.
 //
+// The leader first rehearses on all nodes. It then commits one last entry, which names Apache's voters, and after which
+// YAKt commits nothing. Each node that learns of that entry closes its log, and writes a directory on which Apache's
+// controller can start. See docs/decisions/0031-a-last-entry-hands-back.md.
+//
 //	question.go  what the command and the nodes ask each other
-//	command.go   the command: it finds the leader, and waits for each node
-//	running.go   a node with a log: it rehearses, and the leader commits the last entry
+//	command.go   the command: it finds the leader, and asks it to rehearse and to commit
+//	await.go     the command then waits for each node
+//	running.go   a node with a log: it answers, and the leader commits the last entry
+//	plan.go      the leader's rehearsal for the whole cluster
 //	check.go     the rehearsal on one node, and the oldest Kafka that reads the log
 //	watch.go     a node without a leader asks its peers whether it has missed that entry
 //	stopped.go   a node that knows of the entry: it writes Apache's directory, and reports
@@ -22,39 +28,47 @@ import (
 	"yakt/raftlog/store"
 )
 
-// Feature is in the registration of each controller whose release can hand back. It tells that of
-// a node that is down.
+// Feature is in the registration of each controller whose release can hand back. So the leader knows that
+// even of a node that is down.
 const Feature = "yakt.hand.back"
 
 // Begun returns the hand-back that has begun on a node, or nil.
 func Begun(s config.Settings) (*migrate.HandBack, error) {
-	h, err := migrate.ReadHandBack(s.DataDir, apacheDir(s))
-	if h != nil && h.Node != s.NodeID {
+	steps, err := migrate.ReadHandBack(s.DataDir, apacheDir(s))
+	if steps != nil && steps.Node != s.NodeID {
 		return nil, fmt.Errorf("%s belongs to node %d, which has handed back, not to node %d; correct the node id "+
-			"or the directory", s.DataDir, h.Node, s.NodeID)
+			"or the directory", s.DataDir, steps.Node, s.NodeID)
 	}
-	return h, err
+	return steps, err
 }
 
-// Retire clears the sealed data directory of a hand-back after which Apache has run. The node may
-// then take over again.
+// Retire clears the sealed data directory of a hand-back after which Apache has run, so that the node may take over
+// again. It leaves any other directory as it is.
 func Retire(dataDir, apacheDir string) error {
-	h, err := migrate.ReadHandBack(dataDir, apacheDir)
-	if h == nil || !h.ApacheHasRun() {
+	steps, err := migrate.ReadHandBack(dataDir, apacheDir)
+	if steps == nil || !steps.ApacheHasRun() {
 		return err
 	}
-	if err = h.Clear(); errors.Is(err, raftlog.ErrInUse) {
-		err = fmt.Errorf("%w; this node has handed back, so stop Apache's controller to take over again", err)
+
+	err = steps.Clear()
+	if errors.Is(err, raftlog.ErrInUse) {
+		return fmt.Errorf("%w; this node has handed back, so stop Apache's controller to take over again", err)
 	}
 	return err
 }
 
-// apacheDir returns where a node hands back, or nothing for its data directory. Kafka's default is
-// a temporary folder, so it only counts if Apache has used it.
+// apacheDir returns the directory that a node writes for Apache's controller. It is empty if the node hands back in its
+// data directory.
 func apacheDir(s config.Settings) string {
-	named := s.TakeOver || s.Properties["metadata.log.dir"]+s.Properties["log.dirs"]+s.Properties["log.dir"] != ""
-	if s.Beside != nil || !named && !datadir.Exists(s.ApacheDir, store.MetaFile) {
+	// The properties of a node beside combined nodes name a broker's directory, which YAKt never touches.
+	if s.Beside != nil {
 		return ""
 	}
-	return s.ApacheDir
+
+	// Kafka's default is a temporary folder, so it only counts if Apache has used it.
+	inProperties := s.Properties["metadata.log.dir"] != "" || s.Properties["log.dirs"] != "" || s.Properties["log.dir"] != ""
+	if s.TakeOver || inProperties || datadir.Exists(s.ApacheDir, store.MetaFile) {
+		return s.ApacheDir
+	}
+	return ""
 }

@@ -1,5 +1,9 @@
 package handback
 
+// This file has the one RPC of a hand-back to Apache's controllers. The command `yakt migrate out` sends it to the
+// leader, and the leader to the other voters. It is part of YAKt's own protocol between controllers. Both ends may run
+// different releases, so its number, its strings and its JSON names must stay.
+
 import (
 	"context"
 	"errors"
@@ -11,7 +15,7 @@ import (
 	"yakt/records"
 )
 
-// Kind is the kind of all questions about a hand-back.
+// Kind is the RPC that carries all questions about a hand-back.
 const Kind peers.RPC[Question, Answer] = 160
 
 // A Question is what the caller wants.
@@ -19,38 +23,54 @@ type Question string
 
 // The questions. A node that knows of the last entry answers each one like State.
 const (
-	State           Question = "state"    // from any authenticated caller
-	checkNode       Question = "check"    // from the leader: could this node hand back?
-	checkNodeBeside Question = "beside"   // the same, for combined nodes
-	Rehearse        Question = "rehearse" // from an operator: could all nodes?
-	Commit          Question = "commit"   // the same, and if so, do it
+	// State asks how far a node is. Any authenticated caller may ask that.
+	State Question = "state"
+	// checkNode is the leader's question whether a voter could hand back.
+	checkNode Question = "check"
+	// checkNodeBeside is checkNode for a hand-back to combined nodes, in which the voter writes no directory.
+	checkNodeBeside Question = "beside"
+	// Rehearse is an operator's question to the leader whether all nodes could hand back.
+	Rehearse Question = "rehearse"
+	// Commit is Rehearse, with the order to commit the last entry if all nodes are ready.
+	Commit Question = "commit"
 )
 
 // Answer answers a Question.
 type Answer struct {
-	Self  Node   `json:"self"`
-	Entry []byte `json:"entry,omitempty"` // the last entry, once it is committed
-	Plan  *Plan  `json:"plan,omitempty"`  // from the leader
+	// Self is the node that answers.
+	Self Node `json:"self"`
+	// Entry is the quorum's last entry, once the node knows that it is committed.
+	Entry []byte `json:"entry,omitempty"`
+	// Plan is the result of a rehearsal. Only the leader has one.
+	Plan *Plan `json:"plan,omitempty"`
 
+	// Refusal says why the node does not do what was asked, or is empty.
 	Refusal string `json:"refusal,omitempty"`
-	Retry   bool   `json:"retry,omitempty"`  // the refusal may pass
-	Leader  string `json:"leader,omitempty"` // the address to retry at
+	// Retry says that the refusal is temporary.
+	Retry bool `json:"retry,omitempty"`
+	// Leader is the address to retry at, if the node knows another one that leads.
+	Leader string `json:"leader,omitempty"`
 }
 
 // Plan is the result of a rehearsal.
 type Plan struct {
-	Cluster  string   `json:"clusterId"`
-	Kafka    string   `json:"oldestKafka"` // the oldest release that can read the log
-	Nodes    []Node   `json:"nodes"`
-	Combined []Node   `json:"combinedNodes,omitempty"` // if they take the log instead
-	Problems []string `json:"problems,omitempty"`      // of the whole cluster
-	Notes    []string `json:"notes,omitempty"`
+	Cluster string `json:"clusterId"`
+	// Kafka is the oldest release that can read the log.
+	Kafka string `json:"oldestKafka"`
+	// Nodes are YAKt's voters.
+	Nodes []Node `json:"nodes"`
+	// Combined are the combined nodes, if they take the log instead of controllers on the hosts of YAKt's voters.
+	Combined []Node `json:"combinedNodes,omitempty"`
+	// Problems are the reasons against a hand-back that concern the whole cluster. Each Node has its own.
+	Problems []string `json:"problems,omitempty"`
+	// Notes are for the operator to read, and prevent nothing.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Ready reports whether nothing prevents the hand-back.
 func (p *Plan) Ready() bool {
-	for _, n := range slices.Concat(p.Nodes, p.Combined) {
-		if len(n.Problems) > 0 {
+	for _, node := range slices.Concat(p.Nodes, p.Combined) {
+		if len(node.Problems) > 0 {
 			return false
 		}
 	}
@@ -59,13 +79,19 @@ func (p *Plan) Ready() bool {
 
 // Node is the state of one voter.
 type Node struct {
-	ID       int32    `json:"id"`
-	Endpoint string   `json:"endpoint"` // in Apache's quorum, as NAME://HOST:PORT
-	State    string   `json:"state"`
-	Dir      string   `json:"directory"` // of Apache's controller
-	Owner    string   `json:"owner"`
+	ID int32 `json:"id"`
+	// Endpoint is the voter's address in Apache's quorum, as NAME://HOST:PORT.
+	Endpoint string `json:"endpoint"`
+	// State is one of the constants below.
+	State string `json:"state"`
+	// Dir is the directory of Apache's controller.
+	Dir string `json:"directory"`
+	// Owner is the user who will own that directory.
+	Owner string `json:"owner"`
+	// Problems keep this node from handing back.
 	Problems []string `json:"problems,omitempty"`
-	Notes    []string `json:"notes,omitempty"`
+	// Notes are for the operator to read, and prevent nothing.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Address returns the HOST:PORT of the endpoint.
@@ -76,32 +102,41 @@ func (n Node) Address() string {
 
 // The states of a Node.
 const (
-	Running    = "running"
-	Ready      = "ready"
-	NotReady   = "not ready"
-	Down       = "down"
+	// Running means that the node knows of no hand-back, and has not checked itself.
+	Running = "running"
+	// Ready means that the node could hand back.
+	Ready = "ready"
+	// NotReady means that the node has problems that prevent a hand-back.
+	NotReady = "not ready"
+	// Down means that the node does not answer.
+	Down = "down"
+	// Unfinished means that the node knows of the last entry, but has not finished its part.
 	Unfinished = "handing back"
+	// HandedBack means that the node has finished its part, and can be stopped.
 	HandedBack = "handed back"
-	Apache     = "Apache"
+	// Apache means that Apache's controller already answers at the node's address.
+	Apache = "Apache"
 )
 
 // ErrOlder means that a node does not know the question.
 var ErrOlder = errors.New("its release cannot hand back, or it is stopping or still taking over")
 
-// Ask asks the node at an address.
+// Ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
 func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
-	a, err := Kind.Call(ctx, from, addr, q)
+	answer, err := Kind.Call(ctx, from, addr, q)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
-		return a, ErrOlder
-	case err == nil && a.Entry != nil && records.ParseHandBack(a.Entry) == nil:
-		return a, errors.New("the answer has a damaged entry")
+		return answer, ErrOlder
+	case err != nil:
+		return answer, err
+	case answer.Entry != nil && records.ParseHandBack(answer.Entry) == nil:
+		return answer, errors.New("the answer has a damaged entry")
 	}
-	return a, err
+	return answer, nil
 }
 
 // Endpoint returns the address of a voter with the name of its listener.
 func Endpoint(v records.Voter) string {
-	e, _ := v.Endpoint("", false)
-	return fmt.Sprintf("%s://%s", e.Name, peers.AddrOf(v))
+	endpoint, _ := v.Endpoint("", false) // This is the one that peers.AddrOf takes.
+	return fmt.Sprintf("%s://%s", endpoint.Name, peers.AddrOf(v))
 }

@@ -1,5 +1,9 @@
 package handback
 
+// Once a quorum has committed its last entry, each node closes its log. This file has what the process does from then
+// on. It writes the directory for Apache's controller, and retries if that fails. It keeps running and reports its
+// state, so that a supervisor has nothing to restart, and peers that were down can still learn of the entry.
+
 import (
 	"context"
 	"io"
@@ -20,22 +24,29 @@ import (
 )
 
 const (
+	// retryInterval is the pause after a step on disk has failed.
 	retryInterval = 2 * time.Second
-	// apachePollInterval is well below the time that Apache's controller needs from its log to its port.
+	// apachePollInterval is the time between two looks whether Apache's controller has started on its directory. It is
+	// well below the time that the controller needs from its log to its port, so that the node frees the port in time.
 	apachePollInterval = 100 * time.Millisecond
 )
 
 // Stopped is a node without a log whose quorum has handed back.
 type Stopped struct {
-	steps     *migrate.HandBack
+	// steps are the node's steps on disk, and say how far it is.
+	steps *migrate.HandBack
+	// lastEntry is the entry with which the quorum has ended its log.
 	lastEntry *records.HandBack
 	logger    *slog.Logger
-	state     atomic.Pointer[Node]
+	// state is what the node reports to others. It is never nil after NewStopped.
+	state atomic.Pointer[Node]
 }
 
 // NewStopped makes a first attempt to finish a hand-back.
 func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
 	s := &Stopped{steps: steps, lastEntry: records.ParseHandBack(steps.Entry), logger: logger}
+
+	// Combined nodes get the end of the log over the network, so that hand-back finishes in Run, once they lead.
 	if steps.Combined && !steps.Done {
 		s.state.Store(&Node{ID: steps.Node, State: Unfinished})
 		return s
@@ -44,70 +55,91 @@ func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
 	return s
 }
 
+// finish tries the remaining steps on disk, and publishes the outcome. It logs a failure once, not at each retry.
 func (s *Stopped) finish() {
 	err := s.steps.Finish()
-	n := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir}
+
+	node := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir}
 	if s.steps.Empty {
-		n.Notes = []string{"it had missed the end of the log, so Apache's controller copies the rest from its leader"}
+		node.Notes = []string{"it had missed the end of the log, so Apache's controller copies the rest from its leader"}
 	}
 	if err != nil {
-		n.State, n.Problems = Unfinished, []string{err.Error()}
+		node.State = Unfinished
+		node.Problems = []string{err.Error()}
 	}
-	before := s.state.Swap(&n)
+	before := s.state.Swap(&node)
+
 	switch {
 	case err == nil && s.steps.Combined:
 		s.logger.Info("the combined nodes lead again", "step", "stop and disable this node")
 	case err == nil:
-		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.lastEntry.Epoch,
+		s.logger.Info("handed back to Apache's controller", "dir", node.Dir, "epoch", s.lastEntry.Epoch,
 			"wholeLog", !s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
-	case before == nil || !slices.Equal(before.Problems, n.Problems):
+	case before == nil || !slices.Equal(before.Problems, node.Problems):
 		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
 	}
 }
 
-// Reason tells people why the node serves nothing. It is net.ErrClosed, because that will not pass.
+// Reason tells people why the node serves nothing. The error is a net.ErrClosed, because that state is permanent.
 func (s *Stopped) Reason() error {
-	switch n := s.state.Load(); {
-	case s.steps.Combined && n.State == HandedBack:
+	node := s.state.Load()
+	switch {
+	case s.steps.Combined && node.State == HandedBack:
 		return closedError("this node has handed back, and the combined nodes lead again; stop it")
 	case s.steps.Combined:
 		return closedError("this node hands back to the combined nodes; leave it running until they have a leader")
-	case n.State == HandedBack:
-		return closedError("this node has handed back; stop it, and start Apache's controller on " + n.Dir)
+	case node.State == HandedBack:
+		return closedError("this node has handed back; stop it, and start Apache's controller on " + node.Dir)
 	}
 	return closedError("this node hands back to Apache's controller, but cannot finish; its log says why")
 }
 
+// closedError is a net.ErrClosed with a text of its own.
 type closedError string
 
-func (r closedError) Error() string { return string(r) }
+func (e closedError) Error() string { return string(e) }
 
 func (closedError) Unwrap() error { return net.ErrClosed }
 
-// ApacheHasRun reports whether the addresses of this node belong to Apache's controller.
+// ApacheHasRun reports whether Apache's controller has started on the directory. The addresses of this node then
+// belong to it.
 func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 
 // Run finishes the hand-back. It returns when Apache's controller needs this node's ports, or ctx ends.
-// courier is nil unless the entry is for combined nodes.
+// courier brings the end of the log to combined nodes, and is nil unless the entry is for them.
 func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
-	if courier != nil && courier.Run(ctx, func(err error) {
-		s.logger.Warn("the combined nodes have no leader yet; retrying", "err", err)
-		s.state.Store(&Node{ID: s.steps.Node, State: Unfinished, Problems: []string{err.Error()}})
-	}) {
-		s.finish()
-	}
-	for tried := time.Now(); (courier != nil || !s.ApacheHasRun()) && peers.Pause(ctx, apachePollInterval); {
-		if !s.steps.Done && time.Since(tried) > retryInterval {
+	toCombinedNodes := courier != nil
+	if toCombinedNodes {
+		theyLead := courier.Run(ctx, s.noteNoLeader)
+		if theyLead {
 			s.finish()
-			tried = time.Now()
 		}
 	}
+
+	// Combined nodes have ports of their own, so beside them the node runs until it is stopped.
+	lastAttempt := time.Now()
+	for toCombinedNodes || !s.ApacheHasRun() {
+		if !peers.Pause(ctx, apachePollInterval) {
+			return
+		}
+		if !s.steps.Done && time.Since(lastAttempt) > retryInterval {
+			s.finish()
+			lastAttempt = time.Now()
+		}
+	}
+}
+
+// noteNoLeader reports a failed attempt to give the combined nodes a leader.
+func (s *Stopped) noteNoLeader(err error) {
+	s.logger.Warn("the combined nodes have no leader yet; retrying", "err", err)
+	s.state.Store(&Node{ID: s.steps.Node, State: Unfinished, Problems: []string{err.Error()}})
 }
 
 // Voters returns Apache's controllers.
 func (s *Stopped) Voters() []records.Voter { return s.lastEntry.Last.KRaftVoters().Voters }
 
-// Answerer answers the questions of Kind. Call it before Run.
+// Answerer returns the handler of Kind, which answers each question with the node's state and the last entry. Call it
+// before Run, which changes the steps that it reads.
 func (s *Stopped) Answerer() raftlog.Answerer {
 	entry := s.steps.Entry
 	return Kind.Handler(func(context.Context, Question, raftlog.Sender) *Answer {
@@ -115,15 +147,16 @@ func (s *Stopped) Answerer() raftlog.Answerer {
 	})
 }
 
-// Image returns the state at the end of the log, so that its users can still ask. It is nil if
-// Apache's directory has no log.
+// Image returns the state at the end of the log, so that the users in it can still log in and ask. It is nil unless
+// Apache's directory is finished, and has the whole log.
 func (s *Stopped) Image() (*image.Image, error) {
 	if !s.steps.Done || s.steps.Empty {
 		return nil, nil
 	}
-	a, err := s.steps.Log()
+
+	log, err := s.steps.Log()
 	if err != nil {
 		return nil, err
 	}
-	return datadir.ReplayApache(a, progress.New(io.Discard))
+	return datadir.ReplayApache(log, progress.New(io.Discard))
 }

@@ -1,0 +1,268 @@
+package handback
+
+// A hand-back to Apache's controllers cannot be undone, so the leader rehearses it first. This file has that rehearsal.
+// It lets each voter check itself, and adds what concerns the whole cluster. The result is a Plan, in which a problem
+// prevents the hand-back, and a note only informs the operator.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/combined"
+	"yakt/cmd/internal/migration/oldcontrollers"
+	"yakt/cmd/internal/peers"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/raftlog"
+	"yakt/records"
+)
+
+const (
+	// balancerTimeout lets the balancer finish a round, such as the one that cancels moves after an undo.
+	balancerTimeout = 3 * time.Second
+	// balancerPollInterval is the time between two looks at the balancer's progress meanwhile.
+	balancerPollInterval = 50 * time.Millisecond
+)
+
+// rehearse checks whether the quorum could hand back, and changes nothing.
+func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *image.Image) *Plan {
+	log := m.log.Load()
+	plan := &Plan{Cluster: log.ClusterID()}
+	toCombinedNodes := m.settings.Beside != nil
+
+	// The other controllers are asked while this node does its own checks.
+	var asking sync.WaitGroup
+	var oldControllers []string
+	asking.Go(func() { plan.Nodes = m.checkVoters(ctx, voters, img) })
+	if !toCombinedNodes {
+		asking.Go(func() { oldControllers = oldcontrollers.Running(ctx, m.settings.ControllerAddrs(), m.security.TLS) })
+	}
+
+	plan.Problems = m.checkGoals(ctx)
+	var err error
+	plan.Kafka, err = oldestKafka(log, img)
+	if err != nil {
+		plan.Problems = append(plan.Problems, "cannot read the log: "+err.Error())
+	}
+	asking.Wait()
+
+	checkMajority(plan)
+	checkNobodyJoins(plan, log)
+	if !toCombinedNodes {
+		m.checkOldControllers(plan, oldControllers)
+	}
+	m.checkBrokers(plan, img)
+	checkSharedDirectories(plan)
+	return plan
+}
+
+// checkVoters lets all voters check themselves at once. The results are in the order of their ids.
+func (m *Member) checkVoters(ctx context.Context, voters []records.Voter, img *image.Image) []Node {
+	nodes := peers.All(voters, func(voter records.Voter) Node {
+		node := m.checkVoter(ctx, voter, img)
+		node.ID = voter.ID
+		node.Endpoint = Endpoint(voter)
+		return node
+	})
+	slices.SortFunc(nodes, func(a, b Node) int { return int(a.ID) - int(b.ID) })
+	return nodes
+}
+
+// checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
+func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image.Image) Node {
+	q := checkNode
+	if m.settings.Beside != nil {
+		q = checkNodeBeside
+	}
+	if voter.ID == m.settings.NodeID {
+		return m.answer(ctx, q, raftlog.Sender{}).Self
+	}
+
+	answer, err := m.ask(ctx, peers.AddrOf(voter), q)
+	switch {
+	case errors.Is(err, ErrOlder):
+		return notReadyNode(fmt.Sprintf("%v; upgrade it", err))
+	case errors.Is(err, os.ErrInvalid): // It has refused the handshake.
+		return notReadyNode(fmt.Sprintf("it refuses the leader: %v", err))
+	case err != nil:
+		return downNode(voter.ID, img)
+	case answer.Self.ID != voter.ID:
+		return notReadyNode(fmt.Sprintf("node %d answers at its address; start it, or remove it", answer.Self.ID))
+	case answer.Refusal != "":
+		return notReadyNode(answer.Refusal)
+	}
+	return answer.Self
+}
+
+func notReadyNode(problem string) Node { return Node{State: NotReady, Problems: []string{problem}} }
+
+// downNode describes a voter that does not answer. It can hand back later, if its last registration shows a release that
+// knows the last entry. An older one would exit at that entry.
+func downNode(id int32, img *image.Image) Node {
+	registration, isRegistered := img.Controller(id)
+	isHandBack := func(f records.FeatureRange) bool { return f.Name == Feature }
+	if !isRegistered || !slices.ContainsFunc(registration.Features, isHandBack) {
+		problem := fmt.Sprintf("it does not answer, and may have a release that "+
+			"cannot hand back; start it with this release, or run `yakt quorum remove %d`", id)
+		return Node{State: Down, Problems: []string{problem}}
+	}
+	return Node{State: Down, Notes: []string{"it is not checked; start YAKt there once more, so that it hands back"}}
+}
+
+// checkGoals returns a problem while the balancer has throttles, or may set some before the last
+// entry. Apache's controller would leave them for ever. It first waits a little for the balancer to come to rest.
+func (m *Member) checkGoals(ctx context.Context) (problems []string) {
+	ctx, cancel := context.WithTimeout(ctx, balancerTimeout)
+	defer cancel()
+
+	for {
+		progress := m.controller.GoalProgress()
+		if progress == nil {
+			return nil // This node no longer leads, so it will commit nothing.
+		}
+		isIdle := progress.State == query.GoalsReached || progress.State == query.GoalsPaused
+		if isIdle && !query.Throttling(m.controller.Image()) {
+			return nil
+		}
+		if peers.Pause(ctx, balancerPollInterval) {
+			continue
+		}
+
+		// The time is up. A move cannot be cancelled while its partition has no leader. So that there is always a way
+		// back, throttles are no problem once all goals are undone. The notes then say how to remove them.
+		if len(progress.Goals) == 0 {
+			return nil
+		}
+		return []string{"the balancer is not done, and Apache's controller would leave its throttles for ever; " +
+			"run `yakt goals --pause`, and wait until `yakt goals` lists no running move. " +
+			"To cancel the moves instead, remove each goal with --undo"}
+	}
+}
+
+// checkMajority adds a problem unless a majority of the voters has answered. Fewer could not commit the last entry.
+func checkMajority(plan *Plan) {
+	down := 0
+	for _, node := range plan.Nodes {
+		if node.State == Down {
+			down++
+		}
+	}
+	if 2*down >= len(plan.Nodes) {
+		plan.Problems = append(plan.Problems, "a majority of the voters must answer; start the ones that are down")
+	}
+}
+
+// checkNobodyJoins adds a problem for each member that does not vote yet, and that the last entry would leave out.
+func checkNobodyJoins(plan *Plan, log *raftlog.Log) {
+	log.Progress(func(id int32, _ records.UUID, votes bool, _ int64, _, _ time.Time) {
+		if !votes {
+			plan.Problems = append(plan.Problems, fmt.Sprintf("node %d is joining the quorum; wait until it votes, "+
+				"or run `yakt quorum remove %[1]d`", id))
+		}
+	})
+}
+
+// checkOldControllers looks at Apache's controllers that were never replaced. running has the addresses of those that
+// answer. No node that hands back votes for their logs, so they only matter as a majority of their own, and as
+// missing voters.
+func (m *Member) checkOldControllers(plan *Plan, running []string) {
+	controllers := max(m.settings.NamedVoters(), len(running)+len(plan.Nodes))
+	switch {
+	case 2*len(running) > controllers:
+		plan.Problems = append(plan.Problems, fmt.Sprintf("Apache's old controllers at %s could elect a leader with the "+
+			"log from before the migration; stop them, and run `yakt migrate seal DIR` there",
+			strings.Join(running, ", ")))
+	case controllers > len(plan.Nodes):
+		plan.Notes = append(plan.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters hand back, and the "+
+			"others become observers. Let them join YAKt first, or add each to Apache's quorum afterwards with "+
+			"`kafka-metadata-quorum.sh add-controller`", controllers, len(plan.Nodes)))
+	}
+}
+
+// checkBrokers looks for brokers that know records which the log lacks. YAKt lets them wait, but
+// Apache's controllers would halt them.
+func (m *Member) checkBrokers(plan *Plan, img *image.Image) {
+	const advice = `see "Brokers that know lost metadata" in docs/recovery.md`
+	waiting := m.controller.WaitingBrokers()
+	if len(waiting) > 0 {
+		plan.Problems = append(plan.Problems, fmt.Sprintf(
+			"the brokers %v know records that are lost, and Apache's controllers would halt them; %s", waiting, advice))
+	}
+
+	// A log that was continued without a proof that it is complete may lack records too. A fenced broker that registered
+	// before that place may not have shown yet what it knows. A broker's epoch is the offset of its registration.
+	continuation := datadir.LastContinuation(img)
+	if continuation == nil || continuation.Proven != 0 {
+		return
+	}
+	for broker := range img.Brokers() {
+		if broker.Fenced && broker.Epoch < continuation.Offset {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("broker %d is fenced, and may know records that this log lacks "+
+				"since offset %d; Apache's controllers would halt it, so start it first", broker.ID, continuation.Offset))
+		}
+	}
+}
+
+// checkSharedDirectories looks for nodes on one host that name the same directory. That is fine in containers, so it
+// is only a note.
+func checkSharedDirectories(plan *Plan) {
+	type location struct{ host, dir string }
+	users := map[location]int32{}
+
+	for _, node := range plan.Nodes {
+		host, _, _ := net.SplitHostPort(node.Address())
+		at := location{host: host, dir: node.Dir}
+		other, isShared := users[at]
+		if isShared && node.Dir != "" {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the nodes %d and %d have the same host and directory; "+
+				"only one of them can hand back there, unless they run in containers", other, node.ID))
+		}
+		users[at] = node.ID
+	}
+}
+
+// checkCombined adds to a plan whether the combined nodes, which are both broker and controller, could take the log
+// back. It returns them as Apache's voters.
+func (m *Member) checkCombined(ctx context.Context, plan *Plan, img *image.Image) []records.Voter {
+	response, err := m.controller.Handle(ctx, access.Caller{Internal: true}, client.NewDescribeQuorum())
+	view, err := client.ViewOf(response, err)
+	if view.Quorum == nil {
+		if err == nil {
+			err = errors.New("this node no longer leads")
+		}
+		plan.Problems = append(plan.Problems, err.Error()+"; repeat the command")
+		return nil
+	}
+
+	caller := combined.Caller{Cluster: plan.Cluster, Self: records.Voter{ID: m.settings.NodeID}, Security: m.security}
+	voters, rows, plainBrokers := caller.CheckFormer(ctx, img, view.Quorum)
+	for _, id := range plainBrokers {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("node %d is a plain broker, and does not become a voter", id))
+	}
+	for i, row := range rows {
+		node := Node{State: Ready}
+		if row.Problem != "" {
+			node = notReadyNode(row.Problem)
+		}
+		node.ID = row.ID
+		node.Endpoint = Endpoint(voters[i])
+		plan.Combined = append(plan.Combined, node)
+	}
+
+	isReady := func(node Node) bool { return node.State == Ready }
+	if !slices.ContainsFunc(plan.Combined, isReady) {
+		plan.Problems = append(plan.Problems, "no combined node is left. To hand back to controllers of their own, "+
+			"restart each node of YAKt with the file of such a controller")
+	}
+	return voters
+}
