@@ -1,5 +1,9 @@
 package byhand
 
+// `yakt migrate in` gets the directories of one or more of Apache's stopped controllers. This file opens them, chooses
+// the newest log, and decides whether that is proven to have every acknowledged change. As in Raft, each such change is
+// in the logs of a majority. See docs/decisions/0025-a-move-needs-a-complete-log.md.
+
 import (
 	"cmp"
 	"errors"
@@ -19,6 +23,67 @@ import (
 // oldLogs are the directories of stopped controllers, of which a migration continues the newest.
 type oldLogs []*migrate.Apache
 
+// openOld opens the directories and prints where their logs end. The caller closes them, also after
+// an error. With --from, it waits for processes that are ending, and skips unreadable directories.
+func (c *In) openOld() (logs oldLogs, err error) {
+	steps := progress.New(c.Screen)
+	deadline := time.Now().Add(c.Cluster.Timeout)
+
+	for _, dir := range c.Dirs {
+		old, err := c.openDir(dir, steps, deadline)
+		if err != nil {
+			isUnreadable := !errors.Is(err, raftlog.ErrInUse)
+			if c.followsQuorum() && isUnreadable {
+				fmt.Fprintf(c.Screen, "cannot read %s, so it will not be sealed: %v\n", dir, err)
+				continue
+			}
+			return logs, err
+		}
+		logs = append(logs, old)
+		describeApache(old, c.Screen)
+
+		// Epochs and offsets only tell which log is newer if both are of one quorum.
+		first := logs[0]
+		if old.Cluster != first.Cluster {
+			return logs, fmt.Errorf("%s and %s belong to two clusters; name only one of them", first.Dir(), dir)
+		}
+		if takeover.Unrelated(first, old) {
+			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was formatted again; "+
+				"name only those of the real quorum", first.Dir(), dir)
+		}
+	}
+	return logs, nil
+}
+
+// openDir opens one directory. With --from it retries until a deadline while that is in use, because a controller
+// closes its port before it releases its directory.
+func (c *In) openDir(dir string, steps *progress.Reporter, deadline time.Time) (*migrate.Apache, error) {
+	for {
+		old, err := datadir.OpenApache(dir, steps)
+		isEnding := c.followsQuorum() && errors.Is(err, raftlog.ErrInUse)
+		if !isEnding || !time.Now().Before(deadline) {
+			return old, err
+		}
+		steps.Show("waiting until the process in %s has ended", dir)
+		<-time.After(watchInterval)
+	}
+}
+
+// describeApache prints what the operator needs to compare a directory with those on other hosts.
+func describeApache(old *migrate.Apache, screen io.Writer) {
+	fmt.Fprintln(screen, EndOf(old))
+	if old.Checkpoint != nil && old.Checkpoint.EndOffset > 0 { // A new cluster begins with an empty one.
+		fmt.Fprintf(screen, "checkpoint up to offset %d, and %d records after it\n",
+			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
+	}
+	if old.Sealed {
+		fmt.Fprintln(screen, "The directory is sealed. An earlier migration was interrupted, or is complete.")
+	}
+	if old.Follows() {
+		fmt.Fprintln(screen, "This is the copy of a broker. It may lack the last changes.")
+	}
+}
+
 func (logs oldLogs) close() (err error) {
 	for _, old := range logs {
 		err = errors.Join(err, old.Close())
@@ -33,12 +98,17 @@ func (logs oldLogs) newest() *migrate.Apache {
 	})
 }
 
-// unreadMajority returns the voters whose logs are not among these, if they are a majority. Otherwise each
-// majority includes a log that was read, so the newest one has every acknowledged change.
+// unreadMajority returns the voters whose logs are not among these, if they are a majority. Otherwise it returns nil:
+// each majority then includes a log that was read, so the newest one has every acknowledged change.
 func (logs oldLogs) unreadMajority(voters []int32) []int32 {
-	unread := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
-		return slices.ContainsFunc(logs, func(old *migrate.Apache) bool { return old.Node == id })
-	})
+	var unread []int32
+	for _, id := range voters {
+		wasRead := slices.ContainsFunc(logs, func(old *migrate.Apache) bool { return old.Node == id })
+		if !wasRead {
+			unread = append(unread, id)
+		}
+	}
+
 	if len(unread) <= len(voters)/2 {
 		return nil
 	}
@@ -51,113 +121,126 @@ func (logs oldLogs) whyUnproven() error {
 	if len(voters) == 0 {
 		return errors.New("the log does not name the other controllers, which may have a newer one")
 	}
-	if unread := logs.unreadMajority(voters); unread != nil {
+
+	unread := logs.unreadMajority(voters)
+	if unread != nil {
 		return fmt.Errorf("the controllers %v may have a newer log", unread)
 	}
 	return nil
 }
 
-// openOld opens the directories and prints where their logs end. The caller closes them, also after
-// an error. With --from, it waits for processes that are ending, and skips unreadable directories.
-func (c *In) openOld() (logs oldLogs, err error) {
-	steps := progress.New(c.Screen)
-	deadline := time.Now().Add(c.Cluster.Timeout)
-	for _, dir := range c.Dirs {
-		old, err := datadir.OpenApache(dir, steps)
-		for c.followsQuorum() && errors.Is(err, raftlog.ErrInUse) && time.Now().Before(deadline) {
-			steps.Show("waiting until the process in %s has ended", dir)
-			<-time.After(watchInterval)
-			old, err = datadir.OpenApache(dir, steps)
-		}
-		if err != nil && c.followsQuorum() && !errors.Is(err, raftlog.ErrInUse) {
-			fmt.Fprintf(c.Screen, "cannot read %s, so it will not be sealed: %v\n", dir, err)
-			continue
-		}
-		if err != nil {
-			return logs, err
-		}
-		logs = append(logs, old)
-		describeApache(old, c.Screen)
-		if old.Cluster != logs[0].Cluster {
-			return logs, fmt.Errorf("%s and %s belong to two clusters; name only one of them", logs[0].Dir(), dir)
-		}
-		if takeover.Unrelated(logs[0], old) {
-			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was formatted again; "+
-				"name only those of the real quorum", logs[0].Dir(), dir)
-		}
-	}
-	return logs, nil
+// A choice is the log to continue, with what is known about its completeness.
+type choice struct {
+	log *migrate.Apache
+	// lossy says that the migration goes ahead as one that loses acknowledged changes.
+	lossy bool
+	// unproven says why another controller may have a newer log, which the operator has to rule out. It is nil with --from.
+	unproven error
 }
 
-func describeApache(old *migrate.Apache, screen io.Writer) {
-	fmt.Fprintln(screen, EndOf(old))
-	if old.Checkpoint != nil && old.Checkpoint.EndOffset > 0 { // a new cluster begins with an empty one
-		fmt.Fprintf(screen, "checkpoint up to offset %d, and %d records after it\n",
-			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
+// hasSingleVoter reports whether the log is of a quorum of one. That commits each record at once, so nothing in the
+// directory would show that it is an old copy. Only a broker with more records can.
+func (c choice) hasSingleVoter() bool { return len(c.log.VoterIDs()) == 1 }
+
+// isProvenComplete reports whether the log is known to have all committed records.
+func (c choice) isProvenComplete() bool { return c.unproven == nil && !c.lossy && !c.hasSingleVoter() }
+
+// warning returns what the operator should check before the node starts. A lossy choice is reported as such instead.
+func (c choice) warning() string {
+	switch {
+	case c.lossy:
+		return ""
+	case c.unproven != nil:
+		return fmt.Sprintf(unprovenIn, c.unproven)
+	case c.hasSingleVoter():
+		return fmt.Sprintf(
+			"If %s is an older copy of the controller's directory, repeat this command with --undo.\n", c.log.Dir())
 	}
-	if old.Sealed {
-		fmt.Fprintln(screen, "The directory is sealed. An earlier migration was interrupted, or is complete.")
-	}
-	if old.Follows() {
-		fmt.Fprintln(screen, "This is the copy of a broker. It may lack the last changes.")
-	}
+	return ""
 }
 
-// checkComplete returns nil if the newest of the logs has every acknowledged change. No operator
-// has compared it with the others, see docs/decisions/0025.
-func (p *follower) checkComplete(logs oldLogs) error {
+// unprovenIn is the warning of `yakt migrate in` for a log that others may surpass. Its argument is the reason.
+const unprovenIn = `
+Warning: this log is not proven complete, because %v.
+Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
+After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
+"After a migration from the wrong directory" in docs/recovery.md.
+`
+
+// choose returns the log to continue without --from, and takes the node's id and address from the first directory.
+// The operator compares the logs of the hosts, so an unproven one is only a warning. A broker's copy may always lag.
+func (c *In) choose(logs oldLogs) (choice, error) {
+	newest := logs.newest()
+	if err := c.fillFromLog(logs[0]); err != nil {
+		return choice{}, err
+	}
+	return choice{log: newest, lossy: newest.Follows() || c.AcceptLoss, unproven: logs.whyUnproven()}, nil
+}
+
+// choose returns the log to continue with --from. No operator has compared it with the others, so it must be proven
+// complete, unless the operator accepts a loss.
+func (f *follower) choose(logs oldLogs) (choice, error) {
+	if len(logs) > 0 && logs[0].Cluster != f.cluster {
+		return choice{}, fmt.Errorf("%s does not belong to cluster %s; name another one", logs[0].Dir(), f.cluster)
+	}
+
+	unproven := f.checkComplete(logs)
+	if unproven == nil {
+		return choice{log: logs.newest()}, nil
+	}
+	if !f.cmd.AcceptLoss {
+		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\n"+
+			"run `yakt migrate in DIR` without --from and --yes on each controller, and continue the newest log\n"+
+			"if their directories are lost for good, repeat this command with --accept-loss", unproven)
+	}
+
+	// The follower's own copy may now be the best log that is left.
+	fmt.Fprintf(f.cmd.Screen, "Acknowledged changes may be missing: %v.\n", unproven)
+	copied, err := f.Read()
+	if err != nil {
+		return choice{}, err
+	}
+	fmt.Fprintf(f.cmd.Screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
+	candidates := append(slices.Clone(logs), copied)
+	return choice{log: candidates.newest(), lossy: true}, nil
+}
+
+// checkComplete returns nil if the newest of the logs has every acknowledged change. It must reach the high watermark
+// that the follower has seen, and the logs must be those of a majority, or include that of a leader which stopped last.
+func (f *follower) checkComplete(logs oldLogs) error {
 	if len(logs) == 0 {
 		return errors.New("no directory of an old controller can be read")
 	}
 	newest := logs.newest()
-	if newest.End < p.observed.Committed {
+	if newest.End < f.observed.Committed {
 		return fmt.Errorf("the log in %s ends at %d, but the controllers had committed up to %d",
-			newest.Dir(), newest.End, p.observed.Committed)
+			newest.Dir(), newest.End, f.observed.Committed)
 	}
-	watched := slices.Sorted(maps.Keys(p.observed.Voters))
+
+	watchedVoters := slices.Sorted(maps.Keys(f.observed.Voters))
 	voters := newest.VoterIDs()
 	if len(voters) == 0 {
-		voters = watched
+		voters = watchedVoters
 	}
 	unread := logs.unreadMajority(voters)
 	if unread == nil {
 		return nil
 	}
-	ledLast := slices.ContainsFunc(logs, func(old *migrate.Apache) bool {
-		return old.Node == p.observed.Leader && old.LastEpoch == p.observed.Epoch
+
+	// A leader that has outlived its majority has every commit. That rests on watching each of its voters stop.
+	hasLeadersLog := slices.ContainsFunc(logs, func(old *migrate.Apache) bool {
+		return old.Node == f.observed.Leader && old.LastEpoch == f.observed.Epoch
 	})
-	// The controllers may have run again since an earlier command, unless it had begun to seal.
-	current := p.sawLeader || newest.Sealed
-	if ledLast && p.observed.LeaderLast && current && slices.Equal(voters, watched) {
+	stoppedLast := f.observed.LeaderLast && slices.Equal(voters, watchedVoters)
+	// The controllers may have run again since an earlier command watched them, unless it had begun to seal.
+	observationIsCurrent := f.sawLeader || newest.Sealed
+	if hasLeadersLog && stoppedLast && observationIsCurrent {
 		return nil
 	}
 	return fmt.Errorf("the controllers %v may have a newer log", unread)
 }
 
-// choose returns the log to continue, and whether it may lack acknowledged changes.
-func (p *follower) choose(logs oldLogs) (old *migrate.Apache, lossy bool, err error) {
-	if len(logs) > 0 && logs[0].Cluster != p.cluster {
-		return nil, false, fmt.Errorf("%s does not belong to cluster %s; name another one", logs[0].Dir(), p.cluster)
-	}
-	unproven := p.checkComplete(logs)
-	if unproven == nil {
-		return logs.newest(), false, nil
-	}
-	if !p.cmd.AcceptLoss {
-		return nil, false, fmt.Errorf("acknowledged changes may be missing: %w\n"+
-			"run `yakt migrate in DIR` without --from and --yes on each controller, and continue the newest log\n"+
-			"if their directories are lost for good, repeat this command with --accept-loss", unproven)
-	}
-	fmt.Fprintf(p.cmd.Screen, "Acknowledged changes may be missing: %v.\n", unproven)
-	copied, err := p.Read()
-	if err != nil {
-		return nil, false, err
-	}
-	fmt.Fprintf(p.cmd.Screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
-	return append(slices.Clone(logs), copied).newest(), true, nil
-}
-
-// LogEnd decides which of several logs is the newest.
+// LogEnd decides which of several logs is the newest: the one with the highest epoch, and among equals the highest end.
 type LogEnd struct {
 	NodeID  int32  `json:"nodeId"`
 	Cluster string `json:"clusterId"`
@@ -170,4 +253,6 @@ func (l LogEnd) String() string {
 }
 
 // EndOf returns the end of a log in Apache's layout.
-func EndOf(old *migrate.Apache) LogEnd { return LogEnd{old.Node, old.Cluster, old.LastEpoch, old.End} }
+func EndOf(old *migrate.Apache) LogEnd {
+	return LogEnd{NodeID: old.Node, Cluster: old.Cluster, Epoch: old.LastEpoch, End: old.End}
+}

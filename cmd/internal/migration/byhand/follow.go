@@ -1,7 +1,10 @@
 package byhand
 
+// `yakt migrate in --from` shortens the pause of a migration. It fetches the metadata log from Apache's running
+// controllers as a broker does, and converts it while they still work. After their stop, only the last few records have
+// to come from one of their directories. This file has that preparation.
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,14 +25,22 @@ import (
 	"yakt/wire"
 )
 
-// followedFile is the note in a copy that has a followed.
-const followedFile = "followed.json"
+const (
+	// followedFile is the file in the copy's directory that stores an observedQuorum.
+	followedFile = "followed.json"
+	// noTimeout lets the fetching wait for a leader for ever. The last controller has no majority, and the operator may be
+	// slow to stop it.
+	noTimeout = 100 * 365 * 24 * time.Hour
+)
 
-// observedQuorum has facts about the old quorum. A command that is repeated after the stop needs them.
+// observedQuorum is what the command has seen of the old quorum. It is stored, because a command that is repeated after
+// the stop can no longer ask.
 type observedQuorum struct {
 	wire.Quorum
-	Committed  int64 `json:"committed"`  // an offset that the high watermark has reached
-	LeaderLast bool  `json:"leaderLast"` // the leader still ran when the others could elect no more
+	// Committed is an offset that the high watermark has reached.
+	Committed int64 `json:"committed"`
+	// LeaderLast says that the leader still ran when the others could elect no more.
+	LeaderLast bool `json:"leaderLast"`
 }
 
 // follower follows the old controllers until they stop. It keeps the log twice:
@@ -37,197 +48,264 @@ type observedQuorum struct {
 //   - The copy has every batch, and outlives the process. It helps if all directories are lost.
 //   - The draft and its image have the committed batches. The draft becomes the new directory.
 //
-// It implements wire.MetadataLog. A second goroutine runs watch, see watch.go.
+// It is a RunningCopy that does more in each method of wire.MetadataLog. A second goroutine runs watch, see watch.go.
 type follower struct {
 	*logcopy.RunningCopy
-	cmd      *In
-	cluster  string  // of the old directories; empty: none can be read
-	dirNodes []int32 // the nodes of those directories
+	cmd *In
+	// cluster is the cluster id of the old directories. If none can be read, it is empty until Begin.
+	cluster string
+	// dirNodes are the node ids of those directories.
+	dirNodes []int32
 
-	draft   *migrate.Draft // nil until the copy has caught up
-	image   *image.Image
-	pending []records.Batch // in the copy, but not committed yet
+	// draft is the new data directory while it grows. It is nil until the copy has caught up.
+	draft *migrate.Draft
+	// image is the metadata at the end of the draft.
+	image *image.Image
+	// pending has the batches that are in the copy, but not committed yet. They wait, because a draft cannot remove any.
+	pending []records.Batch
 
-	mu         sync.Mutex
-	observed   observedQuorum
-	sawLeader  bool // this process has followed a leader
-	draftReady bool // the operator may stop the controllers
+	// mu guards the fields below against the goroutine of watch.
+	mu       sync.Mutex
+	observed observedQuorum
+	// sawLeader says that this process has followed a leader. Otherwise observed is from an earlier command, or zero.
+	sawLeader bool
+	// draftReady says that the draft has caught up, so the operator may stop the controllers.
+	draftReady bool
 }
 
 // follow returns when the old controllers have stopped, or without --yes when the copy has caught
-// up. The caller closes p, also after an error.
-func (p *follower) follow(ctx context.Context) error {
-	voters := &prober{client: p.cmd.Cluster, conns: map[string]net.Conn{}}
+// up. The caller closes f, also after an error.
+func (f *follower) follow(ctx context.Context) error {
+	voters := newProber(f.cmd.Cluster)
 	defer voters.close()
-	err := migrate.ReadNote(filepath.Join(p.Dir, followedFile), &p.observed)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+
+	err := migrate.ReadNote(filepath.Join(f.Dir, followedFile), &f.observed)
+	isRepeated := err == nil
+	if !isRepeated && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err == nil && voters.probe(ctx, p.observed.Quorum).running == 0 {
-		id, _, err := migrate.ReadIdentity(p.Dir)
-		if err != nil {
-			return err
-		}
-		return p.Begin(id.Cluster)
+	if isRepeated && voters.probe(ctx, f.observed.Quorum).running == 0 {
+		return f.reopenCopy()
 	}
-	from := *p.cmd.Cluster
-	from.Servers = slices.AppendSeq(slices.Clone(from.Servers), maps.Values(p.observed.Voters))
-	ctx, stop := context.WithCancelCause(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() { stop(p.watch(ctx, voters)) })
-	from.Timeout = 100 * 365 * 24 * time.Hour // the last controller has no majority, and the operator may be slow
-	err = from.Follow(ctx, p)
-	stop(nil)
-	watching.Wait()
-	if errors.Is(err, context.Canceled) {
-		err = context.Cause(ctx)
-	}
+
+	err = f.fetchAndWatch(ctx, voters)
+	neverConnected := f.Copy == nil
 	switch {
 	case err == errAllStopped:
-		return p.save()
-	case p.Copy == nil && errors.As(err, new(*net.OpError)):
+		return f.save()
+	case neverConnected && errors.As(err, new(*net.OpError)):
 		return fmt.Errorf("%w\nif the old controllers have stopped already, omit --from", err)
 	}
 	return err
 }
 
-func (p *follower) save() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return migrate.WriteNote(filepath.Join(p.Dir, followedFile), p.observed)
-}
-
-func (p *follower) close() error {
-	if p.Copy == nil {
-		return nil
-	}
-	return errors.Join(p.dropDraft(), p.Close())
-}
-
-// Begin implements wire.MetadataLog.
-func (p *follower) Begin(cluster string) error {
-	if cmp.Or(p.cluster, cluster) != cluster {
-		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; correct --from",
-			cluster, p.cluster)
-	}
-	p.cluster = cluster
-	return p.RunningCopy.Begin(cluster)
-}
-
-// Leader implements wire.MetadataLog.
-func (p *follower) Leader(q wire.Quorum) error {
-	p.mu.Lock()
-	if !p.sawLeader || q.Epoch != p.observed.Epoch {
-		p.observed.LeaderLast = false
-	}
-	p.observed.Quorum, p.sawLeader = q, true
-	p.mu.Unlock()
-	if err := p.cmd.fillFromQuorum(q); err != nil {
-		return err
-	}
-	return p.save()
-}
-
-// Append implements wire.MetadataLog.
-func (p *follower) Append(batches []byte) error {
-	if err := p.Copy.Append(batches); err != nil || p.draft == nil {
-		return err
-	}
-	for {
-		b, rest, err := records.ParseBatch(batches)
-		if err != nil {
-			return nil // the end, because the copy has checked them
-		}
-		p.pending, batches = append(p.pending, b), rest
-	}
-}
-
-// Truncate implements wire.MetadataLog.
-func (p *follower) Truncate(offset int64, epoch int32) error {
-	return errors.Join(p.dropDraft(), p.Copy.Truncate(offset, epoch))
-}
-
-// Replace implements wire.MetadataLog.
-func (p *follower) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
-	return errors.Join(p.dropDraft(), p.RunningCopy.Replace(offset, epoch, size, file))
-}
-
-// Committed implements wire.MetadataLog.
-func (p *follower) Committed(highWatermark int64) (done bool, err error) {
-	p.mu.Lock()
-	risen := highWatermark > p.observed.Committed
-	p.observed.Committed = max(p.observed.Committed, highWatermark)
-	p.mu.Unlock()
-	if risen {
-		if err := p.save(); err != nil {
-			return false, err
-		}
-	}
-	if p.draft == nil {
-		caughtUp, err := p.RunningCopy.Committed(highWatermark)
-		if err != nil || !caughtUp || !p.cmd.Yes {
-			return caughtUp, err
-		}
-		return false, p.beginDraft()
-	}
-	n := 0
-	for n < len(p.pending) && p.pending[n].EndOffset() <= highWatermark {
-		n++
-	}
-	committed := p.pending[:n]
-	p.pending = p.pending[n:]
-	if err := p.replay(committed); err != nil {
-		return false, err
-	}
-	return false, p.draft.Append(committed)
-}
-
-// beginDraft converts the copy, which ends at the high watermark.
-func (p *follower) beginDraft() error {
-	done := p.Progress.During("reading the copy")
-	copied, err := p.Read()
-	done()
+// reopenCopy opens the copy of an earlier command, without a controller that could tell the cluster id.
+func (f *follower) reopenCopy() error {
+	id, _, err := migrate.ReadIdentity(f.Dir)
 	if err != nil {
 		return err
 	}
-	if p.image, err = datadir.CheckLog(copied, p.Progress); err != nil {
-		return err
-	}
-	if err := datadir.CheckNoBroker(p.image, *p.cmd.NodeID); err != nil {
-		return err
-	}
-	p.draft, err = copied.Draft(*p.cmd.NodeID, p.cmd.Advertise, func(offset int64) {
-		p.Progress.Offset("prepared", offset, copied.End)
+	return f.Begin(id.Cluster)
+}
+
+// fetchAndWatch fetches the log, and watches the controllers beside that. It returns the result of whichever ends first.
+func (f *follower) fetchAndWatch(ctx context.Context, voters *prober) error {
+	source := *f.cmd.Cluster
+	source.Servers = slices.AppendSeq(slices.Clone(source.Servers), maps.Values(f.observed.Voters))
+	source.Timeout = noTimeout
+
+	ctx, stop := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		err := f.watch(ctx, voters)
+		stop(err)
 	})
-	p.setReady(err == nil)
+
+	err := source.Follow(ctx, f)
+	stop(nil)
+	watching.Wait()
+
+	if errors.Is(err, context.Canceled) {
+		return context.Cause(ctx)
+	}
 	return err
 }
 
-func (p *follower) dropDraft() error {
-	if p.draft == nil {
+// save stores what the command has seen of the old quorum.
+func (f *follower) save() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return migrate.WriteNote(filepath.Join(f.Dir, followedFile), f.observed)
+}
+
+// close closes the draft and the copy, if they were opened.
+func (f *follower) close() error {
+	if f.Copy == nil {
 		return nil
 	}
-	p.setReady(false)
-	draft := p.draft
-	p.draft, p.image, p.pending = nil, nil, nil
+	return errors.Join(f.dropDraft(), f.Close())
+}
+
+// Begin implements wire.MetadataLog. It refuses controllers of another cluster than the old directories.
+func (f *follower) Begin(cluster string) error {
+	if f.cluster != "" && f.cluster != cluster {
+		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; correct --from",
+			cluster, f.cluster)
+	}
+	f.cluster = cluster
+	return f.RunningCopy.Begin(cluster)
+}
+
+// Leader implements wire.MetadataLog. It notes the quorum, and takes the defaults of the node's id and address from it.
+func (f *follower) Leader(quorum wire.Quorum) error {
+	f.mu.Lock()
+	// That a leader has stopped last proves nothing once the quorum has run again, or has elected another one.
+	if !f.sawLeader || quorum.Epoch != f.observed.Epoch {
+		f.observed.LeaderLast = false
+	}
+	f.observed.Quorum = quorum
+	f.sawLeader = true
+	f.mu.Unlock()
+
+	if err := f.cmd.fillFromQuorum(quorum); err != nil {
+		return err
+	}
+	return f.save()
+}
+
+// Append implements wire.MetadataLog. The batches go into the copy at once, and into the draft once they are committed.
+func (f *follower) Append(batches []byte) error {
+	if err := f.Copy.Append(batches); err != nil {
+		return err
+	}
+	if f.draft == nil {
+		return nil
+	}
+
+	for {
+		batch, rest, err := records.ParseBatch(batches)
+		if err != nil {
+			return nil // No whole batch is left. The copy has checked them, so this is no damage.
+		}
+		f.pending = append(f.pending, batch)
+		batches = rest
+	}
+}
+
+// Truncate implements wire.MetadataLog. The draft begins anew once the copy has caught up again.
+func (f *follower) Truncate(offset int64, epoch int32) error {
+	return errors.Join(f.dropDraft(), f.Copy.Truncate(offset, epoch))
+}
+
+// Replace implements wire.MetadataLog. The draft begins anew once the copy has caught up again.
+func (f *follower) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
+	return errors.Join(f.dropDraft(), f.RunningCopy.Replace(offset, epoch, size, file))
+}
+
+// Committed implements wire.MetadataLog. Without --yes it is done once the copy has caught up. With --yes it then begins
+// the draft and keeps that up to date, and only watch ends the fetching.
+func (f *follower) Committed(highWatermark int64) (done bool, err error) {
+	if err := f.noteHighWatermark(highWatermark); err != nil {
+		return false, err
+	}
+	if f.draft != nil {
+		return false, f.extendDraft(highWatermark)
+	}
+
+	caughtUp, err := f.RunningCopy.Committed(highWatermark)
+	if err != nil || !caughtUp || !f.cmd.Yes {
+		return caughtUp, err
+	}
+	return false, f.beginDraft()
+}
+
+// noteHighWatermark stores a high watermark that has risen. A directory whose log ends before it is then known to lack
+// committed records, even if the command is killed and repeated.
+func (f *follower) noteHighWatermark(highWatermark int64) error {
+	f.mu.Lock()
+	hasRisen := highWatermark > f.observed.Committed
+	if hasRisen {
+		f.observed.Committed = highWatermark
+	}
+	f.mu.Unlock()
+
+	if !hasRisen {
+		return nil
+	}
+	return f.save()
+}
+
+// beginDraft checks and converts the copy, which ends at the high watermark.
+func (f *follower) beginDraft() error {
+	endStep := f.Progress.During("reading the copy")
+	copied, err := f.Read()
+	endStep()
+	if err != nil {
+		return err
+	}
+
+	f.image, err = datadir.CheckLog(copied, f.Progress)
+	if err != nil {
+		return err
+	}
+	if err := datadir.CheckNoBroker(f.image, *f.cmd.NodeID); err != nil {
+		return err
+	}
+
+	showProgress := func(offset int64) { f.Progress.Offset("prepared", offset, copied.End) }
+	f.draft, err = copied.Draft(*f.cmd.NodeID, f.cmd.Advertise, showProgress)
+	f.setDraftReady(err == nil)
+	return err
+}
+
+// extendDraft moves the pending batches that are now committed into the draft and its image.
+func (f *follower) extendDraft(highWatermark int64) error {
+	count := 0
+	for count < len(f.pending) && f.pending[count].EndOffset() <= highWatermark {
+		count++
+	}
+	committed := f.pending[:count]
+	f.pending = f.pending[count:]
+
+	if err := f.replay(committed); err != nil {
+		return err
+	}
+	return f.draft.Append(committed)
+}
+
+// dropDraft closes the draft, if there is one, and forgets all that belongs to it.
+func (f *follower) dropDraft() error {
+	if f.draft == nil {
+		return nil
+	}
+	f.setDraftReady(false)
+
+	draft := f.draft
+	f.draft = nil
+	f.image = nil
+	f.pending = nil
 	return draft.Close()
 }
 
-// setReady passes the screen to watch, or takes it back.
-func (p *follower) setReady(ready bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.draftReady = ready
+// setDraftReady also decides who prints. While the draft is ready, watch tells the operator what to stop. Otherwise the
+// fetching shows its progress.
+func (f *follower) setDraftReady(ready bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.draftReady = ready
 }
 
-func (p *follower) replay(batches []records.Batch) (err error) {
-	p.image, err = datadir.Replay(p.image, func(yield func(records.Batch, error) bool) {
-		for _, b := range batches {
-			if !yield(b, nil) {
+// replay applies batches to the image of the draft.
+func (f *follower) replay(batches []records.Batch) (err error) {
+	eachBatch := func(yield func(records.Batch, error) bool) {
+		for _, batch := range batches {
+			if !yield(batch, nil) {
 				return
 			}
 		}
-	})
+	}
+
+	f.image, err = datadir.Replay(f.image, eachBatch)
 	if err != nil {
 		return fmt.Errorf("YAKt cannot continue this log: %w", err)
 	}
@@ -236,17 +314,18 @@ func (p *follower) replay(batches []records.Batch) (err error) {
 
 // addRest completes the draft with the log of a stopped controller, and returns the image at its
 // end. The image is nil if there is no draft that this log continues.
-func (p *follower) addRest(old *migrate.Apache) (*image.Image, error) {
-	if p == nil || p.draft == nil {
+func (f *follower) addRest(old *migrate.Apache) (*image.Image, error) {
+	if f.draft == nil {
 		return nil, nil
 	}
-	rest, ok, err := old.Adopt(p.draft)
-	if err != nil || !ok {
+	rest, continuesDraft, err := old.Adopt(f.draft)
+	if err != nil || !continuesDraft {
 		return nil, err
 	}
-	fmt.Fprintf(p.cmd.Screen, "records left to copy: %d\n", old.End-p.image.EndOffset())
-	if err := p.replay(rest); err != nil {
+
+	fmt.Fprintf(f.cmd.Screen, "records left to copy: %d\n", old.End-f.image.EndOffset())
+	if err := f.replay(rest); err != nil {
 		return nil, err
 	}
-	return p.image, datadir.CheckEnd(p.image)
+	return f.image, datadir.CheckEnd(f.image)
 }

@@ -1,5 +1,10 @@
 // Package byhand migrates the log of stopped controllers, where no rolling restart is possible.
 //
+// `yakt migrate in` converts the newest log of Apache's stopped controllers to a data directory, and seals their
+// directories, so that they cannot start again. With --from it copies the log while they still run, which shortens the
+// pause. No election chooses the log here, so much of this package decides whether a log is proven to have every
+// acknowledged change. See docs/migration-by-hand.md.
+//
 //	in.go       writes a data directory that continues the log of an Apache controller
 //	choose.go   chooses the log to continue
 //	follow.go   with --from, prepares the directory while the old controllers run
@@ -8,7 +13,6 @@
 package byhand
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,23 +30,38 @@ import (
 	"yakt/wire"
 )
 
-// In has the arguments of `yakt migrate in`. Run completes NodeID and Advertise.
+// In has the arguments of `yakt migrate in`.
 type In struct {
-	Dirs               []string // of the old controllers
-	DataDir, Advertise string
-	NodeID             *int32
-	Yes, AcceptLoss    bool
-	Cluster            *client.Client // with servers, Run follows them until they stop
-	Screen             io.Writer
+	// Dirs are the directories of the old controllers.
+	Dirs []string
+	// DataDir is the directory to write for the new node.
+	DataDir string
+	// Advertise is the address of the new node. If it is empty, Run sets it to that of the old controller.
+	Advertise string
+	// NodeID is the id of the new node. If it is nil, Run sets it to that of the old controller.
+	NodeID *int32
+	// Yes lets Run write the new directory and seal the old ones.
+	Yes bool
+	// AcceptLoss lets Run continue a log that may lack acknowledged changes.
+	AcceptLoss bool
+	// Cluster connects to the old controllers. If it has servers, from --from, Run follows them until they stop.
+	Cluster *client.Client
+	// Screen gets progress and instructions for the operator.
+	Screen io.Writer
 }
 
 // Outcome is what In has found, or with Yes done.
 type Outcome struct {
-	Logs    []*migrate.Apache // closed; none if the old controllers still run
-	Lossy   bool              // acknowledged changes may be missing
+	// Logs are the old directories, which are closed by now. There are none if the old controllers still run.
+	Logs []*migrate.Apache
+	// Lossy says that acknowledged changes may be missing.
+	Lossy bool
+	// Warning tells the operator what to check if the log is not proven complete.
 	Warning string
 
-	Copy      string // only while they run
+	// Copy is the directory with the copy of the log. It is only set while the old controllers run.
+	Copy string
+	// Committed is the high watermark that they have shown then.
 	Committed int64
 }
 
@@ -54,135 +73,163 @@ func (c *In) Run(ctx context.Context) (Outcome, error) {
 	if c.followsQuorum() {
 		return c.followAndMove(ctx)
 	}
+
+	// A directory that was migrated before may still be read. The output then tells of its seal.
 	err := migrate.CheckMove(c.Dirs, c.DataDir)
-	if err != nil && (c.Yes || !errors.As(err, new(*migrate.MovedError))) { // the report tells of the seal
+	onlyReadsMoved := !c.Yes && errors.As(err, new(*migrate.MovedError))
+	if err != nil && !onlyReadsMoved {
 		return Outcome{}, err
 	}
 	return c.moveStopped(nil)
 }
 
+// followsQuorum reports whether the command has --from.
 func (c *In) followsQuorum() bool { return len(c.Cluster.Servers) > 0 }
 
-// followAndMove reports mistakes while the old controllers still run. Then it waits for their stop.
-func (c *In) followAndMove(ctx context.Context) (done Outcome, err error) {
-	p := &follower{RunningCopy: logcopy.New(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
-	var readable []string
-	for _, dir := range c.Dirs {
-		id, _, err := migrate.ReadIdentity(dir)
-		err = cmp.Or(err, migrate.CheckApache(dir))
-		if err != nil && !c.AcceptLoss {
-			return done, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss",
-				err)
-		}
-		if err == nil {
-			readable, p.dirNodes = append(readable, dir), append(p.dirNodes, id.Node)
-			p.cluster, c.NodeID = id.Cluster, cmp.Or(c.NodeID, &id.Node)
-		}
+// followAndMove copies the log while the old controllers run, waits for their stop, and then continues it.
+func (c *In) followAndMove(ctx context.Context) (_ Outcome, err error) {
+	f := &follower{RunningCopy: logcopy.New(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
+
+	// Mistakes in the arguments must show now, while the cluster still has its controllers.
+	readable, err := c.identifyDirs(f)
+	if err != nil {
+		return Outcome{}, err
 	}
-	if err := migrate.CheckMove(readable, c.DataDir); err != nil {
-		return done, err
+	if err := c.checkDirs(readable); err != nil {
+		return Outcome{}, err
 	}
-	for _, dir := range readable {
-		if err := migrate.CheckSeal(dir); err != nil {
-			return done, err
-		}
+
+	defer func() { err = errors.Join(err, f.close()) }()
+	if err := f.follow(ctx); err != nil {
+		return Outcome{}, err
 	}
-	defer func() { err = errors.Join(err, p.close()) }()
-	if err := p.follow(ctx); err != nil {
-		return done, err
+	if !c.Yes && f.sawLeader {
+		return Outcome{Copy: f.Dir, Committed: f.observed.Committed}, nil
 	}
-	if !c.Yes && p.sawLeader {
-		return Outcome{Copy: p.Dir, Committed: p.observed.Committed}, nil
+
+	if err := c.fillFromQuorum(f.observed.Quorum); err != nil {
+		return Outcome{}, err
 	}
-	if err := c.fillFromQuorum(p.observed.Quorum); err != nil {
-		return done, err
-	}
-	return c.moveStopped(p)
+	return c.moveStopped(f)
 }
 
-// moveStopped continues the newest log of stopped controllers. Without --from, p is nil.
-func (c *In) moveStopped(p *follower) (done Outcome, err error) {
+// identifyDirs returns the old directories that can be read, and gives their nodes and their cluster to the follower.
+// The first one's id is the default of NodeID. Only with AcceptLoss may a directory be unreadable.
+func (c *In) identifyDirs(f *follower) (readable []string, err error) {
+	for _, dir := range c.Dirs {
+		id, _, err := migrate.ReadIdentity(dir)
+		if err == nil {
+			err = migrate.CheckApache(dir)
+		}
+		if err != nil && c.AcceptLoss {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss", err)
+		}
+
+		readable = append(readable, dir)
+		f.dirNodes = append(f.dirNodes, id.Node)
+		f.cluster = id.Cluster
+		if c.NodeID == nil {
+			c.NodeID = &id.Node
+		}
+	}
+	return readable, nil
+}
+
+// checkDirs returns an error if the new directory could not be written, or one of the old ones not be sealed.
+func (c *In) checkDirs(old []string) error {
+	if err := migrate.CheckMove(old, c.DataDir); err != nil {
+		return err
+	}
+	for _, dir := range old {
+		if err := migrate.CheckSeal(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveStopped continues the newest log of stopped controllers. Without --from, f is nil.
+func (c *In) moveStopped(f *follower) (_ Outcome, err error) {
 	logs, err := c.openOld()
 	defer func() { err = errors.Join(err, logs.close()) }()
 	if err != nil {
-		return done, err
+		return Outcome{}, err
 	}
-	var old *migrate.Apache
-	var lossy bool
-	var unproven error
-	if p != nil {
-		old, lossy, err = p.choose(logs)
+
+	var chosen choice
+	if f != nil {
+		chosen, err = f.choose(logs)
 	} else {
-		old, err = logs.newest(), c.fillFromLog(logs[0])
-		lossy, unproven = old.Follows() || c.AcceptLoss, logs.whyUnproven()
+		chosen, err = c.choose(logs)
 	}
 	if err != nil {
-		return done, err
+		return Outcome{}, err
 	}
 	if !c.Yes {
 		return Outcome{Logs: logs}, nil
 	}
-	img, err := p.addRest(old)
+
+	img, err := c.imageAtEnd(chosen.log, f)
 	if err != nil {
-		return done, err
+		return Outcome{}, err
 	}
-	if img == nil {
-		if img, err = datadir.CheckLog(old, progress.New(c.Screen)); err != nil {
-			return done, err
-		}
-	}
-	if p == nil {
-		voters := oldcontrollers.VoterAddresses(img, old.VoterIDs())
+	if f == nil { // A follower has seen the controllers stop.
+		voters := oldcontrollers.VoterAddresses(img, chosen.log.VoterIDs())
 		if err := checkStopped(c.Cluster, voters, c.AcceptLoss, c.Screen); err != nil {
-			return done, err
+			return Outcome{}, err
 		}
 	}
-	// A single voter commits each record at once. A broker with more of them shows that the directory
-	// is an old copy.
-	alone := len(old.VoterIDs()) == 1
-	old.Complete = unproven == nil && !lossy && !alone
-	old.Replaces(logs)
-	if err := c.write(old, img, lossy, progress.New(c.Screen)); err != nil {
-		return done, err
+
+	chosen.log.Complete = chosen.isProvenComplete()
+	chosen.log.Replaces(logs)
+	if err := c.write(chosen, img); err != nil {
+		return Outcome{}, err
 	}
-	done = Outcome{Logs: logs, Lossy: lossy}
-	switch {
-	case lossy:
-	case unproven != nil:
-		done.Warning = fmt.Sprintf(unprovenIn, unproven)
-	case alone:
-		done.Warning = fmt.Sprintf(
-			"If %s is an older copy of the controller's directory, repeat this command with --undo.\n", old.Dir())
-	}
-	return done, nil
+	return Outcome{Logs: logs, Lossy: chosen.lossy, Warning: chosen.warning()}, nil
 }
 
-const unprovenIn = `
-Warning: this log is not proven complete, because %v.
-Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
-After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
-"After a migration from the wrong directory" in docs/recovery.md.
-`
+// imageAtEnd checks a log, and returns the metadata at its end. If a follower has prepared a draft of this log, it only
+// adds the rest to that. f may be nil.
+func (c *In) imageAtEnd(old *migrate.Apache, f *follower) (*image.Image, error) {
+	if f != nil {
+		img, err := f.addRest(old)
+		if err != nil || img != nil {
+			return img, err
+		}
+	}
+	return datadir.CheckLog(old, progress.New(c.Screen))
+}
 
 // fillFromLog takes the id and the address of the old controller, unless the flags have others.
 func (c *In) fillFromLog(old *migrate.Apache) error {
-	if c.NodeID == nil && old.Follows() {
-		return fmt.Errorf("node %d is not a controller, so %s is the copy of a broker; "+
-			"choose an id for the new controller with -i", old.Node, old.Dir())
+	if c.NodeID == nil {
+		if old.Follows() {
+			return fmt.Errorf("node %d is not a controller, so %s is the copy of a broker; "+
+				"choose an id for the new controller with -i", old.Node, old.Dir())
+		}
+		c.NodeID = &old.Node
 	}
-	c.NodeID = cmp.Or(c.NodeID, &old.Node)
-	addr, _ := old.Voters.Address(old.Node)
+
+	addr, _ := old.Voters.Address(old.Node) // A static quorum has none in its log.
 	return c.fillAddress(addr)
 }
 
-// fillFromQuorum is complete for a running quorum. Without a directory, the node replaces the leader.
-func (c *In) fillFromQuorum(q wire.Quorum) error {
-	c.NodeID = cmp.Or(c.NodeID, &q.Leader)
-	return c.fillAddress(q.Voters[*c.NodeID])
+// fillFromQuorum is fillFromLog for a running quorum. Without a directory, the node replaces the leader.
+func (c *In) fillFromQuorum(quorum wire.Quorum) error {
+	if c.NodeID == nil {
+		c.NodeID = &quorum.Leader
+	}
+	return c.fillAddress(quorum.Voters[*c.NodeID])
 }
 
-func (c *In) fillAddress(old string) error {
-	c.Advertise = cmp.Or(c.Advertise, old)
+// fillAddress takes the address of the old controller unless the flags have another, and checks the result.
+func (c *In) fillAddress(oldAddr string) error {
+	if c.Advertise == "" {
+		c.Advertise = oldAddr
+	}
 	if c.Advertise == "" {
 		return errors.New("the log has no address of this controller; add it with -a, as brokers know it")
 	}
@@ -190,19 +237,24 @@ func (c *In) fillAddress(old string) error {
 	return err
 }
 
-// write writes the new directory, and seals the old ones. img is the state at the end of the log.
-func (c *In) write(old *migrate.Apache, img *image.Image, lossy bool, steps *progress.Reporter) error {
+// write writes the new directory, and seals the old ones. img is the state at the end of the chosen log.
+func (c *In) write(chosen choice, img *image.Image) error {
+	old := chosen.log
+	steps := progress.New(c.Screen)
 	if err := datadir.CheckNoBroker(img, *c.NodeID); err != nil {
 		return err
 	}
-	copied := func(offset int64) { steps.Offset("copied", offset, old.End) }
-	first := img.AfterMigration(time.Now())
-	if lossy {
-		first = img.AfterLoss(first.Time)
+
+	firstRecords := img.AfterMigration(time.Now())
+	if chosen.lossy {
+		// The lost records may have given out epochs of partitions, which must not be used a second time.
+		firstRecords = img.AfterLoss(firstRecords.Time)
 	}
-	if err := old.Restore(c.DataDir, *c.NodeID, c.Advertise, first, copied); err != nil {
+	showProgress := func(offset int64) { steps.Offset("copied", offset, old.End) }
+	if err := old.Restore(c.DataDir, *c.NodeID, c.Advertise, firstRecords, showProgress); err != nil {
 		return err
 	}
+
 	if err := oldcontrollers.Note(migrate.Unfinished(c.DataDir), img, *c.NodeID); err != nil {
 		return err
 	}

@@ -1,5 +1,11 @@
 package byhand
 
+// While `yakt migrate in --from` copies the log, the operator stops Apache's controllers. This file probes them, tells
+// the operator which one to stop next, and notices when all have stopped.
+//
+// It also observes the order. If the leader still ran when the others could no longer elect a new one, its directory
+// alone has every acknowledged change. See docs/decisions/0025-a-move-needs-a-complete-log.md.
+
 import (
 	"context"
 	"errors"
@@ -24,146 +30,219 @@ const (
 	electionTimeout = 2 * time.Second
 )
 
-var errAllStopped = errors.New("no old controller answers any more")
+var (
+	errAllStopped = errors.New("no old controller answers any more")
+	errNoAnswer   = errors.New("the controller has accepted a connection, but does not answer")
+)
 
 // watch tells the operator which controller to stop next. It returns errAllStopped after the last
 // one, or an error if no leader is found at first.
-func (p *follower) watch(ctx context.Context, voters *prober) error {
+func (f *follower) watch(ctx context.Context, voters *prober) error {
 	var order stopOrder
-	shown := ""
-	for began := time.Now(); peers.Pause(ctx, watchInterval); {
-		p.mu.Lock()
-		q, live := p.observed.Quorum, p.sawLeader
-		p.mu.Unlock()
-		if !live && time.Since(began) > p.cmd.Cluster.Timeout {
-			return fmt.Errorf("no leader has answered for %v; start a majority of the old controllers, "+
-				"or stop all of them", p.cmd.Cluster.Timeout)
-		}
-		if !live {
+	shownStep := ""
+	start := time.Now()
+
+	for peers.Pause(ctx, watchInterval) {
+		f.mu.Lock()
+		quorum := f.observed.Quorum
+		sawLeader := f.sawLeader
+		f.mu.Unlock()
+
+		if !sawLeader {
+			if time.Since(start) > f.cmd.Cluster.Timeout {
+				return fmt.Errorf("no leader has answered for %v; start a majority of the old controllers, "+
+					"or stop all of them", f.cmd.Cluster.Timeout)
+			}
 			continue
 		}
-		found := voters.probe(ctx, q)
+
+		// A majority that is only silent may be cut off from this machine, and still commit.
+		found := voters.probe(ctx, quorum)
 		if found.running == 0 && !found.silentMajority {
 			return errAllStopped
 		}
 		order.add(found, time.Now())
-		step := p.nextStep(q, found)
-		p.mu.Lock()
-		p.observed.LeaderLast = order.leaderLast && p.observed.Epoch == q.Epoch
-		if p.draftReady && (shown != "" || found.confirmed) && step != shown {
-			shown = step
-			fmt.Fprintln(p.cmd.Screen, step)
+		step := f.nextStep(quorum, found)
+
+		f.mu.Lock()
+		sameLeader := f.observed.Epoch == quorum.Epoch // The fetching may have found a later one during the probe.
+		f.observed.LeaderLast = order.leaderLast && sameLeader
+		// The first instruction waits until a majority confirms the leader, since the proof of the order begins there.
+		mayInstruct := f.draftReady && (shownStep != "" || found.confirmed)
+		if mayInstruct && step != shownStep {
+			shownStep = step
+			fmt.Fprintln(f.cmd.Screen, step)
 		}
-		p.mu.Unlock()
+		f.mu.Unlock()
 	}
 	return ctx.Err()
 }
 
-func (p *follower) nextStep(q wire.Quorum, found probeResult) string {
+// nextStep returns the instruction for the operator after a probe.
+func (f *follower) nextStep(quorum wire.Quorum, found probeResult) string {
+	lacksLeadersDir := !slices.Contains(f.dirNodes, quorum.Leader)
+	lacksDirsOfMajority := len(quorum.Voters)-len(f.dirNodes) > len(quorum.Voters)/2
+
 	switch {
 	case found.running == 0:
 		return "The controllers do not answer, but may still run. If they are gone, end this command and repeat it."
 	case found.onlyLeader:
-		return fmt.Sprintf("Only node %d is left. Stop it now.", q.Leader)
-	case !slices.Contains(p.dirNodes, q.Leader) && len(q.Voters)-len(p.dirNodes) > len(q.Voters)/2:
+		return fmt.Sprintf("Only node %d is left. Stop it now.", quorum.Leader)
+	case lacksLeadersDir && lacksDirsOfMajority:
 		return fmt.Sprintf("The copy follows the log, but this command lacks the directory of node %d, which leads.\n"+
-			"Run it there. If you stop the controllers now, acknowledged changes may be missing here.", q.Leader)
+			"Run it there. If you stop the controllers now, acknowledged changes may be missing here.", quorum.Leader)
 	}
-	return fmt.Sprintf("The copy follows the log. Stop Apache's controllers now, node %d last.", q.Leader)
+	return fmt.Sprintf("The copy follows the log. Stop Apache's controllers now, node %d last.", quorum.Leader)
 }
 
 // stopOrder decides from a series of probes whether the leader has outlived its majority.
 type stopOrder struct {
 	// unbroken means that no election was possible since a majority confirmed the leader.
-	unbroken   bool
+	unbroken bool
+	// leaderLast means that the leader is the only voter left, and that no other can have been elected before.
 	leaderLast bool
-	lastProbe  time.Time
+	// lastProbe is the time of the previous probe.
+	lastProbe time.Time
 }
 
+// add takes the result of the next probe.
 func (o *stopOrder) add(found probeResult, now time.Time) {
-	watched := found.leaderAnswers && now.Sub(o.lastProbe) < electionTimeout
+	// If the leader or this command was frozen for an election timeout, the others may have elected another leader,
+	// committed records and stopped, all unnoticed.
+	seenWithoutGap := found.leaderAnswers && now.Sub(o.lastProbe) < electionTimeout
 	o.lastProbe = now
-	o.unbroken = !found.laterLeader && (found.confirmed || o.unbroken && watched)
-	// Once the others have stopped, the leader may be silent while it ends.
+
+	switch {
+	case found.laterLeader:
+		o.unbroken = false
+	case found.confirmed:
+		o.unbroken = true
+	case !seenWithoutGap:
+		o.unbroken = false
+	}
+
+	// Once the others have stopped, the leader may be silent while it ends. So a gap no longer takes the result back.
 	o.leaderLast = found.onlyLeader && (o.unbroken || o.leaderLast)
 }
 
 // probeResult is the result of one question to each voter.
 type probeResult struct {
-	running        int  // voters that accept connections
-	silentMajority bool // it neither accepts nor refuses them, so it may run
-	onlyLeader     bool // the leader runs, and the others cannot elect another one
-	leaderAnswers  bool
-	confirmed      bool // a majority names the leader and its epoch
-	laterLeader    bool // a voter names the leader of a later epoch
+	// running counts the voters that accept connections.
+	running int
+	// silentMajority says that a majority neither accepts nor refuses connections, so it may run.
+	silentMajority bool
+	// onlyLeader says that the leader runs, and the others cannot elect another one.
+	onlyLeader bool
+	// leaderAnswers says that the leader has answered the question.
+	leaderAnswers bool
+	// confirmed says that a majority names the leader and its epoch.
+	confirmed bool
+	// laterLeader says that a voter names the leader of a later epoch.
+	laterLeader bool
 }
 
 // prober keeps a connection to each old controller. It serves one goroutine at a time.
 type prober struct {
 	client *client.Client
-	conns  map[string]net.Conn // by address
+	// conns has the open connections by address.
+	conns map[string]net.Conn
 }
 
-func (v *prober) close() {
-	for _, conn := range v.conns {
+func newProber(c *client.Client) *prober { return &prober{client: c, conns: map[string]net.Conn{}} }
+
+func (p *prober) close() {
+	for _, conn := range p.conns {
 		conn.Close()
 	}
 }
 
-func (v *prober) probe(ctx context.Context, q wire.Quorum) (found probeResult) {
-	silent, agreeing := 0, 0
-	one := func(addr string) (runs, answers bool) {
-		leader, epoch, err := v.ask(ctx, addr)
-		answers = err == nil
-		if answers && leader == q.Leader && epoch == q.Epoch {
-			agreeing++
+// voterAnswer is the outcome of one question to a voter.
+type voterAnswer struct {
+	// leader and epoch are what the voter knows, if err is nil. leader is negative if it knows none.
+	leader, epoch int32
+	// err is errNoAnswer if the port accepts connections. Any other error means that it does not.
+	err error
+}
+
+// runs reports whether a process accepts connections at the voter's address.
+func (a voterAnswer) runs() bool { return a.err == nil || errors.Is(a.err, errNoAnswer) }
+
+// probe asks each voter of a quorum for its leader, and sums up the answers.
+func (p *prober) probe(ctx context.Context, quorum wire.Quorum) probeResult {
+	var answers []voterAnswer
+	for id, addr := range quorum.Voters {
+		if id != quorum.Leader {
+			answers = append(answers, p.ask(ctx, addr))
 		}
-		found.laterLeader = found.laterLeader || answers && leader >= 0 && epoch > q.Epoch
-		runs = answers || errors.Is(err, errNoAnswer)
-		if runs {
+	}
+	// The leader is asked after the others. If it still runs then, it has outlived those that were found stopped.
+	ofLeader := p.ask(ctx, quorum.Voters[quorum.Leader])
+	answers = append(answers, ofLeader)
+
+	var found probeResult
+	var silent, agreeing int
+	for _, answer := range answers {
+		// Only a refused connection shows that a voter has stopped.
+		if answer.runs() {
 			found.running++
-		} else if !errors.Is(err, syscall.ECONNREFUSED) {
+		} else if !errors.Is(answer.err, syscall.ECONNREFUSED) {
 			silent++
 		}
-		return runs, answers
-	}
-	for id, addr := range q.Voters {
-		if id != q.Leader {
-			one(addr)
+
+		if answer.err != nil {
+			continue
+		}
+		if answer.leader == quorum.Leader && answer.epoch == quorum.Epoch {
+			agreeing++
+		}
+		if answer.leader >= 0 && answer.epoch > quorum.Epoch {
+			found.laterLeader = true
 		}
 	}
-	runs, answers := one(q.Voters[q.Leader]) // after the others, so that it has outlived them
-	found.leaderAnswers = answers
-	found.silentMajority = silent > len(q.Voters)/2
-	found.confirmed = agreeing > len(q.Voters)/2
-	found.onlyLeader = runs && found.running == 1 && !found.silentMajority
+
+	found.leaderAnswers = ofLeader.err == nil
+	found.silentMajority = silent > len(quorum.Voters)/2
+	found.confirmed = agreeing > len(quorum.Voters)/2
+	found.onlyLeader = ofLeader.runs() && found.running == 1 && !found.silentMajority
 	return found
 }
 
-var errNoAnswer = errors.New("the controller has accepted a connection, but does not answer")
-
-// ask returns the leader that a controller knows. Other errors than errNoAnswer mean that its port
-// accepts no connection.
-func (v *prober) ask(ctx context.Context, addr string) (leader, epoch int32, err error) {
+// ask asks one controller for the leader that it knows.
+func (p *prober) ask(ctx context.Context, addr string) voterAnswer {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn := v.conns[addr]
-	if conn == nil {
-		plain, err := security.Connect(ctx, addr, nil) // tells a closed port from failed authentication
-		if err != nil {
-			return 0, 0, err
-		}
-		plain.Close()
-		if conn, err = v.client.Dial(ctx, addr); err != nil {
-			return 0, 0, errNoAnswer
-		}
-		v.conns[addr] = conn
+
+	conn, err := p.connect(ctx, addr)
+	if err != nil {
+		return voterAnswer{err: err}
 	}
-	leader, epoch, err = wire.AskLeader(ctx, conn)
+
+	leader, epoch, err := wire.AskLeader(ctx, conn)
 	if err != nil {
 		conn.Close()
-		delete(v.conns, addr)
-		return 0, 0, errNoAnswer
+		delete(p.conns, addr)
+		return voterAnswer{err: errNoAnswer}
 	}
-	return leader, epoch, nil
+	return voterAnswer{leader: leader, epoch: epoch}
+}
+
+// connect returns the connection to an address, and dials if there is none. The error is errNoAnswer if the port is open.
+func (p *prober) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if conn := p.conns[addr]; conn != nil {
+		return conn, nil
+	}
+
+	// A plain connection comes first, so that a controller does not pass for stopped when the authentication fails.
+	plain, err := security.Connect(ctx, addr, nil)
+	if err != nil {
+		return nil, err
+	}
+	plain.Close()
+
+	conn, err := p.client.Dial(ctx, addr)
+	if err != nil {
+		return nil, errNoAnswer
+	}
+	p.conns[addr] = conn
+	return conn, nil
 }
