@@ -1,5 +1,8 @@
 package rehearsal
 
+// A checkpoint has all metadata at one offset (KIP-630). This file compares one that Apache's controller has written
+// with the records that YAKt produces after loading it. A difference means that a migration would lose or change metadata.
+
 import (
 	"crypto/sha256"
 	"fmt"
@@ -24,106 +27,120 @@ type recordSum [sha256.Size]byte
 //
 // The sums of all records are in memory, not the records. A second pass finds those that differ.
 func compareCheckpoint(old *migrate.Apache, img *image.Image) (result string, err error) {
-	left := map[recordSum]int{}
-	count := 0
-	err = eachRecord(old, func(r records.Record) {
-		left[sumOf(r)]++
-		count++
+	// onlyInApache counts by their sums the records of the checkpoint that have no match in the image yet.
+	onlyInApache := map[recordSum]int{}
+	total := 0
+	err = eachRecord(old, func(record records.Record) {
+		onlyInApache[sumOf(record)]++
+		total++
 	})
 	if err != nil {
 		return "", err
 	}
-	ours := map[recordSum]records.Record{}
-	for r := range img.Records() {
-		sum := sumOf(r)
-		if left[sum] == 0 {
-			ours[sum] = r
-			continue
-		}
-		if left[sum]--; left[sum] == 0 {
-			delete(left, sum)
-		}
-	}
-	if len(left)+len(ours) == 0 {
-		return fmt.Sprintf("All %d records of Apache's checkpoint at offset %d are the same in YAKt.",
-			count, old.Checkpoint.EndOffset), nil
-	}
-	var theirs, own []string
-	err = eachRecord(old, func(r records.Record) {
-		if left[sumOf(r)] > 0 && len(theirs) < shownDifferences {
-			theirs = append(theirs, describeRecord(r))
-		}
-	})
-	if err != nil {
-		return "", err
-	}
-	for _, r := range ours {
-		if len(own) < shownDifferences {
-			own = append(own, describeRecord(r))
+
+	onlyInImage := map[recordSum]records.Record{}
+	for record := range img.Records() {
+		sum := sumOf(record)
+		switch onlyInApache[sum] {
+		case 0:
+			onlyInImage[sum] = record
+		case 1:
+			delete(onlyInApache, sum)
+		default:
+			onlyInApache[sum]--
 		}
 	}
-	return "", fmt.Errorf("%d records of Apache's checkpoint at offset %d are missing, and %d others are there; "+
-		"report this. Missing: %s. Others: %s", len(left), old.Checkpoint.EndOffset, len(ours),
-		strings.Join(theirs, ", "), strings.Join(own, ", "))
+
+	if len(onlyInApache) > 0 || len(onlyInImage) > 0 {
+		return "", differenceError(old, onlyInApache, onlyInImage)
+	}
+	return fmt.Sprintf("All %d records of Apache's checkpoint at offset %d are the same in YAKt.",
+		total, old.Checkpoint.EndOffset), nil
 }
 
-// eachRecord calls see with each record of Apache's newest checkpoint.
-func eachRecord(old *migrate.Apache, see func(records.Record)) error {
+// differenceError counts the differences, and names a few of each side. It reads the checkpoint again for that.
+func differenceError(old *migrate.Apache, onlyInApache map[recordSum]int, onlyInImage map[recordSum]records.Record) error {
+	var missing []string
+	err := eachRecord(old, func(record records.Record) {
+		if onlyInApache[sumOf(record)] > 0 && len(missing) < shownDifferences {
+			missing = append(missing, describeRecord(record))
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	var extra []string
+	for _, record := range onlyInImage {
+		if len(extra) < shownDifferences {
+			extra = append(extra, describeRecord(record))
+		}
+	}
+	return fmt.Errorf("%d records of Apache's checkpoint at offset %d are missing, and %d others are there; "+
+		"report this. Missing: %s. Others: %s", len(onlyInApache), old.Checkpoint.EndOffset, len(onlyInImage),
+		strings.Join(missing, ", "), strings.Join(extra, ", "))
+}
+
+// eachRecord calls visit with each record of Apache's newest checkpoint.
+func eachRecord(old *migrate.Apache, visit func(records.Record)) error {
 	file, err := old.OpenCheckpoint()
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	return datadir.EachRecord(file, see)
+	return datadir.EachRecord(file, visit)
 }
 
-// sumOf returns the same sum for records that mean the same.
-func sumOf(r records.Record) recordSum {
-	r = normalized(r)
-	text, err := records.AppendRecord(nil, r, records.VersionOf(r, records.LatestMetadataVersion))
+// sumOf returns the same sum for records that mean the same. It encodes them all for one metadata.version, whatever
+// version they were written in.
+func sumOf(record records.Record) recordSum {
+	record = normalized(record)
+	version := records.VersionOf(record, records.LatestMetadataVersion)
+	encoded, err := records.AppendRecord(nil, record, version)
 	if err != nil {
-		text = fmt.Append(nil, r) // a value that no version has
+		encoded = fmt.Append(nil, record) // The record has a value that no version can encode.
 	}
-	return sha256.Sum256(text)
+	return sha256.Sum256(encoded)
 }
 
-// normalized returns a record whose lists are in order, if their order has no meaning.
-func normalized(r records.Record) records.Record {
+// normalized returns a record whose lists are sorted, if their order has no meaning. It does not change its argument.
+func normalized(record records.Record) records.Record {
 	byName := func(a, b records.FeatureRange) int { return strings.Compare(a.Name, b.Name) }
 	byType := func(a, b records.QuotaEntity) int { return strings.Compare(a.Type, b.Type) }
 	byListener := func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) }
-	switch r := r.(type) {
+
+	switch record := record.(type) {
 	case *records.RegisterBroker:
-		c := *r
-		c.Features = slices.SortedFunc(slices.Values(r.Features), byName)
-		c.EndPoints = slices.SortedFunc(slices.Values(r.EndPoints), byListener)
-		return &c
+		sorted := *record
+		sorted.Features = slices.SortedFunc(slices.Values(record.Features), byName)
+		sorted.EndPoints = slices.SortedFunc(slices.Values(record.EndPoints), byListener)
+		return &sorted
 	case *records.RegisterController:
-		c := *r
-		c.Features = slices.SortedFunc(slices.Values(r.Features), byName)
-		c.EndPoints = slices.SortedFunc(slices.Values(r.EndPoints), byListener)
-		return &c
+		sorted := *record
+		sorted.Features = slices.SortedFunc(slices.Values(record.Features), byName)
+		sorted.EndPoints = slices.SortedFunc(slices.Values(record.EndPoints), byListener)
+		return &sorted
 	case *records.ClientQuota:
-		c := *r
-		c.Entity = slices.SortedFunc(slices.Values(r.Entity), byType)
-		return &c
+		sorted := *record
+		sorted.Entity = slices.SortedFunc(slices.Values(record.Entity), byType)
+		return &sorted
 	}
-	return r
+	return record
 }
 
-// describeRecord returns the type and the name of a record, without secrets.
-func describeRecord(r records.Record) string {
-	switch r := r.(type) {
+// describeRecord returns the type and the name of a record. It prints no values, because they may be secrets.
+func describeRecord(record records.Record) string {
+	switch record := record.(type) {
 	case *records.Topic:
-		return "topic " + r.Name
+		return "topic " + record.Name
 	case *records.Partition:
-		return fmt.Sprintf("partition %d of topic %v", r.PartitionID, r.TopicID)
+		return fmt.Sprintf("partition %d of topic %v", record.PartitionID, record.TopicID)
 	case *records.Config:
-		return fmt.Sprintf("config %s of %q", r.Name, r.ResourceName)
+		return fmt.Sprintf("config %s of %q", record.Name, record.ResourceName)
 	case *records.FeatureLevel:
-		return fmt.Sprintf("feature %s at level %d", r.Name, r.Level)
+		return fmt.Sprintf("feature %s at level %d", record.Name, record.Level)
 	case *records.RegisterBroker:
-		return fmt.Sprintf("broker %d", r.BrokerID)
+		return fmt.Sprintf("broker %d", record.BrokerID)
 	}
-	return r.APIKey().String()
+	return record.APIKey().String()
 }

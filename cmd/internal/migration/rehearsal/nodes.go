@@ -1,5 +1,9 @@
 package rehearsal
 
+// This file has the part of a rehearsal that looks at the cluster's controllers and brokers: whether their releases are
+// tested with YAKt, whether voters are brokers too, and whether YAKt's nodes could connect to the voters. A problem
+// prevents the migration, and a note does not.
+
 import (
 	"context"
 	"fmt"
@@ -12,10 +16,10 @@ import (
 	"yakt/records"
 )
 
-// firstTested is the first metadata.version whose release YAKt is tested with.
-const firstTested records.MetadataVersion = 22 // 4.0-IV0
+// firstTested is 4.0-IV0, the first metadata.version whose release YAKt is tested with.
+const firstTested records.MetadataVersion = 22
 
-// checkNodes finds ids that are used twice, and untested releases.
+// checkNodes finds a cluster id that is too long for a quorum, voters that are brokers too, and untested releases.
 func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
 		r.addProblem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
@@ -24,54 +28,67 @@ func (r *Report) checkNodes() {
 	if r.image == nil {
 		return
 	}
+
 	r.checkCombined()
-	old := map[string][]string{}
-	add := func(kind string, id int32, features []records.FeatureRange) {
-		for _, f := range features {
-			level := records.MetadataVersion(f.Max)
-			if f.Name == records.FeatureMetadataVersion && level < firstTested {
-				release, _, _ := strings.Cut(level.String(), "-")
-				old[release] = append(old[release], fmt.Sprintf("%s %d", kind, id))
+	r.checkReleases()
+}
+
+// checkReleases notes the nodes that run an untested release of Kafka. The highest metadata.version in the registration
+// of a node tells its release.
+func (r *Report) checkReleases() {
+	nodesByRelease := map[string][]string{}
+	addIfUntested := func(kind string, id int32, features []records.FeatureRange) {
+		for _, feature := range features {
+			highest := records.MetadataVersion(feature.Max)
+			if feature.Name == records.FeatureMetadataVersion && highest < firstTested {
+				release, _, _ := strings.Cut(highest.String(), "-") // 3.9-IV0 becomes 3.9.
+				nodesByRelease[release] = append(nodesByRelease[release], fmt.Sprintf("%s %d", kind, id))
 			}
 		}
 	}
-	for c := range r.image.Controllers() {
-		add("controller", c.ControllerID, c.Features)
+
+	for controller := range r.image.Controllers() {
+		addIfUntested("controller", controller.ControllerID, controller.Features)
 	}
-	for b := range r.image.Brokers() {
-		add("broker", b.ID, b.Features)
+	for broker := range r.image.Brokers() {
+		addIfUntested("broker", broker.ID, broker.Features)
 	}
-	for release, nodes := range old {
+
+	for release, nodes := range nodesByRelease {
 		r.addNote("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
 			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
 	}
 }
 
-// checkCombined finds voters that are brokers too. They migrate by an election, if all voters are.
+// checkCombined finds voters that are brokers too. They migrate in another way, by an election among them. That needs
+// all voters to be combined nodes, and the properties file of one of them.
 func (r *Report) checkCombined() {
 	var combined []int32
-	for _, m := range r.quorum.Voters() {
-		if _, isBroker := r.image.Broker(m.ID); isBroker {
-			combined = append(combined, m.ID)
+	for _, voter := range r.quorum.Voters() {
+		if _, isBroker := r.image.Broker(voter.ID); isBroker {
+			combined = append(combined, voter.ID)
 		}
 	}
 	r.combined = len(combined) > 0
-	switch known := r.settings != nil && r.settings.refusal == nil; {
-	case !r.combined && known && r.settings.applied.Beside != nil:
+
+	// The settings have Beside if they come from the file of a broker.
+	hasBrokersFile := r.hasUsableSettings() && r.settings.applied.Beside != nil
+	hasControllersFile := r.hasUsableSettings() && r.settings.applied.Beside == nil
+	switch {
+	case !r.combined && hasBrokersFile:
 		r.addProblem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
-	case !r.combined:
-	case len(combined) < len(r.quorum.Voters()):
+	case r.combined && len(combined) < len(r.quorum.Voters()):
 		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
 			"with `kafka-metadata-quorum.sh`", combined)
-	case known && r.settings.applied.Beside == nil:
+	case r.combined && hasControllersFile:
 		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md", combined)
 	}
 }
 
-// checkVoters connects to each voter as YAKt's nodes will.
+// checkVoters connects to each voter as YAKt's nodes will, with the TLS and SASL of the settings.
 func (r *Report) checkVoters(ctx context.Context) {
-	if r.settings == nil || r.settings.refusal != nil {
+	if !r.hasUsableSettings() {
 		return
 	}
 	node, err := security.Load(r.settings.applied)
@@ -79,29 +96,39 @@ func (r *Report) checkVoters(ctx context.Context) {
 		r.addProblem("%v", err)
 		return
 	}
+
+	// The connections get a timeout of their own, since the trial migration may have used up that of ctx.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
 	defer cancel()
 	voters := r.quorum.Voters()
-	failures := peers.All(voters, func(m client.Member) error {
-		if len(m.Endpoints) == 0 {
+	failures := peers.All(voters, func(voter client.Member) error {
+		if len(voter.Endpoints) == 0 {
 			return nil
 		}
-		return node.Rehearse(ctx, m.Address())
+		return node.Rehearse(ctx, voter.Address())
 	})
-	for i, m := range voters {
+
+	hasPeers := len(voters) > 1 // A single controller connects to no other.
+	for i, voter := range voters {
 		switch {
-		case len(m.Endpoints) == 0:
-			r.addNote("The quorum does not tell the address of node %d, so the connection to it is not checked.", m.ID)
-		case failures[i] != nil && len(voters) > 1:
+		case len(voter.Endpoints) == 0:
+			r.addNote("The quorum does not tell the address of node %d, so the connection to it is not checked.", voter.ID)
+		case failures[i] != nil && hasPeers:
 			r.Unreachable = append(r.Unreachable,
-				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", m.ID, m.Address(), failures[i]))
+				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", voter.ID, voter.Address(), failures[i]))
 		}
 	}
-	for _, l := range node.All() {
-		if l.TLS != nil {
-			for _, warning := range l.TLS.Warnings() {
-				r.addNote("%s", warning)
-			}
+	r.addTLSWarnings(node)
+}
+
+// addTLSWarnings notes the warnings about the TLS of each listener.
+func (r *Report) addTLSWarnings(node *security.Node) {
+	for _, listener := range node.All() {
+		if listener.TLS == nil {
+			continue
+		}
+		for _, warning := range listener.TLS.Warnings() {
+			r.addNote("%s", warning)
 		}
 	}
 }

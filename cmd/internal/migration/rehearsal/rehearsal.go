@@ -1,14 +1,16 @@
-// Package rehearsal checks whether YAKt can take over a cluster. It reads the log as a broker does,
-// and writes it to a temporary directory in YAKt's layout. The cluster does not change.
+// Package rehearsal checks whether YAKt can take over a cluster from Apache's controllers. It reads the metadata log as
+// a broker does, and writes it to a temporary directory in YAKt's layout. The cluster does not change.
 //
-//	nodes.go     the controllers and brokers, their releases, and the connections to the voters
-//	compare.go   the comparison with Apache's own checkpoint
-//	settings.go  the settings and configs, and what YAKt will do differently with them
-//	report.go    the page
+// `yakt migrate check` prints the result. A node with --take-over rehearses too, before it takes a voter from Apache.
+//
+//	rehearsal.go  the entry points, and the trial migration
+//	nodes.go      the controllers and brokers, their releases, and the connections to the voters
+//	compare.go    the comparison with Apache's own checkpoint
+//	settings.go   the settings and configs, and what YAKt will do differently with them
+//	report.go     the result as text and as JSON
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,26 +31,44 @@ import (
 	"yakt/raftlog/store"
 )
 
-// Report has the results of a rehearsal.
-type Report struct {
-	Problems    []string // each one prevents the migration
-	OfSettings  []string // those among them that a change of the settings can end
-	Unreachable []string // the voters that this node could not connect to, which prevents it too
-	Notes       []string // untested cases and things to do
+// placeholderAddr is the address of the node in the trial migration, which never starts.
+const placeholderAddr = "rehearsal:1"
 
-	quorum                 *client.Quorum
-	migrated               bool         // YAKt leads it
-	combined               bool         // its voters are brokers too
-	image                  *image.Image // nil if YAKt cannot read the log
-	recordsAfterCheckpoint int64        // records after the newest checkpoint
-	logBytes               int64        // of the files to copy
-	migrationTime          time.Duration
-	comparison             string // the result of the comparison, or empty
-	settings               *Settings
+// Report has the results of a rehearsal. Its methods whose names begin with check add to it.
+type Report struct {
+	// Problems are the findings that prevent the migration.
+	Problems []string
+	// OfSettings are those Problems that a change of the settings can end.
+	OfSettings []string
+	// Unreachable describes the voters that this node could not connect to. They prevent the migration too.
+	Unreachable []string
+	// Notes are untested cases and things to do. They prevent nothing.
+	Notes []string
+
+	// settings are those that YAKt would run with. They are nil if the operator has named none.
+	settings *Settings
+	// quorum has the cluster's controllers.
+	quorum *client.Quorum
+	// migrated says that YAKt leads that quorum already.
+	migrated bool
+	// combined says that voters of that quorum are brokers too.
+	combined bool
+	// image is the metadata at the end of the log. It is nil if YAKt cannot read the log.
+	image *image.Image
+
+	// recordsAfterCheckpoint counts the records after the newest checkpoint.
+	recordsAfterCheckpoint int64
+	// logBytes is the size of the files that a migration has to copy.
+	logBytes int64
+	// migrationTime is how long the trial has taken to check and convert the log.
+	migrationTime time.Duration
+	// comparison is the sentence which says that Apache's checkpoint and YAKt's state agree. It is empty if there was
+	// nothing to compare, or if they differ.
+	comparison string
 }
 
 // Ready reports whether nothing prevents the migration.
-func (r *Report) Ready() bool { return len(r.Problems)+len(r.Unreachable) == 0 }
+func (r *Report) Ready() bool { return len(r.Problems) == 0 && len(r.Unreachable) == 0 }
 
 func (r *Report) addProblem(format string, args ...any) {
 	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
@@ -61,10 +81,11 @@ func (r *Report) addNote(format string, args ...any) {
 // Run rehearses with the running controllers of a cluster, in a temporary directory. settings may be
 // nil. An error means that it could not read their log.
 func Run(ctx context.Context, from *client.Client, settings *Settings, dir string, screen io.Writer) (*Report, error) {
-	copied := filepath.Join(dir, "copy")
-	if err := logcopy.Fetch(ctx, from, copied, screen); err != nil {
+	copyDir := filepath.Join(dir, "copy")
+	if err := logcopy.Fetch(ctx, from, copyDir, screen); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, from.Timeout)
 	defer cancel()
 	quorum, err := from.Describe(ctx)
@@ -73,89 +94,125 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	}
 	isApache, err := security.ProbeApache(ctx, quorum.LeaderAddr, from.TLS)
 	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
-	if err := r.tryMigration(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.UnfitError)) {
+
+	err = r.tryMigration(copyDir, filepath.Join(dir, "new"), screen)
+	switch {
+	case errors.As(err, new(datadir.UnfitError)): // Such an error has its own advice.
 		r.addProblem("%v", err)
-	} else if err != nil {
+	case err != nil:
 		r.addProblem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
 			"keep Apache's controllers and report this line", err)
 	}
+
 	r.checkImage()
 	r.checkVoters(ctx)
 	return r, nil
 }
 
-// OnNode is Run for a node that waits to take over. It removes dir afterwards, and what a killed process has left there.
+// OnNode is Run for a node that waits to take over. It removes dir afterwards, and first what a killed process has
+// left there.
 func OnNode(ctx context.Context, from *client.Client, s config.Settings, dir string) (*Report, error) {
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, err
 	}
+
 	r, err := Run(ctx, from, Accepted(s), dir, io.Discard)
-	return r, cmp.Or(err, os.RemoveAll(dir))
+	removeErr := os.RemoveAll(dir)
+	if err != nil {
+		return r, err
+	}
+	return r, removeErr
 }
 
 // OfStopped is the part of a rehearsal that needs only the log of a stopped controller, and its image.
 func OfStopped(old *migrate.Apache, img *image.Image, settings *Settings) *Report {
-	r := &Report{quorum: &client.Quorum{Cluster: old.Cluster}, image: img, settings: settings}
+	quorum := &client.Quorum{Cluster: old.Cluster}
 	for _, id := range old.VoterIDs() {
-		r.quorum.Members = append(r.quorum.Members, client.Member{ID: id, Votes: true})
+		quorum.Members = append(quorum.Members, client.Member{ID: id, Votes: true})
 	}
+
+	r := &Report{quorum: quorum, image: img, settings: settings}
 	r.checkImage()
 	return r
 }
 
+// checkImage runs the checks that need no connection to the cluster.
 func (r *Report) checkImage() {
 	r.checkNodes()
-	before := len(r.Problems)
+
+	firstOfSettings := len(r.Problems)
 	r.checkSettings()
 	r.checkDynamicConfigs()
-	r.OfSettings = slices.Clone(r.Problems[before:])
+	r.OfSettings = slices.Clone(r.Problems[firstOfSettings:])
+
 	r.checkOldKeys()
 	r.checkDifferences()
 }
 
-// tryMigration runs the steps of `yakt migrate in` in a temporary directory.
-func (r *Report) tryMigration(copied, to string, screen io.Writer) (err error) {
+// tryMigration runs the steps of `yakt migrate in` on the copy of the log, and measures them. It never finishes the new
+// directory, so no node can start on it.
+func (r *Report) tryMigration(copyDir, newDir string, screen io.Writer) (err error) {
 	steps := progress.New(screen)
-	old, err := datadir.OpenApache(copied, steps)
+	old, err := datadir.OpenApache(copyDir, steps)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, old.Close()) }()
+
 	r.recordsAfterCheckpoint = old.End
 	if old.Checkpoint != nil {
 		r.recordsAfterCheckpoint -= old.Checkpoint.EndOffset
 	}
-	if r.logBytes, err = sizeOf(filepath.Join(copied, store.MetadataDir)); err != nil {
+	r.logBytes, err = sizeOf(filepath.Join(copyDir, store.MetadataDir))
+	if err != nil {
 		return err
 	}
-	start, theirs := time.Now(), old.Checkpoint
-	if r.image, err = datadir.CheckLog(old, steps); err != nil {
+
+	start := time.Now()
+	apacheCheckpoint := old.Checkpoint
+	r.image, err = datadir.CheckLog(old, steps)
+	if err != nil {
 		return err
 	}
-	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
-		steps.Offset("rehearsed", offset, old.End)
-	})
+	showProgress := func(offset int64) { steps.Offset("rehearsed", offset, old.End) }
+	err = old.In(newDir, r.quorum.Leader, placeholderAddr, showProgress)
 	r.migrationTime = time.Since(start)
-	if err != nil || theirs == nil || *theirs != *old.Checkpoint {
-		return err
-	}
-	s, err := datadir.OpenStopped(migrate.Unfinished(to))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	base, err := datadir.NewestSnapshot(s) // from Apache's checkpoint
+
+	// CheckLog may have replaced Apache's checkpoint by one that YAKt writes. A comparison with that would prove nothing.
+	if apacheCheckpoint == nil || *apacheCheckpoint != *old.Checkpoint {
+		return nil
+	}
+	return r.compareWithApache(old, migrate.Unfinished(newDir), steps)
+}
+
+// compareWithApache loads the snapshot that the trial has made of Apache's checkpoint, as a node would. It fails if the
+// resulting state has other records than that checkpoint.
+func (r *Report) compareWithApache(old *migrate.Apache, dataDir string, steps *progress.Reporter) (err error) {
+	node, err := datadir.OpenStopped(dataDir)
 	if err != nil {
 		return err
 	}
-	defer steps.During("comparing the checkpoint")()
-	r.comparison, err = compareCheckpoint(old, base)
+	defer func() { err = errors.Join(err, node.Close()) }()
+
+	loaded, err := datadir.NewestSnapshot(node)
+	if err != nil {
+		return err
+	}
+
+	endStep := steps.During("comparing the checkpoint")
+	defer endStep()
+	r.comparison, err = compareCheckpoint(old, loaded)
 	return err
 }
 
 // sizeOf returns the number of bytes in the files of a directory.
-func sizeOf(dir string) (total int64, err error) {
-	entries, err := os.ReadDir(dir)
+func sizeOf(dir string) (int64, error) {
+	entries, readErr := os.ReadDir(dir)
+
+	var total int64
 	for _, entry := range entries {
 		info, err := entry.Info()
 		if err != nil {
@@ -163,5 +220,5 @@ func sizeOf(dir string) (total int64, err error) {
 		}
 		total += info.Size()
 	}
-	return total, err
+	return total, readErr
 }

@@ -1,5 +1,7 @@
 package rehearsal
 
+// This file prints the result of `yakt migrate check`: as a page for the operator, and as JSON for scripts.
+
 import (
 	"encoding/json"
 	"fmt"
@@ -10,57 +12,85 @@ import (
 	"time"
 )
 
-// restOfPause is the pause of a migration beside the time to copy the log. See docs/performance.md.
-const restOfPause = 2 * time.Second
+const (
+	// restOfPause is the pause of a migration beside the time to copy the log. See docs/performance.md.
+	restOfPause = 2 * time.Second
+	mebibyte    = 1 << 20
+)
 
 // MarshalJSON has the verdict and its reasons.
 func (r *Report) MarshalJSON() ([]byte, error) {
-	problems := append([]string{}, slices.Concat(r.Problems, r.Unreachable)...)
+	// The lists begin empty instead of nil, so that a script gets [] and never null.
 	return json.Marshal(struct {
 		Cluster  string   `json:"clusterId"`
 		Ready    bool     `json:"ready"`
 		Problems []string `json:"problems"`
 		Notes    []string `json:"notes"`
-	}{r.quorum.Cluster, r.Ready(), problems, append([]string{}, r.Notes...)})
+	}{
+		Cluster:  r.quorum.Cluster,
+		Ready:    r.Ready(),
+		Problems: append([]string{}, r.obstacles()...),
+		Notes:    append([]string{}, r.Notes...),
+	})
 }
+
+// obstacles returns all that prevents the migration.
+func (r *Report) obstacles() []string { return slices.Concat(r.Problems, r.Unreachable) }
 
 // Text implements cli.Result.
 func (r *Report) Text(w io.Writer) {
-	q := r.quorum
-	var ids []string
-	for _, m := range q.Voters() {
-		ids = append(ids, strconv.Itoa(int(m.ID)))
-	}
-	fmt.Fprintf(w, "cluster %s, controllers %s, leader %d, epoch %d\n",
-		q.Cluster, strings.Join(ids, ", "), q.Leader, q.Epoch)
-	if img := r.image; img != nil {
-		fmt.Fprintf(w, "brokers %d, topics %d, metadata.version %v\n",
-			img.NumBrokers(), img.NumTopics(), img.MetadataVersion())
-	}
-	switch {
-	case !r.Ready():
-		fmt.Fprintf(w, "\nNOT READY. Solve these problems first:\n")
-		printList(w, slices.Concat(r.Problems, r.Unreachable))
-	case r.migrated:
-		fmt.Fprintf(w, "\nREADY. YAKt leads this cluster already; `yakt migrate status` says whether a step is left.\n")
-	default:
-		fmt.Fprintf(w, "\nREADY. YAKt can take over this cluster.\n")
-	}
+	r.printCluster(w)
+	r.printVerdict(w)
 	printList(w, r.Notes)
+
 	if r.comparison != "" {
 		fmt.Fprintf(w, "\n%s\n", r.comparison)
 	} else if r.Ready() {
 		fmt.Fprintln(w, "\nYAKt has read all records. Apache has written no checkpoint yet to compare with.")
 	}
-	if s := r.settings; s != nil && s.refusal == nil {
-		fmt.Fprintf(w, "\nYAKt takes these settings from %s:\n", s.file)
-		printList(w, s.listApplied())
-		if len(s.applied.Ignored) > 0 {
-			fmt.Fprintf(w, "These have no effect in YAKt: %s\n", strings.Join(s.applied.Ignored, ", "))
-		}
+
+	if r.hasUsableSettings() {
+		r.settings.print(w)
 	}
 	if r.Ready() && !r.migrated {
 		r.printSteps(w)
+	}
+}
+
+// printCluster says which cluster was checked, and how large it is.
+func (r *Report) printCluster(w io.Writer) {
+	var ids []string
+	for _, voter := range r.quorum.Voters() {
+		ids = append(ids, strconv.Itoa(int(voter.ID)))
+	}
+	fmt.Fprintf(w, "cluster %s, controllers %s, leader %d, epoch %d\n",
+		r.quorum.Cluster, strings.Join(ids, ", "), r.quorum.Leader, r.quorum.Epoch)
+
+	if r.image != nil {
+		fmt.Fprintf(w, "brokers %d, topics %d, metadata.version %v\n",
+			r.image.NumBrokers(), r.image.NumTopics(), r.image.MetadataVersion())
+	}
+}
+
+// printVerdict says READY, or NOT READY with the reasons.
+func (r *Report) printVerdict(w io.Writer) {
+	switch {
+	case !r.Ready():
+		fmt.Fprintf(w, "\nNOT READY. Solve these problems first:\n")
+		printList(w, r.obstacles())
+	case r.migrated:
+		fmt.Fprintf(w, "\nREADY. YAKt leads this cluster already; `yakt migrate status` says whether a step is left.\n")
+	default:
+		fmt.Fprintf(w, "\nREADY. YAKt can take over this cluster.\n")
+	}
+}
+
+// print lists the settings that YAKt takes from the file, and the keys that it ignores.
+func (s *Settings) print(w io.Writer) {
+	fmt.Fprintf(w, "\nYAKt takes these settings from %s:\n", s.file)
+	printList(w, s.listApplied())
+	if len(s.applied.Ignored) > 0 {
+		fmt.Fprintf(w, "These have no effect in YAKt: %s\n", strings.Join(s.applied.Ignored, ", "))
 	}
 }
 
@@ -70,7 +100,8 @@ func printList(w io.Writer, list []string) {
 	}
 }
 
-// printSteps estimates how long topics and configs cannot change, and prints the next command.
+// printSteps prints the next command. Unless the voters are brokers too, it also estimates how long topics and configs
+// cannot change.
 func (r *Report) printSteps(w io.Writer) {
 	if r.combined {
 		fmt.Fprint(w, "\nThe controllers are brokers too. They keep running, and YAKt's nodes start beside them with new ids and ports.\n"+
@@ -79,10 +110,13 @@ func (r *Report) printSteps(w io.Writer) {
 			"and then once\n  yakt migrate take-over --server HOST:9094\n")
 		return
 	}
+
+	pause := (r.migrationTime + restOfPause).Round(time.Second)
+	copyTime := r.migrationTime.Round(100 * time.Millisecond)
 	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus the time to stop one controller.\n"+
 		"That includes %v to copy %.1f MiB with %d records after the checkpoint, measured on this machine.\n",
-		(r.migrationTime + restOfPause).Round(time.Second), r.migrationTime.Round(100*time.Millisecond), float64(r.logBytes)/(1<<20),
-		r.recordsAfterCheckpoint)
+		pause, copyTime, float64(r.logBytes)/mebibyte, r.recordsAfterCheckpoint)
+
 	fmt.Fprint(w, "\nNext: on one controller after the other, stop Apache Kafka for good, and run in its place\n"+
 		"  yakt server --config FILE --take-over\n")
 }
