@@ -1,5 +1,9 @@
 package survey
 
+// A combined node is both broker and controller. Such nodes are not replaced in a migration: YAKt's nodes start beside
+// them, and take over by an election. This file recognizes them in a survey, and chooses the operator's next step for
+// such a cluster. See docs/migration-combined.md.
+
 import (
 	"context"
 	"fmt"
@@ -14,168 +18,239 @@ import (
 	"yakt/cmd/internal/migration/takeover"
 )
 
-// addCombined adds the nodes of both kinds that a node beside combined nodes knows.
-func (s *survey) addCombined(c *Controller, known *takeover.Combined) {
-	c.takingOver = known.Step != "" || known.Retired
-	for _, v := range slices.Concat(known.Peers, known.Nodes) {
-		s.add(v.ID, v.Address)
+// describeConfigsVersion is the version of the request that asks one of Apache's controllers for its roles.
+const describeConfigsVersion = 4
+
+// lastResortBeside ends the steps that may not lead on.
+const lastResortBeside = `If that does not help, see "When the election cannot finish" in docs/migration-combined.md.`
+
+// addCombined takes the answer of a node beside combined nodes, and adds the nodes of both kinds that it knows.
+func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
+	c.takingOver = answer.Step != "" || answer.Retired
+	for _, node := range slices.Concat(answer.Peers, answer.Nodes) {
+		s.add(node.ID, node.Address)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, v := range known.Nodes {
-		s.combined[v.ID] = true
+	for _, node := range answer.Nodes {
+		s.combined[node.ID] = true
 	}
-	for _, v := range known.Peers {
-		s.yaktAddrs[v.Address] = true
+	for _, peer := range answer.Peers {
+		s.yaktAddrs[peer.Address] = true
 	}
-	maps.Copy(s.listeners, known.Listeners)
+	maps.Copy(s.listeners, answer.Listeners)
 }
 
-// askRoles finds out whether one of Apache's controllers is a broker too. It needs DESCRIBE_CONFIGS.
-func (s *survey) askRoles(ctx context.Context, c *Controller) {
-	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.NodeID)), ConfigNames: []string{"process.roles"},
-	}}}
-	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
-	defer cancel()
-	resp, err := s.cluster.Request(ctx, c.Address, req)
-	if err != nil {
+// markCombined recognizes the combined nodes. If there are any, it also drops the addresses that are left from earlier
+// take-overs.
+func (s *survey) markCombined(ctx context.Context) {
+	anyCombined := false
+	for _, c := range s.found {
+		c.Combined = s.combined[c.NodeID]
+		if !c.Combined && c.Runs == takeover.Apache && c.NodeID >= 0 {
+			c.Combined = s.isAlsoBroker(ctx, c)
+		}
+		if c.Combined {
+			anyCombined = true
+		}
+	}
+	if !anyCombined {
 		return
 	}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		for _, roles := range r.Configs {
-			c.Combined = roles.Value != nil && strings.Contains(*roles.Value, "broker")
-		}
-	}
-}
 
-// markCombined recognizes the combined nodes. Their log keeps the registrations of earlier take-overs, so a silent
-// address beside them only counts if somebody still names it.
-func (s *survey) markCombined(ctx context.Context) {
-	beside := false
-	for _, c := range s.found {
-		if c.Combined = s.combined[c.NodeID]; !c.Combined && c.Runs == takeover.Apache && c.NodeID >= 0 {
-			s.askRoles(ctx, c)
-		}
-		beside = beside || c.Combined
-	}
+	// The log keeps the registrations of nodes from earlier take-overs. The operator should not be told to start those,
+	// so a silent address only counts if somebody still names it.
 	maps.DeleteFunc(s.found, func(addr string, c *Controller) bool {
-		return beside && c.Runs == agreement.Silent && !c.Combined && !c.Votes && !s.yaktAddrs[addr] &&
-			!slices.Contains(s.cluster.Servers, addr)
+		isMember := c.Combined || c.Votes
+		isNamed := s.yaktAddrs[addr] || slices.Contains(s.cluster.Servers, addr)
+		return c.Runs == agreement.Silent && !isMember && !isNamed
 	})
 }
 
-// describeCombined completes a report with combined nodes. A former voter whose broker follows YAKt without a
-// controller is a plain broker by now, and is left out.
+// isAlsoBroker asks one of Apache's controllers for its process.roles. That needs the permission DESCRIBE_CONFIGS.
+// Without an answer it returns false.
+func (s *survey) isAlsoBroker(ctx context.Context, c *Controller) (isBroker bool) {
+	req := &kmsg.DescribeConfigsRequest{
+		Version: describeConfigsVersion,
+		Resources: []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			ResourceName: strconv.Itoa(int(c.NodeID)),
+			ConfigNames:  []string{"process.roles"},
+		}},
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
+	defer cancel()
+	resp, err := s.cluster.Request(ctx, c.Address, req)
+	if err != nil {
+		return false
+	}
+
+	for _, resource := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		for _, roles := range resource.Configs {
+			isBroker = roles.Value != nil && strings.Contains(*roles.Value, "broker")
+		}
+	}
+	return isBroker
+}
+
+// describeCombined completes a report with what it says about combined nodes.
 func (s *survey) describeCombined(r *Report) {
 	for _, c := range r.Controllers {
-		if r.hasCombined = r.hasCombined || c.Combined; c.Combined && c.Votes && c.facts.Follows {
+		if !c.Combined {
+			continue
+		}
+		r.hasCombined = true
+		if c.Votes && c.facts.Follows { // The leader lists such a node only as a voter, but its broker follows too.
 			r.Followed = append(r.Followed, c.NodeID)
 		}
 	}
 	if r.Active != takeover.Running {
 		return
 	}
+
+	// A former voter whose broker follows YAKt without a controller is a plain broker by now, and is left out.
 	r.Controllers = slices.DeleteFunc(r.Controllers, func(c Controller) bool {
 		return c.Combined && c.Runs != takeover.Apache && slices.Contains(r.Followed, c.NodeID)
 	})
-	var servers []string
+
+	var voterAddrs []string
 	for _, c := range r.Controllers {
 		if c.Votes {
-			servers = append(servers, c.Address)
+			voterAddrs = append(voterAddrs, c.Address)
 		}
 	}
 	for i, c := range r.Controllers {
-		if !c.Combined || c.Runs != takeover.Apache {
-			continue
+		if c.Combined && c.Runs == takeover.Apache {
+			r.Controllers[i].PlainBroker = s.plainBrokerLines(c.NodeID, voterAddrs)
 		}
-		listeners := s.listeners[c.NodeID]
-		if listeners == nil {
-			listeners = []string{"# remove the controller's entry from listeners and advertised.listeners"}
-		}
-		r.Controllers[i].PlainBroker = slices.Concat([]string{"process.roles=broker"}, listeners, []string{
-			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
-			"# remove controller.quorum.voters and controller.quorum.auto.join.enable",
-		})
 	}
 }
 
-// nextBeside is NextStep for combined nodes, and YAKt's nodes beside them.
+// plainBrokerLines returns the changes of its properties file that make a combined node a plain broker of YAKt's voters.
+func (s *survey) plainBrokerLines(id int32, voterAddrs []string) []string {
+	listeners := s.listeners[id]
+	if listeners == nil {
+		listeners = []string{"# remove the controller's entry from listeners and advertised.listeners"}
+	}
+
+	lines := []string{"process.roles=broker"}
+	lines = append(lines, listeners...)
+	return append(lines,
+		"controller.quorum.bootstrap.servers="+strings.Join(voterAddrs, ","),
+		"# remove controller.quorum.voters and controller.quorum.auto.join.enable")
+}
+
+// nextBeside is NextStep for combined nodes, and YAKt's nodes beside them. The most urgent step comes first.
 func (r *Report) nextBeside() (step string, complete bool) {
-	find := func(is func(Controller) bool) (c Controller, ok bool) {
-		if i := slices.IndexFunc(r.Controllers, is); i >= 0 {
-			return r.Controllers[i], true
-		}
-		return c, false
-	}
-	runs := func(role takeover.Role) (Controller, bool) {
-		return find(func(c Controller) bool { return !c.Combined && c.Runs == role })
-	}
-	old, oldIsDown := find(func(c Controller) bool {
-		return c.Combined && (c.Runs != takeover.Apache || r.Active != "" && !c.facts.Follows)
-	})
-	down, isDown := runs(agreement.Silent)
-	waiting, waits := runs(takeover.Waiting)
-	for _, c := range r.Controllers {
-		if c.Runs == takeover.Waiting && c.facts.Epoch > waiting.facts.Epoch { // the newest log has the best chance
-			waiting = c
-		}
-	}
-	blocked, blocks := find(func(c Controller) bool { return c.facts.Blocks })
-	busy, attempts := find(func(c Controller) bool { return c.takingOver })
-	_, isBack := runs(agreement.HandedBack)
-	_, goesBack := runs(agreement.HandingBack)
-	stale, hasLog := runs(takeover.Running)
-	command := "`yakt migrate take-over --server " + waiting.Address
-	switch {
-	case r.Active == takeover.Apache && isBack:
+	_, hasHandedBack := r.findYAKtNode(agreement.HandedBack)
+	if hasHandedBack && r.Active == takeover.Apache {
 		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, " +
 			"restart each that has handed back.", false
-	case oldIsDown && old.Runs == takeover.Apache && r.Active == takeover.Running:
-		return fmt.Sprintf("Node %d runs, but does not follow; restore the network to it. If all combined nodes were formatted "+
-			"again, they are a new cluster: then stop YAKt's nodes, and empty their directories.", old.NodeID), false
-	case oldIsDown:
-		return fmt.Sprintf("Start node %d, or restore the network to it.", old.NodeID), false
-	case isDown:
-		return fmt.Sprintf("Start YAKt's node at %s with the same flags and directory as before, or restore the "+
-			"network to it.", down.Address), false
-	case goesBack:
+	}
+	if step, ok := r.nextForAbsentNode(); ok {
+		return step, false
+	}
+
+	// A hand-back or a take-over that is under way only needs time.
+	if _, ok := r.findYAKtNode(agreement.HandingBack); ok {
 		return "Keep YAKt's nodes running until the combined nodes have a leader; see the lines above.", false
-	case attempts:
-		return fmt.Sprintf("Wait until node %d has taken over; see its line above. %s", busy.NodeID, lastResortBeside), false
+	}
+	if c, ok := r.find(func(c Controller) bool { return c.takingOver }); ok {
+		return fmt.Sprintf("Wait until node %d has taken over; see its line above. %s", c.NodeID, lastResortBeside), false
+	}
+
+	withLog, anyHasLog := r.findYAKtNode(takeover.Running)
+	switch {
 	case r.Active == takeover.Running:
 		return r.nextAfterTakeOver()
-	case hasLog && r.Active == takeover.Apache:
+	case anyHasLog && r.Active == takeover.Apache:
 		return fmt.Sprintf("The combined nodes lead, and node %d has missed the hand-back. Stop it, or let it reach "+
-			"them, and it hands back too.", stale.NodeID), false
-	case hasLog:
+			"them, and it hands back too.", withLog.NodeID), false
+	case anyHasLog:
 		return stepTexts[agreement.Recover], false
-	case !waits:
-		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the " +
-			"combined nodes, as in docs/migration-combined.md, and ask one of them for the status.", false
-	case r.Active == "":
-		return fmt.Sprintf("If the combined nodes elect no leader within seconds, run %s --yes`. %s", command, lastResortBeside), false
-	case blocks:
-		return fmt.Sprintf("Node %d is not ready; see its line above.", blocked.NodeID), false
 	}
-	return fmt.Sprintf("Run %s`, and then the same with --yes.", command), false
+	return r.nextBeforeTakeOver(), false
 }
 
-const lastResortBeside = `If that does not help, see "When the election cannot finish" in docs/migration-combined.md.`
+// nextForAbsentNode returns the step for a node of either kind that is down or cut off, if there is one.
+func (r *Report) nextForAbsentNode() (step string, found bool) {
+	combined, isAbsent := r.find(func(c Controller) bool {
+		isCutOff := r.Active != "" && !c.facts.Follows
+		return c.Combined && (c.Runs != takeover.Apache || isCutOff)
+	})
+	switch {
+	case isAbsent && combined.Runs == takeover.Apache && r.Active == takeover.Running:
+		return fmt.Sprintf("Node %d runs, but does not follow; restore the network to it. If all combined nodes were formatted "+
+			"again, they are a new cluster: then stop YAKt's nodes, and empty their directories.", combined.NodeID), true
+	case isAbsent:
+		return fmt.Sprintf("Start node %d, or restore the network to it.", combined.NodeID), true
+	}
 
+	if down, ok := r.findYAKtNode(agreement.Silent); ok {
+		return fmt.Sprintf("Start YAKt's node at %s with the same flags and directory as before, or restore the "+
+			"network to it.", down.Address), true
+	}
+	return "", false
+}
+
+// nextBeforeTakeOver returns the next step while no node of YAKt has a log of its own.
+func (r *Report) nextBeforeTakeOver() string {
+	candidate, anyWaits := r.findYAKtNode(takeover.Waiting)
+	if !anyWaits {
+		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the " +
+			"combined nodes, as in docs/migration-combined.md, and ask one of them for the status."
+	}
+
+	// The node with the newest copy of the log has the best chance in the election.
+	for _, c := range r.Controllers {
+		if c.Runs == takeover.Waiting && c.facts.Epoch > candidate.facts.Epoch {
+			candidate = c
+		}
+	}
+	command := "`yakt migrate take-over --server " + candidate.Address // Each use closes the quote.
+
+	if r.Active == "" {
+		return fmt.Sprintf("If the combined nodes elect no leader within seconds, run %s --yes`. %s", command, lastResortBeside)
+	}
+	if blocked, ok := r.find(func(c Controller) bool { return c.facts.Blocks }); ok {
+		return fmt.Sprintf("Node %d is not ready; see its line above.", blocked.NodeID)
+	}
+	return fmt.Sprintf("Run %s`, and then the same with --yes.", command)
+}
+
+// nextAfterTakeOver returns the next step while YAKt leads. The migration is complete once all of its nodes vote, all
+// brokers follow, and no combined node is left.
 func (r *Report) nextAfterTakeOver() (step string, complete bool) {
-	var left []int32
+	var stillCombined []int32
 	for _, c := range r.Controllers {
 		if c.Combined {
-			left = append(left, c.NodeID)
+			stillCombined = append(stillCombined, c.NodeID)
 		} else if !c.Votes {
 			return strings.ReplaceAll(stepTexts[agreement.AwaitVote], "{node}", strconv.Itoa(int(c.NodeID))), false
 		}
 	}
-	if step, complete = r.nextForBrokers(); !complete || len(left) == 0 {
+
+	step, complete = r.nextForBrokers()
+	if !complete || len(stillCombined) == 0 {
 		return step, complete
 	}
 	return fmt.Sprintf("YAKt runs the cluster. These nodes are still combined, which keeps the way back open: %s. Once you "+
 		"stay with YAKt, restart one after the other with the lines above, and keep its old file. "+
-		"Any other broker needs the new addresses first.", idList(left)), false
+		"Any other broker needs the new addresses first.", idList(stillCombined)), false
+}
+
+// find returns the first controller that meets a condition.
+func (r *Report) find(condition func(Controller) bool) (Controller, bool) {
+	i := slices.IndexFunc(r.Controllers, condition)
+	if i < 0 {
+		return Controller{}, false
+	}
+	return r.Controllers[i], true
+}
+
+// findYAKtNode returns the first controller with a role, among those that are no combined nodes.
+func (r *Report) findYAKtNode(role takeover.Role) (Controller, bool) {
+	return r.find(func(c Controller) bool { return !c.Combined && c.Runs == role })
 }

@@ -1,5 +1,8 @@
 package survey
 
+// `yakt migrate status` ends with the one thing that the operator should do next. Package agreement chooses that action
+// from the state of the controllers, so that its model of a migration can test the choice. This file puts it into words.
+
 import (
 	"fmt"
 	"strconv"
@@ -8,9 +11,13 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 )
 
+// replace is the ordinary step of a take-over.
 const replace = "On node {node}, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
 
-// stepTexts has the words for each action.
+// lastResort ends the steps that may not lead on.
+const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recovery.md.`
+
+// stepTexts has the words for each action. {node} and {address} stand for the controller that it concerns.
 var stepTexts = map[agreement.Action]string{
 	agreement.StartApache:   "On node {node}, stop YAKt for good, and start Apache's controller.",
 	agreement.AwaitHandBack: "Wait until node {node} has handed back; see its line above.",
@@ -37,24 +44,34 @@ var stepTexts = map[agreement.Action]string{
 		"waits to join after a minute, restart it.",
 }
 
-const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recovery.md.`
-
 // NextStep returns the next step, and whether the migration to YAKt is complete.
 func (r *Report) NextStep() (step string, complete bool) {
 	if r.hasCombined {
 		return r.nextBeside()
 	}
+
 	var all []agreement.Controller
 	for _, c := range r.Controllers {
-		c.facts.Node, c.facts.Runs, c.facts.Leads, c.facts.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
-		all = append(all, c.facts)
+		all = append(all, c.allFacts())
 	}
-	if action, i := agreement.NextStep(all, r.Active); action != agreement.Finished {
-		c := r.Controllers[i]
-		names := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
-		return names.Replace(stepTexts[action]), false
+	action, i := agreement.NextStep(all, r.Active)
+	if action == agreement.Finished {
+		return r.nextForBrokers()
 	}
-	return r.nextForBrokers()
+
+	c := r.Controllers[i]
+	placeholders := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
+	return placeholders.Replace(stepTexts[action]), false
+}
+
+// allFacts returns a controller as package agreement takes it.
+func (c Controller) allFacts() agreement.Controller {
+	facts := c.facts
+	facts.Node = c.NodeID
+	facts.Runs = c.Runs
+	facts.Leads = c.Leads
+	facts.Listed = c.Votes // Here, Votes only means that the leader lists the voter.
+	return facts
 }
 
 // nextForBrokers returns the next step once all controllers run YAKt.
@@ -70,6 +87,11 @@ func (r *Report) nextForBrokers() (step string, complete bool) {
 	return "Nothing. YAKt runs the cluster, and no Apache controller is left to replace.", true
 }
 
+// idList returns node ids with commas between them.
 func idList(ids []int32) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, strconv.Itoa(int(id)))
+	}
+	return strings.Join(texts, ", ")
 }

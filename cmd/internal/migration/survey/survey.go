@@ -1,4 +1,10 @@
-// Package survey finds out how far a migration has come, in either direction, and names the next step.
+// Package survey finds out how far a migration between Apache's controllers and YAKt has come, in either direction, and
+// names the next step. It is the work of `yakt migrate status`, and changes nothing.
+//
+//	survey.go    finds all controllers, starting from a few addresses, and asks what runs there
+//	report.go    the result, with what the active controller says about voters and brokers
+//	nextstep.go  the words for the next step, which package agreement chooses
+//	combined.go  all that is different for combined nodes, which are both broker and controller
 package survey
 
 import (
@@ -19,70 +25,72 @@ import (
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/peers"
-	"yakt/controller/query"
 	"yakt/records"
 )
 
-// requestTimeout is how long a survey waits for one controller, or for a leader.
-const requestTimeout = 5 * time.Second
+const (
+	// requestTimeout is how long a survey waits for one controller, or for a leader.
+	requestTimeout = 5 * time.Second
+	// unknownID is the node id of a controller that nobody has named yet.
+	unknownID = -1
+	// notAsked is the role of an address until it has been asked.
+	notAsked takeover.Role = ""
+)
 
-// Report is the state of all controllers and brokers.
-type Report struct {
-	Controllers []Controller `json:"controllers"`
-	// Active is the kind of the controller that leads, or empty.
-	Active   takeover.Role `json:"active"`
-	Followed []int32       `json:"brokersThatFollow"`                    // its log
-	Missing  []int32       `json:"brokersThatDoNot"`                     // only YAKt tells
-	Lost     []int32       `json:"brokersThatKnowLostRecords,omitempty"` // among those
-	Complete bool          `json:"complete"`
-	Next     string        `json:"next"`
+// A survey finds all controllers, starting from a few.
+type survey struct {
+	cluster *client.Client
 
-	hasCombined bool // some controllers are combined nodes
+	// mu guards the maps while askAll asks several addresses at once. Between those rounds, one goroutine has them.
+	mu sync.Mutex
+	// found has each address that somebody has named, with what is known of it.
+	found map[string]*Controller
+	// combined says by node id whether a node of YAKt has named that node as a combined one.
+	combined map[int32]bool
+	// yaktAddrs has the addresses that a node beside combined nodes lists as YAKt's nodes, in its flag -e.
+	yaktAddrs map[string]bool
+	// listeners has the lines about listeners that each combined node needs as a plain broker, by node id.
+	listeners map[int32][]string
 }
 
-// Controller is the state of one address.
-type Controller struct {
-	NodeID  int32         `json:"nodeId"` // -1: unknown
-	Address string        `json:"address"`
-	Runs    takeover.Role `json:"runs"`
-	Leads   bool          `json:"leads"`
-	Votes   bool          `json:"votes"` // in the quorum that has a leader
-	Detail  string        `json:"detail"`
-
-	Combined    bool     `json:"combined,omitempty"`    // it is a broker too
-	PlainBroker []string `json:"plainBroker,omitempty"` // the lines of its file that end that
-
-	// What else the next step depends on.
-	facts      agreement.Controller
-	takingOver bool // it has begun to take over from combined nodes
+// newSurvey returns a survey that knows the servers of a client, and has not asked them yet.
+func newSurvey(cluster *client.Client) *survey {
+	s := &survey{
+		cluster:   cluster,
+		found:     map[string]*Controller{},
+		combined:  map[int32]bool{},
+		yaktAddrs: map[string]bool{},
+		listeners: map[int32][]string{},
+	}
+	for _, addr := range cluster.Servers {
+		s.add(unknownID, addr)
+	}
+	return s
 }
 
 // Take asks the servers of a client, and all controllers that they name. It waits for a server that
 // is starting, and says so once on screen.
 func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Report, error) {
 	var s *survey
-	began, said := time.Now(), false
+	start := time.Now()
+	announced := false
+
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		s = &survey{cluster: cluster, found: map[string]*Controller{}, yaktAddrs: map[string]bool{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
-		for _, addr := range cluster.Servers {
-			s.add(-1, addr)
-		}
+		s = newSurvey(cluster)
 		s.askAll(ctx)
-		if len(s.addresses(agreement.Silent)) < len(s.found) {
+		anyAnswers := len(s.addresses(agreement.Silent)) < len(s.found)
+		if anyAnswers {
 			return false, nil
 		}
-		first := s.found[cluster.Servers[0]]
-		limit := min(requestTimeout, cluster.Timeout) // a new process opens its port within moments
-		err := fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
-		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
-			limit, err = cluster.Timeout, errors.New(why)
-		}
-		waited := time.Since(began)
-		if !said && waited >= requestTimeout && waited < limit {
+
+		limit, err := s.explainSilence(ctx)
+		waited := time.Since(start)
+		again = waited < limit
+		if again && !announced && waited >= requestTimeout {
 			fmt.Fprintf(screen, "waiting for up to %v: %v\n", limit, err)
-			said = true
+			announced = true
 		}
-		return waited < limit, err
+		return again, err
 	})
 	if err != nil {
 		return nil, err
@@ -90,170 +98,123 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 	return s.report(ctx), nil
 }
 
-func (s *survey) report(ctx context.Context) *Report {
-	r := &Report{Followed: []int32{}, Missing: []int32{}}
-	var members []client.Member
-	if q, role := s.describe(ctx); q != nil {
-		r.Active, members = role, q.Members
-		for _, m := range q.Members {
-			switch {
-			case m.Votes:
-				voter := s.add(m.ID, m.Address())
-				voter.Votes, voter.Leads = true, m.Leads
-			case m.Broker == nil && role == takeover.Running:
-			case m.Lag >= 0:
-				r.Followed = append(r.Followed, m.ID)
-			case role == takeover.Running:
-				r.Missing = append(r.Missing, m.ID)
-				if m.Lost {
-					r.Lost = append(r.Lost, m.ID)
-				}
-			}
-		}
-		s.askAll(ctx)
+// explainSilence returns how long to wait for the first server, and why it does not answer. A node whose /readyz shows
+// that it is starting gets the whole timeout. Otherwise the wait is short, since a new process opens its port within moments.
+func (s *survey) explainSilence(ctx context.Context) (limit time.Duration, _ error) {
+	first := s.found[s.cluster.Servers[0]]
+	why := s.cluster.WhyNotReady(ctx, first.Address)
+	if why != "" {
+		return s.cluster.Timeout, errors.New(why)
 	}
-	s.markCombined(ctx)
-	r.Controllers = s.uniqueControllers()
-	for _, m := range members {
-		i := slices.IndexFunc(r.Controllers, func(c Controller) bool { return c.NodeID == m.ID })
-		if i >= 0 && (m.Leads || m.Lag >= 0) {
-			seen := &r.Controllers[i].facts
-			seen.Follows, seen.Votes = true, seen.Votes || m.Votes
-		}
-	}
-	s.describeCombined(r)
-	r.Next, r.Complete = r.NextStep()
-	return r
+	return s.timeout(), fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
 }
 
-// A survey finds all controllers, starting from a few.
-type survey struct {
-	cluster *client.Client
-	mu      sync.Mutex
-	found   map[string]*Controller // by address
+// timeout returns the limit of one request. It is requestTimeout, unless --timeout is shorter.
+func (s *survey) timeout() time.Duration { return min(requestTimeout, s.cluster.Timeout) }
 
-	combined  map[int32]bool
-	yaktAddrs map[string]bool    // the addresses that a node beside them has in -e
-	listeners map[int32][]string // see takeover.Combined
-}
-
+// add notes that an address belongs to a node id, which may be unknownID, and returns the entry of that address.
+// The entry is not kept if the address is invalid, like the placeholder for a voter without endpoints.
 func (s *survey) add(id int32, addr string) *Controller {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := cmp.Or(s.found[addr], &Controller{NodeID: id, Address: addr})
-	c.NodeID = max(c.NodeID, id)
+
+	c := s.found[addr]
+	if c == nil {
+		c = &Controller{NodeID: id, Address: addr}
+	}
+	c.NodeID = max(c.NodeID, id) // Any real id is above unknownID.
+
 	if _, _, err := config.SplitAddr(addr); err == nil {
 		s.found[addr] = c
 	}
 	return c
 }
 
+// addresses returns the sorted addresses at which a role runs.
 func (s *survey) addresses(role takeover.Role) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.found)), func(addr string) bool {
-		return s.found[addr].Runs != role
-	})
+	all := slices.Sorted(maps.Keys(s.found))
+	return slices.DeleteFunc(all, func(addr string) bool { return s.found[addr].Runs != role })
 }
 
 // askAll asks each new address, and those that the answers name.
 func (s *survey) askAll(ctx context.Context) {
-	for next := s.addresses(""); len(next) > 0; next = s.addresses("") {
+	for {
+		next := s.addresses(notAsked)
+		if len(next) == 0 {
+			return
+		}
 		peers.All(next, func(addr string) *Controller { return s.ask(ctx, addr) })
 	}
 }
 
+// ask finds out what runs at an address. It fills and returns the entry of that address, and adds the controllers that
+// the answer names.
 func (s *survey) ask(ctx context.Context, addr string) *Controller {
-	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
-	c := s.add(-1, addr)
+
+	c := s.add(unknownID, addr)
 	status, err := takeover.Ask(ctx, s.cluster.Caller(), addr, false)
 	if err != nil {
-		c.Runs, c.Detail = agreement.Silent, err.Error()
+		c.Runs = agreement.Silent
+		c.Detail = err.Error()
 		s.askHandedBack(ctx, c)
 		return c
 	}
+
 	s.add(status.NodeID, addr)
-	for _, v := range status.Voters {
-		s.add(v.ID, v.Address)
+	for _, voter := range status.Voters {
+		s.add(voter.ID, voter.Address)
 	}
-	switch c.Runs = status.Role; {
-	case c.Runs == takeover.Running:
+
+	c.Runs = status.Role
+	switch status.Role {
+	case takeover.Running:
 		c.facts.Epoch = status.Epoch
-	case c.Runs == takeover.Apache:
-		registered, _ := s.cluster.Controllers(ctx, addr) // the others name the rest
-		for id, addr := range registered {
-			s.add(id, addr)
+	case takeover.Apache:
+		registered, _ := s.cluster.Controllers(ctx, addr) // If this one fails, the others name the rest.
+		for id, registeredAddr := range registered {
+			s.add(id, registeredAddr)
 		}
-	case c.Runs == takeover.Waiting:
-		c.facts.Blocks, c.facts.Reason = status.WhyNot != "", status.Reason
-		c.facts.Epoch, c.facts.LastEpoch = status.State.Epoch, status.State.LastEpoch
+	case takeover.Waiting:
+		c.facts.Blocks = status.WhyNot != ""
+		c.facts.Reason = status.Reason
+		c.facts.Epoch = status.State.Epoch
+		c.facts.LastEpoch = status.State.LastEpoch
 		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
+
 	if status.Combined != nil {
-		c.facts.Epoch = status.Epoch
+		c.facts.Epoch = status.Epoch // Beside combined nodes, a waiting node shows its epoch here too.
 		s.addCombined(c, status.Combined)
 	}
 	return c
 }
 
-// askHandedBack asks a node that serves nothing else any more.
+// askHandedBack corrects the entry of a silent address if a node runs there whose quorum has handed back. Such a node
+// answers only questions about that.
 func (s *survey) askHandedBack(ctx context.Context, c *Controller) {
-	a, err := handback.AskNode(ctx, s.cluster, c.Address, handback.State)
-	if err != nil || a.Entry == nil {
+	answer, err := handback.AskNode(ctx, s.cluster, c.Address, handback.State)
+	if err != nil || answer.Entry == nil {
 		return
 	}
-	s.add(a.Self.ID, c.Address)
-	last := records.ParseHandBack(a.Entry)
-	for _, v := range last.Last.KRaftVoters().Voters {
-		s.add(v.ID, peers.AddrOf(v))
+	s.add(answer.Self.ID, c.Address)
+
+	// The quorum's last entry names Apache's voters. They are combined nodes if the node itself is not among them.
+	last := records.ParseHandBack(answer.Entry)
+	areCombined := !last.Lists(answer.Self.ID)
+	for _, voter := range last.Last.KRaftVoters().Voters {
+		s.add(voter.ID, peers.AddrOf(voter))
 		s.mu.Lock()
-		s.combined[v.ID] = !last.Lists(a.Self.ID)
+		s.combined[voter.ID] = areCombined
 		s.mu.Unlock()
 	}
-	if c.Runs, c.Detail = agreement.HandedBack, ""; a.Self.State != handback.HandedBack {
-		c.Runs, c.Detail = agreement.HandingBack, strings.Join(a.Self.Problems, "; ")
-	}
-}
 
-// describe returns the quorum that has a leader, or nil. YAKt's comes first.
-func (s *survey) describe(ctx context.Context) (*client.Quorum, takeover.Role) {
-	if len(s.addresses(takeover.Running)) == 0 {
-		return s.describeAt(ctx, takeover.Apache), takeover.Apache
+	if answer.Self.State == handback.HandedBack {
+		c.Runs = agreement.HandedBack
+		c.Detail = ""
+	} else {
+		c.Runs = agreement.HandingBack
+		c.Detail = strings.Join(answer.Self.Problems, "; ")
 	}
-	if q := s.describeAt(ctx, takeover.Running); q != nil || len(s.combined) == 0 {
-		return q, takeover.Running
-	}
-	if q := s.describeAt(ctx, takeover.Apache); q != nil && s.combined[q.Leader] { // a node has missed the hand-back
-		return q, takeover.Apache
-	}
-	return nil, ""
-}
-
-func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
-	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
-	defer cancel()
-	c := *s.cluster
-	c.Servers = s.addresses(role)
-	q, err := c.DescribeOnce(ctx, query.StopRisksTag)
-	if err != nil {
-		return nil
-	}
-	return q
-}
-
-// uniqueControllers lists each controller once, although it may have answered under two names.
-func (s *survey) uniqueControllers() (all []Controller) {
-	named := slices.ContainsFunc(s.addresses(takeover.Apache), func(addr string) bool { return s.found[addr].NodeID >= 0 })
-	for _, addr := range slices.Sorted(maps.Keys(s.found)) {
-		c := *s.found[addr]
-		i := slices.IndexFunc(all, func(other Controller) bool { return other.NodeID == c.NodeID && c.NodeID >= 0 })
-		switch {
-		case c.NodeID < 0 && c.Runs == takeover.Apache && named: // it is listed under its own name too
-		case i < 0:
-			all = append(all, c)
-		case c.Votes, all[i].Runs == agreement.Silent && !all[i].Votes:
-			all[i] = c
-		}
-	}
-	slices.SortStableFunc(all, func(a, b Controller) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	return all
 }

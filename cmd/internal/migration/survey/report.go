@@ -1,0 +1,191 @@
+package survey
+
+// This file has the result of `yakt migrate status`, and builds it from what the controllers have answered and from how
+// their leader describes its quorum. Scripts read it as JSON, so the names in the tags must stay.
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/takeover"
+	"yakt/controller/query"
+)
+
+// Report is the state of all controllers and brokers.
+type Report struct {
+	Controllers []Controller `json:"controllers"`
+	// Active says whether the controller that leads is Apache's or YAKt's. It is empty if none leads.
+	Active takeover.Role `json:"active"`
+	// Followed has the brokers that fetch the log of the active controller.
+	Followed []int32 `json:"brokersThatFollow"`
+	// Missing has the registered brokers that do not. Only a leader of YAKt tells them.
+	Missing []int32 `json:"brokersThatDoNot"`
+	// Lost has those among Missing that know committed records which the log lacks.
+	Lost []int32 `json:"brokersThatKnowLostRecords,omitempty"`
+	// Complete says that the migration to YAKt has no step left.
+	Complete bool `json:"complete"`
+	// Next tells the operator what to do.
+	Next string `json:"next"`
+
+	// hasCombined says that some controllers are combined nodes, which migrate in another way.
+	hasCombined bool
+}
+
+// Controller is the state of one address.
+type Controller struct {
+	// NodeID is -1 if it is unknown.
+	NodeID  int32         `json:"nodeId"`
+	Address string        `json:"address"`
+	Runs    takeover.Role `json:"runs"`
+	Leads   bool          `json:"leads"`
+	// Votes says that the active controller lists this one among its voters.
+	Votes bool `json:"votes"`
+	// Detail is what the node says about its state, or why it has not answered.
+	Detail string `json:"detail"`
+
+	// Combined says that the controller is a broker too.
+	Combined bool `json:"combined,omitempty"`
+	// PlainBroker has the lines for its properties file that make a combined node a plain broker.
+	PlainBroker []string `json:"plainBroker,omitempty"`
+
+	// facts has what else the next step depends on. Its own Votes also needs the leader to have heard from the voter.
+	facts agreement.Controller
+	// takingOver says that the node has begun to take over from combined nodes.
+	takingOver bool
+}
+
+// report asks the leader, and the voters that only it knows, and returns the result of the survey.
+func (s *survey) report(ctx context.Context) *Report {
+	r := &Report{Followed: []int32{}, Missing: []int32{}} // They are [] in JSON, and never null.
+
+	var members []client.Member
+	quorum, role := s.findLeader(ctx)
+	if quorum != nil {
+		r.Active = role
+		members = quorum.Members
+		s.addMembers(r, members)
+		s.askAll(ctx)
+	}
+
+	s.markCombined(ctx)
+	r.Controllers = s.uniqueControllers()
+	r.markFollowers(members)
+	s.describeCombined(r)
+
+	r.Next, r.Complete = r.NextStep()
+	return r
+}
+
+// findLeader returns the quorum that has a leader, and the role of its controllers. The quorum is nil if there is none.
+//
+// Once a node runs YAKt, only its quorum counts: old controllers of Apache may elect a leader that no broker follows.
+func (s *survey) findLeader(ctx context.Context) (*client.Quorum, takeover.Role) {
+	if len(s.addresses(takeover.Running)) == 0 {
+		return s.describeAt(ctx, takeover.Apache), takeover.Apache
+	}
+	quorum := s.describeAt(ctx, takeover.Running)
+	if quorum != nil || len(s.combined) == 0 {
+		return quorum, takeover.Running
+	}
+
+	// The exception is a node beside combined nodes that has missed the hand-back, after which one of them leads.
+	quorum = s.describeAt(ctx, takeover.Apache)
+	if quorum != nil && s.combined[quorum.Leader] {
+		return quorum, takeover.Apache
+	}
+	return nil, ""
+}
+
+// describeAt asks the controllers with a role for their quorum. It returns nil if no leader answers.
+func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
+	defer cancel()
+
+	controllers := *s.cluster
+	controllers.Servers = s.addresses(role)
+	quorum, err := controllers.DescribeOnce(ctx, query.StopRisksTag) // With this tag, YAKt's leader lists all brokers.
+	if err != nil {
+		return nil
+	}
+	return quorum
+}
+
+// addMembers adds the voters of the active controller to the survey, and its brokers to the report.
+func (s *survey) addMembers(r *Report, members []client.Member) {
+	yaktLeads := r.Active == takeover.Running
+	for _, member := range members {
+		switch {
+		case member.Votes:
+			voter := s.add(member.ID, member.Address())
+			voter.Votes = true
+			voter.Leads = member.Leads
+		case yaktLeads && member.Broker == nil:
+			// This observer is no broker. It may be a controller that is joining.
+		case isHeard(member):
+			r.Followed = append(r.Followed, member.ID)
+		case yaktLeads:
+			r.Missing = append(r.Missing, member.ID)
+			if member.Lost {
+				r.Lost = append(r.Lost, member.ID)
+			}
+		}
+	}
+}
+
+// isHeard reports whether a member fetches from the leader, which otherwise does not know its lag.
+func isHeard(member client.Member) bool { return member.Lag >= 0 }
+
+// markFollowers notes which controllers the leader hears from. One id can be a member twice: a controller that has lost
+// its directory is a silent voter under the old directory id, and an observer under the new one.
+func (r *Report) markFollowers(members []client.Member) {
+	for _, member := range members {
+		takesPart := member.Leads || isHeard(member)
+		i := slices.IndexFunc(r.Controllers, func(c Controller) bool { return c.NodeID == member.ID })
+		if i < 0 || !takesPart {
+			continue
+		}
+
+		facts := &r.Controllers[i].facts
+		facts.Follows = true
+		if member.Votes {
+			facts.Votes = true
+		}
+	}
+}
+
+// uniqueControllers lists each controller once, although it may have answered under two names. They are sorted by id.
+func (s *survey) uniqueControllers() (all []Controller) {
+	// Apache's controllers tell their ids together with their own addresses. Once they have, an address of theirs
+	// without an id is only a second name.
+	hasID := func(addr string) bool { return s.found[addr].NodeID >= 0 }
+	apacheHasToldIDs := slices.ContainsFunc(s.addresses(takeover.Apache), hasID)
+
+	for _, addr := range slices.Sorted(maps.Keys(s.found)) {
+		c := *s.found[addr]
+		isSecondName := c.NodeID < 0 && c.Runs == takeover.Apache && apacheHasToldIDs
+		if isSecondName {
+			continue
+		}
+
+		i := slices.IndexFunc(all, func(other Controller) bool { return c.NodeID >= 0 && other.NodeID == c.NodeID })
+		if i < 0 {
+			all = append(all, c)
+		} else if c.isBetterEntryThan(all[i]) {
+			all[i] = c
+		}
+	}
+
+	slices.SortStableFunc(all, func(a, b Controller) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	return all
+}
+
+// isBetterEntryThan chooses between two addresses of one node id. The one that the leader lists is best, and a silent
+// one that it does not list is worst.
+func (c Controller) isBetterEntryThan(other Controller) bool {
+	otherIsStale := other.Runs == agreement.Silent && !other.Votes
+	return c.Votes || otherIsStale
+}
