@@ -1,5 +1,9 @@
 package signpost
 
+// A signpost runs at the address of an old controller, and tells brokers where the new leader is. With SASL, a broker
+// logs in before it asks. The signpost has no metadata and so knows no users. This file relays each login to one of the
+// new controllers instead.
+
 import (
 	"context"
 	"errors"
@@ -14,47 +18,59 @@ import (
 	"yakt/wire"
 )
 
-// signpostHandler answers brokers at a signpost.
+// signpostHandler answers brokers at a signpost. It is the embedded Handler, except for the requests of a login.
 type signpostHandler struct {
 	wire.Handler
-	login *loginRelay // nil: the listener has no SASL
+	// login is nil if the listener has no SASL.
+	login *loginRelay
 }
 
 // Begin implements wire.Handler.
 func (h signpostHandler) Begin(
 	ctx context.Context, from wire.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
-	switch req.(type) {
-	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
-		if h.login != nil {
-			return func() (kmsg.Response, error) { return h.login.forward(ctx, from, req) }, false
-		}
+	if h.login != nil && isLogin(req) {
+		return func() (kmsg.Response, error) { return h.login.forward(ctx, from, req) }, false
 	}
 	return h.Handler.Begin(ctx, from, req)
+}
+
+// isLogin reports whether a request is part of a SASL exchange.
+func isLogin(req kmsg.Request) bool {
+	switch req.(type) {
+	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
+		return true
+	}
+	return false
 }
 
 // loginRelay forwards the logins of brokers to a new controller, which knows the users. A signpost
 // only tells the address of the leader, so it does not check logins itself.
 type loginRelay struct {
+	// controllers dials the new controllers, without a login of its own.
 	controllers client.Client
 
-	mu    sync.Mutex
-	conns map[string]net.Conn // to a new controller, by the address of the broker
+	// mu guards conns.
+	mu sync.Mutex
+	// conns has a connection to a new controller for each connection of a broker, by the broker's host and port.
+	// A login takes several messages, which must all travel on the same one.
+	conns map[string]net.Conn
 }
 
-func newLoginRelay(to client.Client) *loginRelay {
-	to.Login = nil // the broker authenticates instead
-	return &loginRelay{controllers: to, conns: map[string]net.Conn{}}
+func newLoginRelay(controllers client.Client) *loginRelay {
+	controllers.Login = nil // The broker authenticates instead.
+	return &loginRelay{controllers: controllers, conns: map[string]net.Conn{}}
 }
 
 // forward sends a message of a login to the new controller, and returns its response.
 func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Request) (kmsg.Response, error) {
 	broker := peers.Addr(from.Host, from.Port)
-	if _, begins := req.(*kmsg.SASLHandshakeRequest); begins {
+	if _, beginsLogin := req.(*kmsg.SASLHandshakeRequest); beginsLogin {
 		if err := r.open(ctx, broker); err != nil {
 			return nil, err
 		}
 	}
+
 	r.mu.Lock()
 	conn := r.conns[broker]
 	r.mu.Unlock()
@@ -64,35 +80,41 @@ func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Req
 	return wire.Ask(ctx, conn, from.ClientID, req)
 }
 
-// open connects to a new controller for the login of a broker. The connection ends with ctx, which
-// is that of the broker's own connection.
+// open connects to the first new controller that answers, for the login of a broker. The connection ends with ctx,
+// which is that of the broker's own connection.
 func (r *loginRelay) open(ctx context.Context, broker string) error {
-	var latest error
+	var lastErr error
 	for _, addr := range r.controllers.Servers {
 		conn, err := r.controllers.Dial(ctx, addr)
 		if err != nil {
-			latest = err
+			lastErr = err
 			continue
 		}
-		if again := r.replace(broker, conn); !again { // each registration needs memory until ctx ends
+
+		// Only the first login on a connection registers the cleanup, because each registration needs memory until ctx ends.
+		hadConn := r.replace(broker, conn)
+		if !hadConn {
 			context.AfterFunc(ctx, func() { r.replace(broker, nil) })
 		}
 		return nil
 	}
-	return fmt.Errorf("no new controller can authenticate the broker: %w", latest)
+	return fmt.Errorf("no new controller can authenticate the broker: %w", lastErr)
 }
 
 // replace closes the connection for a broker, and stores another one unless it is nil. It reports
 // whether there was one.
-func (r *loginRelay) replace(broker string, conn net.Conn) bool {
+func (r *loginRelay) replace(broker string, conn net.Conn) (hadConn bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	old := r.conns[broker]
 	if old != nil {
 		old.Close()
 	}
-	delete(r.conns, broker)
-	if conn != nil {
+
+	if conn == nil {
+		delete(r.conns, broker)
+	} else {
 		r.conns[broker] = conn
 	}
 	return old != nil

@@ -1,5 +1,9 @@
-// Package signpost redirects brokers from the address of an old controller to the new ones. It asks
-// those for their leader, and lets them authenticate the brokers.
+// Package signpost redirects brokers from the address of an old controller to the new ones.
+//
+// A broker looks for the active controller only at the addresses in its properties file. If the controllers move to
+// other hosts, `yakt signpost` runs at one of the old addresses until each broker has restarted with the new ones. It
+// asks the new controllers for their leader, and lets them authenticate the brokers. controller.Signpost has the
+// responses themselves.
 package signpost
 
 import (
@@ -23,105 +27,130 @@ import (
 const (
 	// followInterval is the time between two questions for the leader.
 	followInterval = 500 * time.Millisecond
-	// maxRedirected limits the brokers that a signpost remembers. Any host can claim an id.
+	// maxTimePerController limits the wait for one controller, so that one that is down delays the others little.
+	maxTimePerController = 2 * time.Second
+	// maxRedirected limits the brokers that a signpost remembers. Any host can claim an id, and would otherwise fill
+	// the memory.
 	maxRedirected = 10_000
 )
 
 // redirector keeps a signpost up to date, and reports which brokers it has redirected.
 type redirector struct {
+	// controllers connects to the new controllers.
 	controllers *client.Client
-	listener    string // the name of the brokers' controller listener
-	logger      *slog.Logger
-	signpost    *controller.Signpost
+	// listener is the name of the listener at which brokers reach the controllers.
+	listener string
+	logger   *slog.Logger
+	signpost *controller.Signpost
 
-	loggedEpoch int32 // as logged
+	// loggedEpoch is the epoch of the last leader in the log, so that each is logged once.
+	loggedEpoch int32
 
-	mu       sync.Mutex
-	brokers  map[int32]bool // that were redirected; true: it now follows the new controllers
-	reported bool           // all of them follow, and the log says so
+	// mu guards the fields below, which the brokers' connections change too.
+	mu sync.Mutex
+	// brokers has each broker that was redirected. Its value is true once it follows the new controllers.
+	brokers map[int32]bool
+	// reported says that all of those brokers follow, and that the log says so.
+	reported bool
 }
 
-// Serve redirects brokers until ctx ends. It calls listens once its port is open.
+// Serve redirects brokers to some controllers until ctx ends. It calls listens with its address once its port is open.
 func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *slog.Logger, listens func(string)) error {
 	secure, err := security.Load(s)
 	if err != nil {
 		return err
 	}
-	f := &redirector{controllers: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
-	f.signpost = controller.NewSignpost(f.noteRedirected)
-	handler := signpostHandler{Handler: node.Handler(f.signpost)}
+
+	r := &redirector{controllers: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
+	r.signpost = controller.NewSignpost(r.noteRedirected)
+	handler := signpostHandler{Handler: node.Handler(r.signpost)}
 	if secure.SASL != nil {
 		handler.login = newLoginRelay(*to)
 	}
+
 	return node.StandIn(ctx, s, secure, handler, logger, func(ctx context.Context, addr string) {
 		listens(addr)
-		f.update(ctx)
+		r.update(ctx)
 		for peers.Pause(ctx, followInterval) {
-			f.update(ctx)
+			r.update(ctx)
 		}
 	})
 }
 
-// update takes the leader that the first controller with an answer names.
-func (f *redirector) update(ctx context.Context) {
-	each := min(f.controllers.Timeout, 2*time.Second)
-	within, cancel := context.WithTimeout(ctx, each*time.Duration(len(f.controllers.Servers)))
+// update takes the leader that the first controller with an answer names. Without one, the last leader stays.
+func (r *redirector) update(ctx context.Context) {
+	// DescribeOnce divides its time between the servers.
+	timePerController := min(r.controllers.Timeout, maxTimePerController)
+	attempt, cancel := context.WithTimeout(ctx, timePerController*time.Duration(len(r.controllers.Servers)))
 	defer cancel()
-	if q, err := f.controllers.DescribeOnce(within); err == nil {
-		f.followLeader(q)
-	} else if ctx.Err() == nil {
-		f.logger.Warn("the new controllers name no leader", "err", err)
-	}
-}
 
-// followLeader redirects brokers to a leader. Its id and epoch come from one response of that leader.
-func (f *redirector) followLeader(q *client.Quorum) {
-	leader, ok := q.LeaderAt(f.listener)
-	if !ok {
-		f.logger.Warn("the leader has no address for brokers", "leader", q.Leader, "listener", f.listener)
+	quorum, err := r.controllers.DescribeOnce(attempt)
+	if err != nil {
+		if ctx.Err() == nil {
+			r.logger.Warn("the new controllers name no leader", "err", err)
+		}
 		return
 	}
-	f.signpost.Follow(leader)
-	if q.Epoch > f.loggedEpoch {
-		f.loggedEpoch = q.Epoch
-		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
+	r.followLeader(quorum)
+}
+
+// followLeader redirects brokers to a leader. Its id and epoch come from one response of that leader, so that no broker
+// hears of two leaders in one epoch.
+func (r *redirector) followLeader(quorum *client.Quorum) {
+	leader, ok := quorum.LeaderAt(r.listener)
+	if !ok {
+		r.logger.Warn("the leader has no address for brokers", "leader", quorum.Leader, "listener", r.listener)
+		return
+	}
+	r.signpost.Follow(leader)
+
+	if quorum.Epoch > r.loggedEpoch {
+		r.loggedEpoch = quorum.Epoch
+		r.logger.Info("brokers are redirected to this leader", "leader", quorum.Leader, "epoch", quorum.Epoch,
 			"address", peers.Addr(leader.Endpoint.Host, leader.Endpoint.Port))
 	}
-	f.reportFollowers(q)
+	r.reportFollowers(quorum)
 }
 
-// noteRedirected remembers a broker that was redirected.
-func (f *redirector) noteRedirected(broker int32, from access.Caller) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, known := f.brokers[broker]; known || broker < 0 || len(f.brokers) >= maxRedirected {
+// noteRedirected remembers and logs a broker that was redirected for the first time.
+func (r *redirector) noteRedirected(broker int32, from access.Caller) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	_, known := r.brokers[broker]
+	if known || broker < 0 || len(r.brokers) >= maxRedirected {
 		return
 	}
-	f.brokers[broker], f.reported = false, false
-	f.logger.Info("broker redirected", "broker", broker, "host", from.Host)
+	r.brokers[broker] = false
+	r.reported = false
+	r.logger.Info("broker redirected", "broker", broker, "host", from.Host)
 }
 
-// reportFollowers logs once that all redirected brokers have reached the new controllers.
-func (f *redirector) reportFollowers(q *client.Quorum) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.reported || len(f.brokers) == 0 {
+// reportFollowers notes which redirected brokers the new leader lists as observers. It logs once that all of them are.
+func (r *redirector) reportFollowers(quorum *client.Quorum) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.reported || len(r.brokers) == 0 {
 		return
 	}
-	for _, m := range q.Members {
-		if _, redirected := f.brokers[m.ID]; redirected && !m.Votes {
-			f.brokers[m.ID] = true
+
+	for _, member := range quorum.Members {
+		_, wasRedirected := r.brokers[member.ID]
+		if wasRedirected && !member.Votes {
+			r.brokers[member.ID] = true
 		}
 	}
+
 	var ids []string
-	for id, follows := range f.brokers {
+	for id, follows := range r.brokers {
 		if !follows {
 			return
 		}
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
 	slices.Sort(ids)
-	f.reported = true
-	f.logger.Info("all redirected brokers follow the new controllers", "brokers", strings.Join(ids, ","),
+
+	r.reported = true
+	r.logger.Info("all redirected brokers follow the new controllers", "brokers", strings.Join(ids, ","),
 		"advice", "stop this signpost once each broker has restarted with the new addresses")
 }
