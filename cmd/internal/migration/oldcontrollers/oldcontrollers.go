@@ -5,7 +5,6 @@
 package oldcontrollers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -24,17 +23,20 @@ import (
 )
 
 const (
-	noteFile    = "old-controllers.json" // in a data directory
+	// noteFile is the name of the note in a data directory. The operator deletes it to end the probes early.
+	noteFile = "old-controllers.json"
+	// watchPeriod is how long after a migration the node probes the old addresses.
 	watchPeriod = 30 * 24 * time.Hour
 
+	// slowInterval is the time between two probes while no old controller runs.
 	slowInterval = 10 * time.Second
 	// quickInterval applies while one runs, so that the warning ends soon after its replacement.
 	quickInterval = time.Second
-	// probeTimeout keeps a machine that is down from delaying a hand-back.
+	// probeTimeout keeps a machine that is down from delaying a hand-back, whose rehearsal calls Running.
 	probeTimeout = 4 * time.Second
 )
 
-// note tells a node where Apache's controllers ran, and until when to look for them.
+// note tells a node where Apache's controllers ran, and until when to look for them. It is stored as noteFile.
 type note struct {
 	Addrs []string  `json:"addresses"`
 	Until time.Time `json:"until"`
@@ -43,77 +45,113 @@ type note struct {
 // Note writes what a node must know of Apache's controllers to its new data directory: their
 // addresses, and their security. img is the state at the end of their log.
 func Note(dir string, img *image.Image, node int32) error {
-	// Without this note, the first start would have to replay the log once more.
+	// Without a note of their security, the first start would have to replay the log once more.
 	if err := datadir.ProtectionOf(img, node).Write(dir); err != nil {
 		return err
 	}
+
 	old := note{Until: time.Now().Add(watchPeriod).UTC().Truncate(time.Second)}
-	for c := range img.Controllers() {
-		_, isBroker := img.Broker(c.ControllerID)
-		if _, votes := img.Voters().Address(c.ControllerID); isBroker && img.Voters() != nil && !votes {
-			continue // a retired combined node goes on running
+	for controller := range img.Controllers() {
+		if isRetiredCombinedNode(img, controller.ControllerID) {
+			continue
 		}
-		for _, e := range c.EndPoints {
-			old.Addrs = append(old.Addrs, peers.Addr(e.Host, e.Port))
+		for _, endpoint := range controller.EndPoints {
+			old.Addrs = append(old.Addrs, peers.Addr(endpoint.Host, endpoint.Port))
 		}
 	}
 	return migrate.WriteNote(filepath.Join(dir, noteFile), old)
 }
 
-// VoterAddresses returns an address of each voter with one of these ids that the image has one for.
-func VoterAddresses(img *image.Image, ids []int32) map[int32]string {
-	all := map[int32]string{}
-	for _, id := range ids {
-		if addr, ok := img.Voters().Address(id); ok {
-			all[id] = addr
-		} else if c, ok := img.Controller(id); ok && len(c.EndPoints) > 0 {
-			all[id] = peers.Addr(c.EndPoints[0].Host, c.EndPoints[0].Port)
-		}
-	}
-	return all
+// isRetiredCombinedNode reports whether a controller is a broker too, and the voters in the log leave it out. Such a node
+// goes on running after the migration, and cannot be elected, so it deserves no warning.
+func isRetiredCombinedNode(img *image.Image, id int32) bool {
+	_, isBroker := img.Broker(id)
+	_, votes := img.Voters().Address(id)
+	logNamesVoters := img.Voters() != nil // That of a static quorum does not.
+	return isBroker && logNamesVoters && !votes
 }
 
-// Running returns those of some addresses at which one of Apache's controllers answers.
+// VoterAddresses returns an address for each of these ids: that among the voters in the log, or else the first one that
+// the controller has registered. It leaves out an id for which the image has neither.
+func VoterAddresses(img *image.Image, ids []int32) map[int32]string {
+	addresses := map[int32]string{}
+	for _, id := range ids {
+		if addr, ok := img.Voters().Address(id); ok {
+			addresses[id] = addr
+			continue
+		}
+
+		controller, isRegistered := img.Controller(id)
+		if isRegistered && len(controller.EndPoints) > 0 {
+			first := controller.EndPoints[0]
+			addresses[id] = peers.Addr(first.Host, first.Port)
+		}
+	}
+	return addresses
+}
+
+// Running probes some addresses at once, and returns those at which one of Apache's controllers answers.
 func Running(ctx context.Context, addrs []string, secure *ssl.TLS) (running []string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	for i, runs := range peers.All(addrs, func(addr string) bool { return security.IsApache(ctx, addr, secure) }) {
-		if runs {
-			running = append(running, addrs[i])
+
+	isApache := peers.All(addrs, func(addr string) bool { return security.IsApache(ctx, addr, secure) })
+	for i, addr := range addrs {
+		if isApache[i] {
+			running = append(running, addr)
 		}
 	}
 	return running
 }
 
-// A Watcher knows at which addresses its last look has found old controllers.
-type Watcher struct{ found atomic.Pointer[[]string] }
+// A Watcher probes the old addresses for a running node. The zero value is ready to use.
+type Watcher struct {
+	// found has the addresses at which the last probe has found old controllers. It is nil unless Run is running.
+	found atomic.Pointer[[]string]
+}
 
-// Found returns those addresses.
-func (w *Watcher) Found() []string { return *cmp.Or(w.found.Load(), new([]string)) }
+// Found returns the addresses at which old controllers run. Any goroutine may call it.
+func (w *Watcher) Found() []string {
+	found := w.found.Load()
+	if found == nil {
+		return nil
+	}
+	return *found
+}
 
-// Run looks and warns until ctx ends, or the note in a data directory has expired or is missing.
+// Run probes and warns until ctx ends, or the note in a data directory has expired or is missing.
 func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *slog.Logger) {
 	defer w.found.Store(nil)
 	file := filepath.Join(dir, noteFile)
-	for pace := time.Duration(0); peers.Pause(ctx, pace); {
+
+	var interval time.Duration // The first probe is at once.
+	for peers.Pause(ctx, interval) {
+		// The note is read each time, so that deleting it needs no restart.
 		var old note
-		err := migrate.ReadNote(file, &old)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			logger.Warn("cannot look for old controllers", "err", err)
-		}
-		if err != nil || time.Now().After(old.Until) {
+		if err := migrate.ReadNote(file, &old); err != nil {
+			if !errors.Is(err, os.ErrNotExist) {
+				logger.Warn("cannot look for old controllers", "err", err)
+			}
 			return
 		}
-		reported, running := w.Found(), Running(ctx, old.Addrs, secure)
+		if time.Now().After(old.Until) {
+			return
+		}
+
+		alreadyReported := w.Found()
+		running := Running(ctx, old.Addrs, secure)
 		w.found.Store(&running)
-		pace = slowInterval
 		for _, addr := range running {
-			pace = quickInterval
-			if !slices.Contains(reported, addr) {
+			if !slices.Contains(alreadyReported, addr) {
 				logger.Warn("an old Apache controller is running", "address", addr,
 					"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there",
 					"advice", "if it belongs to another cluster, delete "+file)
 			}
+		}
+
+		interval = slowInterval
+		if len(running) > 0 {
+			interval = quickInterval
 		}
 	}
 }
