@@ -1,4 +1,8 @@
-// Package logcopy copies the metadata log of a running quorum as a broker does, for migrations and backups.
+// Package logcopy copies the metadata log of a running quorum as a broker does, for migrations and backups. The
+// controllers may be Apache's or YAKt's.
+//
+// wire.Observer sends the requests, and migrate.Copy stores the batches. This package connects the two, reports the
+// progress, and decides when the copy is complete.
 package logcopy
 
 import (
@@ -37,51 +41,70 @@ func New(dir string, screen io.Writer) *RunningCopy {
 	return &RunningCopy{Dir: dir, firstHighWatermark: -1, Progress: progress.New(screen)}
 }
 
-// A RunningCopy copies the log of a running quorum. It is done once it has all committed records.
+// A RunningCopy is a migrate.Copy that implements wire.MetadataLog, so that it can follow a running quorum. It is done
+// once it has all committed records.
 type RunningCopy struct {
-	*migrate.Copy      // nil until the cluster's id is known
-	Dir                string
-	firstHighWatermark int64 // the first high watermark; -1: not known yet
-	resumedAt          int64 // the end of an earlier copy
-	Progress           *progress.Reporter
+	// Copy is nil until Begin has told the cluster's id.
+	*migrate.Copy
+	Dir      string
+	Progress *progress.Reporter
+
+	// firstHighWatermark is the first high watermark that a leader has shown, which the copy must reach. It is negative
+	// until then.
+	firstHighWatermark int64
+	// resumedAt is the end of the earlier copy that Begin has found in Dir, or 0.
+	resumedAt int64
 }
 
-// Begin implements wire.MetadataLog.
+// Begin implements wire.MetadataLog. It opens the directory, and resumes an earlier copy in it.
 func (c *RunningCopy) Begin(clusterID string) (err error) {
 	c.Copy, err = migrate.OpenCopy(c.Dir, clusterID)
-	if err == nil {
-		c.resumedAt, _ = c.End()
+	if err != nil {
+		return err
 	}
-	return err
+	c.resumedAt, _ = c.End()
+	return nil
 }
 
-// Leader implements wire.MetadataLog.
+// Leader implements wire.MetadataLog. It does not matter to the copy who leads.
 func (c *RunningCopy) Leader(wire.Quorum) error { return nil }
 
-// Replace implements wire.MetadataLog.
+// Replace implements wire.MetadataLog. It reports its progress while the checkpoint arrives.
 func (c *RunningCopy) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
-	return c.Copy.Replace(offset, epoch, size, &migrate.Counter{Reader: file, Progress: func(read int64) {
-		c.Progress.Show("copied %d of %d MiB of the checkpoint up to offset %d", read>>20, size>>20, offset)
-	}})
+	const mebibyteShift = 20
+	showProgress := func(read int64) {
+		c.Progress.Show("copied %d of %d MiB of the checkpoint up to offset %d", read>>mebibyteShift, size>>mebibyteShift, offset)
+	}
+	return c.Copy.Replace(offset, epoch, size, &migrate.Counter{Reader: file, Progress: showProgress})
 }
 
-// Committed implements wire.MetadataLog.
+// Committed implements wire.MetadataLog. It is done when the copy ends exactly at a high watermark, and that is at
+// least the first one. highWatermark is negative if the leader does not tell it.
 func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
 	if c.firstHighWatermark < 0 {
 		c.firstHighWatermark = highWatermark
 	}
 	end, _ := c.End()
-	if highWatermark < 0 && end == c.resumedAt && end > 0 {
-		// The cluster may have been restored since that copy. Its leader lets such logs wait.
+
+	// The cluster may have been restored since the earlier copy. Its leader lets such a log wait, and sends it neither
+	// records nor a high watermark. So the copy begins anew.
+	stuckAtEarlierCopy := end > 0 && end == c.resumedAt
+	if highWatermark < 0 && stuckAtEarlierCopy {
 		c.resumedAt = 0
 		return false, c.Truncate(0, 0)
 	}
+
+	// A lower high watermark than the first one would leave out records that were committed when the copy began.
 	c.Progress.Offset("copied", end, highWatermark)
-	if highWatermark < 0 || highWatermark < c.firstHighWatermark || end < highWatermark {
+	isRecent := highWatermark >= 0 && highWatermark >= c.firstHighWatermark
+	if !isRecent || end < highWatermark {
 		return false, nil
 	}
+
+	// The quorum may still lose the records beyond the high watermark, so the copy drops them.
 	if end > highWatermark {
-		err = c.Truncate(highWatermark, math.MaxInt32)
+		const anyEpoch = math.MaxInt32
+		err = c.Truncate(highWatermark, anyEpoch)
 		end, _ = c.End()
 	}
 	return end == highWatermark, err
