@@ -1,4 +1,8 @@
-// Package leftovers finds what Apache's controllers will treat differently once they have YAKt's log.
+// Package leftovers finds what Apache's controllers will treat differently once they have YAKt's log. A hand-back
+// prints that as warnings. There are two such things:
+//
+//   - They ignore the goals of YAKt's balancer, and never remove its throttles.
+//   - They elect a replica whose log directory is gone, where YAKt keeps the partition offline.
 package leftovers
 
 import (
@@ -17,40 +21,51 @@ const maxNamed = 10
 func Warnings(img *image.Image) []string {
 	lines := query.GoalsLeft(img)
 
+	partitions := listPartitionsAtRisk(img)
+	if partitions == "" {
+		return lines
+	}
+	return append(lines, "Some partitions are offline because a broker no longer has their log directory: "+partitions+". "+
+		"Apache's controller elects that broker even on an empty disk, and the other replicas then delete their records. "+
+		"Give these partitions a leader first, as `yakt status` says, or keep that broker stopped.")
+}
+
+// listPartitionsAtRisk names the first partitions for which Apache's controller may elect an empty replica, and counts
+// the rest. The text is empty if there are none.
+func listPartitionsAtRisk(img *image.Image) string {
 	var names []string
 	total := 0
-	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		if !mayElectEmptyReplica(img, p) {
+	img.EachPartition(func(topic *image.Topic, id int32, partition *image.Partition) bool {
+		if !mayElectEmptyReplica(img, partition) {
 			return true
 		}
 		total++
 		if total <= maxNamed {
-			names = append(names, fmt.Sprintf("%s-%d", t.Name, id))
+			names = append(names, fmt.Sprintf("%s-%d", topic.Name, id))
 		}
 		return true
 	})
-	if total == 0 {
-		return lines
-	}
 
 	list := strings.Join(names, ", ")
 	if total > maxNamed {
 		list += fmt.Sprintf(" and %d more", total-maxNamed)
 	}
-	return append(lines, "Some partitions are offline because a broker no longer has their log directory: "+list+". "+
-		"Apache's controller elects that broker even on an empty disk, and the other replicas then delete their records. "+
-		"Give these partitions a leader first, as `yakt status` says, or keep that broker stopped.")
+	return list
 }
 
-// mayElectEmptyReplica reports whether a partition relies on a replica whose directory is gone, while
+// mayElectEmptyReplica reports whether an offline partition relies on a replica whose directory is gone, while
 // another replica may have its records.
-func mayElectEmptyReplica(img *image.Image, p *image.Partition) bool {
-	if p.HasLeader() || len(p.Replicas) < 2 {
+func mayElectEmptyReplica(img *image.Image, partition *image.Partition) bool {
+	hasOtherReplica := len(partition.Replicas) >= 2
+	if partition.HasLeader() || !hasOtherReplica {
 		return false
 	}
-	return slices.ContainsFunc(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), func(id int32) bool {
-		b, registered := img.Broker(id)
-		dir, isReplica := p.Directory(id)
-		return registered && isReplica && !b.HasOnlineDir(dir)
+
+	// The next leader comes from the ISR, the eligible leader replicas or the last known leader (KIP-966).
+	candidates := slices.Concat(partition.ISR, partition.ELR, partition.LastKnownELR)
+	return slices.ContainsFunc(candidates, func(id int32) bool {
+		broker, isRegistered := img.Broker(id)
+		dir, isReplica := partition.Directory(id)
+		return isRegistered && isReplica && !broker.HasOnlineDir(dir)
 	})
 }
