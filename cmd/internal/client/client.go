@@ -93,7 +93,7 @@ type Client struct {
 
 // Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection.
 func (f Flags) Client() (*Client, error) {
-	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
+	c := &Client{Servers: config.SplitList(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
 
 	// The flag may have nothing but commas, as from "$A,$B" in a script that sets neither variable.
 	if f.Server != "" && len(c.Servers) == 0 {

@@ -13,12 +13,14 @@ import (
 )
 
 // SplitAddr splits the HOST:PORT of a server.
-func SplitAddr(addr string) (host string, port uint16, err error) { return split(addr, false) }
+func SplitAddr(addr string) (host string, port uint16, err error) { return splitHostPort(addr, false) }
 
 // SplitListener splits the HOST:PORT to listen on. Port 0 selects a free port.
-func SplitListener(addr string) (host string, port uint16, err error) { return split(addr, true) }
+func SplitListener(addr string) (host string, port uint16, err error) {
+	return splitHostPort(addr, true)
+}
 
-func split(addr string, listener bool) (host string, port uint16, err error) {
+func splitHostPort(addr string, listener bool) (host string, port uint16, err error) {
 	host, text, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", 0, fmt.Errorf("%q is not HOST:PORT; write it like 127.0.0.1:5010 or [::1]:5010", addr)
@@ -33,12 +35,12 @@ func split(addr string, listener bool) (host string, port uint16, err error) {
 	return host, uint16(n), nil
 }
 
-// wildcard reports whether a host means all interfaces.
-func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+// isWildcard reports whether a host means all interfaces.
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
 // Reachable turns an address of all interfaces into one to connect to.
 func Reachable(addr string) string {
-	if host, port, _ := net.SplitHostPort(addr); wildcard(host) {
+	if host, port, _ := net.SplitHostPort(addr); isWildcard(host) {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return addr
@@ -54,9 +56,9 @@ func withoutScheme(addr string) string {
 
 // SameAddr compares two addresses as written, without asking DNS. localhost equals 127.0.0.1 and
 // ::1, because a properties file may have the one where a flag has the other.
-func SameAddr(a, b string) bool { return normalize(a) == normalize(b) }
+func SameAddr(a, b string) bool { return normalizeAddr(a) == normalizeAddr(b) }
 
-func normalize(addr string) string {
+func normalizeAddr(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr
@@ -88,16 +90,16 @@ func ParsePeer(entry, separator string) (raftlog.Peer, error) {
 	if err != nil {
 		return raftlog.Peer{}, err
 	}
-	if wildcard(host) {
+	if isWildcard(host) {
 		return raftlog.Peer{}, fmt.Errorf("%q has no host; use a name or an IP address", addr)
 	}
 	return raftlog.Peer{NodeID: int32(id), Addr: addr}, nil
 }
 
-var hostName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
+var hostNamePattern = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
 
 func parseHostName(entry string) (string, error) {
-	if !hostName.MatchString(entry) {
+	if !hostNamePattern.MatchString(entry) {
 		return "", fmt.Errorf("%q is not a host name; write it like kafka.example, without scheme, port or *", entry)
 	}
 	return entry, nil
@@ -106,7 +108,7 @@ func parseHostName(entry string) (string, error) {
 // HostNames returns the names of this node: those of its listeners, and those for browsers.
 func (s *Settings) HostNames() []string {
 	names := slices.Clone(s.hostNames)
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		for _, addr := range []string{l.Addr, l.Advertise} {
 			if host, _, err := net.SplitHostPort(addr); err == nil {
 				names = append(names, host)

@@ -22,22 +22,22 @@ const lookupTimeout = 2 * time.Second
 // that to Kafka: the node's entry in the list of controllers, or else the name of the machine. -a
 // needs --advertise instead, because there all interfaces are more often a mistake.
 func (s *Settings) findAdvertised() {
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		first := l == &s.Listener
 		host, port, err := net.SplitHostPort(cmp.Or(l.Advertise, l.Addr))
-		if err != nil || port == "0" || first && (s.flags["advertise"] || s.flags["addr"] && len(s.voters) == 0) {
+		if err != nil || port == "0" || first && (s.givenFlags["advertise"] || s.givenFlags["addr"] && len(s.listedVoters) == 0) {
 			continue
 		}
 		if first {
 			s.addressInputs = s.describeAddressInputs()
 		}
-		open := wildcard(host) && (l.Advertise == "" || host == "") // Kafka does not advertise 0.0.0.0
+		open := isWildcard(host) && (l.Advertise == "" || host == "") // Kafka does not advertise 0.0.0.0
 		switch {
-		case first && len(s.voters) > 0:
+		case first && len(s.listedVoters) > 0:
 			l.Advertise = cmp.Or(s.voterAddr(host, port, open), l.Advertise)
-		case first && (open || s.isNew()):
-			if s.ownServer = s.findOwnServer(); open && hasPort(s.ownServer, port) {
-				l.Advertise = s.ownServer
+		case first && (open || s.hasNewDataDir()):
+			if s.ownBootstrapServer = s.findOwnServer(); open && hasPort(s.ownBootstrapServer, port) {
+				l.Advertise = s.ownBootstrapServer
 			}
 		}
 		if advertised, _, _ := net.SplitHostPort(l.Advertise); open && advertised == "" {
@@ -49,8 +49,8 @@ func (s *Settings) findAdvertised() {
 	}
 }
 
-// isNew reports whether no node has run on the data directory.
-func (s *Settings) isNew() bool {
+// hasNewDataDir reports whether no node has run on the data directory.
+func (s *Settings) hasNewDataDir() bool {
 	_, err := os.Stat(filepath.Join(s.DataDir, metaFile))
 	return errors.Is(err, os.ErrNotExist)
 }
@@ -59,16 +59,16 @@ func (s *Settings) isNew() bool {
 // Brokers and controllers connect to the entry, whatever Apache's controller advertises.
 func (s *Settings) voterAddr(host, port string, open bool) string {
 	own := net.JoinHostPort(host, port)
-	i := slices.IndexFunc(s.voters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID })
+	i := slices.IndexFunc(s.listedVoters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID })
 	if i < 0 {
 		return ""
 	}
-	entry := s.voters[i].Addr
+	entry := s.listedVoters[i].Addr
 	if open {
 		return entry
 	}
 	// Another port, or the address of another voter, points to the file of another node.
-	listed := slices.ContainsFunc(s.voters, func(v raftlog.Peer) bool { return SameAddr(v.Addr, own) })
+	listed := slices.ContainsFunc(s.listedVoters, func(v raftlog.Peer) bool { return SameAddr(v.Addr, own) })
 	if listed || !hasPort(entry, port) {
 		return ""
 	}
@@ -76,7 +76,7 @@ func (s *Settings) voterAddr(host, port string, open bool) string {
 	// listener, or if it advertises localhost to other machines, as Kafka's sample file does.
 	name, _, _ := net.SplitHostPort(entry)
 	listener, _, _ := net.SplitHostPort(s.Addr)
-	if s.isNew() || len(s.voters) == 1 || loopback(host) && !loopback(name) || reaches(name, listener) {
+	if s.hasNewDataDir() || len(s.listedVoters) == 1 || isLoopback(host) && !isLoopback(name) || resolvesToListener(name, listener) {
 		return entry
 	}
 	return ""
@@ -84,15 +84,15 @@ func (s *Settings) voterAddr(host, port string, open bool) string {
 
 // findOwnServer returns the bootstrap server that is this node, or "".
 func (s *Settings) findOwnServer() string {
-	if i := slices.IndexFunc(s.bootstrap, func(addr string) bool { return SameAddr(addr, s.ownAddr()) }); i >= 0 {
-		return s.bootstrap[i]
+	if i := slices.IndexFunc(s.bootstrapServers, func(addr string) bool { return SameAddr(addr, s.ownAddr()) }); i >= 0 {
+		return s.bootstrapServers[i]
 	}
 	host, port, _ := net.SplitHostPort(s.Addr)
 	machine, _ := os.Hostname()
-	for _, addr := range s.bootstrap {
+	for _, addr := range s.bootstrapServers {
 		name, _, _ := net.SplitHostPort(addr)
 		short, _, _ := strings.Cut(name, ".")
-		if hasPort(addr, port) && (wildcard(host) && strings.EqualFold(short, machine) || reaches(name, host)) {
+		if hasPort(addr, port) && (isWildcard(host) && strings.EqualFold(short, machine) || resolvesToListener(name, host)) {
 			return addr
 		}
 	}
@@ -102,21 +102,21 @@ func (s *Settings) findOwnServer() string {
 // OnLoopback reports whether only this machine can reach a HOST:PORT.
 func OnLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
-	return loopback(host)
+	return isLoopback(host)
 }
 
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 func hasPort(addr, port string) bool { return strings.HasSuffix(addr, ":"+port) }
 
-// reaches reports whether a host name leads to a listener of this machine.
-func reaches(name, listener string) bool {
+// resolvesToListener reports whether a host name leads to a listener of this machine.
+func resolvesToListener(name, listener string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	var own []netip.Addr
-	if wildcard(listener) {
+	if isWildcard(listener) {
 		interfaces, _ := net.InterfaceAddrs()
 		for _, a := range interfaces {
 			if prefix, err := netip.ParsePrefix(a.String()); err == nil {

@@ -10,7 +10,7 @@ import (
 
 // useFeatures takes the levels from --feature. The syntax is that of `kafka-storage.sh format`.
 func (s *Settings) useFeatures() (problems []error) {
-	for _, entry := range s.features {
+	for _, entry := range s.featureFlags {
 		if err := s.addFeature(entry); err != nil {
 			problems = append(problems, fmt.Errorf("--feature %q: %w", entry, err))
 		}

@@ -55,7 +55,7 @@ func (s *Settings) useFirstUsers() []error {
 			problems = append(problems, fmt.Errorf("--add-scram, %s %d: %w", source, position, err))
 		}
 	}
-	for i, flag := range s.addScram {
+	for i, flag := range s.addScramFlags {
 		file, ok := strings.CutPrefix(flag, "@")
 		if !ok {
 			add(flag, "entry", i+1)

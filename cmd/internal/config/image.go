@@ -46,10 +46,10 @@ func (s *Settings) useImageDefaults() {
 // only ignored, each container would start a cluster of its own.
 func checkImageProperties(p map[string]string) error {
 	switch {
-	case slices.Contains(List(p["process.roles"]), "broker"):
-		return errors.New("process.roles includes broker" + twoServices)
+	case slices.Contains(SplitList(p["process.roles"]), "broker"):
+		return errors.New("process.roles includes broker" + twoServicesAdvice)
 	case p["process.roles"] == "" && p["zookeeper.connect"] != "":
-		return errors.New("zookeeper.connect is a setting of a broker" + twoServices)
+		return errors.New("zookeeper.connect is a setting of a broker" + twoServicesAdvice)
 	}
 	for _, key := range []string{
 		"process.roles", "node.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
@@ -62,7 +62,7 @@ func checkImageProperties(p map[string]string) error {
 	return nil
 }
 
-const twoServices = `, but YAKt is only a controller. Run two services instead:
+const twoServicesAdvice = `, but YAKt is only a controller. Run two services instead:
 
   services:
     controller:

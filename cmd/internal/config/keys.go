@@ -31,7 +31,7 @@ func (s *Settings) useProperties() (problems []error) {
 			err = row.Value.set(text)
 		}
 		if err != nil && row.Value.lenient {
-			s.unhonoured = append(s.unhonoured, fmt.Errorf("%s: %w", row.Key, err))
+			s.lenientProblems = append(s.lenientProblems, fmt.Errorf("%s: %w", row.Key, err))
 		} else if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", row.Key, err))
 		}
@@ -74,13 +74,13 @@ func (s *Settings) loadAuthorizer() (err error) {
 func (s *Settings) listedDataDir() string {
 	// A released YAKt reads this key as a list too, so its data may be at the part before a comma.
 	if dir := strings.TrimSpace(s.Properties["metadata.log.dir"]); dir != "" {
-		if cut := List(dir); len(cut) > 0 && migrate.BelongsToYakt(cut[0]) && !migrate.BelongsToYakt(dir) {
+		if cut := SplitList(dir); len(cut) > 0 && migrate.BelongsToYakt(cut[0]) && !migrate.BelongsToYakt(dir) {
 			return cut[0]
 		}
 		return dir
 	}
 	for _, key := range []string{"log.dirs", "log.dir"} {
-		if dirs := List(s.Properties[key]); len(dirs) > 0 {
+		if dirs := SplitList(s.Properties[key]); len(dirs) > 0 {
 			return dirs[0]
 		}
 	}

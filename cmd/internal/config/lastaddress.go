@@ -27,10 +27,10 @@ type lastAddress struct {
 
 // describeAddressInputs returns the text for lastAddress.DerivedFrom. Call it before Advertise is derived.
 func (s *Settings) describeAddressInputs() string {
-	listed := s.bootstrap
-	own := slices.IndexFunc(s.voters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID })
+	listed := s.bootstrapServers
+	own := slices.IndexFunc(s.listedVoters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID })
 	if own >= 0 {
-		listed = []string{s.voters[own].Addr}
+		listed = []string{s.listedVoters[own].Addr}
 	}
 	machine, _ := os.Hostname() // without a name, the other inputs decide
 	return fmt.Sprintf("machine=%s listener=%s advertised=%s listed=%v", machine, s.Addr, s.Advertise, listed)
@@ -40,7 +40,7 @@ func (s *Settings) describeAddressInputs() string {
 func (s *Settings) lastServedAt() string {
 	var last lastAddress
 	err := migrate.ReadNote(filepath.Join(s.DataDir, lastAddressFile), &last)
-	if err != nil || s.isNew() || last.DerivedFrom != s.addressInputs {
+	if err != nil || s.hasNewDataDir() || last.DerivedFrom != s.addressInputs {
 		return ""
 	}
 	return last.Address

@@ -36,17 +36,17 @@ func (s *Settings) loadListeners() error {
 	return nil
 }
 
-// All returns the listeners. Controllers reach each other by the first one.
-func (s *Settings) All() []*Listener {
+// AllListeners returns the listeners. Controllers reach each other by the first one.
+func (s *Settings) AllListeners() []*Listener {
 	all := []*Listener{&s.Listener}
-	for i := range s.Others {
-		all = append(all, &s.Others[i])
+	for i := range s.OtherListeners {
+		all = append(all, &s.OtherListeners[i])
 	}
 	return all
 }
 
 func (s *Settings) loadListenerNames(value string) error {
-	names := List(strings.ToUpper(value))
+	names := SplitList(strings.ToUpper(value))
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
 			return fmt.Errorf("it lists %s twice; remove one entry", name)
@@ -55,7 +55,7 @@ func (s *Settings) loadListenerNames(value string) error {
 			s.ListenerName = name
 			continue
 		}
-		s.Others = append(s.Others, Listener{ListenerName: name})
+		s.OtherListeners = append(s.OtherListeners, Listener{ListenerName: name})
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (s *Settings) loadAddrs(value string) error {
 	if err != nil {
 		return err
 	}
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		if addr, found := addrs[l.ListenerName]; found {
 			l.Addr = addr
 		} else if l != &s.Listener {
@@ -86,7 +86,7 @@ func (s *Settings) loadAdvertised(value string) error {
 	if err != nil {
 		return err
 	}
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		l.Advertise = addrs[l.ListenerName]
 	}
 	return nil
@@ -95,7 +95,7 @@ func (s *Settings) loadAdvertised(value string) error {
 // parseListeners reads a list such as CONTROLLER://127.0.0.1:5010 into addresses by name.
 func parseListeners(text string) (map[string]string, error) {
 	addrs := map[string]string{}
-	for _, entry := range List(text) {
+	for _, entry := range SplitList(text) {
 		name, addr, found := strings.Cut(entry, "://")
 		name = strings.ToUpper(name) // as in Kafka
 		if !found || name == "" {
@@ -116,7 +116,7 @@ func parseListeners(text string) (map[string]string, error) {
 // case, because the prefixes of keys are in lower case.
 func (s *Settings) checkListeners() (problems []error) {
 	var names []string
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		for _, err := range l.check() {
 			if l != &s.Listener {
 				err = fmt.Errorf("listener %s: %w", l.ListenerName, err)
@@ -137,14 +137,14 @@ func (l *Listener) check() (problems []error) {
 	host, _, err := SplitListener(l.Addr)
 	if err != nil {
 		fail("-a (listeners): %w", err)
-	} else if l.Advertise == "" && wildcard(host) {
+	} else if l.Advertise == "" && isWildcard(host) {
 		fail("-a (listeners): %q listens on all interfaces; add --advertise HOST:PORT (advertised.listeners)", l.Addr)
 	}
 	if l.Advertise != "" {
 		host, _, err := SplitAddr(l.Advertise)
 		if err != nil {
 			fail("--advertise (advertised.listeners): %w", err)
-		} else if wildcard(host) {
+		} else if isWildcard(host) {
 			fail("--advertise (advertised.listeners): %q is a wildcard; use an address that brokers can connect to",
 				l.Advertise)
 		}
@@ -161,7 +161,7 @@ const Plaintext = "PLAINTEXT"
 
 // useProtocols gives each listener its security protocol.
 func (s *Settings) useProtocols() (err error) {
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		if l.Protocol, err = s.protocol(l.ListenerName); err != nil {
 			return fmt.Errorf("listener.security.protocol.map: %w", err)
 		}
@@ -195,7 +195,7 @@ func (s *Settings) OfListener(name string) map[string]string {
 // protocol itself, and any other name means PLAINTEXT. A map must have the listener, as in Kafka.
 func (s *Settings) protocol(listener string) (string, error) {
 	protocolMap := s.Properties["listener.security.protocol.map"]
-	entries := List(protocolMap)
+	entries := SplitList(protocolMap)
 	for _, entry := range entries {
 		if !strings.Contains(entry, ":") {
 			return "", fmt.Errorf("%q is not LISTENER:PROTOCOL; write it like CONTROLLER:SSL", entry)

@@ -50,7 +50,7 @@ func Load(f Flags) (Settings, error) {
 	if s.TakeOver && s.Beside != nil {
 		err = errors.Join(s.checkBeside(), err)
 	}
-	for _, problem := range s.unhonoured {
+	for _, problem := range s.lenientProblems {
 		if problem = s.Mask(s.withOrigin(problem, "")); migrate.BelongsToYakt(s.DataDir) {
 			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
 		} else {
@@ -77,7 +77,7 @@ func LoadRunning(f Flags) (Settings, error) {
 // address.
 func LoadListener(f Flags, addr string) (Settings, error) {
 	s, problems := read(f)
-	s.Addr, s.Others = addr, nil
+	s.Addr, s.OtherListeners = addr, nil
 	return s, s.Mask(errors.Join(problems...))
 }
 
@@ -100,14 +100,14 @@ func read(f Flags) (s Settings, problems []error) {
 	list, unreadable := source.Read(in)
 	s.Values = NewValues(list)
 	if f.HasProperties() {
-		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secret()
+		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secretKeys()
 		if bool(f.TakeOver) || f.BrokersToo {
 			s.leaveOutBroker()
 		}
 		for _, err := range s.useProperties() {
 			problems = append(problems, s.withOrigin(err, in.File))
 		}
-		s.setQuorumAside()
+		s.moveQuorumToBeside()
 		if other := s.Values.InUTF8()[TokenKey]; other != string(s.TokenKey) {
 			s.OtherTokenKey = []byte(other)
 		}
@@ -121,9 +121,9 @@ func read(f Flags) (s Settings, problems []error) {
 		if err := row.Value.set(text); err != nil {
 			problems = append(problems, fmt.Errorf("--%s: %w", name, err))
 		}
-		s.flags[name] = true
+		s.givenFlags[name] = true
 	}
-	s.MetadataVersionSet = s.flags["metadata-version"]
+	s.MetadataVersionSet = s.givenFlags["metadata-version"]
 	s.derive()
 	if err := checkImageProperties(s.Properties); image && err != nil {
 		s.badListeners = true
@@ -137,7 +137,7 @@ func read(f Flags) (s Settings, problems []error) {
 	}
 	// A flag can change the name of the first listener, and with it the keys that apply.
 	problems = append(problems, s.useProtocols())
-	for _, err := range s.judgeKeys() {
+	for _, err := range s.checkKeys() {
 		problems = append(problems, s.withOrigin(err, in.File))
 	}
 	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
@@ -147,7 +147,7 @@ func read(f Flags) (s Settings, problems []error) {
 // open to everybody. A template that has failed leaves such a file.
 func (s *Settings) checkEmptyFile(file string) error {
 	problem := file + " has no properties; write the controller's settings into it, or omit the file"
-	if s.isNew() && s.peers == nil && !s.flags["addr"] {
+	if s.hasNewDataDir() && s.peersFlag == nil && !s.givenFlags["addr"] {
 		return errors.New(problem)
 	}
 	s.Values.Warnings = append(s.Values.Warnings, problem)
@@ -172,7 +172,7 @@ const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
 // useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
 // not for one that joins with -e or takes over.
 func (s *Settings) useImageClusterID(id string) (err error) {
-	if s.isNew() && s.peers == nil && !s.TakeOver {
+	if s.hasNewDataDir() && s.peersFlag == nil && !s.TakeOver {
 		id = cmp.Or(id, imageClusterID)
 	}
 	if s.ClusterID, err = parseClusterID(id); err != nil {

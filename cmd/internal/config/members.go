@@ -24,7 +24,7 @@ func (s *Settings) usePeers(flag string) error {
 		}
 		seen[p.NodeID] = true
 		if p.NodeID == s.NodeID {
-			s.ownEntryAt = p.Addr
+			s.ownAddrInPeers = p.Addr
 			continue
 		}
 		s.Peers = append(s.Peers, p)
@@ -36,10 +36,10 @@ func (s *Settings) usePeers(flag string) error {
 // been applied, because they can change the address of this node. If the file lists only this node,
 // both stay empty and the node is a quorum of its own.
 func (s *Settings) useQuorumProperties() []error {
-	voters := s.voters
+	voters := s.listedVoters
 	if len(voters) == 0 {
-		for _, addr := range s.bootstrap {
-			if !SameAddr(addr, s.ownAddr()) && addr != s.ownServer {
+		for _, addr := range s.bootstrapServers {
+			if !SameAddr(addr, s.ownAddr()) && addr != s.ownBootstrapServer {
 				s.Peers = append(s.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
 			}
 		}
@@ -95,7 +95,7 @@ func (s *Settings) CheckFirstStart() error {
 	if err := s.CheckOwnEntry(); err != nil {
 		return err
 	}
-	if s.ownEntryAt != "" && len(s.Peers) == 0 && !s.Standalone {
+	if s.ownAddrInPeers != "" && len(s.Peers) == 0 && !s.Standalone {
 		return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
 	}
 	switch own := slices.IndexFunc(s.Voters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID }); {
@@ -110,8 +110,8 @@ func (s *Settings) CheckFirstStart() error {
 
 // CheckOwnEntry returns an error if -e lists this node at another address.
 func (s *Settings) CheckOwnEntry() error {
-	if s.ownEntryAt != "" && !SameAddr(s.ownEntryAt, s.ownAddr()) {
-		return s.addressMismatch("-e", s.ownEntryAt)
+	if s.ownAddrInPeers != "" && !SameAddr(s.ownAddrInPeers, s.ownAddr()) {
+		return s.addressMismatch("-e", s.ownAddrInPeers)
 	}
 	return nil
 }
@@ -138,8 +138,8 @@ func (s *Settings) addressMismatch(list, listed string) error {
 
 // useQuorum takes Peers or Voters from -e or the properties file.
 func (s *Settings) useQuorum() []error {
-	if s.peers != nil {
-		return []error{s.usePeers(*s.peers)}
+	if s.peersFlag != nil {
+		return []error{s.usePeers(*s.peersFlag)}
 	}
 	problems := s.useQuorumProperties()
 	// A node that starts a cluster or takes over is a voter already.
@@ -155,7 +155,7 @@ func (s *Settings) useQuorum() []error {
 // NamedVoters returns how many controllers the settings name. A single peer tells nothing: this
 // node may have replaced it.
 func (s *Settings) NamedVoters() int {
-	if s.ownEntryAt != "" {
+	if s.ownAddrInPeers != "" {
 		return len(s.Peers) + 1
 	}
 	return max(len(s.Voters), len(s.Peers))
@@ -163,20 +163,20 @@ func (s *Settings) NamedVoters() int {
 
 // HowToList says where to name a controller's address in these settings.
 func (s *Settings) HowToList(node int32, addr string) string {
-	place, separator := s.List()
+	place, separator := s.ControllerListOrigin()
 	if separator != "" {
 		addr = fmt.Sprint(node, separator, addr)
 	}
 	return fmt.Sprintf("put %s into %s", addr, place)
 }
 
-// List says where the settings list the controllers, and what stands there between an id and an address.
-func (s *Settings) List() (place, separator string) {
+// ControllerListOrigin says where the settings list the controllers, and what stands there between an id and an address.
+func (s *Settings) ControllerListOrigin() (place, separator string) {
 	key, separator := "controller.quorum.voters", "@"
-	if len(s.voters) == 0 {
+	if len(s.listedVoters) == 0 {
 		key, separator = "controller.quorum.bootstrap.servers", ""
 	}
-	if origin, set := s.Values.Origin(key); set && s.peers == nil {
+	if origin, set := s.Values.Origin(key); set && s.peersFlag == nil {
 		return fmt.Sprintf("%s (%v)", key, origin), separator
 	}
 	return "the flag -e", "/"
@@ -184,8 +184,8 @@ func (s *Settings) List() (place, separator string) {
 
 // ControllerAddrs returns the addresses of the other controllers that the file and -e name.
 func (s *Settings) ControllerAddrs() []string {
-	all := slices.Clone(s.bootstrap)
-	for _, p := range slices.Concat(s.Peers, s.voters) {
+	all := slices.Clone(s.bootstrapServers)
+	for _, p := range slices.Concat(s.Peers, s.listedVoters) {
 		all = append(all, p.Addr)
 	}
 	slices.Sort(all)

@@ -18,7 +18,7 @@ func pointer(text string) (*string, error) { return &text, nil }
 func verbatim(text string) (string, error) { return text, nil }
 
 func checkRoles(text string) error {
-	if roles := List(text); len(roles) != 1 || roles[0] != "controller" {
+	if roles := SplitList(text); len(roles) != 1 || roles[0] != "controller" {
 		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process. "+
 			"To take over from combined nodes, see docs/migration-combined.md", text)
 	}
@@ -41,7 +41,7 @@ func parseServer(entry string) (string, error) {
 	return entry, err
 }
 
-func parseOverride(entry string) (string, error) {
+func parseConnectionOverride(entry string) (string, error) {
 	colon := strings.LastIndexByte(entry, ':')
 	if _, err := ParseNumber(strings.TrimSpace(entry[colon+1:]), 0, maxInt); colon < 1 || err != nil {
 		return "", fmt.Errorf("%q is not HOST:COUNT; write it like 10.0.0.1:200", entry)
@@ -87,7 +87,7 @@ func parseMetadataVersion(text string) (records.MetadataVersion, error) {
 	return version, nil
 }
 
-func parseControllers(text string) ([]string, error) {
+func parseControllerPrincipals(text string) ([]string, error) {
 	principals, err := access.Principals(text)
 	if err == nil && slices.Contains(principals, wire.Anonymous) {
 		err = fmt.Errorf("%s would let any client vote; name the certificates of the controllers", wire.Anonymous)

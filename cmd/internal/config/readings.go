@@ -57,7 +57,7 @@ func chooseReading(v source.Value) (text, effect string) {
 	case ends(secretEndings...):
 		return v.Text, "both readings work"
 	case ends("log.dir", "log.dirs", ".location"):
-		kafka, other := presence(v.Text), presence(v.UTF8)
+		kafka, other := existenceRank(v.Text), existenceRank(v.UTF8)
 		useUTF8 = other > kafka || other == kafka && isUTF8
 	case ends("ssl.principal.mapping.rules"), strings.Contains(v.Key, "sasl.oauthbearer."):
 		useUTF8 = isUTF8
@@ -68,9 +68,9 @@ func chooseReading(v source.Value) (text, effect string) {
 	return v.Text, "Kafka's reading applies"
 }
 
-// presence ranks the first path of a list by how much of it exists. A directory in which a node has
+// existenceRank ranks the first path of a list by how much of it exists. A directory in which a node has
 // run ranks highest, and above one that Apache's controller has left behind.
-func presence(list string) int {
+func existenceRank(list string) int {
 	first, _, _ := strings.Cut(list, ",")
 	path := strings.Trim(first, " \t")
 	exists := func(path string) bool {
@@ -113,8 +113,8 @@ func (v Values) InUTF8() map[string]string {
 
 var secretEndings = []string{"password", "secret", TokenKey, "sasl.jaas.config"}
 
-// secret returns the keys whose values must not be shown, whatever their names.
-func (v Values) secret() map[string]bool {
+// secretKeys returns the keys whose values must not be shown, whatever their names.
+func (v Values) secretKeys() map[string]bool {
 	keys := map[string]bool{}
 	for _, value := range v.All {
 		if value.Secret {

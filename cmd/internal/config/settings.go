@@ -20,10 +20,10 @@ import (
 type Settings struct {
 	plan.Settings // the settings of the active controller's decisions
 
-	NodeID   int32
-	Listener            // the first one, by which controllers reach each other
-	Others   []Listener // for clients only
-	DataDir  string
+	NodeID         int32
+	Listener                  // the first one, by which controllers reach each other
+	OtherListeners []Listener // for clients only
+	DataDir        string
 
 	TakeOver   bool
 	AcceptLoss bool    // with TakeOver
@@ -78,23 +78,23 @@ type inputs struct {
 	// gives that address.
 	addressInputs string
 
-	ownServer    string // the bootstrap server that is this node, under another name than its address
-	brokerID     int32
-	badListeners bool            // their addresses are only defaults, so comparing them would mislead
-	flags        map[string]bool // those that were given, by name
-	peers        *string         // the flag -e
-	ownEntryAt   string          // the address of this node in -e; empty: -e does not list this node
-	voters       []raftlog.Peer
-	bootstrap    []string
-	hostNames    []string
-	features     []string
-	addScram     []string
-	firstUsers   []firstUser
-	rebalance    bool
-	autoJoin     bool
-	unhonoured   []error // they stop only a node with a new directory
-	quotaWindow  time.Duration
-	quotaCount   int
+	ownBootstrapServer  string // the bootstrap server that is this node, under another name than its address
+	brokerID            int32
+	badListeners        bool            // their addresses are only defaults, so comparing them would mislead
+	givenFlags          map[string]bool // those that were given, by name
+	peersFlag           *string         // the flag -e
+	ownAddrInPeers      string          // the address of this node in -e; empty: -e does not list this node
+	listedVoters        []raftlog.Peer
+	bootstrapServers    []string
+	hostNames           []string
+	featureFlags        []string
+	addScramFlags       []string
+	firstUsers          []firstUser
+	autoLeaderRebalance bool
+	autoJoin            bool
+	lenientProblems     []error // they stop only a node with a new directory
+	quotaWindow         time.Duration
+	quotaWindowCount    int
 }
 
 // The values of Settings.HTTP, and the one of Settings.Health that is not an address.
@@ -115,7 +115,7 @@ func Default() Settings {
 // defaults applies the default of each row.
 func defaults() Settings {
 	s := Settings{Settings: plan.Settings{Properties: map[string]string{}}}
-	s.Protocol, s.flags = Plaintext, map[string]bool{}
+	s.Protocol, s.givenFlags = Plaintext, map[string]bool{}
 	for _, row := range rows(&s) {
 		if row.Default == "" {
 			continue
@@ -137,8 +137,8 @@ func (s *Settings) derive() {
 	if s.IdleTimeout <= 0 {
 		s.IdleTimeout = forever
 	}
-	if !s.rebalance {
+	if !s.autoLeaderRebalance {
 		s.LeaderImbalanceInterval = 0
 	}
-	s.MutationWindow = time.Duration(s.quotaCount) * s.quotaWindow
+	s.MutationWindow = time.Duration(s.quotaWindowCount) * s.quotaWindow
 }

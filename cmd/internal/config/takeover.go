@@ -22,13 +22,13 @@ type Beside struct {
 // ports and its directories. This node shares only the security and the settings of the controller.
 func (s *Settings) leaveOutBroker() {
 	p := s.Properties
-	if !slices.Contains(List(p["process.roles"]), "broker") {
+	if !slices.Contains(SplitList(p["process.roles"]), "broker") {
 		return
 	}
 	s.Beside = new(Beside)
-	names := List(strings.ToUpper(p["controller.listener.names"]))
+	names := SplitList(strings.ToUpper(p["controller.listener.names"]))
 	for _, key := range []string{"listeners", "advertised.listeners"} {
-		all := List(p[key])
+		all := SplitList(p[key])
 		own := slices.DeleteFunc(slices.Clone(all), func(listener string) bool {
 			name, _, _ := strings.Cut(listener, "://")
 			return slices.Contains(names, strings.ToUpper(name))
@@ -46,17 +46,17 @@ func (s *Settings) leaveOutBroker() {
 	}
 }
 
-// setQuorumAside keeps Apache's controllers from counting as peers of a node beside them.
-func (s *Settings) setQuorumAside() {
+// moveQuorumToBeside keeps Apache's controllers from counting as peers of a node beside them.
+func (s *Settings) moveQuorumToBeside() {
 	if s.Beside == nil {
 		return
 	}
 	s.Beside.NodeID = s.NodeID
-	for _, v := range s.voters {
+	for _, v := range s.listedVoters {
 		s.Beside.Servers = append(s.Beside.Servers, v.Addr)
 	}
-	s.Beside.Servers = slices.Compact(slices.Sorted(slices.Values(append(s.Beside.Servers, s.bootstrap...))))
-	s.voters, s.bootstrap = nil, nil
+	s.Beside.Servers = slices.Compact(slices.Sorted(slices.Values(append(s.Beside.Servers, s.bootstrapServers...))))
+	s.listedVoters, s.bootstrapServers = nil, nil
 }
 
 // checkBeside requires an id, a port and a directory that differ from the broker's.
@@ -65,10 +65,10 @@ func (s *Settings) checkBeside() error {
 	if s.NodeID == s.Beside.NodeID {
 		missing = append(missing, "a new id (-i 11)")
 	}
-	if !s.flags["addr"] && s.Addr != imageAddr {
+	if !s.givenFlags["addr"] && s.Addr != imageAddr {
 		missing = append(missing, "another port (-a HOST:9094)")
 	}
-	if !s.flags["data-dir"] && s.DataDir != imageVolume {
+	if !s.givenFlags["data-dir"] && s.DataDir != imageVolume {
 		missing = append(missing, "a directory of its own (-d /var/lib/yakt)")
 	}
 	switch {

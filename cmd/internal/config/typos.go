@@ -26,7 +26,7 @@ const maxEdits = 2
 func (s *Settings) typingError(key string, guarded []string) error {
 	listeners, name := s.listenersOf(key)
 	prefixes := []string{""}
-	for _, l := range s.All() {
+	for _, l := range s.AllListeners() {
 		prefixes = append(prefixes, PrefixOf(l.ListenerName))
 		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer} {
 			prefixes = append(prefixes, PrefixOf(l.ListenerName)+strings.ToLower(mechanism)+".")
@@ -39,7 +39,7 @@ func (s *Settings) typingError(key string, guarded []string) error {
 	best, least := "", maxEdits+1
 	for _, prefix := range prefixes {
 		for _, meant := range guarded {
-			if n := edits(strings.ToLower(key), prefix+meant, least); n < least {
+			if n := editDistance(strings.ToLower(key), prefix+meant, least); n < least {
 				best, least = prefix+meant, n
 			}
 		}
@@ -52,20 +52,20 @@ func (s *Settings) typingError(key string, guarded []string) error {
 
 // isBrokerListener reports whether the protocol map has a listener that this node lacks.
 func (s *Settings) isBrokerListener(name string) bool {
-	isOwn := slices.ContainsFunc(s.All(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
+	isOwn := slices.ContainsFunc(s.AllListeners(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
 	_, mapped := source.ProtocolOf(name, s.Properties["listener.security.protocol.map"])
 	return mapped && !isOwn
 }
 
 // Misspelt reports whether an unknown key of a client looks like a typing error in one for security.
 func Misspelt(key string) bool {
-	near := func(r row) bool { return edits(strings.ToLower(key), r.Key, maxEdits+1) <= maxEdits }
+	near := func(r row) bool { return editDistance(strings.ToLower(key), r.Key, maxEdits+1) <= maxEdits }
 	return slices.ContainsFunc(slices.Concat(tlsSection.rows, saslSection.rows, []row{{Key: "sasl.mechanism"}}), near)
 }
 
-// edits returns how many characters must be added, removed, replaced or swapped with their
+// editDistance returns how many characters must be added, removed, replaced or swapped with their
 // neighbour to turn a into b. It stops counting at limit.
-func edits(a, b string, limit int) int {
+func editDistance(a, b string, limit int) int {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		a, b = a[1:], b[1:]
 	}
@@ -73,24 +73,24 @@ func edits(a, b string, limit int) int {
 		return min(len(a)+len(b), limit)
 	}
 	_, width := utf8.DecodeRuneInString(a)
-	least := min(edits(a[width:], b, limit-1), edits(a, b[1:], limit-1), edits(a[width:], b[1:], limit-1))
+	least := min(editDistance(a[width:], b, limit-1), editDistance(a, b[1:], limit-1), editDistance(a[width:], b[1:], limit-1))
 	if len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] {
-		least = min(least, edits(a[2:], b[2:], limit-1))
+		least = min(least, editDistance(a[2:], b[2:], limit-1))
 	}
 	return 1 + least
 }
 
-// switches are the keys that turn security on.
-var switches = []string{authorizerKey, "ssl.client.auth", "listener.security.protocol.map"}
+// securitySwitches are the keys that turn security on.
+var securitySwitches = []string{authorizerKey, "ssl.client.auth", "listener.security.protocol.map"}
 
-// wrapping matches what comes along when a key is pasted from a variable, a list or a web page.
-var wrapping = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
+// pastedPrefix matches what comes along when a key is pasted from a variable, a list or a web page.
+var pastedPrefix = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
 
 // misplacedSwitch returns an error if a key without an effect holds a switch that is not set itself.
 func (s *Settings) misplacedSwitch(key string) error {
-	bare := wrapping.ReplaceAllString(strings.ReplaceAll(strings.ToLower(key), "_", "."), "")
+	bare := pastedPrefix.ReplaceAllString(strings.ReplaceAll(strings.ToLower(key), "_", "."), "")
 	value := s.Properties[key]
-	for _, meant := range switches {
+	for _, meant := range securitySwitches {
 		switch {
 		case s.Properties[meant] != "" || key == meant:
 		case strings.Contains(value, meant+"="):
@@ -115,15 +115,15 @@ func (s *Settings) likelyMistakes() (all []string) {
 	for _, key := range s.Ignored {
 		for _, row := range rows(new(Settings)) {
 			if configs.BrokerType(key) == kmsg.ConfigTypeUnknown && row.Key != "" && row.Key != key &&
-				edits(key, row.Key, maxEdits+1) <= maxEdits {
+				editDistance(key, row.Key, maxEdits+1) <= maxEdits {
 				all = append(all, fmt.Sprintf("%s is unknown; did you mean %s?", key, row.Key))
 				break
 			}
 		}
 	}
-	if s.Protocol == Plaintext && slices.Contains(s.Ignored, "ssl.client.auth") && s.Properties[switches[2]] == "" {
+	if s.Protocol == Plaintext && slices.Contains(s.Ignored, "ssl.client.auth") && s.Properties[securitySwitches[2]] == "" {
 		all = append(all, fmt.Sprintf("the listener %s uses PLAINTEXT in spite of the keys for TLS; add %s=%[1]s:SSL",
-			s.ListenerName, switches[2]))
+			s.ListenerName, securitySwitches[2]))
 	}
 	if slices.Contains(s.Ignored, "cluster.id") {
 		all = append(all, "cluster.id has no effect, here as in Kafka; use --cluster-id, or the variable CLUSTER_ID")

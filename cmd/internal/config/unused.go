@@ -23,8 +23,8 @@ import (
 //   - The key looks like a typing error in a key for security. Kafka would ignore it, and run
 //     less secure than the file intends.
 
-// plugins are the keys of Java classes that decide something on a controller, with the alternative.
-var plugins = map[string]string{
+// pluginAlternatives are the keys of Java classes that decide something on a controller, with the alternative.
+var pluginAlternatives = map[string]string{
 	"principal.builder.class":        "derive principals with ssl.principal.mapping.rules",
 	"security.providers":             "use stores in PEM, PKCS12 or JKS",
 	"create.topic.policy.class.name": "set limits for new topics with `yakt policy`, as docs/policies.md describes",
@@ -32,12 +32,12 @@ var plugins = map[string]string{
 	"client.quota.callback.class":    "set quotas with kafka-configs.sh",
 }
 
-// defaultPrincipals is Kafka's own way to make a principal, which YAKt follows.
-const defaultPrincipals = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
+// defaultPrincipalBuilder is Kafka's own way to make a principal, which YAKt follows.
+const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
-// judgeKeys fills Ignored, and returns the keys that prevent the start.
-func (s *Settings) judgeKeys() (problems []error) {
-	inTable, guarded := map[string]bool{}, slices.Sorted(maps.Keys(plugins))
+// checkKeys fills Ignored, and returns the keys that prevent the start.
+func (s *Settings) checkKeys() (problems []error) {
+	inTable, guarded := map[string]bool{}, slices.Sorted(maps.Keys(pluginAlternatives))
 	guarded = append(guarded, "listener.security.protocol.map", "controller.listener.names", "listeners")
 	for _, section := range table(s) {
 		for _, row := range section.rows {
@@ -75,7 +75,7 @@ func (s *Settings) judge(key string, inTable bool) (applies, known bool, err err
 	value := s.Properties[key]
 	uses := func(security string) bool {
 		return slices.ContainsFunc(listeners, func(l *Listener) bool {
-			enabled := List(s.OfListener(l.ListenerName)["sasl.enabled.mechanisms"])
+			enabled := SplitList(s.OfListener(l.ListenerName)["sasl.enabled.mechanisms"])
 			return l.Uses(security) && (mechanism == "" || slices.Contains(enabled, mechanism))
 		})
 	}
@@ -89,8 +89,8 @@ func (s *Settings) judge(key string, inTable bool) (applies, known bool, err err
 		ignored, err := sasl.Check(plain, value)
 		return !ignored, true, err
 	}
-	switch alternative := plugins[name]; {
-	case alternative != "" && (len(listeners) == 0 || value == defaultPrincipals):
+	switch alternative := pluginAlternatives[name]; {
+	case alternative != "" && (len(listeners) == 0 || value == defaultPrincipalBuilder):
 		return len(listeners) > 0, true, nil
 	case alternative != "":
 		return false, true, fmt.Errorf("YAKt cannot load Java plug-ins, so their rules would not apply; "+
@@ -112,10 +112,10 @@ func (s *Settings) listenersOf(key string) (listeners []*Listener, name string) 
 	rest, prefixed := strings.CutPrefix(key, "listener.name.")
 	listener, name, found := strings.Cut(rest, ".")
 	if !prefixed || !found {
-		return s.All(), key
+		return s.AllListeners(), key
 	}
 	other := func(l *Listener) bool { return strings.ToLower(l.ListenerName) != listener }
-	return slices.DeleteFunc(s.All(), other), name
+	return slices.DeleteFunc(s.AllListeners(), other), name
 }
 
 // A gap is a key that changes what Apache's controller does, and for which YAKt has a fixed rule.
@@ -128,12 +128,12 @@ type gap struct {
 	advice   string
 }
 
-const keepLog = "YAKt deletes the metadata log behind its snapshots; " +
+const retentionAdvice = "YAKt deletes the metadata log behind its snapshots; " +
 	"remove the key, and keep the past with yakt.history.retention.ms or `yakt backup`"
 
 var gaps = []gap{
-	{keys: "metadata.max.retention.bytes", harmless: between(0, 100<<20), advice: keepLog},
-	{keys: "metadata.max.retention.ms", harmless: between(0, 7*24*3600_000), advice: keepLog},
+	{keys: "metadata.max.retention.bytes", harmless: between(0, 100<<20), advice: retentionAdvice},
+	{keys: "metadata.max.retention.ms", harmless: between(0, 7*24*3600_000), advice: retentionAdvice},
 	{keys: "zookeeper.metadata.migration.enable", harmless: matches("(?i)false"),
 		advice: "finish the migration from ZooKeeper with Kafka 3.9 first, which ends with removing this key"},
 	{keys: "max.connections max.connection.creation.rate", harmless: between(maxInt, maxInt),
@@ -175,7 +175,7 @@ func (s *Settings) noteGap(key string) {
 		case g.warn:
 			s.Values.Warnings = append(s.Values.Warnings, key+": "+g.advice)
 		default:
-			s.unhonoured = append(s.unhonoured, fmt.Errorf("%s: %s", key, g.advice))
+			s.lenientProblems = append(s.lenientProblems, fmt.Errorf("%s: %s", key, g.advice))
 		}
 	}
 }

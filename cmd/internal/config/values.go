@@ -20,8 +20,8 @@ type value struct {
 	lenient  bool // a mistake does not stop a node with data, because a release has accepted it
 }
 
-// passed is a value that the code reads from Settings.Properties itself.
-func passed(kind string) value {
+// passedThrough is a value that the code reads from Settings.Properties itself.
+func passedThrough(kind string) value {
 	return value{kind: kind, set: func(string) error { return nil }, optional: true}
 }
 
@@ -120,7 +120,7 @@ func numberKind(low, high int64) string {
 // list is a comma-separated list.
 func list[T any](to *[]T, kind string, parse func(entry string) (T, error)) value {
 	return parsed(to, "list of "+kind, func(text string) (all []T, err error) {
-		for _, entry := range List(text) {
+		for _, entry := range SplitList(text) {
 			v, err := parse(entry)
 			if err != nil {
 				return nil, err
@@ -152,8 +152,8 @@ func ParseNumber(value string, low, high int64) (int64, error) {
 	return n, nil
 }
 
-// List splits a comma-separated list and drops blanks and empty entries.
-func List(text string) []string {
+// SplitList splits a comma-separated list and drops blanks and empty entries.
+func SplitList(text string) []string {
 	var list []string
 	for entry := range strings.SplitSeq(text, ",") {
 		if entry = strings.Trim(entry, " \t\n\f\r"); entry != "" {

@@ -195,7 +195,7 @@ func (b banner) writeAddresses(w *lineWriter) {
 	if b.health != "" {
 		w.line("  health      %s", b.health)
 	}
-	for _, listener := range settings.Others {
+	for _, listener := range settings.OtherListeners {
 		w.line("  listener    %s://%s (%s)", listener.ListenerName, listener.Advertise, listener.Protocol)
 	}
 	w.line("  data        %s (%s)", settings.DataDir, dirState)

@@ -36,7 +36,7 @@ const (
 func (n *Node) followConfigs(ctx context.Context) {
 	settings := n.settings
 	var listenerNames []string
-	for _, listener := range settings.All() {
+	for _, listener := range settings.AllListeners() {
 		listenerNames = append(listenerNames, listener.ListenerName)
 	}
 

@@ -38,7 +38,7 @@ func TestEachListenerHasItsOwnSecurity(t *testing.T) {
 	if len(settings.Ignored) > 0 {
 		t.Errorf("ignored keys %q", settings.Ignored)
 	}
-	settings.Others[0].Advertise = admin.Addr // as after its port is open
+	settings.OtherListeners[0].Advertise = admin.Addr // as after its port is open
 	r, err := node.RegistrationOf(&settings)
 	if err != nil {
 		t.Fatal(err)

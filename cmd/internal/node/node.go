@@ -120,7 +120,7 @@ type Node struct {
 // newNode returns a node that has opened nothing yet.
 func newNode(settings config.Settings, options Options) *Node {
 	// openPorts writes the advertised addresses into this slice, which must not change the caller's settings.
-	settings.Others = slices.Clone(settings.Others)
+	settings.OtherListeners = slices.Clone(settings.OtherListeners)
 
 	n := &Node{
 		settings:     settings,

@@ -36,7 +36,7 @@ var errPortInUse = errors.New("is in use; stop the other process, or choose anot
 type ports struct {
 	// first belongs to the first listener, at which controllers reach each other.
 	first net.Listener
-	// others belong to the further listeners, in the order of Settings.Others.
+	// others belong to the further listeners, in the order of Settings.OtherListeners.
 	others []net.Listener
 	// health is the separate socket for health checks and metrics. It is nil if there is none.
 	health net.Listener
@@ -67,13 +67,13 @@ func (n *Node) openPorts() error {
 	}
 	settings.Advertise = advertised(settings.Listener, n.ports.first)
 
-	for i, listener := range settings.Others {
+	for i, listener := range settings.OtherListeners {
 		port, err := listen(listener.Addr)
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", listener.ListenerName, err)
 		}
 		n.ports.others = append(n.ports.others, port)
-		settings.Others[i].Advertise = advertised(listener, port)
+		settings.OtherListeners[i].Advertise = advertised(listener, port)
 	}
 
 	var err error

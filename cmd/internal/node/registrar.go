@@ -56,7 +56,7 @@ func registrationOf(settings *config.Settings) (*kmsg.ControllerRegistrationRequ
 	req.ControllerID = settings.NodeID
 	req.IncarnationID = records.RandomUUID(rand.Reader)
 
-	for _, listener := range settings.All() {
+	for _, listener := range settings.AllListeners() {
 		host, port, err := config.SplitAddr(listener.Advertise)
 		if err != nil {
 			return nil, fmt.Errorf("the advertised address %q: %w", listener.Advertise, err)

@@ -56,7 +56,7 @@ func Load(s config.Settings) (_ *Node, err error) {
 	}
 	n.resolver.lookupIP = net.DefaultResolver.LookupNetIP
 	n.voters = &voters{authorizer: s.Authorizer, addresses: n.controllerAddresses, answered: map[string]credential{}}
-	for _, l := range s.Others {
+	for _, l := range s.OtherListeners {
 		n.Others = append(n.Others, &Listener{Listener: l})
 	}
 	for _, l := range n.All() {
@@ -124,7 +124,7 @@ func (n *Node) loadTLS(l *Listener, keys, other map[string]string) (err error) {
 // controllers.
 func (n *Node) loadSASL(l *Listener, keys, other map[string]string) (err error) {
 	server := sasl.Config{
-		Mechanisms:  config.List(keys["sasl.enabled.mechanisms"]),
+		Mechanisms:  config.SplitList(keys["sasl.enabled.mechanisms"]),
 		Credentials: n.Users,
 		Secret:      n.Users.secret,
 		MaxSessions: map[string]time.Duration{},

@@ -143,7 +143,7 @@ func (h handedBack) Text(w io.Writer) {
 // parseControllers reads a list such as 1@10.0.0.1:9093,2@10.0.0.2:9093.
 func parseControllers(list string) ([]migrate.Controller, error) {
 	var all []migrate.Controller
-	for _, entry := range config.List(list) {
+	for _, entry := range config.SplitList(list) {
 		peer, err := config.ParsePeer(entry, "@")
 		if err != nil {
 			return nil, err

@@ -65,7 +65,7 @@ func (c *Signpost) Serve(ctx context.Context, logger *slog.Logger, stdout io.Wri
 
 // checkNewControllers checks the addresses to which the signpost redirects brokers.
 func (c *Signpost) checkNewControllers() error {
-	addrs := config.List(c.Server)
+	addrs := config.SplitList(c.Server)
 	if len(addrs) == 0 {
 		return errors.New("--to is empty; add the addresses of the new controllers as HOST:PORT")
 	}

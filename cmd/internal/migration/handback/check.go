@@ -76,12 +76,12 @@ func checkProperties(s config.Settings) (problems []string) {
 		mustBe("node.id", fmt.Sprint(s.NodeID))
 	}
 
-	roles := config.List(value("process.roles"))
+	roles := config.SplitList(value("process.roles"))
 	if slices.Contains(roles, "broker") {
 		mustBe("process.roles", "only the role controller")
 	}
 
-	names := config.List(value("controller.listener.names"))
+	names := config.SplitList(value("controller.listener.names"))
 	if len(names) > 0 && !strings.EqualFold(names[0], s.ListenerName) {
 		mustBe("controller.listener.names", s.ListenerName+" first")
 	}
@@ -91,7 +91,7 @@ func checkProperties(s config.Settings) (problems []string) {
 		hasOwnName := strings.HasPrefix(strings.ToUpper(listener), s.ListenerName+"://")
 		return hasOwnName && strings.HasSuffix(listener, ":"+port)
 	}
-	listeners := config.List(value("listeners"))
+	listeners := config.SplitList(value("listeners"))
 	if len(listeners) > 0 && !slices.ContainsFunc(listeners, isOwn) {
 		mustBe("listeners", s.ListenerName+"://"+s.Addr)
 	}
