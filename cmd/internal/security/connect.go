@@ -1,92 +1,154 @@
 package security
 
+// This file opens connections. Connect only adds TLS, and serves for any server. Listener.Dial is for connections
+// between controllers: it proves that this node is one, and checks that the other end is one too. Both directions
+// need that check, because the response to a request for a vote is a vote (decision 21).
+
 import (
 	"context"
 	"errors"
 	"net"
-	"slices"
+	"os"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/peers"
 	"yakt/raftlog/link"
+	"yakt/records"
 	"yakt/wire"
+	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
-// Connect opens a connection, with TLS unless secure is nil.
-func Connect(ctx context.Context, addr string, secure *ssl.TLS) (net.Conn, error) {
-	return connect(ctx, addr, secure, func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
-	})
+// Connect opens a connection without any login. It uses TLS unless tls is nil.
+func Connect(ctx context.Context, addr string, tls *ssl.TLS) (net.Conn, error) {
+	return connectWith(ctx, addr, tls, dialTCP)
 }
 
-func connect(ctx context.Context, addr string, secure *ssl.TLS, dial link.Dialer) (net.Conn, error) {
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
+
+// connectWith opens a connection with a dialer, and then makes the TLS handshake unless tls is nil.
+func connectWith(ctx context.Context, addr string, tls *ssl.TLS, dial link.Dialer) (net.Conn, error) {
 	conn, err := dial(ctx, addr)
-	if err != nil || secure == nil {
+	if err != nil || tls == nil {
 		return conn, err
 	}
+
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	client, err := secure.Client(ctx, conn, host)
+	tlsConn, err := tls.Client(ctx, conn, host)
 	if err != nil {
 		conn.Close()
 		return nil, DialError(conn, err)
 	}
-	return client, nil
+	return tlsConn, nil
 }
 
-// DialError returns the error for a connection that was never usable. No request has been sent.
+// DialError turns the failure of a handshake or a login into a failure to dial. That tells callers that the connection
+// was never usable, so that no request has been sent.
 func DialError(conn net.Conn, err error) error {
 	return &net.OpError{Op: "dial", Net: "tcp", Addr: conn.RemoteAddr(), Err: err}
 }
 
-// IsApache reports whether one of Apache's controllers answers at an address. Only they serve Vote.
-// The question needs no authentication, so no password reaches the next owner of an address.
-func IsApache(ctx context.Context, addr string, secure *ssl.TLS) bool {
-	isApache, _ := ProbeApache(ctx, addr, secure)
-	return isApache
+// Newcomer returns this node as a caller of RPCs that belongs to no cluster yet. It introduces itself like any node
+// with an empty data directory: with its node id, but without a cluster id or a directory id.
+func (n *Node) Newcomer() peers.Caller {
+	hello := peers.Hello("", n.settings.NodeID, records.ZeroUUID.String())
+	return peers.Caller{Connect: peers.Dialing(n.Dial), TLS: n.TLS, Hello: hello}
 }
 
-// ErrBroker is the error for the address of a broker instead of a controller.
-var ErrBroker = errors.New("this is a broker")
-
-// ProbeApache is IsApache with the reason why no controller has answered.
-func ProbeApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error) {
-	conn, err := Connect(ctx, addr, secure)
-	if err != nil {
-		return false, err
+// Dial connects to another controller, with the TLS and the authentication of this listener.
+func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if l.login == nil {
+		return l.dialOnce(ctx, addr, nil)
 	}
-	defer conn.Close()
-	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
-	if err != nil {
-		return false, err
-	}
-	serves := func(key kmsg.Key) bool {
-		return slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys,
-			func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == key.Int16() })
-	}
-	if serves(kmsg.Produce) {
-		return false, ErrBroker
-	}
-	return serves(kmsg.Vote), nil
+	return l.login.Dial(func(reading sasl.Login) (net.Conn, error) { return l.dialOnce(ctx, addr, &reading) })
 }
 
-// DialVoter opens a connection for Kafka's protocol to a voter, which may be one of Apache's.
-func (n *Node) DialVoter(ctx context.Context, addr string) (net.Conn, error) {
-	login := n.LoginAtApache()
-	if login == nil {
-		return n.Dial(ctx, addr)
+// dialOnce makes one attempt of Dial, with one reading of the password. login is nil if the node does not log in.
+func (l *Listener) dialOnce(ctx context.Context, addr string, login *sasl.Login) (net.Conn, error) {
+	conn, err := connectWith(ctx, addr, l.TLS, l.resolver.dial)
+
+	// A controller that has no TLS yet hangs up during the handshake. While the cluster turns on TLS, it gets plain
+	// text, and no login, so that the password is never sent in the clear (decision 24). Each new connection tries TLS
+	// first, because the other node may have restarted with it.
+	if l.acceptsPlaintext && wire.HungUp(err) {
+		return connectWith(ctx, addr, nil, l.resolver.dial)
 	}
-	conn, err := Connect(ctx, addr, n.TLS)
+	if err != nil || !l.Authenticates() {
+		return conn, err
+	}
+
+	if login != nil {
+		err = l.logInAtController(ctx, conn, addr, *login)
+	} else {
+		err = l.verifyServer(conn, addr)
+	}
 	if err != nil {
-		return nil, err
-	}
-	if err := wire.LogIn(ctx, conn, peers.ClientID, login.kafkas()); err != nil {
 		conn.Close()
-		return nil, err
+		return nil, DialError(conn, err)
 	}
 	return conn, nil
 }
+
+// logInAtController logs in with PLAIN on a new connection, and records the user that the other end names as its own.
+//
+// It does not check the principal of that server. The host name in its certificate is enough, since no process but a
+// controller both answers at this address and knows the password.
+func (l *Listener) logInAtController(ctx context.Context, conn net.Conn, addr string, login sasl.Login) error {
+	serverUser, err := wire.LogInAtController(ctx, conn, peers.ClientID, login)
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		return rejectedLoginError{err}
+	}
+	if err != nil {
+		return err
+	}
+
+	if serverUser != "" { // Older releases do not name their user.
+		l.voters.record(addr, credential{principal: "User:" + serverUser})
+	}
+	return nil
+}
+
+// verifyServer checks that the certificate at the other end of a new connection can be a controller's, and records it.
+func (l *Listener) verifyServer(conn net.Conn, addr string) error {
+	tlsConn, ok := conn.(*ssl.Conn)
+	if !ok {
+		return l.notControllerError("")
+	}
+	if err := l.checkServerCertificate(tlsConn); err != nil {
+		return err
+	}
+
+	leaf := tlsConn.ConnectionState().PeerCertificates[0]
+	l.voters.record(addr, certificateCredential(leaf))
+	return nil
+}
+
+// checkServerCertificate returns an error if the server of a connection cannot be a controller. An eligible
+// certificate needs no further proof, because it has just answered at the address that this node has dialed.
+func (l *Listener) checkServerCertificate(conn *ssl.Conn) error {
+	principal, err := conn.Principal()
+	if err != nil {
+		return err
+	}
+	if l.isControllerCertificate(principal) || l.certificateIsEligible(principal) {
+		return nil
+	}
+	return l.notControllerError(principal)
+}
+
+// rejectedLoginError is another controller's refusal of this node's password. Another attempt cannot mend it.
+type rejectedLoginError struct{ error }
+
+func (e rejectedLoginError) Unwrap() error { return e.error }
+
+// Is makes the error an os.ErrInvalid, by which raftlog recognizes that a retry cannot succeed.
+func (rejectedLoginError) Is(target error) bool { return target == os.ErrInvalid }
+
+// LoginRejected is a marker. It tells a joining node that only this peer has refused it, and not the quorum.
+func (rejectedLoginError) LoginRejected() {}

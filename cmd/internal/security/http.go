@@ -1,5 +1,8 @@
 package security
 
+// This file authenticates HTTP requests. HTTP shares the port of a listener with Kafka's protocol, and accepts the same
+// users. But HTTP clients do not speak SASL, so on such a listener each request carries a password or a bearer token.
+
 import (
 	"context"
 	"errors"
@@ -11,55 +14,63 @@ import (
 	"yakt/wire/sasl"
 )
 
-// HTTPSender returns the sender of the requests on an HTTP connection, by the rules of its
-// listener.
-func (n *Node) HTTPSender(nc net.Conn) httpapi.Sender {
-	name := wire.PeerOf(nc).Listener
+// HTTPSender returns the sender of the requests on an HTTP connection, by the rules of the listener that has
+// accepted it.
+func (n *Node) HTTPSender(conn net.Conn) httpapi.Sender {
+	name := wire.PeerOf(conn).Listener
 	for _, l := range n.Others {
 		if l.ListenerName == name {
-			return l.httpSender(nc)
+			return l.httpSender(conn)
 		}
 	}
-	return n.httpSender(nc)
+	return n.Listener.httpSender(conn)
 }
 
-// httpSender returns the sender of the requests on an HTTP connection. With SASL, each request has
-// its own credentials. Only controllers log in before the first one.
-func (l *Listener) httpSender(nc net.Conn) httpapi.Sender {
-	peer := wire.PeerOf(nc)
+// httpSender returns the principal of a connection if it has one, and otherwise the functions that check the
+// credentials in each request. Only a listener with SASL has connections without a principal. There, only controllers
+// authenticate before the first request.
+func (l *Listener) httpSender(conn net.Conn) httpapi.Sender {
+	peer := wire.PeerOf(conn)
 	if principal := peer.Principal(); principal != "" {
 		return httpapi.Sender{Principal: principal, Controller: peer.Controller}
 	}
-	logins, host := &httpapi.Logins{Cleartext: peer.Cleartext()}, wire.NetworkOf(nc.RemoteAddr())
-	isBearer := func(mechanism string) bool { return mechanism == sasl.OAuthBearer }
+
+	logins := &httpapi.Logins{Cleartext: peer.Cleartext()}
+	host := wire.NetworkOf(conn.RemoteAddr())
 	mechanisms := l.SASL.Mechanisms()
-	if slices.ContainsFunc(mechanisms, isBearer) {
+
+	if slices.Contains(mechanisms, sasl.OAuthBearer) {
 		logins.Token = func(ctx context.Context, token string) (string, error) {
-			return l.logIn(ctx, host, func() (sasl.Identity, error) { return l.SASL.BearerToken(ctx, token) })
+			check := func() (sasl.Identity, error) { return l.SASL.BearerToken(ctx, token) }
+			return l.checkHTTPLogin(ctx, host, check)
 		}
 	}
-	if len(slices.DeleteFunc(mechanisms, isBearer)) > 0 {
+
+	usesPassword := func(mechanism string) bool { return mechanism != sasl.OAuthBearer }
+	if slices.ContainsFunc(mechanisms, usesPassword) {
 		logins.Password = func(ctx context.Context, name, password string) (string, error) {
-			return l.logIn(ctx, host, func() (sasl.Identity, error) {
-				return l.SASL.Password(ctx, host, name, password)
-			})
+			check := func() (sasl.Identity, error) { return l.SASL.Password(ctx, host, name, password) }
+			return l.checkHTTPLogin(ctx, host, check)
 		}
 	}
 	return httpapi.Sender{Logins: logins}
 }
 
-// logIn checks credentials, and returns the principal. Failures of a host delay its next logins.
-func (l *Listener) logIn(ctx context.Context, host string, check func() (sasl.Identity, error)) (string, error) {
+// checkHTTPLogin runs the check of some credentials, and returns their principal. Each failure delays the next logins
+// from the same host, which slows down the guessing of passwords.
+func (l *Listener) checkHTTPLogin(ctx context.Context, host string, check func() (sasl.Identity, error)) (string, error) {
 	if err := l.SASL.Delay(ctx, host); err != nil {
 		return "", err
 	}
-	id, err := check()
+
+	identity, err := check()
 	switch {
 	case errors.Is(err, sasl.ErrUnconfirmed):
+		// This node's users may be outdated. The attempt counts as a guess, but the client is not told that it is wrong.
 		l.SASL.Failed(host)
 	case errors.Is(err, sasl.ErrRefused):
 		l.SASL.Failed(host)
 		err = httpapi.WrongCredentials{Err: err}
 	}
-	return id.Principal, err
+	return identity.Principal, err
 }

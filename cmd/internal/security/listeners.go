@@ -1,246 +1,319 @@
 // Package security loads TLS and SASL for the listeners of a node. It decides who counts as a
-// controller, connects to other controllers, and authenticates HTTP requests.
+// controller, connects to other controllers, and authenticates HTTP requests. docs/security.md is the operator's view.
+//
+//	listeners.go     loads TLS and SASL of each listener
+//	readings.go      secrets outside ASCII, which can be read in two ways
+//	certificates.go  reports expired certificates and refused stores
+//	risks.go         warns of settings that leave a node open
+//	users.go         looks up SCRAM users and delegation tokens in the metadata
+//	http.go          authenticates HTTP requests
+//	controllers.go   decides whether the other end of a connection is a controller
+//	voters.go        recognizes controllers that have a credential each, by who answers at their addresses
+//	connect.go       opens connections, to anybody and to other controllers
+//	resolver.go      keeps controllers reachable while DNS fails
+//	apache.go        recognizes Apache's controllers, and logs in at them
+//	rehearse.go      tries a connection before a migration, and names the setting at fault
 package security
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
-// Node is the security of one node. Its methods for controllers are those of its first listener.
-type Node struct {
-	*Listener
-	Others []*Listener
-	Users  *Users
+const (
+	// jaasKey is the property with the login module of a SASL mechanism, which has its users and passwords.
+	jaasKey = "sasl.jaas.config"
+	// controllerMechanismKey is the property with the SASL mechanism by which controllers log in at each other.
+	controllerMechanismKey = "sasl.mechanism.controller.protocol"
+)
 
-	settings      config.Settings
-	moreAddresses func() []string // see AddAddresses
+// Node is the security of one node.
+type Node struct {
+	// Listener is the first of controller.listener.names. Controllers talk to each other only there, so its methods
+	// for controllers are those of the node.
+	*Listener
+	// Others are the further listeners. They serve brokers and clients only.
+	Others []*Listener
+	// Users has the SCRAM users and the delegation tokens, for all listeners.
+	Users *Users
+
+	settings config.Settings
+	// moreAddresses returns addresses of controllers that the settings lack. It is nil unless AddAddresses was called.
+	moreAddresses func() []string
 }
 
 // Listener secures the connections of one listener.
 type Listener struct {
 	config.Listener
-	TLS  *ssl.TLS     // nil: plain text
-	SASL *sasl.Server // nil: clients need not authenticate
+	// TLS encrypts the connections. It is nil for plain text.
+	TLS *ssl.TLS
+	// SASL checks the logins of clients. It is nil if they need not log in.
+	SASL *sasl.Server
 
-	// Only the first listener has these.
-	login           *Login // at other controllers; nil: the certificate is enough
+	// The remaining fields are about other controllers, so they are set only in a node's first listener.
+
+	// login is the PLAIN user with which this node logs in at other controllers. It is nil if controllers recognize
+	// each other by certificate, or not at all.
+	login *Login
+	// acceptsOwnLogin says that the user and password of login are among those that this listener accepts.
 	acceptsOwnLogin bool
-	resolver        resolver
-	controllers     []string // principals of other controllers
-	voters          *voters  // recognizes controllers with credentials of their own
-	plaintext       bool     // accepted beside TLS, and used if another controller has no TLS yet
+	// resolver dials other controllers by host name.
+	resolver resolver
+	// listedPrincipals is yakt.controller.principals. If it has any entry, no controller is recognized by its address.
+	listedPrincipals []string
+	// voters recognizes controllers that have credentials of their own.
+	voters *voterCredentials
+	// acceptsPlaintext is yakt.accept.plaintext, for the time in which a cluster turns on TLS. The listener then
+	// accepts plain text beside TLS, and uses it for a controller that has no TLS yet.
+	acceptsPlaintext bool
 }
 
-// Load reads the stores and login modules of all listeners.
-func Load(s config.Settings) (_ *Node, err error) {
-	defer func() { err = s.Mask(err) }()
+// Load reads the stores and login modules of all listeners. Its error has no secret from a config provider.
+func Load(s config.Settings) (*Node, error) {
+	n := newNode(s)
+	if err := n.loadListeners(); err != nil {
+		return nil, s.Mask(err)
+	}
+	if err := n.checkControllerSettings(); err != nil {
+		return nil, s.Mask(err)
+	}
+	return n, nil
+}
+
+// newNode returns a node whose listeners have neither TLS nor SASL yet.
+func newNode(s config.Settings) *Node {
 	n := &Node{
-		Listener: &Listener{Listener: s.Listener, controllers: s.ControllerPrincipals, plaintext: s.AcceptPlaintext},
-		Users:    &Users{tokenKey: s.TokenKey, otherKey: s.OtherTokenKey},
+		Listener: &Listener{
+			Listener:         s.Listener,
+			resolver:         resolver{lookupIP: net.DefaultResolver.LookupNetIP},
+			listedPrincipals: s.ControllerPrincipals,
+			acceptsPlaintext: s.AcceptPlaintext,
+		},
+		Users:    &Users{tokenKey: s.TokenKey, utf8TokenKey: s.OtherTokenKey},
 		settings: s,
 	}
-	n.resolver.lookupIP = net.DefaultResolver.LookupNetIP
-	n.voters = &voters{authorizer: s.Authorizer, addresses: n.controllerAddresses, answered: map[string]credential{}}
+	n.voters = &voterCredentials{
+		authorizer: s.Authorizer,
+		addresses:  n.controllerAddresses,
+		byAddress:  map[string]credential{},
+	}
+
 	for _, l := range s.OtherListeners {
 		n.Others = append(n.Others, &Listener{Listener: l})
 	}
-	for _, l := range n.All() {
-		if err := n.secure(l); err != nil {
-			return nil, fmt.Errorf("the listener %s uses %s: %w", l.ListenerName, l.Protocol, err)
-		}
-	}
+	return n
+}
+
+// checkControllerSettings refuses settings for the connections between controllers that would have no effect, or
+// with which no quorum could form.
+func (n *Node) checkControllerSettings() error {
+	s := &n.settings
+	hasOtherControllers := len(s.Peers)+len(s.Voters) > 1
+
 	switch {
-	case n.plaintext && n.TLS == nil:
-		return nil, fmt.Errorf("%s has no effect on the listener %s; map it to SSL or SASL_SSL, or remove the key",
+	case n.acceptsPlaintext && n.TLS == nil:
+		return fmt.Errorf("%s has no effect on the listener %s; map it to SSL or SASL_SSL, or remove the key",
 			config.PlaintextKey, s.ListenerName)
-	case len(n.controllers) > 0 && !n.Authenticates():
-		return nil, fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
+	case len(n.listedPrincipals) > 0 && !n.Authenticates():
+		return fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
 			config.ControllersKey)
-	case len(s.Peers)+len(s.Voters) > 1 && !n.recognizesControllers():
-		return nil, errUnrecognizable
+	case hasOtherControllers && !n.canAdmitControllers():
+		return errUnrecognizable
 	}
-	return n, nil
+	return nil
 }
 
 // All returns the listeners, beginning with the first one.
 func (n *Node) All() []*Listener { return append([]*Listener{n.Listener}, n.Others...) }
 
-// Authenticates reports whether connections have a principal.
-func (l *Listener) Authenticates() bool {
-	return l.SASL != nil || l.TLS != nil && l.TLS.Authenticates()
-}
+// Authenticates reports whether connections have a principal, by SASL or by a client certificate.
+func (l *Listener) Authenticates() bool { return l.SASL != nil || l.checksCertificates() }
 
-// secure loads TLS and SASL of a listener.
-func (n *Node) secure(l *Listener) error {
-	inUTF8 := n.settings
-	inUTF8.Properties = n.settings.Values.InUTF8()
-	keys, other := n.settings.OfListener(l.ListenerName), inUTF8.OfListener(l.ListenerName)
-	if l.Uses("SASL") {
-		if err := n.loadSASL(l, keys, other); err != nil {
-			return err
+// checksCertificates reports whether the listener recognizes clients by their certificates.
+func (l *Listener) checksCertificates() bool { return l.TLS != nil && l.TLS.Authenticates() }
+
+// loadListeners sets up SASL and TLS of each listener.
+func (n *Node) loadListeners() error {
+	for _, l := range n.All() {
+		if err := n.loadListener(l); err != nil {
+			return fmt.Errorf("the listener %s uses %s: %w", l.ListenerName, l.Protocol, err)
 		}
-	}
-	if l.Uses("SSL") {
-		return n.loadTLS(l, keys, other)
 	}
 	return nil
 }
 
-// loadTLS reads the stores. With SASL, clients need no certificate, as in Kafka, unless a key for
-// this listener demands it.
-func (n *Node) loadTLS(l *Listener, keys, other map[string]string) (err error) {
+// loadListener sets up SASL and TLS of one listener, as far as its protocol uses them.
+//
+// Here and below, properties are those for this listener, without its prefix. inUTF8 is a copy of them in which the
+// secrets have their second reading; see readings.go.
+func (n *Node) loadListener(l *Listener) error {
+	settingsInUTF8 := n.settings
+	settingsInUTF8.Properties = n.settings.Values.InUTF8()
+	properties := n.settings.OfListener(l.ListenerName)
+	inUTF8 := settingsInUTF8.OfListener(l.ListenerName)
+
+	// SASL comes first, because TLS depends on it, and because loadTLS deletes the keys of SASL.
+	if l.Uses("SASL") {
+		if err := n.loadSASL(l, properties, inUTF8); err != nil {
+			return err
+		}
+	}
+	if l.Uses("SSL") {
+		return n.loadTLS(l, properties, inUTF8)
+	}
+	return nil
+}
+
+// loadTLS reads the key store and the trust store of a listener. It deletes all other keys from properties.
+func (n *Node) loadTLS(l *Listener, properties, inUTF8 map[string]string) (err error) {
+	// As in Kafka, clients of a listener with SASL need no certificate, unless ssl.client.auth has the listener's prefix.
 	side := ssl.Server
-	_, demanded := n.settings.Properties[config.PrefixOf(l.ListenerName)+"ssl.client.auth"]
-	if l.SASL != nil && !demanded {
+	_, hasOwnClientAuth := n.settings.Properties[config.PrefixOf(l.ListenerName)+"ssl.client.auth"]
+	if l.SASL != nil && !hasOwnClientAuth {
 		side = ssl.SASLServer
 	}
-	maps.DeleteFunc(keys, func(key, _ string) bool { // package config has judged the others
+
+	// Package config has checked the keys that package ssl does not know.
+	maps.DeleteFunc(properties, func(key, _ string) bool {
 		_, err := ssl.Check(key)
 		return err != nil
 	})
-	l.TLS, err = NewTLS(keys, other, side)
-	if err == nil && l == n.Listener {
+
+	l.TLS, err = NewTLS(properties, inUTF8, side)
+	if err != nil {
+		return err
+	}
+
+	// With this, a reload refuses stores that would cut the node off from the other voters.
+	if l == n.Listener {
 		l.TLS.HasPeers = n.Users.hasPeers
 	}
-	return err
+	return nil
 }
 
-// loadSASL reads the mechanisms of a listener. Those of the first one include the login at other
-// controllers.
-func (n *Node) loadSASL(l *Listener, keys, other map[string]string) (err error) {
+// loadSASL sets up the SASL mechanisms of a listener. For the first listener, that includes the node's own login at
+// other controllers.
+func (n *Node) loadSASL(l *Listener, properties, inUTF8 map[string]string) (err error) {
 	server := sasl.Config{
-		Mechanisms:  config.SplitList(keys["sasl.enabled.mechanisms"]),
+		Mechanisms:  config.SplitList(properties["sasl.enabled.mechanisms"]),
 		Credentials: n.Users,
-		Secret:      n.Users.secret,
+		Secret:      n.Users.saltSecret,
 		MaxSessions: map[string]time.Duration{},
 	}
 	if len(server.Mechanisms) == 0 {
 		return errors.New("sasl.enabled.mechanisms is missing; set it, for example to SCRAM-SHA-512")
 	}
+
 	for _, mechanism := range server.Mechanisms {
-		own := ofMechanism(mechanism, keys)
-		jaas := own["sasl.jaas.config"]
-		otherJAAS := cmp.Or(ofMechanism(mechanism, other)["sasl.jaas.config"], jaas)
+		own := mechanismProperties(mechanism, properties)
+		jaas := own[jaasKey]
+		utf8JAAS := cmp.Or(mechanismProperties(mechanism, inUTF8)[jaasKey], jaas)
+
+		// SCRAM needs no case, because its users are in the metadata.
 		switch mechanism {
 		case sasl.Plain:
-			err = n.loadPlain(l, jaas, otherJAAS, &server)
+			err = n.loadPlain(l, jaas, utf8JAAS, &server)
 		case sasl.OAuthBearer:
-			if server.Bearer, err = sasl.NewBearer(own, otherJAAS); err != nil { // it may name a trust store
-				server.Bearer, err = sasl.NewBearer(own, jaas)
-			}
+			server.Bearer, err = newBearer(own, jaas, utf8JAAS)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", mechanism, err)
 		}
+
 		if value := own[config.MaxSessionKey]; value != "" {
-			ms, err := config.ParseNumber(value, 0, math.MaxInt64/int64(time.Millisecond))
+			server.MaxSessions[mechanism], err = parseMaxSession(value)
 			if err != nil {
-				return fmt.Errorf("%s: %w", config.MaxSessionKey, err)
+				return err
 			}
-			server.MaxSessions[mechanism] = time.Duration(ms) * time.Millisecond
 		}
 	}
+
 	l.SASL, err = sasl.New(server)
 	return err
 }
 
-// ofMechanism returns the keys for a mechanism, without its prefix. Those with the prefix win.
-func ofMechanism(mechanism string, keys map[string]string) map[string]string {
+// mechanismProperties returns the properties that apply to one SASL mechanism, without its prefix. A key with the
+// prefix, such as plain.sasl.jaas.config, wins over the same key without it.
+func mechanismProperties(mechanism string, properties map[string]string) map[string]string {
+	prefix := strings.ToLower(mechanism) + "."
 	own := map[string]string{}
-	for key, value := range keys {
-		if of, rest := sasl.SplitMechanism(key); of == mechanism {
+	for key, value := range properties {
+		keyMechanism, rest := sasl.SplitMechanism(key)
+		_, overridden := properties[prefix+key]
+
+		switch {
+		case keyMechanism == mechanism:
 			own[rest] = value
-		} else if _, ok := keys[strings.ToLower(mechanism)+"."+key]; !ok && of == "" {
+		case keyMechanism == "" && !overridden:
 			own[key] = value
 		}
 	}
 	return own
 }
 
-// loadPlain reads the users of PLAIN. Controllers log in with it if they use it among each other.
-func (n *Node) loadPlain(l *Listener, jaas, otherJAAS string, server *sasl.Config) (err error) {
-	if server.Passwords, err = sasl.Users(jaas); err != nil {
-		return err
+// parseMaxSession parses the longest time for which a login is valid, in milliseconds.
+func parseMaxSession(value string) (time.Duration, error) {
+	const maxMillis = math.MaxInt64 / int64(time.Millisecond) // More would overflow a time.Duration.
+	millis, err := config.ParseNumber(value, 0, maxMillis)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", config.MaxSessionKey, err)
 	}
-	server.OtherPasswords, _ = sasl.Users(otherJAAS) // a mistake there leaves Kafka's reading alone
-	if l != n.Listener || n.settings.Properties["sasl.mechanism.controller.protocol"] != sasl.Plain {
-		return nil
+	return time.Duration(millis) * time.Millisecond, nil
+}
+
+// newBearer sets up OAUTHBEARER. Its login module may name a trust store, which may open with only one of the two
+// readings. So it tries UTF-8 first, and then Kafka's reading.
+func newBearer(properties map[string]string, jaas, utf8JAAS string) (*sasl.Bearer, error) {
+	if bearer, err := sasl.NewBearer(properties, utf8JAAS); err == nil {
+		return bearer, nil
 	}
-	login, err := sasl.ParseLogin(sasl.Plain, jaas)
+	return sasl.NewBearer(properties, jaas)
+}
+
+// loadPlain puts the users of PLAIN into server. If controllers use PLAIN among each other, and this is their
+// listener, it also takes the node's own login from the same login module.
+func (n *Node) loadPlain(l *Listener, jaas, utf8JAAS string, server *sasl.Config) (err error) {
+	server.Passwords, err = sasl.Users(jaas)
 	if err != nil {
 		return err
 	}
-	n.login = NewLogin(login)
-	if other, err := sasl.ParseLogin(sasl.Plain, otherJAAS); err == nil && otherJAAS != jaas {
-		n.login = NewLogin(other, login) // each YAKt with the same file accepts the first one
+	server.OtherPasswords, _ = sasl.Users(utf8JAAS) // If the second reading is invalid, Kafka's still works.
+
+	controllersUsePlain := n.settings.Properties[controllerMechanismKey] == sasl.Plain
+	if l != n.Listener || !controllersUsePlain {
+		return nil
 	}
-	n.acceptsOwnLogin = slices.ContainsFunc(n.login.readings, func(own sasl.Login) bool {
-		_, message, _ := own.Start() // PLAIN sends the user and the password
-		return slices.ContainsFunc([]map[string]string{server.Passwords, server.OtherPasswords}, func(of map[string]string) bool {
-			return string(message) == "\x00"+own.User()+"\x00"+of[own.User()]
-		})
-	})
+
+	n.login, err = newControllerLogin(jaas, utf8JAAS)
+	if err != nil {
+		return err
+	}
+	n.acceptsOwnLogin = n.login.isListedIn(server.Passwords) || n.login.isListedIn(server.OtherPasswords)
 	return nil
 }
 
-// Expiries returns when the first certificate in the chain of each listener with TLS expires, by listener name.
-func (n *Node) Expiries() map[string]time.Time {
-	all := map[string]time.Time{}
-	for _, l := range n.All() {
-		if l.TLS != nil {
-			all[l.ListenerName] = l.TLS.Expiry()
-		}
+// newControllerLogin returns the username and password of a PLAIN login module, in each of their readings. Kafka's
+// reading is the last one.
+func newControllerLogin(jaas, utf8JAAS string) (*Login, error) {
+	kafkaReading, err := sasl.ParseLogin(sasl.Plain, jaas)
+	if err != nil {
+		return nil, err
 	}
-	return all
-}
 
-// CheckCertificates returns an error if a certificate in use has expired.
-func (n *Node) CheckCertificates() error {
-	for _, l := range n.All() {
-		if l.TLS != nil && time.Now().After(l.TLS.Expiry()) {
-			return fmt.Errorf("a certificate in the chain of the listener %s expired at %s; replace its key store",
-				l.ListenerName, l.TLS.Expiry().Format(time.RFC3339))
-		}
+	// UTF-8 is tried first, because each YAKt with the same file accepts it.
+	utf8Reading, err := sasl.ParseLogin(sasl.Plain, utf8JAAS)
+	if err == nil && utf8JAAS != jaas {
+		return NewLogin(utf8Reading, kafkaReading), nil
 	}
-	return nil
-}
-
-// WatchCertificates loads changed files and logs an expiry, until ctx ends. A quiet node has no handshakes for
-// days, and would otherwise see the steps of a CA rotation as one change.
-func (n *Node) WatchCertificates(ctx context.Context, logger *slog.Logger) {
-	for expired := false; len(n.Expiries()) > 0; {
-		err := n.CheckCertificates()
-		if err != nil && !expired {
-			logger.Error("certificate expired; new connections fail", "err", err)
-		}
-		expired = err != nil
-		if !peers.Pause(ctx, time.Second) {
-			return
-		}
-	}
-}
-
-// RefusedFiles returns why a listener does not use its changed stores, or nothing.
-func (n *Node) RefusedFiles() string {
-	for _, l := range n.All() {
-		if l.TLS != nil && l.TLS.Refusal() != "" {
-			return fmt.Sprintf("listener %s: %s", l.ListenerName, l.TLS.Refusal())
-		}
-	}
-	return ""
+	return NewLogin(kafkaReading), nil
 }

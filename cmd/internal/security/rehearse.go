@@ -1,5 +1,8 @@
 package security
 
+// This file tries the connections between controllers before a migration, while Apache's controllers still run. A
+// mistake in TLS or SASL then shows while it does no harm, together with the line of the properties that mends it.
+
 import (
 	"context"
 	"crypto/tls"
@@ -14,112 +17,123 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/peers"
-	"yakt/controller/image"
 	"yakt/wire"
-	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
-// Rehearse connects to a voter, which may be one of Apache's, as this node will. The error says
-// what would fail, and which line of the properties mends it.
+// Rehearse connects to a voter, which may be one of Apache's, with the TLS and the credentials that this node will use.
+// The error says what would fail, and which line of the properties mends it.
 func (l *Listener) Rehearse(ctx context.Context, addr string) error {
-	if !l.recognizesControllers() {
+	if !l.canAdmitControllers() {
 		return errUnrecognizable
 	}
+
 	conn, err := Connect(ctx, addr, l.TLS)
 	if err != nil {
 		return l.withRemedy(err)
 	}
 	defer conn.Close()
-	// With TLS 1.3, the refusal of this node's certificate arrives with the first response.
+
+	// The handshake alone is no proof: with TLS 1.3, a refusal of this node's certificate arrives with the first response.
 	if _, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest()); err != nil {
 		return l.withRemedy(err)
 	}
+
 	switch {
 	case l.login != nil:
-		if err := wire.LogIn(ctx, conn, peers.ClientID, l.login.kafkas()); err != nil {
+		if err := wire.LogIn(ctx, conn, peers.ClientID, l.login.kafkaReading()); err != nil {
 			return l.withRemedy(err)
 		}
 	case l.Authenticates():
+		// Without a login, canAdmitControllers has shown that the listener has TLS.
 		return l.rehearseCertificate(conn.(*ssl.Conn))
 	}
 	return nil
 }
 
-// rehearseCertificate checks that the certificate of a voter will count as a controller's, also
-// when that voter calls.
+// rehearseCertificate checks that the voter at the other end will count as a controller by its certificate: both when
+// this node calls it, and when it calls this node.
 func (l *Listener) rehearseCertificate(conn *ssl.Conn) error {
-	principal, _ := conn.Principal() // checkCertificate reports the error
-	if err := l.checkCertificate(conn); err != nil {
+	principal, _ := conn.Principal() // checkServerCertificate reports the error.
+	if err := l.checkServerCertificate(conn); err != nil {
 		return err
 	}
-	usages := conn.ConnectionState().PeerCertificates[0].ExtKeyUsage
-	serverOnly := len(usages) > 0 &&
-		!slices.Contains(usages, x509.ExtKeyUsageClientAuth) && !slices.Contains(usages, x509.ExtKeyUsageAny)
-	if serverOnly && l.SASL == nil && !l.ofController(principal) {
+
+	// If the voter cannot use this certificate as a client, it calls with another one. That one never answers at its
+	// address, so this node would not recognize it by the address.
+	leaf := conn.ConnectionState().PeerCertificates[0]
+	if isServerOnly(leaf) && l.SASL == nil && !l.isControllerCertificate(principal) {
 		return fmt.Errorf("the certificate of %s is only for servers, so it calls with another one; "+
 			"list the principals of both in %s=%[1]s;…", principal, config.ControllersKey)
 	}
 	return nil
 }
 
-// withRemedy adds the line that mends a failed connection.
-func (l *Listener) withRemedy(err error) error {
-	var (
-		name     x509.HostnameError
-		issuer   x509.UnknownAuthorityError
-		invalid  *tls.CertificateVerificationError
-		network  *net.OpError
-		protocol = "correct " + l.ListenerName + ":" + string(l.Protocol) + " in listener.security.protocol.map"
-		remedy   string
-	)
-	for inner := err; errors.As(inner, &network); inner = network.Err {
-		if network.Op != "dial" {
-			break
-		}
+// isServerOnly reports whether the extended key usage of a certificate forbids its use by a client.
+func isServerOnly(certificate *x509.Certificate) bool {
+	usages := certificate.ExtKeyUsage
+	if len(usages) == 0 {
+		return false
 	}
-	switch {
-	case errors.As(err, &name):
-		remedy = "add " + name.Host + " to its certificate, " +
+	return !slices.Contains(usages, x509.ExtKeyUsageClientAuth) && !slices.Contains(usages, x509.ExtKeyUsageAny)
+}
+
+// withRemedy adds to the error of a connection what the operator has to change.
+func (l *Listener) withRemedy(err error) error { return fmt.Errorf("%w; %s", err, l.remedyFor(err)) }
+
+// remedyFor returns the change that probably mends a failed connection. In its text, "it" is the other voter.
+func (l *Listener) remedyFor(err error) string {
+	// This node has refused the voter's certificate. The last of these errors wraps the other two.
+	if wrongHost, ok := errors.AsType[x509.HostnameError](err); ok {
+		return "add " + wrongHost.Host + " to its certificate, " +
 			"or set ssl.endpoint.identification.algorithm= without a value"
-	case errors.As(err, &issuer):
-		remedy = "add its CA to the store in ssl.truststore.location"
-	case errors.As(err, &invalid):
-		remedy = "replace the certificate in its ssl.keystore.location"
-	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		remedy = fmt.Sprintf(`add user_%s="PASSWORD" to its %splain.sasl.jaas.config`,
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return "add its CA to the store in ssl.truststore.location"
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return "replace the certificate in its ssl.keystore.location"
+	}
+
+	// The voter has refused this node's login.
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		return fmt.Sprintf(`add user_%s="PASSWORD" to its %splain.sasl.jaas.config`,
 			l.login.User(), config.PrefixOf(l.ListenerName))
-	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		remedy = "add PLAIN to its sasl.enabled.mechanisms"
-	case network != nil && network.Op == "remote error":
-		remedy = "it refuses this node; compare ssl.keystore.location, ssl.enabled.protocols and " +
+	}
+	if errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		return "add PLAIN to its sasl.enabled.mechanisms"
+	}
+
+	// The voter has refused the handshake. That is how crypto/tls names an alert from the other end.
+	operation := failedOperation(err)
+	if operation == "remote error" {
+		return "it refuses this node; compare ssl.keystore.location, ssl.enabled.protocols and " +
 			"ssl.cipher.suites with its trust store and its settings"
-	case network != nil && network.Op == "dial" && !wire.HungUp(err), errors.Is(err, context.DeadlineExceeded):
-		remedy = "start it, or run the check on the machine of a controller"
-	default:
-		remedy = protocol
 	}
-	return fmt.Errorf("%w; %s", err, remedy)
+
+	unreachable := operation == "dial" && !wire.HungUp(err)
+	if unreachable || errors.Is(err, context.DeadlineExceeded) {
+		return "start it, or run the check on the machine of a controller"
+	}
+
+	// The voter runs, but does not understand this node, as when only one of the two uses TLS.
+	return "correct " + l.ListenerName + ":" + string(l.Protocol) + " in listener.security.protocol.map"
 }
 
-// LoginAtApache returns the credentials with which Apache's controller would authenticate at the
-// others, or nil if it needs none or the settings lack them.
-func (n *Node) LoginAtApache() *Login {
-	if n.login != nil {
-		return NewLogin(n.login.kafkas())
+// failedOperation returns the network operation that has caused an error, such as "dial" or "read", or "" if there is
+// none. DialError labels any failure of a handshake as "dial", so this looks below that label for another operation.
+func failedOperation(err error) string {
+	operation := ""
+	for {
+		opErr, ok := errors.AsType[*net.OpError](err)
+		if !ok {
+			return operation
+		}
+
+		operation = opErr.Op
+		if operation != "dial" {
+			return operation
+		}
+		err = opErr.Err
 	}
-	mechanism := n.settings.Properties["sasl.mechanism.controller.protocol"]
-	keys := ofMechanism(mechanism, n.settings.OfListener(n.ListenerName))
-	keys["sasl.mechanism"] = mechanism
-	login, err := sasl.NewLogin(keys)
-	if n.SASL == nil || err != nil { // the refusal of the other controller then names the cause
-		return nil
-	}
-	return NewLogin(login)
 }
-
-// AddAddresses names further controllers than the settings do. Call it before a port is served.
-func (n *Node) AddAddresses(more func() []string) { n.moreAddresses = more }
-
-// SetFallbackImage sets the image with the users for the time before the controller has one.
-func (u *Users) SetFallbackImage(img *image.Image) { u.fallback.Store(img) }

@@ -1,5 +1,8 @@
 package security
 
+// This file dials other controllers by host name, and keeps the quorum working while DNS is slow or down. The name
+// server may have been lost together with the leader, and the election must not wait for it.
+
 import (
 	"context"
 	"net"
@@ -10,109 +13,164 @@ import (
 )
 
 const (
-	// lookupPatience is how long a connection waits for DNS if the name has led to a controller before.
-	// An election cannot wait for a name server that was lost with the leader.
-	lookupPatience = 100 * time.Millisecond
-	lookupTimeout  = 3 * time.Second
-	maxNames       = 1024
+	// lookupTimeout limits one DNS lookup. A dial waits that long for a host to which it has never connected.
+	lookupTimeout = 3 * time.Second
+	// knownHostLookupWait is how long a dial waits for DNS if it has an address that has worked before.
+	knownHostLookupWait = 100 * time.Millisecond
+	// maxHosts limits the remembered hosts, because callers can make this node dial any address.
+	maxHosts = 1024
 )
 
-// resolver dials other controllers by name, and keeps the last IP address that has worked while DNS fails.
-// It stores nothing, so a copy of a data directory never knows the IP addresses of its original.
+// resolver asks DNS at each dial, and falls back on the last IP address that has worked while DNS fails. It keeps
+// that in memory only, so a copy of a data directory never knows the IP addresses of its original. Any goroutine may
+// use it.
 type resolver struct {
+	// lookupIP asks DNS, as net.Resolver.LookupNetIP does.
 	lookupIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	mu sync.Mutex
-	of map[string]*name // by host
+	// hosts has what is known about each host name. It is nil before the first use. mu guards it and its values.
+	hosts map[string]*hostState
 }
 
-// name is what DNS and connections have shown about a host.
-type name struct {
-	worked   netip.Addr   // at the last connection
-	resolved []netip.Addr // by the last lookup; nil: it has failed
-	err      error        // of that lookup
-	pending  *lookup      // nil: none
+// hostState is what DNS and connections have shown about one host name.
+type hostState struct {
+	// lastWorking is the IP address of the last successful connection. It is invalid if there has been none.
+	lastWorking netip.Addr
+	// resolved is the result of the last finished lookup. It is nil if that has failed, or if there has been none.
+	resolved []netip.Addr
+	// lookupErr is the error of the last finished lookup.
+	lookupErr error
+	// pending is the lookup that is running, or nil.
+	pending *lookup
 }
 
+// lookup is one DNS lookup, which all dials to its host share.
 type lookup struct {
 	began time.Time
-	done  chan struct{}
+	// done is closed once the result is in the hostState.
+	done chan struct{}
 }
 
-func (n *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
-	dialer := new(net.Dialer)
+// dial opens a TCP connection to HOST:PORT, and remembers the IP address that has worked.
+func (r *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "" {
-		return dialer.DialContext(ctx, "tcp", addr)
+	if err != nil || !isHostName(host) {
+		return dialTCP(ctx, addr)
 	}
-	known := n.resolve(ctx, host)
-	var conn net.Conn
-	at := func(ip netip.Addr) (net.Conn, error) {
-		return dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip.String(), port))
+
+	state := r.resolve(ctx, host)
+	target := addr // Go then resolves the name itself, and shares the time between its addresses.
+	if ip, ok := state.chooseIP(); ok {
+		target = net.JoinHostPort(ip.String(), port)
+	} else if state.lookupErr != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: state.lookupErr}
 	}
-	switch {
-	case len(known.resolved) == 1:
-		conn, err = at(known.resolved[0])
-	case known.worked.IsValid() && known.resolved == nil,
-		known.pending != nil && slices.Contains(known.resolved, known.worked):
-		conn, err = at(known.worked)
-	case known.err != nil:
-		err = &net.OpError{Op: "dial", Net: "tcp", Err: known.err}
-	default: // Go shares the time between several addresses
-		conn, err = dialer.DialContext(ctx, "tcp", addr)
+
+	conn, err := dialTCP(ctx, target)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		n.change(host, func(h *name) { h.worked = conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() })
-	}
-	return conn, err
+
+	remoteIP := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	r.update(host, func(s *hostState) { s.lastWorking = remoteIP })
+	return conn, nil
 }
 
-// resolve looks a host up, and returns what is known then. Concurrent calls share a lookup.
-func (n *resolver) resolve(ctx context.Context, host string) name {
-	known := n.change(host, func(h *name) {
-		if h.pending == nil {
-			h.pending = &lookup{time.Now(), make(chan struct{})}
-			go n.ask(host, h.pending)
+// isHostName reports whether a host needs DNS: it is neither empty nor an IP address.
+func isHostName(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err != nil && host != ""
+}
+
+// chooseIP returns the one IP address to dial. It returns false if none is known, or if there is no reason to prefer
+// one of several.
+func (s hostState) chooseIP() (netip.Addr, bool) {
+	// An answer of DNS wins over the past: if the host has moved, another machine may have its old address.
+	if len(s.resolved) == 1 {
+		return s.resolved[0], true
+	}
+
+	dnsFails := s.resolved == nil
+	if dnsFails && s.lastWorking.IsValid() {
+		return s.lastWorking, true
+	}
+
+	// Dialing by name would wait for the same slow name server.
+	dnsIsSlow := s.pending != nil
+	if dnsIsSlow && slices.Contains(s.resolved, s.lastWorking) {
+		return s.lastWorking, true
+	}
+	return netip.Addr{}, false
+}
+
+// resolve starts a lookup unless one is running, waits for it for a limited time, and returns what is known then. A
+// lookup that takes longer goes on, and serves later dials.
+func (r *resolver) resolve(ctx context.Context, host string) hostState {
+	state := r.update(host, func(s *hostState) {
+		if s.pending == nil {
+			s.pending = &lookup{began: time.Now(), done: make(chan struct{})}
+			go r.runLookup(host, s.pending)
 		}
 	})
-	patience := lookupTimeout
-	if known.worked.IsValid() {
-		patience = lookupPatience
+
+	// The wait counts from the start of the lookup, so that later dials do not wait again for one that hangs.
+	wait := lookupTimeout
+	if state.lastWorking.IsValid() {
+		wait = knownHostLookupWait
 	}
+	deadline := state.pending.began.Add(wait)
+
 	select {
-	case <-known.pending.done:
-	case <-time.After(time.Until(known.pending.began.Add(patience))):
+	case <-state.pending.done:
+	case <-time.After(time.Until(deadline)):
 	case <-ctx.Done():
 	}
-	return n.change(host, func(*name) {})
+	return r.stateOf(host)
 }
 
-func (n *resolver) ask(host string, l *lookup) {
+// runLookup asks DNS for a host, stores the result, and wakes the dials that wait for it.
+func (r *resolver) runLookup(host string, l *lookup) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	all, err := n.lookupIP(ctx, "ip", host)
-	for i := range all {
-		all[i] = all[i].Unmap()
+
+	ips, err := r.lookupIP(ctx, "ip", host)
+	for i := range ips {
+		ips[i] = ips[i].Unmap() // An IPv4 address must have one form, so that it can be compared with lastWorking.
 	}
-	n.change(host, func(h *name) { h.resolved, h.err, h.pending = all, err, nil })
+
+	r.update(host, func(s *hostState) {
+		s.resolved = ips
+		s.lookupErr = err
+		s.pending = nil
+	})
 	close(l.done)
 }
 
-func (n *resolver) change(host string, f func(*name)) name {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.of[host] == nil {
-		if n.of == nil || len(n.of) >= maxNames { // callers can name any address
-			n.of = map[string]*name{}
+// update calls change on the state of a host, under the lock, and returns a copy of the result. It adds a host that is
+// new. If there is no room for that, it first forgets all others.
+func (r *resolver) update(host string, change func(*hostState)) hostState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	state := r.hosts[host]
+	if state == nil {
+		if r.hosts == nil || len(r.hosts) >= maxHosts {
+			r.hosts = map[string]*hostState{}
 		}
-		n.of[host] = new(name)
+		state = new(hostState)
+		r.hosts[host] = state
 	}
-	f(n.of[host])
-	return *n.of[host]
+
+	change(state)
+	return *state
 }
+
+// stateOf returns a copy of the state of a host. Like update, it adds a host that is new.
+func (r *resolver) stateOf(host string) hostState { return r.update(host, func(*hostState) {}) }
 
 // Unresolved returns why the last lookup of the host in an address has failed, or nil.
 func (l *Listener) Unresolved(addr string) error {
 	host, _, _ := net.SplitHostPort(addr)
-	return l.resolver.change(host, func(*name) {}).err
+	return l.resolver.stateOf(host).lookupErr
 }

@@ -1,5 +1,8 @@
 package security
 
+// This file finds the settings that are valid, but leave a node more open than its operator may think. Each start logs
+// them, and `yakt config` prints them. Risks only warn: nothing here refuses a setting or a client.
+
 import (
 	"slices"
 
@@ -7,69 +10,129 @@ import (
 	"yakt/wire/sasl"
 )
 
-// A Risk is a setting that lets unauthenticated clients in. Each start logs it.
-type Risk struct{ Warning, Advice string }
+// A Risk is a setting that lets unauthenticated clients in, or exposes credentials.
+type Risk struct {
+	// Warning says what others can do.
+	Warning string
+	// Advice says which setting prevents that.
+	Advice string
+}
+
+// riskList collects risks in the order in which they are reported.
+type riskList []Risk
+
+func (r *riskList) add(warning, advice string) {
+	*r = append(*r, Risk{Warning: warning, Advice: advice})
+}
 
 // OnLoopback reports whether the settings let only this machine reach a listener.
 func (l *Listener) OnLoopback() bool { return config.OnLoopback(l.Addr) }
 
-// Risks returns the risks of a node. local reports whether only this machine reaches a listener.
-func (n *Node) Risks(local func(*Listener) bool) (found []Risk) {
-	s := n.settings
-	authenticates := n.Authenticates()
-	switch {
-	case n.plaintext:
-		found = append(found, Risk{"plain text accepted beside TLS; any host can join the quorum",
-			"remove " + config.PlaintextKey + " once all brokers and controllers use TLS"})
-	case authenticates:
-	case n.TLS != nil:
-		found = append(found, Risk{"clients need no certificate; any of them can join the quorum",
-			"set ssl.client.auth=required and ssl.truststore.location"})
-	case !local(n.Listener):
-		found = append(found, Risk{"no authentication; any host can join the quorum",
-			"set listener.security.protocol.map=" + s.ListenerName + ":SSL and ssl.client.auth=required"})
-	}
+// Risks returns the risks of a node. isLocal reports whether only this machine can reach a listener. Some warnings do
+// not apply to such a listener.
+func (n *Node) Risks(isLocal func(*Listener) bool) []Risk {
+	var risks riskList
+	n.addOpenQuorumRisk(&risks, isLocal)
+
 	for _, l := range n.Others {
-		if !l.Authenticates() && !local(l) {
-			found = append(found, Risk{"listener " + l.ListenerName + " without authentication; any host can use it",
-				"set listener.security.protocol.map=" + l.ListenerName + ":SSL and ssl.client.auth=required"})
+		if !l.Authenticates() && !isLocal(l) {
+			risks.add("listener "+l.ListenerName+" without authentication; any host can use it",
+				"set listener.security.protocol.map="+l.ListenerName+":SSL and ssl.client.auth=required")
 		}
 	}
 	for _, l := range n.All() {
-		if l.TLS != nil {
-			for _, warning := range l.TLS.Warnings() {
-				found = append(found, Risk{warning, "correct the settings of the listener " + l.ListenerName})
-			}
-		}
-		if !l.Uses("SSL") && l.Uses("SASL") && slices.Contains(l.SASL.Mechanisms(), sasl.Plain) &&
-			s.CleartextPlain() && !local(l) {
-			found = append(found, Risk{"PLAIN without TLS; whoever reads the network learns the passwords",
-				"set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"})
-		}
-		if !l.Uses("SSL") && l.Uses("SASL") && slices.Contains(l.SASL.Mechanisms(), sasl.OAuthBearer) {
-			found = append(found, Risk{"bearer tokens without TLS; whoever reads one on the network can use it",
-				"set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"})
-		}
+		l.addTLSWarnings(&risks)
+		n.addCleartextRisks(&risks, l, isLocal)
 	}
-	if n.login != nil && n.TLS != nil && n.TLS.AcceptsAnyHost() {
-		found = append(found, Risk{"a client's certificate is enough to ask this node for the password of controllers",
-			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates"})
+
+	n.addImpostorRisks(&risks)
+	n.addAuthorizationRisks(&risks)
+	return risks
+}
+
+// addOpenQuorumRisk warns if the first listener, which controllers use, admits hosts without authentication.
+func (n *Node) addOpenQuorumRisk(risks *riskList, isLocal func(*Listener) bool) {
+	if n.acceptsPlaintext {
+		risks.add("plain text accepted beside TLS; any host can join the quorum",
+			"remove "+config.PlaintextKey+" once all brokers and controllers use TLS")
+		return
 	}
-	if authenticates && n.TLS != nil && n.TLS.AcceptsAnyHost() && n.certificateMayVote("") {
-		found = append(found, Risk{"any certificate of the CA that answers at a voter's address can vote",
-			"remove ssl.endpoint.identification.algorithm, or set " + config.ControllersKey})
+	if n.Authenticates() {
+		return
 	}
-	if authenticates && n.TLS != nil && n.ofController(nameless) {
-		found = append(found, Risk{"every certificate with an empty subject counts as a controller's",
-			"give the certificates of controllers a subject"})
+
+	switch {
+	case n.TLS != nil:
+		risks.add("clients need no certificate; any of them can join the quorum",
+			"set ssl.client.auth=required and ssl.truststore.location")
+	case !isLocal(n.Listener):
+		risks.add("no authentication; any host can join the quorum",
+			"set listener.security.protocol.map="+n.settings.ListenerName+":SSL and ssl.client.auth=required")
 	}
-	if s.Authorizer != nil && !authenticates {
-		found = append(found, Risk{"authorization without authentication; every direct caller is User:ANONYMOUS",
-			"limit ACLs for User:ANONYMOUS to the hosts of brokers and controllers"})
+}
+
+// addTLSWarnings passes on what package ssl has found in the settings of a listener.
+func (l *Listener) addTLSWarnings(risks *riskList) {
+	if l.TLS == nil {
+		return
 	}
-	if s.Authorizer == nil && len(s.TokenKey) > 0 {
-		found = append(found, Risk{"delegation tokens without authorization; any host can create them",
-			"set authorizer.class.name, or let only trusted hosts reach the port"})
+	for _, warning := range l.TLS.Warnings() {
+		risks.add(warning, "correct the settings of the listener "+l.ListenerName)
 	}
-	return found
+}
+
+// addCleartextRisks warns of the mechanisms of a SASL_PLAINTEXT listener that send the secret itself.
+func (n *Node) addCleartextRisks(risks *riskList, l *Listener, isLocal func(*Listener) bool) {
+	if l.Uses("SSL") || !l.Uses("SASL") {
+		return
+	}
+	mechanisms := l.SASL.Mechanisms()
+	advice := "set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"
+
+	acceptsRemotePlain := slices.Contains(mechanisms, sasl.Plain) && n.settings.CleartextPlain()
+	if acceptsRemotePlain && !isLocal(l) {
+		risks.add("PLAIN without TLS; whoever reads the network learns the passwords", advice)
+	}
+	if slices.Contains(mechanisms, sasl.OAuthBearer) {
+		risks.add("bearer tokens without TLS; whoever reads one on the network can use it", advice)
+	}
+}
+
+// addImpostorRisks warns of settings with which the owner of some other certificate can pass as a controller.
+func (n *Node) addImpostorRisks(risks *riskList) {
+	if n.TLS == nil {
+		return
+	}
+	skipsHostCheck := n.TLS.AcceptsAnyHost()
+	authenticates := n.Authenticates()
+
+	if n.login != nil && skipsHostCheck {
+		risks.add("a client's certificate is enough to ask this node for the password of controllers",
+			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates")
+	}
+
+	// The empty principal is no super user. If even that is eligible, each certificate is.
+	if authenticates && skipsHostCheck && n.certificateIsEligible("") {
+		risks.add("any certificate of the CA that answers at a voter's address can vote",
+			"remove ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
+	}
+
+	if authenticates && n.isControllerCertificate(emptySubject) {
+		risks.add("every certificate with an empty subject counts as a controller's",
+			"give the certificates of controllers a subject")
+	}
+}
+
+// addAuthorizationRisks warns of an authorizer without authentication, and of delegation tokens without an authorizer.
+func (n *Node) addAuthorizationRisks(risks *riskList) {
+	hasAuthorizer := n.settings.Authorizer != nil
+
+	if hasAuthorizer && !n.Authenticates() {
+		risks.add("authorization without authentication; every direct caller is User:ANONYMOUS",
+			"limit ACLs for User:ANONYMOUS to the hosts of brokers and controllers")
+	}
+	if !hasAuthorizer && len(n.settings.TokenKey) > 0 {
+		risks.add("delegation tokens without authorization; any host can create them",
+			"set authorizer.class.name, or let only trusted hosts reach the port")
+	}
 }

@@ -1,5 +1,9 @@
 package security
 
+// SCRAM users and delegation tokens are stored in the metadata log. This file looks them up for SASL. A node that is
+// starting or has no leader may lack new users, and still have deleted ones. Its answers are then provisional, and
+// come with an error that says so (decision 26).
+
 import (
 	"cmp"
 	"context"
@@ -19,71 +23,103 @@ import (
 // Users finds the users and delegation tokens of the cluster for SASL. It reads the image of this
 // node, so that operators can log in while the quorum has no leader.
 type Users struct {
+	// controller has the image. SetController sets it before the first login.
 	controller *controller.Controller
-	tokenKey   image.Secret
-	otherKey   image.Secret // another reading of tokenKey; empty: none
+	// tokenKey is delegation.token.secret.key, from which the secret of each token is derived. Without it, no token
+	// is valid.
+	tokenKey image.Secret
+	// utf8TokenKey is the second reading of tokenKey; see readings.go. It is empty if there is none.
+	utf8TokenKey image.Secret
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
-	log      atomic.Pointer[raftlog.Log]
-	fallback atomic.Pointer[image.Image] // see SetFallbackImage
+	log atomic.Pointer[raftlog.Log]
+	// fallback has the users for the time before the controller has started, as during a migration. It may be nil.
+	fallback atomic.Pointer[image.Image]
 }
 
-// errUsersUnknown lets a client try again after a failed login, for example at another controller.
+// errUsersUnknown marks an answer as provisional. After a failed login, the client then gets no refusal, and can try
+// again, for example at another controller.
 var errUsersUnknown = errors.New("this node may lack the newest users; /readyz has the reason")
 
-// User implements sasl.Credentials.
+// SetController names the controller whose image has the users. Call it before a port is served.
+func (u *Users) SetController(c *controller.Controller) { u.controller = c }
+
+// SetFallbackImage sets the image with the users for the time before the controller has one.
+func (u *Users) SetFallbackImage(img *image.Image) { u.fallback.Store(img) }
+
+// SetLog reports that the controller has started on its log. Its image replaces the fallback from then on.
+func (u *Users) SetLog(log *raftlog.Log) {
+	u.log.Store(log)
+	u.fallback.Store(nil)
+}
+
+// User returns the SCRAM credential of a user, and whether there is one. An error means that either answer may be
+// outdated. It implements sasl.Credentials.
 func (u *Users) User(_ context.Context, mechanism, name string) (sasl.Credential, bool, error) {
-	img, err := u.image()
-	c, found := img.ScramCredential(name, config.ScramMechanism(mechanism))
+	img, outdatedErr := u.image()
+	stored, found := img.ScramCredential(name, config.ScramMechanism(mechanism))
 	if !found {
-		return sasl.Credential{}, false, err
+		return sasl.Credential{}, false, outdatedErr
 	}
-	return sasl.Credential{
-		Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations),
-	}, true, err
+
+	scram := sasl.Credential{
+		Salt:       stored.Salt,
+		StoredKey:  stored.StoredKey,
+		ServerKey:  stored.ServerKey,
+		Iterations: int(stored.Iterations),
+	}
+	return scram, true, outdatedErr
 }
 
-// Token implements sasl.Credentials.
+// Token returns the delegation token with an id, and whether there is one. An error means that either answer may be
+// outdated. It implements sasl.Credentials.
 func (u *Users) Token(_ context.Context, id string) (sasl.Token, bool, error) {
-	img, err := u.image()
-	t, found := img.DelegationToken(id)
+	img, outdatedErr := u.image()
+	stored, found := img.DelegationToken(id)
 	if !found || len(u.tokenKey) == 0 {
-		return sasl.Token{}, false, err
+		return sasl.Token{}, false, outdatedErr
 	}
+
 	token := sasl.Token{
-		Owner:   t.Owner,
+		Owner:   stored.Owner,
 		HMAC:    image.TokenHMAC(u.tokenKey, id),
-		Expires: time.UnixMilli(image.TokenExpiry(t)),
+		Expires: time.UnixMilli(image.TokenExpiry(stored)),
 	}
-	if len(u.otherKey) > 0 {
-		token.OtherHMAC = image.TokenHMAC(u.otherKey, id)
+	if len(u.utf8TokenKey) > 0 {
+		token.OtherHMAC = image.TokenHMAC(u.utf8TokenKey, id)
 	}
-	return token, true, err
+	return token, true, outdatedErr
 }
 
-// secret returns the random id of a controller's directory, which all nodes know. It is empty until
-// this node knows it. Clients with the right to read it can also list the users.
-func (u *Users) secret() []byte {
+// saltSecret returns the key from which SCRAM makes up the salts of unknown users. All nodes need the same one, or a
+// client could compare their answers to find out which users exist.
+//
+// It is the directory id of the voter with the lowest node id, which is random and known to all nodes. It is empty
+// until this node knows it. Clients with the right to read that id can list the users anyway.
+func (u *Users) saltSecret() []byte {
 	voters := u.controller.Image().Voters()
 	if voters == nil || len(voters.Voters) == 0 {
 		return nil
 	}
+
 	first := slices.MinFunc(voters.Voters, func(a, b records.Voter) int { return cmp.Compare(a.ID, b.ID) })
 	if first.DirectoryID == (records.UUID{}) {
-		return nil
+		return nil // Anybody could guess this one.
 	}
 	return first.DirectoryID[:]
 }
 
-// image returns the image of this node, and an error if it may lack the newest records. It reads
-// the image last, because the node may catch up at any moment.
+// image returns the image with the users. If that may lack the newest records, it also returns errUsersUnknown.
 func (u *Users) image() (*image.Image, error) {
-	if u.current() {
+	// The image is read after the check. The node may catch up at any moment, and an image from before that must not
+	// pass as current.
+	if u.isCurrent() {
 		return u.controller.Image(), nil
 	}
+
 	img := u.controller.Image()
-	if old := u.fallback.Load(); old != nil {
-		img = old
+	if fallback := u.fallback.Load(); fallback != nil {
+		img = fallback
 	}
 	return img, errUsersUnknown
 }
@@ -94,8 +130,8 @@ func (u *Users) Outdated() bool {
 	return log == nil || !log.Replayed() || !log.Member()
 }
 
-// current reports whether this node has the log and knows a leader.
-func (u *Users) current() bool {
+// isCurrent reports whether this node has replayed its log, is a member, and knows a leader.
+func (u *Users) isCurrent() bool {
 	if u.Outdated() {
 		return false
 	}
@@ -107,13 +143,4 @@ func (u *Users) current() bool {
 func (u *Users) hasPeers() bool {
 	log := u.log.Load()
 	return log != nil && len(log.Voters()) > 1
-}
-
-// SetController names the controller whose image has the users. Call it before a port is served.
-func (u *Users) SetController(c *controller.Controller) { u.controller = c }
-
-// SetLog reports that the controller has started on its log.
-func (u *Users) SetLog(log *raftlog.Log) {
-	u.log.Store(log)
-	u.fallback.Store(nil)
 }
