@@ -1,5 +1,9 @@
 // Package cmdtest has what the tests below cmd share: settings from a command line, nodes that run
 // in the test's process, and data directories with a history.
+//
+//	settings.go  settings, commands and their errors
+//	nodes.go     running nodes, and changes of their metadata
+//	stopped.go   the directories that nodes leave behind, and copies of their logs
 package cmdtest
 
 import (
@@ -22,21 +26,24 @@ import (
 // SomeClusterID is a valid cluster id.
 const SomeClusterID = "MkU3OEVBNTcwNTJENDM2Qk"
 
-// ParseSettings returns the settings of a server, and the error with which it would refuse them. It
-// writes a properties file if file has text.
-func ParseSettings(t testing.TB, file string, args ...string) (config.Settings, error) {
+// ParseSettings returns the settings that a server gets from the text of a properties file and from its arguments, and
+// the error with which it would refuse them. If the text is empty, the server gets no file.
+func ParseSettings(t testing.TB, properties string, args ...string) (config.Settings, error) {
 	t.Helper()
-	if file != "" {
-		name := filepath.Join(t.TempDir(), "server.properties")
-		if err := os.WriteFile(name, []byte(file), 0o600); err != nil {
+	if properties != "" {
+		path := filepath.Join(t.TempDir(), "server.properties")
+		if err := os.WriteFile(path, []byte(properties), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		args = append(args, "--config", name)
+		args = append(args, "--config", path)
 	}
+
 	flags := config.NewFlags()
 	if _, err := kong.Must(&flags).Parse(args); err != nil {
 		t.Fatal(err)
 	}
+
+	// Mistakes in TLS and SASL show only when their stores and login modules are loaded.
 	s, err := config.Load(flags)
 	if err == nil {
 		_, err = security.Load(s)
@@ -44,20 +51,20 @@ func ParseSettings(t testing.TB, file string, args ...string) (config.Settings, 
 	return s, err
 }
 
-// Settings is ParseSettings for valid input.
-func Settings(t testing.TB, file string, args ...string) config.Settings {
+// Settings is like ParseSettings, but fails the test if the server would refuse the settings.
+func Settings(t testing.TB, properties string, args ...string) config.Settings {
 	t.Helper()
-	s, err := ParseSettings(t, file, args...)
+	s, err := ParseSettings(t, properties, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// Security returns the security of valid settings.
-func Security(t testing.TB, file string, args ...string) *security.Node {
+// Security returns the TLS and SASL that a node loads from these settings, which must be valid.
+func Security(t testing.TB, properties string, args ...string) *security.Node {
 	t.Helper()
-	secure, err := security.Load(Settings(t, file, args...))
+	secure, err := security.Load(Settings(t, properties, args...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,17 +78,19 @@ func SettingsIn(dir string) config.Settings {
 	return s
 }
 
-// WithAuthorizer turns on authorization, and lets anonymous clients do everything.
+// WithAuthorizer has the properties that turn on authorization, and let anonymous clients do everything.
 const WithAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" +
 	"super.users=User:ANONYMOUS\n"
 
-// SecureFile returns the properties of a controller with client certificates.
+// SecureFile returns the properties of a controller that demands client certificates from this CA. The principal of
+// a certificate is its common name. The text ends with a line break, so that a test can append more.
 func SecureFile(t *testing.T, ca *harness.CA) string {
-	return strings.Join(append(ca.Stores(t, "controller"),
+	lines := append(ca.Stores(t, "controller"),
 		"listener.security.protocol.map=CONTROLLER:SSL,SECURE:SSL",
 		"ssl.client.auth=required",
 		`ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/`,
-		""), "\n")
+	)
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // CheckRefused fails the test unless err contains all fragments.
@@ -97,21 +106,22 @@ func CheckRefused(t *testing.T, err error, fragments ...string) {
 	}
 }
 
-// Execute runs a command, and prints its text.
-func Execute(t testing.TB, c cli.Command, to io.Writer) error {
-	return cli.Execute(t.Context(), c, to, to)
+// Execute runs a command. Both its standard output and its standard error go to out.
+func Execute(t testing.TB, command cli.Command, out io.Writer) error {
+	return cli.Execute(t.Context(), command, out, out)
 }
 
-// DynamicStore is a dynamic config that replaces a key store.
+// DynamicStore is the key of a dynamic config that replaces the key store of the controller listener.
 const DynamicStore = "listener.name.controller.ssl.keystore.location"
 
-// ImageWithConfigs returns an image with broker configs, each as "resource key value".
-func ImageWithConfigs(all ...string) *image.Image {
-	e := new(image.Image).Edit()
-	for i, line := range all {
-		w := strings.Split(line, " ")
-		r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: w[0], Name: w[1], Value: &w[2]}
-		e.Replay(r, int64(i))
+// ImageWithConfigs returns an image that has only dynamic broker configs. Each is given as "resource key value", where
+// the resource is a node id, or is empty for the default of the cluster.
+func ImageWithConfigs(configs ...string) *image.Image {
+	editor := new(image.Image).Edit()
+	for offset, line := range configs {
+		words := strings.Split(line, " ")
+		record := &records.Config{ResourceType: image.ConfigBroker, ResourceName: words[0], Name: words[1], Value: &words[2]}
+		editor.Replay(record, int64(offset))
 	}
-	return e.Image()
+	return editor.Image()
 }

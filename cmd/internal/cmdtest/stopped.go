@@ -1,5 +1,8 @@
 package cmdtest
 
+// This file serves the tests of commands that work on stored metadata, such as backups and migrations. It makes a data
+// directory with a known history, and compares what such a command has written with the original.
+
 import (
 	"bytes"
 	"iter"
@@ -14,87 +17,105 @@ import (
 
 // StoppedNode is a data directory with the state that its node had at the end.
 type StoppedNode struct {
-	Dir    string
-	Log    []byte // the batches from start on, as the node served them
-	Start  int64  // of the log
-	Image  *image.Image
+	// Dir is the path of the data directory.
+	Dir string
+	// Log has all batches from the offset Start on, as the node served them.
+	Log []byte
+	// Start is the offset at which the log begins. A snapshot has replaced the records before it.
+	Start int64
+	// Image is the metadata at the end of the log.
+	Image *image.Image
+	// Newest identifies the latest snapshot, which ends after Start.
 	Newest records.SnapshotID
 }
 
-// StoppedWithSnapshots runs a node until its log starts at a snapshot, and stops it.
+// StoppedWithSnapshots runs a node until its log starts at a snapshot, and stops it. The log then has a second snapshot
+// in its middle, and records after that.
 func StoppedWithSnapshots(t *testing.T) StoppedNode {
 	t.Helper()
 	dir := t.TempDir()
 	n := RunFixedNode(t, dir)
-	for w := range 3 {
-		MakeChanges(t, n.Controller(), 0, w)
-		if w < 2 {
-			Snapshot(t, n)
-		}
+
+	MakeChanges(t, n.Controller(), 0, 0)
+	Snapshot(t, n)
+	MakeChanges(t, n.Controller(), 0, 1)
+	Snapshot(t, n)
+	MakeChanges(t, n.Controller(), 0, 2)
+
+	stopped := StoppedNode{Dir: dir, Start: n.Log().StartOffset(), Image: n.Controller().Image()}
+	stopped.Log = readLog(t, n, stopped.Start, stopped.Image.EndOffset())
+	stopped.Newest, _ = n.Log().LatestSnapshot()
+	StopNode(t, n)
+
+	// Without this shape, the caller's test would pass and not cover what it means to.
+	if stopped.Start == 0 || len(stopped.Log) == 0 || stopped.Newest.EndOffset <= stopped.Start {
+		t.Fatalf("a log from %d with %d bytes, and snapshot %v", stopped.Start, len(stopped.Log), stopped.Newest)
 	}
-	left := StoppedNode{Dir: dir, Start: n.Log().StartOffset(), Image: n.Controller().Image()}
-	for at := left.Start; at < left.Image.EndOffset(); {
-		data, err := n.Log().Read(at, 1<<20)
+	return stopped
+}
+
+// readLog returns the batches of a running node from the offset start, at least up to the offset end.
+func readLog(t *testing.T, n *node.Node, start, end int64) []byte {
+	t.Helper()
+	const maxBytesPerRead = 1 << 20
+
+	var log []byte
+	offset := start
+	for offset < end {
+		data, err := n.Log().Read(offset, maxBytesPerRead)
 		if err != nil {
 			t.Fatal(err)
 		}
-		left.Log = append(left.Log, data...)
+		log = append(log, data...)
+
+		// The next read begins after the last batch of this one.
 		for len(data) > 0 {
-			b, rest, err := records.ParseBatch(data)
+			batch, rest, err := records.ParseBatch(data)
 			if err != nil {
 				t.Fatal(err)
 			}
-			at = b.EndOffset()
+			offset = batch.EndOffset()
 			data = rest
 		}
 	}
-	left.Newest, _ = n.Log().LatestSnapshot()
-	StopNode(t, n)
-	if left.Start == 0 || len(left.Log) == 0 || left.Newest.EndOffset <= left.Start {
-		t.Fatalf("a log from %d with %d bytes, and snapshot %v", left.Start, len(left.Log), left.Newest)
-	}
-	return left
+	return log
 }
 
-// CheckCopy compares a copy with the log of a running node. The copy must have the records up to
-// this offset.
+// CheckCopy fails the test unless a directory in Apache's format has the log of a running node, byte for byte, and at
+// least up to the offset end.
 func CheckCopy(t *testing.T, dir string, n *node.Node, end int64) {
 	t.Helper()
-	a, err := migrate.OpenApache(dir)
+	copied, err := migrate.OpenApache(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer a.Close()
-	if a.End < end || a.Cluster != n.Log().ClusterID() {
-		t.Errorf("cluster %s up to offset %d, want %s and %d", a.Cluster, a.End, n.Log().ClusterID(), end)
+	defer copied.Close()
+
+	if copied.End < end || copied.Cluster != n.Log().ClusterID() {
+		t.Errorf("cluster %s up to offset %d, want %s and %d", copied.Cluster, copied.End, n.Log().ClusterID(), end)
 	}
-	for b, err := range a.Batches() {
+
+	for batch, err := range copied.Batches() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		served, err := n.Log().Read(b.BaseOffset(), 1)
-		if err != nil || !bytes.Equal(served, b) {
-			t.Errorf("offset %d differs from the log: %v", b.BaseOffset(), err)
+		original, err := n.Log().Read(batch.BaseOffset(), 1) // With a limit of one byte, Read returns one whole batch.
+		if err != nil || !bytes.Equal(original, batch) {
+			t.Errorf("offset %d differs from the log: %v", batch.BaseOffset(), err)
 		}
 	}
 }
 
-// ImageAt returns the image at an offset of a stopped node's log.
+// ImageAt replays the log of a stopped node up to an offset, and returns the image. A batch must end at that offset.
 func ImageAt(t *testing.T, dir string, offset int64) *image.Image {
 	t.Helper()
-	s, err := datadir.OpenStopped(dir)
+	stopped, err := datadir.OpenStopped(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Close()
-	var until iter.Seq2[records.Batch, error] = func(yield func(records.Batch, error) bool) {
-		for b, err := range s.Batches() {
-			if err == nil && b.EndOffset() > offset || !yield(b, err) {
-				return
-			}
-		}
-	}
-	img, err := datadir.Replay(new(image.Image), until)
+	defer stopped.Close()
+
+	img, err := datadir.Replay(new(image.Image), batchesUpTo(offset, stopped.Batches()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,4 +123,18 @@ func ImageAt(t *testing.T, dir string, offset int64) *image.Image {
 		t.Fatalf("the log of %s has offset %d instead of %d", dir, img.EndOffset(), offset)
 	}
 	return img
+}
+
+// batchesUpTo passes on batches and errors, and ends before the first batch that goes beyond an offset.
+func batchesUpTo(offset int64, batches iter.Seq2[records.Batch, error]) iter.Seq2[records.Batch, error] {
+	return func(yield func(records.Batch, error) bool) {
+		for batch, err := range batches {
+			if err == nil && batch.EndOffset() > offset {
+				return
+			}
+			if !yield(batch, err) {
+				return
+			}
+		}
+	}
 }
