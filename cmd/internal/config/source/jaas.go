@@ -1,5 +1,9 @@
 package source
 
+// A SASL mechanism gets its users and passwords from a login module. Kafka takes that from the key sasl.jaas.config,
+// or else from a JAAS file that KAFKA_OPTS names. This file turns the second way into the first, so that other packages
+// need to know only the key.
+
 import (
 	"cmp"
 	"errors"
@@ -14,179 +18,136 @@ import (
 	"yakt/wire/sasl"
 )
 
-const (
-	jaasKey = "sasl.jaas.config"
-	bearer  = sasl.OAuthBearer
-)
+// jaasKey is the property with the login module of a mechanism.
+const jaasKey = "sasl.jaas.config"
 
-// use is a SASL mechanism of a listener, or that of a client.
-type use struct {
-	listener  string // in lower case; empty for a client
-	mechanism string
-}
-
-// keys returns the forms of a key that apply to the mechanism, the strongest first.
-func (u use) keys(key string) []string {
-	if u.listener == "" {
-		return []string{key}
-	}
-	listener, mechanism := "listener.name."+u.listener+".", strings.ToLower(u.mechanism)+"."
-	return []string{listener + mechanism + key, mechanism + key, listener + key, key}
-}
-
-// value returns the strongest form of a key that is not empty.
-func (u use) value(l *List, key string) (Value, bool) {
-	for _, key := range u.keys(key) {
-		if v := l.values[key]; v.Text != "" {
-			return v, true
-		}
-	}
-	return Value{}, false
-}
-
-// protocols returns the security protocol of each controller listener, or that of a client.
-func (l *List) protocols(in Input) (listeners, protocols []string) {
-	if in.Client {
-		return []string{""}, []string{strings.ToUpper(l.text("security.protocol"))}
-	}
-	listeners = split(strings.ToLower(cmp.Or(l.text("controller.listener.names"), "controller")))
-	if in.Listener != "" && len(listeners) > 0 {
-		listeners[0] = strings.ToLower(in.Listener)
-	}
-	for _, listener := range listeners {
-		protocol, mapped := ProtocolOf(listener, l.text("listener.security.protocol.map"))
-		if !mapped {
-			protocol = strings.ToUpper(listener)
-		}
-		protocols = append(protocols, protocol)
-	}
-	return listeners, protocols
-}
-
-// ProtocolOf looks a listener up in a listener.security.protocol.map. Its last entry counts.
-func ProtocolOf(listener, protocolMap string) (protocol string, mapped bool) {
-	for _, entry := range split(protocolMap) {
-		if name, value, _ := strings.Cut(entry, ":"); strings.EqualFold(trim(name), listener) {
-			protocol, mapped = strings.ToUpper(trim(value)), true
-		}
-	}
-	return protocol, mapped
-}
-
-func (l *List) usesTLS(in Input) bool {
-	_, protocols := l.protocols(in)
-	return strings.Contains(strings.Join(protocols, ","), "SSL")
-}
-
-// mechanisms returns the mechanisms in use that may need a login module. A server has the users of
-// SCRAM in its metadata.
-func (l *List) mechanisms(in Input) (all []use) {
-	listeners, protocols := l.protocols(in)
-	for i, listener := range listeners {
-		if protocols[i] != "SASL_SSL" && protocols[i] != "SASL_PLAINTEXT" {
-			continue
-		}
-		if in.Client {
-			return []use{{mechanism: l.text("sasl.mechanism")}}
-		}
-		const key = "sasl.enabled.mechanisms"
-		for _, mechanism := range split(cmp.Or(l.text("listener.name."+listener+"."+key), l.text(key))) {
-			if mechanism == sasl.Plain || mechanism == bearer {
-				all = append(all, use{listener, mechanism})
-			}
-		}
-	}
-	return all
-}
-
-// addLoginModule takes the sasl.jaas.config of a mechanism from the JAAS file, if the properties
-// have none.
-func (l *List) addLoginModule(u use, strict bool) error {
-	location, key := l.system[jaasProperty], u.keys(jaasKey)[0]
-	if location == "" || l.text(key) != "" {
+// addLoginModule sets the sasl.jaas.config of one mechanism from the JAAS file, if there is such a file and the
+// properties have no module for it. strict says that KAFKA_OPTS is known to be meant for this program.
+func (l *List) addLoginModule(use mechanismUse, strict bool) error {
+	location := l.system[jaasFileProperty]
+	specificKey := use.keys(jaasKey)[0] // For a server, this form has the prefixes of both listener and mechanism.
+	if location == "" || l.text(specificKey) != "" {
 		return nil
 	}
-	if shared, ok := u.value(l, jaasKey); ok && serves(u.mechanism, shared.Text) {
+
+	// A form with fewer prefixes wins over the file too, if it fits. Kafka decides otherwise, so that gets a warning.
+	general, hasGeneral := use.lookUp(l, jaasKey)
+	if hasGeneral && fitsServer(use.mechanism, general.Text) {
 		l.warn("%v: %s is used instead of the JAAS file in %s, although Kafka prefers the file; "+
-			"remove the key, or rename it to %s", shared.Origin, shared.Key, optsVariable, key)
+			"remove the key, or rename it to %s", general.Origin, general.Key, optsVariable, specificKey)
 		return nil
 	}
-	v, err := l.readLoginModule(u, location)
+
+	module, err := l.readLoginModule(use, location)
 	if err == nil {
-		err = l.checkModule(v)
+		err = l.checkModule(module)
 	}
-	switch {
-	case err == nil:
-		v.Key = key
-		l.values[key] = v
-	case u.listener != "" && u.mechanism == bearer && !strict: // a server can do without the module
-		l.warn("%v", err)
-		return nil
+	if err != nil {
+		// A server can offer OAUTHBEARER without a module, so a file that may be another program's must not stop it.
+		moduleIsOptional := !use.isClient() && use.mechanism == sasl.OAuthBearer
+		if moduleIsOptional && !strict {
+			l.warn("%v", err)
+			return nil
+		}
+		return err
 	}
-	return err
+
+	module.Key = specificKey
+	l.values[specificKey] = module
+	return nil
 }
 
-// serves reports whether a server can use a sasl.jaas.config for a mechanism. One without the
-// prefixes of listener and mechanism is often meant for the tools that read the same file.
-func serves(mechanism, config string) bool {
-	if mechanism == bearer {
-		return strings.Contains(config, "OAuthBearerLoginModule")
+// fitsServer reports whether a server can use a login module for PLAIN or OAUTHBEARER. A sasl.jaas.config without the
+// prefixes of listener and mechanism often does not fit, because it is meant for the tools that read the same file.
+func fitsServer(mechanism, module string) bool {
+	if mechanism == sasl.OAuthBearer {
+		return strings.Contains(module, "OAuthBearerLoginModule")
 	}
-	users, err := sasl.Users(config)
+	users, err := sasl.Users(module)
 	return err == nil && len(users) > 0
 }
 
-func (l *List) readLoginModule(u use, location string) (Value, error) {
-	path, err := l.expand(strings.TrimPrefix(location, "=")) // a second = turns off Java's other files
+// readLoginModule returns the module for one mechanism in the JAAS file at a location, as a value without a key.
+func (l *List) readLoginModule(use mechanismUse, location string) (Value, error) {
+	path, err := l.jaasFilePath(location)
 	if err != nil {
-		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasProperty, err)
-	}
-	if parsed, err := url.Parse(path); err == nil && parsed.Scheme == "file" {
-		path = cmp.Or(parsed.Path, parsed.Opaque)
+		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasFileProperty, err)
 	}
 	content, err := properties.ReadFile(path)
 	if err != nil {
-		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasProperty, err)
+		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasFileProperty, err)
 	}
-	file, err := sasl.ParseJAASFile(string([]rune(string(content)))) // Java reads it as UTF-8
+
+	// Java reads this file as UTF-8. The conversion to runes replaces each invalid byte with U+FFFD.
+	inUTF8 := string([]rune(string(content)))
+	file, err := sasl.ParseJAASFile(inUTF8)
 	if err != nil {
-		return Value{}, within(path, err)
+		return Value{}, prefixLines(path, err)
 	}
-	sections := []string{u.listener + ".KafkaServer", "KafkaServer"}
-	if u.listener == "" {
+
+	// A listener's own section wins over the one for all servers.
+	sections := []string{use.listener + ".KafkaServer", "KafkaServer"}
+	if use.isClient() {
 		sections = []string{"KafkaClient"}
 	}
-	text, line, err := file.Config(u.mechanism, sections, l.expand)
+	text, line, err := file.Config(use.mechanism, sections, l.expandPlaceholders)
 	if err != nil {
-		return Value{}, within(path, err)
+		return Value{}, prefixLines(path, err)
 	}
-	return Value{Text: text, UTF8: text, Origin: Origin{JAASFile, path, line}, Secret: true}, nil
+
+	origin := Origin{Kind: JAASFile, Name: path, Line: line}
+	return Value{Text: text, UTF8: text, Origin: origin, Secret: true}, nil
 }
 
-// placeholder matches ${name}, and ${{text}}, which Java keeps.
+// jaasFilePath turns the value of jaasFileProperty, which may be a file: URL and may have placeholders, into a path.
+func (l *List) jaasFilePath(location string) (string, error) {
+	// In -Dname==path, the second equals sign tells Java to read no other JAAS files. YAKt reads none anyway.
+	location = strings.TrimPrefix(location, "=")
+	path, err := l.expandPlaceholders(location)
+	if err != nil {
+		return "", err
+	}
+
+	parsed, err := url.Parse(path)
+	if err != nil || parsed.Scheme != "file" {
+		return path, nil
+	}
+	return cmp.Or(parsed.Path, parsed.Opaque), nil // A relative path, as in file:jaas.conf, is in Opaque.
+}
+
+// placeholder matches ${name}. It also matches ${{text}}, which Java keeps as it is.
 var placeholder = regexp.MustCompile(`(?s)\$\{\{.*?(\}\}|$)|\$\{[^}]*\}`)
 
-// expand replaces ${name} by a system property. The error has no name, since that may be a part of
-// a password.
-func (l *List) expand(text string) (_ string, err error) {
-	dir, _ := os.Getwd()
-	builtIn := map[string]string{
-		"/": string(filepath.Separator), "file.separator": string(filepath.Separator), "user.dir": dir,
-		"user.home": cmp.Or(l.env["HOME"], l.env["USERPROFILE"]), "user.name": cmp.Or(l.env["USER"], l.env["USERNAME"]),
-	}
-	text = placeholder.ReplaceAllStringFunc(text, func(found string) string {
-		if strings.HasPrefix(found, "${{") {
-			return found
+// expandPlaceholders replaces each ${name} by the system property with that name, as Java does in a JAAS file. If one
+// is not set, the error does not name it, since what looks like a placeholder may be a part of a password.
+func (l *List) expandPlaceholders(text string) (expanded string, err error) {
+	builtIn := l.builtInProperties()
+	expanded = placeholder.ReplaceAllStringFunc(text, func(match string) string {
+		if strings.HasPrefix(match, "${{") {
+			return match
 		}
-		name := found[2 : len(found)-1]
-		value, set := l.system[name]
-		if !set && builtIn[name] == "" {
-			err = errors.New("${…} names a system property that is not set; add -DNAME=VALUE to " + optsVariable)
-		}
-		if set {
+
+		name := match[len("${") : len(match)-len("}")]
+		if value, ok := l.system[name]; ok {
 			return value
+		}
+		if builtIn[name] == "" {
+			err = errors.New("${…} names a system property that is not set; add -DNAME=VALUE to " + optsVariable)
 		}
 		return builtIn[name]
 	})
-	return text, err
+	return expanded, err
+}
+
+// builtInProperties returns those system properties that Java sets by itself, and that YAKt can supply too.
+func (l *List) builtInProperties() map[string]string {
+	workingDir, _ := os.Getwd() // After a failure it is empty, and user.dir counts as not set.
+	return map[string]string{
+		"/":              string(filepath.Separator),
+		"file.separator": string(filepath.Separator),
+		"user.dir":       workingDir,
+		// The second variable of each pair is that of Windows.
+		"user.home": cmp.Or(l.env["HOME"], l.env["USERPROFILE"]),
+		"user.name": cmp.Or(l.env["USER"], l.env["USERNAME"]),
+	}
 }

@@ -1,7 +1,12 @@
 package source
 
+// This file replaces references such as ${env:PASSWORD} or ${file:/path:key} with the text that a config provider
+// returns for them (KIP-297, KIP-421). providers.go has the providers themselves.
+//
+// If a provider has no value, Kafka keeps the reference as text. YAKt does so too, with a warning, except in the keys
+// where that text would do harm. The errors are stored in each Value, and List.Check reports them.
+
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -10,159 +15,255 @@ import (
 )
 
 const (
+	// providersKey lists the names of the providers. Each has its class and parameters in keys below this one.
 	providersKey = "config.providers"
-	// maxResolved limits all text from providers, since a file can repeat a reference many times.
-	maxResolved = 8 << 20
+	// maxResolvedBytes limits all text from providers together, since a file can repeat a reference many times.
+	maxResolvedBytes = 8 << 20
 )
 
-// reference matches ${provider:key} and ${provider:path:key}.
-var reference = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
+// referencePattern matches ${provider:key} and ${provider:path:key}. Its groups are provider, path and key.
+var referencePattern = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
 
-// usualProvider matches the names that people give to providers.
-var usualProvider = regexp.MustCompile(`(?i)env|file|dir|secret|vault`)
+// usualProviderName matches the names that people give to providers.
+var usualProviderName = regexp.MustCompile(`(?i)env|file|dir|secret|vault`)
+
+// errCycle is the error for references whose texts lead back to one of them.
+var errCycle = errors.New("the config providers refer to each other in a circle; let one of them hold the value")
 
 // IsProviderKey reports whether a key declares or configures config providers.
 func IsProviderKey(key string) bool {
 	return key == providersKey || strings.HasPrefix(key, providersKey+".")
 }
 
-// mustResolve reports whether a reference is harmful as the text of a key. It would be a password
-// that anyone can guess, or an empty data directory.
+// mustResolve reports whether an unresolved reference would do harm as the value of a key. It would be a password that
+// anyone can guess, or the name of an empty data directory.
 func mustResolve(key string) bool {
 	endings := []string{"password", "passphrase", "secret", ".key", jaasKey, "log.dir", "log.dirs"}
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(key, ending) })
 }
 
-// substitution is a reference and the secret that has replaced it.
+// substitution is a reference and the secret text that has replaced it.
 type substitution struct{ reference, text string }
 
-// resolver replaces references, once: Kafka does not look for references in a provider's text.
+// warnFunc reports a warning, with the arguments of fmt.Sprintf.
+type warnFunc func(format string, args ...any)
+
+// resolver replaces the references in one List. It makes a single pass, because Kafka does not look for references in
+// a provider's text.
 type resolver struct {
-	list      *List
-	client    bool
-	declared  []string            // the names in config.providers
-	providers map[string]provider // those that have been used
-	visiting  map[string]bool     // references; false once they are known to lead to no circle
-	size      int                 // of all text from providers
+	list *List
+	// client says that the properties are those of a command.
+	client bool
+	// declared has the names in config.providers.
+	declared []string
+	// providers has each provider that has been used so far, by name.
+	providers map[string]provider
+	// onPath is the state of the search for cycles. A reference is true while the search follows its text, or if it
+	// leads to a cycle. It is false once it is known to lead to none, and absent if it has not been seen.
+	onPath map[string]bool
+	// resolvedBytes is the size of all text that providers have returned so far.
+	resolvedBytes int
 }
 
-func (l *List) resolve(client bool) {
+// resolveReferences replaces the references in all values.
+func (l *List) resolveReferences(client bool) {
 	r := &resolver{
-		list: l, client: client, declared: split(l.text(providersKey)),
-		providers: map[string]provider{}, visiting: map[string]bool{},
+		list:      l,
+		client:    client,
+		declared:  splitList(l.text(providersKey)),
+		providers: map[string]provider{},
+		onPath:    map[string]bool{},
 	}
+
 	for _, v := range l.Values() {
-		if IsProviderKey(v.Key) || !strings.Contains(v.Text, "${") {
-			continue
+		if !IsProviderKey(v.Key) && strings.Contains(v.Text, "${") {
+			l.values[v.Key] = r.resolveValue(v)
 		}
-		written, other := v.Text, v
-		v.Text = r.replace(&v, v.Text, l.warn)
-		if other.UTF8 == written {
-			v.UTF8 = v.Text
-		} else if v.UTF8 = r.replace(&other, v.UTF8, func(string, ...any) {}); other.problem != nil {
-			v.UTF8 = v.Text
-		}
-		v.Secret = len(v.resolved) > 0
-		l.values[v.Key] = v
 	}
 }
 
-// replace returns a text of v without its references, and notes their secrets and problems in v.
-func (r *resolver) replace(v *Value, text string, warn func(string, ...any)) string {
-	return trim(reference.ReplaceAllStringFunc(text, func(ref string) string {
-		if v.problem != nil && r.size > maxResolved {
+// resolveValue returns a value with the references replaced in both of its readings.
+func (r *resolver) resolveValue(written Value) Value {
+	v := written
+	v.Text = r.replaceAll(&v, written.Text, r.list.warn)
+	v.Secret = len(v.substitutions) > 0
+	v.UTF8 = v.Text
+
+	// Outside ASCII, the reading as UTF-8 is resolved separately. Only Kafka's reading causes warnings and errors, so
+	// this works on a copy, whose result is dropped if it has an error.
+	if written.UTF8 != written.Text {
+		scratch := written
+		ignoreWarning := func(string, ...any) {}
+		inUTF8 := r.replaceAll(&scratch, written.UTF8, ignoreWarning)
+		if scratch.referenceErr == nil {
+			v.UTF8 = inUTF8
+		}
+	}
+	return v
+}
+
+// replaceAll returns text, which is one reading of v, with its references replaced. It records the substitutions and
+// the errors in v.
+func (r *resolver) replaceAll(v *Value, text string, warn warnFunc) string {
+	replaced := referencePattern.ReplaceAllStringFunc(text, func(ref string) string {
+		// Beyond the limit, each further reference would only add another error to this value.
+		if v.referenceErr != nil && r.overLimit() {
 			return ref
 		}
-		name := reference.FindStringSubmatch(ref)[1]
-		if !slices.Contains(r.declared, name) && !usualProvider.MatchString(name) &&
-			(len(r.declared) == 0 || text != ref && !strings.Contains(text, `"`+ref+`"`)) {
-			return ref // a password may have these characters by chance
+		if !r.isMeantAsReference(ref, text) {
+			return ref
 		}
-		secret, err := r.lookUp(ref)
-		if err == nil {
-			v.resolved = append(v.resolved, substitution{ref, secret})
-			err = r.checkChain(ref, secret)
-		} else {
-			secret = ref
-		}
-		switch {
-		case err == nil:
-		case errors.As(err, new(missing)) && !mustResolve(v.Key):
-			warn("%v: %s: %s is not resolved: %v", v.Origin, v.Key, ref, err)
-		case v.problem == nil:
-			v.problem = fmt.Errorf("cannot resolve %s: %w", ref, err)
-		default:
-			v.problem = fmt.Errorf("%.1000v; cannot resolve %s: %w", v.problem, ref, err)
-		}
-		return secret
-	}))
+		return r.replaceOne(v, ref, warn)
+	})
+	return trim(replaced)
 }
 
-// lookUp returns the text of a reference.
-func (r *resolver) lookUp(ref string) (string, error) {
-	parts := reference.FindStringSubmatch(ref)
-	name, path, key := parts[1], parts[2], parts[3]
-	if r.providers[name] == nil {
-		p, err := r.open(name)
-		if err != nil {
-			p = func(_, _ string) (string, error) { return "", err }
-		}
-		r.providers[name] = p
+// isMeantAsReference reports whether a match of referencePattern within a value is probably meant as a reference. A
+// password may have such characters by chance, and must then cause no error.
+func (r *resolver) isMeantAsReference(ref, value string) bool {
+	name := referencePattern.FindStringSubmatch(ref)[1]
+	if r.isDeclared(name) || usualProviderName.MatchString(name) {
+		return true
 	}
-	if strings.Contains(ref[1:], "${") && slices.Contains(r.declared, name) {
+
+	// An unknown name counts if the file uses providers, and the match is the whole value or a whole quoted option.
+	if len(r.declared) == 0 {
+		return false
+	}
+	return value == ref || strings.Contains(value, `"`+ref+`"`)
+}
+
+// replaceOne returns the text for one reference in v, or the reference itself if there is none. It records the
+// substitution or the error in v.
+func (r *resolver) replaceOne(v *Value, ref string, warn warnFunc) string {
+	text, err := r.lookUp(ref)
+	if err != nil {
+		reportUnresolved(v, ref, err, warn)
+		return ref
+	}
+
+	v.substitutions = append(v.substitutions, substitution{reference: ref, text: text})
+	if err := r.checkChain(ref, text); err != nil {
+		reportUnresolved(v, ref, err, warn)
+	}
+	return text
+}
+
+// reportUnresolved warns of a reference if Kafka would go on and the key can bear it. Otherwise it adds the error to v.
+func reportUnresolved(v *Value, ref string, err error, warn warnFunc) {
+	kafkaGoesOn := errors.As(err, new(missingError))
+	switch {
+	case kafkaGoesOn && !mustResolve(v.Key):
+		warn("%v: %s: %s is not resolved: %v", v.Origin, v.Key, ref, err)
+	case v.referenceErr == nil:
+		v.referenceErr = fmt.Errorf("cannot resolve %s: %w", ref, err)
+	default:
+		// The earlier errors are cut off at 1,000 characters, so that the message does not grow with each reference.
+		v.referenceErr = fmt.Errorf("%.1000v; cannot resolve %s: %w", v.referenceErr, ref, err)
+	}
+}
+
+// isDeclared reports whether config.providers lists a name.
+func (r *resolver) isDeclared(name string) bool { return slices.Contains(r.declared, name) }
+
+// overLimit reports whether the providers have returned more than maxResolvedBytes.
+func (r *resolver) overLimit() bool { return r.resolvedBytes > maxResolvedBytes }
+
+// lookUp asks the provider of a reference for its text, and counts that against the limit.
+func (r *resolver) lookUp(ref string) (string, error) {
+	groups := referencePattern.FindStringSubmatch(ref)
+	name := groups[1]
+	path := groups[2]
+	key := groups[3]
+	provide := r.providerFor(name)
+
+	isNested := strings.Contains(ref[1:], "${") // The slice skips the reference's own dollar sign.
+	if isNested && r.isDeclared(name) {
 		return "", errors.New("references cannot be nested; write the inner value itself")
 	}
-	if r.size <= maxResolved {
-		text, err := r.providers[name](path, key)
-		if r.size += len(text); r.size <= maxResolved {
+
+	// The limit is checked before the call, so that no more is read, and after it, for the text that exceeds it.
+	if !r.overLimit() {
+		text, err := provide(path, key)
+		r.resolvedBytes += len(text)
+		if !r.overLimit() {
 			return text, err
 		}
 	}
 	return "", errors.New("the config providers return more than 8 MiB in total; check their paths")
 }
 
-// open sets up a provider at its first use. An unused one may have any class.
-func (r *resolver) open(name string) (provider, error) {
+// providerFor returns the provider with a name, and sets it up at its first use. So one that is never used may have any
+// class. If the setup fails, the returned provider gives that error for each reference.
+func (r *resolver) providerFor(name string) provider {
+	if p := r.providers[name]; p != nil {
+		return p
+	}
+
+	p, err := r.newProvider(name)
+	if err != nil {
+		p = func(_, _ string) (string, error) { return "", err }
+	}
+	r.providers[name] = p
+	return p
+}
+
+// newProvider sets up a provider from the keys config.providers.NAME.*.
+func (r *resolver) newProvider(name string) (provider, error) {
 	classKey := providersKey + "." + name + ".class"
 	class := r.list.text(classKey)
-	if !slices.Contains(r.declared, name) || class == "" {
+	if !r.isDeclared(name) || class == "" {
 		return nil, missingf("there is no provider %q; list it in %s and set %s", name, providersKey, classKey)
 	}
-	if list, set := r.list.system[allowedProviders]; set && !slices.Contains(split(list), class) {
+
+	// KAFKA_OPTS can limit the classes. As in Kafka, that binds a command, but not a server's own properties.
+	allowed, restricted := r.list.system[allowedProvidersProperty]
+	if restricted && !slices.Contains(splitList(allowed), class) {
 		if r.client {
-			return nil, fmt.Errorf("%s is not allowed; add it to %s in %s", class, allowedProviders, optsVariable)
+			return nil, fmt.Errorf("%s is not allowed; add it to %s in %s", class, allowedProvidersProperty, optsVariable)
 		}
 		r.list.warn("%s: %s does not list %s; as in Kafka, that does not restrict a server's own properties",
-			optsVariable, allowedProviders, class)
+			optsVariable, allowedProvidersProperty, class)
 	}
+
 	create := providerClasses[class]
 	if create == nil {
 		return nil, fmt.Errorf("%s: YAKt cannot load the Java class %s; "+
 			"use %sEnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider", classKey, class, providerPackage)
 	}
-	return create(parameters{providersKey + "." + name + ".param.", r.list})
+	return create(parameters{prefix: providersKey + "." + name + ".param.", list: r.list})
 }
 
-var errCircle = errors.New("the config providers refer to each other in a circle; let one of them hold the value")
-
-// checkChain returns an error if the text of a reference has further references, which would stay.
-// It follows them only to tell a circle from a chain.
-func (r *resolver) checkChain(ref, text string) (err error) {
-	for _, next := range reference.FindAllStringSubmatch(text, -1) {
-		if !slices.Contains(r.declared, next[1]) {
+// checkChain returns an error if the text of a reference has further references to declared providers, which would stay
+// unresolved. It follows them, depth first, only to choose the error: errCycle for a cycle, and otherwise a missingError.
+func (r *resolver) checkChain(ref, text string) error {
+	hasReference := false
+	for _, groups := range referencePattern.FindAllStringSubmatch(text, -1) {
+		next := groups[0]
+		providerName := groups[1]
+		if !r.isDeclared(providerName) {
 			continue
 		}
-		err = cmp.Or(err, missingf("its value has another reference, which Kafka does not follow; store the value itself"))
-		r.visiting[ref] = true
-		open, seen := r.visiting[next[0]]
-		if !seen {
-			text, _ := r.lookUp(next[0])
-			open = r.checkChain(next[0], text) == errCircle
-		}
-		if open {
-			return errCircle
+
+		hasReference = true
+		r.onPath[ref] = true
+		if r.leadsToCycle(next) {
+			return errCycle
 		}
 	}
-	r.visiting[ref] = false
-	return err
+	r.onPath[ref] = false
+
+	if hasReference {
+		return missingf("its value has another reference, which Kafka does not follow; store the value itself")
+	}
+	return nil
+}
+
+// leadsToCycle is one step of checkChain's search. It looks a reference up unless it has been seen before.
+func (r *resolver) leadsToCycle(ref string) bool {
+	if onPath, seen := r.onPath[ref]; seen {
+		return onPath
+	}
+	text, _ := r.lookUp(ref) // A reference without a text ends the chain.
+	return r.checkChain(ref, text) == errCycle
 }

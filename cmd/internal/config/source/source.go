@@ -2,9 +2,11 @@
 // takes them from. It knows where values come from, and little of what they mean.
 //
 //	source.go      the list of values: the file, then variables, then overrides
+//	variables.go   KAFKA_* variables, as the apache/kafka image reads them
 //	references.go  replaces ${provider:path:key}
 //	providers.go   Kafka's config providers
 //	system.go      system properties in KAFKA_OPTS
+//	mechanisms.go  finds the SASL mechanisms in use
 //	jaas.go        login modules from a JAAS file
 //	mask.go        keeps resolved secrets out of errors
 package source
@@ -14,43 +16,59 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"yakt/records/properties"
 )
 
+// maxWarnings limits the warnings of one list, so that a file with very many mistakes does not flood the log.
+const maxWarnings = 100
+
 // Input names the places to read.
 type Input struct {
-	File      string   // empty: none
-	Environ   []string // as os.Environ returns it
-	Variables bool     // KAFKA_* variables are properties, and KAFKA_OPTS may restrict them
-	Overrides []string // key=value
+	// File is the path of a properties file. It is empty if there is none.
+	File string
+	// Environ is the environment, as os.Environ returns it.
+	Environ []string
+	// Variables says that the environment is meant for this program. Its KAFKA_* variables are then properties, and
+	// whatever KAFKA_OPTS forbids is an error instead of a warning.
+	Variables bool
+	// Overrides are the arguments of --override, each as key=value.
+	Overrides []string
 
-	Client   bool   // the properties are those of a command
-	Listener string // replaces the first of controller.listener.names, unless it is empty
+	// Client says that the properties are those of a command, and not of a controller.
+	Client bool
+	// Listener replaces the first of controller.listener.names, unless it is empty.
+	Listener string
 }
 
-// Kind is a kind of place.
+// Kind is a kind of place that a value can come from.
 type Kind int
 
-// The places that a value can come from.
 const (
+	// File is the properties file.
 	File Kind = iota
+	// Variable is a KAFKA_* variable of the environment.
 	Variable
+	// Override is an argument of --override.
 	Override
+	// SystemProperty is a -D option in KAFKA_OPTS.
 	SystemProperty
+	// JAASFile is the file of login modules that KAFKA_OPTS names.
 	JAASFile
 )
 
-// Origin is the place of a value.
+// Origin is the place where a value was written.
 type Origin struct {
 	Kind Kind
-	Name string // of the file or the variable
-	Line int    // in a file
+	// Name is the path of the file, or the name of the variable.
+	Name string
+	// Line is the number of the line, if the place is a file.
+	Line int
 }
 
+// String returns the place as messages name it.
 func (o Origin) String() string {
 	switch o.Kind {
 	case Variable:
@@ -64,36 +82,47 @@ func (o Origin) String() string {
 }
 
 // Value is a property that is in effect.
+//
+// Kafka reads properties as ISO 8859-1, but most files are saved as UTF-8. So a value with characters outside ASCII has
+// two readings, and package config chooses between them.
 type Value struct {
-	Key  string
-	Text string // as Kafka reads it, without surrounding blanks
-	// UTF8 is the text if its bytes are read as UTF-8, not as ISO 8859-1. For ASCII it equals Text.
+	Key string
+	// Text is the value as Kafka reads it, without surrounding blanks.
+	Text string
+	// UTF8 is the value if its bytes are read as UTF-8. For ASCII it equals Text.
 	UTF8   string
 	Origin Origin
-	Secret bool // it came through a config provider or from a JAAS file, and must not be shown
+	// Secret says that the value must not be shown, as when it came through a config provider or from a JAAS file.
+	Secret bool
 
-	resolved []substitution
-	problem  error // see List.Check
+	// substitutions has the references in the value that a provider has resolved. List.Mask hides their texts.
+	substitutions []substitution
+	// referenceErr says why a reference in the value cannot be resolved. List.Check reports it.
+	referenceErr error
 }
 
 // List is the result of Read.
 type List struct {
-	values   map[string]Value
-	Warnings []string // each is a whole message, with its remedy
+	// values has the value in effect for each key.
+	values map[string]Value
+	// Warnings are whole messages for the user, each with its remedy.
+	Warnings []string
 
-	env    map[string]string
-	system map[string]string // the system properties in KAFKA_OPTS
+	// env has the variables of Input.Environ by name.
+	env map[string]string
+	// system has the Java system properties in KAFKA_OPTS by name.
+	system map[string]string
 }
 
 // Read collects the properties. It reports all mistakes at once, and returns a list even then.
-// Callers must also call Check.
+//
+// Callers must also call List.Check, which reports the references that cannot be resolved. Only they know which keys
+// have an effect.
 func Read(in Input) (*List, error) {
-	l := &List{values: map[string]Value{}, env: map[string]string{}}
-	for _, entry := range in.Environ {
-		name, value, _ := strings.Cut(entry, "=")
-		l.env[name] = value
-	}
+	l := &List{values: map[string]Value{}, env: parseEnviron(in.Environ)}
 	l.system = systemProperties(l.env[optsVariable])
+
+	// If several places set a key, the later one wins. errors.Join drops the nil entries of problems.
 	var problems []error
 	if in.File != "" {
 		problems = append(problems, l.addFile(in.File))
@@ -104,9 +133,20 @@ func Read(in Input) (*List, error) {
 	for _, override := range in.Overrides {
 		problems = append(problems, l.addOverride(override))
 	}
-	l.resolve(in.Client)
+
+	l.resolveReferences(in.Client)
 	problems = append(problems, l.applySystemProperties(in))
 	return l, errors.Join(problems...)
+}
+
+// parseEnviron turns entries of the form NAME=VALUE into a map.
+func parseEnviron(environ []string) map[string]string {
+	env := map[string]string{}
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		env[name] = value
+	}
+	return env
 }
 
 // Values returns all values in the order of their keys.
@@ -114,31 +154,33 @@ func (l *List) Values() []Value {
 	return slices.SortedFunc(maps.Values(l.values), func(a, b Value) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// Check returns an error for each reference that could not be resolved. It skips the keys without
-// an effect, because a file that brokers share may refer to secrets that only they have.
+// Check returns an error for each reference that could not be resolved, except in the ignored keys. Pass the keys that
+// have no effect, because a file that brokers share may refer to secrets that only they have.
 func (l *List) Check(ignored []string) error {
 	var problems []error
 	for _, v := range l.Values() {
-		if v.problem != nil && !slices.Contains(ignored, v.Key) {
-			problems = append(problems, fmt.Errorf("%v: %s: %w", v.Origin, v.Key, v.problem))
+		if v.referenceErr != nil && !slices.Contains(ignored, v.Key) {
+			problems = append(problems, fmt.Errorf("%v: %s: %w", v.Origin, v.Key, v.referenceErr))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// Variable returns a variable of the environment, or "".
+// Variable returns a variable of the environment, or "" if it is not set.
 func (l *List) Variable(name string) string { return l.env[name] }
 
+// text returns the value of a key as Kafka reads it, or "" if the key is not set.
 func (l *List) text(key string) string { return l.values[key].Text }
 
-const maxWarnings = 100
-
+// warn adds a warning, unless the list has the same one already, or has maxWarnings.
 func (l *List) warn(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); len(l.Warnings) < maxWarnings && !slices.Contains(l.Warnings, text) {
-		l.Warnings = append(l.Warnings, text)
+	warning := fmt.Sprintf(format, args...)
+	if len(l.Warnings) < maxWarnings && !slices.Contains(l.Warnings, warning) {
+		l.Warnings = append(l.Warnings, warning)
 	}
 }
 
+// addFile adds the properties in a file.
 func (l *List) addFile(path string) error {
 	content, err := properties.ReadFile(path)
 	if err != nil {
@@ -148,81 +190,59 @@ func (l *List) addFile(path string) error {
 	return err
 }
 
-// addProperties adds text in the format of a properties file, and returns the number of its keys.
+// addProperties adds text in the format of a properties file, and returns the number of properties in it.
 func (l *List) addProperties(content []byte, origin Origin) (int, error) {
-	all, err := properties.Parse(content, properties.Latin1)
+	inLatin1, err := properties.Parse(content, properties.Latin1)
 	if err != nil {
-		return 0, within(origin.Name, err)
+		return 0, prefixLines(origin.Name, err)
 	}
-	inUTF8, _ := properties.Parse(content, properties.UTF8) // has the same lines and the same mistakes
-	for i, p := range all {
+	// The encoding changes neither the lines nor the mistakes, so this succeeds too, with as many properties.
+	inUTF8, _ := properties.Parse(content, properties.UTF8)
+
+	for i, property := range inLatin1 {
 		if origin.Kind == File {
-			origin.Line = p.Line
+			origin.Line = property.Line
 		}
-		l.values[p.Key] = Value{
-			Key: p.Key, Text: trim(p.Value), UTF8: strings.TrimSpace(inUTF8[i].Value), Origin: origin,
+		l.values[property.Key] = Value{
+			Key:    property.Key,
+			Text:   trim(property.Value),
+			UTF8:   strings.TrimSpace(inUTF8[i].Value),
+			Origin: origin,
 		}
 	}
-	return len(all), nil
+	return len(inLatin1), nil
 }
 
-// addOverride takes the text as it is: Kafka reads no escapes in its arguments.
+// addOverride adds one key=value. Backslashes stay as they are, because Kafka reads no escapes in its arguments.
 func (l *List) addOverride(override string) error {
 	key, text, found := strings.Cut(override, "=")
-	if key = trim(key); !found || key == "" {
+	key = trim(key)
+	if !found || key == "" {
 		return errors.New("--override needs a key and a value; write it like --override node.id=1")
 	}
-	l.values[key] = Value{Key: key, Text: trim(text), UTF8: trim(text), Origin: Origin{Kind: Override}}
+
+	text = trim(text)
+	l.values[key] = Value{Key: key, Text: text, UTF8: text, Origin: Origin{Kind: Override}}
 	return nil
 }
 
-// within names a place on each line of an error.
-func within(place string, err error) error {
+// prefixLines returns an error that has the name of a place before each line of err.
+func prefixLines(place string, err error) error {
 	return errors.New(place + ": " + strings.ReplaceAll(err.Error(), "\n", "\n"+place+": "))
 }
 
-// trim removes what Java's trim removes. strings.TrimSpace would also cut the last byte of à or Å,
+// trim removes what Java's String.trim removes. strings.TrimSpace would also cut the last byte of à or Å,
 // when these are read as ISO 8859-1.
 func trim(text string) string { return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) }
 
-// split returns the entries of a list with commas.
-func split(list string) (entries []string) {
+// splitList returns the entries of a list with commas, without blanks around them and without empty ones.
+func splitList(list string) []string {
+	var entries []string
 	for entry := range strings.SplitSeq(list, ",") {
-		if entry = trim(entry); entry != "" {
+		entry = trim(entry)
+		if entry != "" {
 			entries = append(entries, entry)
 		}
 	}
 	return entries
-}
-
-// notProperties lists the KAFKA_* variables that the image uses for other purposes.
-var notProperties = []string{
-	"KAFKA_VERSION", optsVariable, "KAFKA_HEAP_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_JMX_OPTS", "KAFKA_JMX_HOSTNAME",
-	"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS",
-	"KAFKA_TOOLS_LOG4J_LOGLEVEL",
-}
-
-// serviceLink matches the variables that Kubernetes adds for each Service. They begin with KAFKA_ if
-// its name does.
-var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
-
-// addVariables adds the KAFKA_* variables. The image appends each as a line to the properties file,
-// so backslashes, line breaks and the encoding count as they do there.
-func (l *List) addVariables() error {
-	var problems []error
-	for _, name := range slices.Sorted(maps.Keys(l.env)) {
-		key, ok := strings.CutPrefix(name, "KAFKA_")
-		if !ok || slices.Contains(notProperties, name) || serviceLink.MatchString(name+"="+l.env[name]) {
-			continue
-		}
-		key = strings.ReplaceAll(strings.ToLower(key), "_", ".")
-		key = strings.ReplaceAll(strings.ReplaceAll(key, "...", "-"), "..", "_")
-		n, err := l.addProperties([]byte(key+"="+l.env[name]), Origin{Kind: Variable, Name: name})
-		problems = append(problems, err)
-		if n > 1 {
-			l.warn("%s has several lines, and each is read as a property; "+
-				"for one value, end each line but the last with a backslash", name)
-		}
-	}
-	return errors.Join(problems...)
 }

@@ -198,13 +198,13 @@ func TestPasswordMayLookLikeAReference(t *testing.T) {
 }
 
 func TestOnlyClientsNeedTheirProviderAllowed(t *testing.T) {
-	in := Input{Environ: []string{"PW=hunter2", "KAFKA_OPTS=-D" + allowedProviders + "=none"}}
+	in := Input{Environ: []string{"PW=hunter2", "KAFKA_OPTS=-D" + allowedProvidersProperty + "=none"}}
 	if l, err := read(t, providers+"a=${env:PW}", in); err != nil || l.text("a") != "hunter2" {
 		t.Errorf("a server: %q, %v", l.text("a"), err)
 	}
 	in.Client = true
 	_, err := read(t, providers+"a=${env:PW}", in)
-	says(t, fmt.Sprint(err), "EnvVarConfigProvider is not allowed; add it to "+allowedProviders)
+	says(t, fmt.Sprint(err), "EnvVarConfigProvider is not allowed; add it to "+allowedProvidersProperty)
 	in.Environ[1] += "," + providerPackage + "EnvVarConfigProvider"
 	if l, err := read(t, providers+"a=${env:PW}", in); err != nil || l.text("a") != "hunter2" {
 		t.Errorf("an allowed provider: %q, %v", l.text("a"), err)

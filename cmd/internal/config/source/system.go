@@ -1,28 +1,40 @@
 package source
 
+// Kafka takes a few settings from Java's system properties, which its scripts pass on from KAFKA_OPTS. This file reads
+// that variable, so that an existing setup keeps working: it may name a JAAS file, and it may limit the login modules
+// and the URLs of OAUTHBEARER.
+
 import (
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"yakt/wire/sasl"
 )
 
 // optsVariable holds the options that Kafka's scripts pass to Java.
 const optsVariable = "KAFKA_OPTS"
 
-// The system properties that affect Kafka's controller and tools.
+// These system properties affect Kafka's controller and tools.
 const (
-	jaasProperty      = "java.security.auth.login.config"
-	allowedProviders  = "org.apache.kafka.automatic.config.providers"
-	allowedModules    = "org.apache.kafka.allowed.login.modules"
-	disallowedModules = "org.apache.kafka.disallowed.login.modules"
-	allowedURLs       = "org.apache.kafka.sasl.oauthbearer.allowed.urls" // also a key of YAKt
-	javaTrustStore    = "javax.net.ssl.trustStore"
+	// jaasFileProperty names a file with login modules.
+	jaasFileProperty = "java.security.auth.login.config"
+	// allowedProvidersProperty lists the only classes of config providers that a command may use.
+	allowedProvidersProperty = "org.apache.kafka.automatic.config.providers"
+	// allowedModulesProperty lists the only login modules that may be used.
+	allowedModulesProperty = "org.apache.kafka.allowed.login.modules"
+	// disallowedModulesProperty lists forbidden login modules. It counts only without allowedModulesProperty.
+	disallowedModulesProperty = "org.apache.kafka.disallowed.login.modules"
+	// allowedURLsProperty lists the URLs that OAUTHBEARER may use. In YAKt it is also a key of the properties.
+	allowedURLsProperty = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
+	// trustStoreProperty names Java's default trust store. YAKt does not use it.
+	trustStoreProperty = "javax.net.ssl.trustStore"
 )
 
-// systemProperties returns the options -Dname=value. Kafka's scripts split the variable at white
-// space, and remove no quotes.
+// systemProperties returns the options of the form -Dname=value, by name. Like Kafka's scripts, it splits the variable
+// at white space, and removes no quotes.
 func systemProperties(opts string) map[string]string {
 	all := map[string]string{}
 	for option := range strings.FieldsSeq(opts) {
@@ -34,92 +46,147 @@ func systemProperties(opts string) map[string]string {
 	return all
 }
 
-// applySystemProperties adds what KAFKA_OPTS has for the SASL mechanisms in use. That variable may
-// be meant for another program in the same shell. So without Input.Variables it only supplies what
-// the properties lack, and a restriction of the properties themselves is only a warning.
+// applySystemProperties adds what KAFKA_OPTS has for the SASL mechanisms in use, and checks its limits.
+//
+// Without Input.Variables, that variable may be meant for another program in the same shell. It then only supplies
+// what the properties lack, and if it forbids something in them, that is a warning instead of an error.
 func (l *List) applySystemProperties(in Input) error {
+	strict := in.Variables
 	var problems []error
-	restrict := func(err error) {
-		if in.Variables {
+	reportViolation := func(err error) {
+		switch {
+		case err == nil:
+		case strict:
 			problems = append(problems, err)
-		} else if err != nil {
+		default:
 			l.warn("%v", err)
 		}
 	}
-	for _, u := range l.mechanisms(in) {
-		if err := l.addLoginModule(u, in.Variables); err != nil {
+
+	for _, use := range l.mechanismsInUse(in) {
+		if err := l.addLoginModule(use, strict); err != nil {
 			problems = append(problems, err)
-		} else if v, ok := u.value(l, jaasKey); ok {
-			restrict(l.checkModule(v))
+			continue
+		}
+		if module, ok := use.lookUp(l, jaasKey); ok {
+			reportViolation(l.checkModule(module))
 		}
 	}
-	restrict(l.addAllowedURLs(in))
-	if l.system[javaTrustStore] != "" && l.usesTLS(in) && !slices.ContainsFunc(l.Values(), func(v Value) bool {
-		return strings.Contains(v.Key, "ssl.truststore.")
-	}) {
-		l.warn("%s: %s has no effect; set ssl.truststore.location instead", optsVariable, javaTrustStore)
-	}
+
+	reportViolation(l.addAllowedURLs(in))
+	l.warnOfJavaTrustStore(in)
 	return joinDistinct(problems)
 }
 
-// joinDistinct joins errors without repetitions, which several listeners would cause.
-func joinDistinct(all []error) error {
-	seen := map[string]bool{}
-	return errors.Join(slices.DeleteFunc(all, func(err error) bool {
-		if err == nil || seen[err.Error()] {
-			return true
-		}
-		seen[err.Error()] = true
-		return false
-	})...)
+// warnOfJavaTrustStore warns if Kafka would take its trust store from KAFKA_OPTS, since YAKt does not.
+func (l *List) warnOfJavaTrustStore(in Input) {
+	if l.system[trustStoreProperty] == "" || !l.usesTLS(in) {
+		return
+	}
+
+	hasOwnTrustStore := slices.ContainsFunc(l.Values(), func(v Value) bool {
+		return strings.Contains(v.Key, "ssl.truststore.")
+	})
+	if !hasOwnTrustStore {
+		l.warn("%s: %s has no effect; set ssl.truststore.location instead", optsVariable, trustStoreProperty)
+	}
 }
 
-var kafkaModule = regexp.MustCompile(`org\.apache\.kafka\.common\.security\.\w+\.\w+LoginModule`)
+// joinDistinct joins errors, and drops those with the text of an earlier one. Several listeners would otherwise repeat
+// the same mistake.
+func joinDistinct(all []error) error {
+	var distinct []error
+	seen := map[string]bool{}
+	for _, err := range all {
+		if err != nil && !seen[err.Error()] {
+			seen[err.Error()] = true
+			distinct = append(distinct, err)
+		}
+	}
+	return errors.Join(distinct...)
+}
 
-// checkModule returns an error if KAFKA_OPTS forbids the login module of a sasl.jaas.config.
+// kafkaModuleClass matches the class name of one of Kafka's own login modules.
+var kafkaModuleClass = regexp.MustCompile(`org\.apache\.kafka\.common\.security\.\w+\.\w+LoginModule`)
+
+// checkModule returns an error if KAFKA_OPTS forbids the login module in a value of sasl.jaas.config.
 func (l *List) checkModule(v Value) error {
-	class := kafkaModule.FindString(v.Text)
-	allowed, only := l.system[allowedModules]
+	class := kafkaModuleClass.FindString(v.Text)
+	if class == "" {
+		return nil // YAKt refuses all other modules later anyway.
+	}
+
+	allowed, hasAllowlist := l.system[allowedModulesProperty]
+	disallowed := l.system[disallowedModulesProperty]
 	switch {
-	case class == "": // YAKt refuses all others anyway
-	case only && !slices.Contains(split(allowed), class):
-		return fmt.Errorf("%v: %s is not allowed; add it to %s in %s", v.Origin, class, allowedModules, optsVariable)
-	case !only && slices.Contains(split(l.system[disallowedModules]), class):
+	case hasAllowlist && !slices.Contains(splitList(allowed), class):
+		return fmt.Errorf("%v: %s is not allowed; add it to %s in %s", v.Origin, class, allowedModulesProperty, optsVariable)
+	case !hasAllowlist && slices.Contains(splitList(disallowed), class):
 		return fmt.Errorf("%v: %s is not allowed; remove it from %s in %s",
-			v.Origin, class, disallowedModules, optsVariable)
+			v.Origin, class, disallowedModulesProperty, optsVariable)
 	}
 	return nil
 }
 
-// addAllowedURLs turns the system property into the key of the same name, if OAUTHBEARER needs it
-// and the key is not set. It returns an error for a URL with https that the property does not list.
+// addAllowedURLs applies allowedURLsProperty from KAFKA_OPTS to the URLs of OAUTHBEARER.
+//
+// Package sasl knows only the key of the same name. Without that key it accepts any https: URL, and no other one. So
+// this function sets the key if the property allows a file: or http: URL that is in use. And it returns an error for
+// each https: URL that the property does not list, which package sasl would not notice.
 func (l *List) addAllowedURLs(in Input) error {
-	list, set := l.system[allowedURLs]
+	list, isSet := l.system[allowedURLsProperty]
+	if !isSet {
+		return nil
+	}
+	allowed := splitList(list)
+
+	keyIsNeeded := false
+	var unlisted []string
+	var problems []error
+	for _, v := range l.bearerURLsWithoutAllowlist(in) {
+		url := v.UTF8
+		isListed := slices.Contains(allowed, url)
+		isHTTPS := strings.HasPrefix(url, "https:")
+
+		switch {
+		case isListed && !isHTTPS:
+			keyIsNeeded = true
+		case !isListed && isHTTPS:
+			unlisted = append(unlisted, url)
+			problems = append(problems, fmt.Errorf("%v: %s: the URL is not allowed; add it to %s in %s",
+				v.Origin, v.Key, allowedURLsProperty, optsVariable))
+		}
+	}
+
+	// The key has the unlisted URLs too, because the caller decides whether they are an error or only a warning.
+	if keyIsNeeded {
+		text := strings.Join(slices.Concat(allowed, unlisted), ",")
+		l.values[allowedURLsProperty] = Value{
+			Key:    allowedURLsProperty,
+			Text:   text,
+			UTF8:   text,
+			Origin: Origin{Kind: SystemProperty},
+			Secret: len(unlisted) > 0,
+		}
+	}
+	return joinDistinct(problems)
+}
+
+// bearerURLsWithoutAllowlist returns the URL that each use of OAUTHBEARER calls: a server fetches the issuer's keys,
+// and a client its token. It skips the uses for which the properties have their own list of allowed URLs.
+func (l *List) bearerURLsWithoutAllowlist(in Input) []Value {
 	urlKey := "sasl.oauthbearer.jwks.endpoint.url"
 	if in.Client {
 		urlKey = "sasl.oauthbearer.token.endpoint.url"
 	}
-	var unlisted []string
-	var problems []error
-	needed := false
-	for _, u := range l.mechanisms(in) {
-		v, ok := u.value(l, urlKey)
-		if _, own := u.value(l, allowedURLs); !set || !ok || own || u.mechanism != bearer {
-			continue
-		}
-		if slices.Contains(split(list), v.UTF8) {
-			needed = needed || !strings.HasPrefix(v.UTF8, "https:")
-		} else if strings.HasPrefix(v.UTF8, "https:") {
-			unlisted = append(unlisted, v.UTF8)
-			problems = append(problems, fmt.Errorf("%v: %s: the URL is not allowed; add it to %s in %s",
-				v.Origin, v.Key, allowedURLs, optsVariable))
+
+	var urls []Value
+	for _, use := range l.mechanismsInUse(in) {
+		url, hasURL := use.lookUp(l, urlKey)
+		_, hasAllowlist := use.lookUp(l, allowedURLsProperty)
+		if use.mechanism == sasl.OAuthBearer && hasURL && !hasAllowlist {
+			urls = append(urls, url)
 		}
 	}
-	if needed {
-		text := strings.Join(append(split(list), unlisted...), ",") // the caller decides on the unlisted ones
-		l.values[allowedURLs] = Value{
-			Key: allowedURLs, Text: text, UTF8: text, Origin: Origin{Kind: SystemProperty}, Secret: len(unlisted) > 0,
-		}
-	}
-	return joinDistinct(problems)
+	return urls
 }

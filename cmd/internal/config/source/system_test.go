@@ -52,7 +52,7 @@ func TestJAASFileFillsWhatThePropertiesLack(t *testing.T) {
 			map[string]string{"": "map[client:c] in line 3"}},
 	} {
 		for _, location := range []string{path, "=" + path, "file:" + path} {
-			c.in.Environ = opts("-Dpw=p", "-D"+jaasProperty+"="+location)
+			c.in.Environ = opts("-Dpw=p", "-D"+jaasFileProperty+"="+location)
 			l, err := read(t, c.content, c.in)
 			got := map[string]string{}
 			for _, v := range l.Values() {
@@ -71,20 +71,20 @@ func TestJAASFileFillsWhatThePropertiesLack(t *testing.T) {
 func TestUnusableJAASFileIsExplained(t *testing.T) {
 	dir := t.TempDir()
 	for want, options := range map[string]string{
-		"open ":                       dir + "/missing",
-		"line 1: the semicolon":       write(t, dir, "a", "KafkaServer { "+plainModule+` required a="hunter2" };`),
-		"there is no section":         write(t, dir, "b", "Client {};"),
-		"system property that is not": write(t, dir, "c", strings.ReplaceAll(jaasFile, "${pw}", "${hunter}")),
-		"remove it from":              write(t, dir, "d", jaasFile) + " -D" + disallowedModules + "=a," + plainModule,
-		"add it to " + allowedModules: write(t, dir, "e", jaasFile) + " -D" + allowedModules + "=" + bearerModule,
+		"open ":                               dir + "/missing",
+		"line 1: the semicolon":               write(t, dir, "a", "KafkaServer { "+plainModule+` required a="hunter2" };`),
+		"there is no section":                 write(t, dir, "b", "Client {};"),
+		"system property that is not":         write(t, dir, "c", strings.ReplaceAll(jaasFile, "${pw}", "${hunter}")),
+		"remove it from":                      write(t, dir, "d", jaasFile) + " -D" + disallowedModulesProperty + "=a," + plainModule,
+		"add it to " + allowedModulesProperty: write(t, dir, "e", jaasFile) + " -D" + allowedModulesProperty + "=" + bearerModule,
 	} {
-		_, err := read(t, plainServer, Input{Environ: opts("-Dpw=hunter2", "-D"+jaasProperty+"="+options)})
+		_, err := read(t, plainServer, Input{Environ: opts("-Dpw=hunter2", "-D"+jaasFileProperty+"="+options)})
 		says(t, fmt.Sprint(err), want)
 	}
 }
 
 func TestOptionsOfAnotherProgramChangeNoNode(t *testing.T) {
-	environ := opts("-D"+jaasProperty+"=/missing", "-D"+allowedModules+"=none", "-D"+allowedURLs+"=https://other")
+	environ := opts("-D"+jaasFileProperty+"=/missing", "-D"+allowedModulesProperty+"=none", "-D"+allowedURLsProperty+"=https://other")
 	for content, refusal := range map[string]string{
 		"node.id=1":                     "",
 		plainServer + ownUsers:          "PlainLoginModule is not allowed",
@@ -104,23 +104,23 @@ func TestOptionsOfAnotherProgramChangeNoNode(t *testing.T) {
 }
 
 func TestSystemPropertyAllowsAFileOfKeys(t *testing.T) {
-	in := Input{Environ: opts("-D" + allowedURLs + "=https://issuer,file:/keys")}
+	in := Input{Environ: opts("-D" + allowedURLsProperty + "=https://issuer,file:/keys")}
 	for content, want := range map[string]string{
-		"file:/keys":                          "https://issuer,file:/keys",
-		"file:/other":                         "",
-		"file:/keys\n" + allowedURLs + "=own": "own",
+		"file:/keys":  "https://issuer,file:/keys",
+		"file:/other": "",
+		"file:/keys\n" + allowedURLsProperty + "=own": "own",
 	} {
-		if l, err := read(t, bearerServer+content, in); err != nil || l.text(allowedURLs) != want {
-			t.Errorf("%s: got %q, %v", content, l.text(allowedURLs), err)
+		if l, err := read(t, bearerServer+content, in); err != nil || l.text(allowedURLsProperty) != want {
+			t.Errorf("%s: got %q, %v", content, l.text(allowedURLsProperty), err)
 		}
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(plainServer+"a=${env:A}${env:B}", "${env:A}", "-D"+allowedURLs+"=a")
+	f.Add(plainServer+"a=${env:A}${env:B}", "${env:A}", "-D"+allowedURLsProperty+"=a")
 	f.Add("config.providers.env.param.allowlist.pattern=(?!B).*\na=${env:A}", `x\`, "")
 	f.Fuzz(func(t *testing.T, content, value, options string) {
-		if strings.Contains(options, jaasProperty) || strings.Contains(content+value, "ConfigProvider") {
+		if strings.Contains(options, jaasFileProperty) || strings.Contains(content+value, "ConfigProvider") {
 			t.Skip("would open files")
 		}
 		environ := []string{"A=" + value, "KAFKA_A=" + value, "KAFKA_OPTS=" + options}
