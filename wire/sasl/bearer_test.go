@@ -173,7 +173,7 @@ func TestTokensNeedTheExpectedClaims(t *testing.T) {
 
 	delete(properties, expectedAudience)
 	delete(properties, expectedIssuer)
-	properties[anyAudience], properties[anyIssuer], properties[subjectClaim] = "true", "TRUE", "mail"
+	properties[allowAnyAudience], properties[allowAnyIssuer], properties[subjectClaim] = "true", "TRUE", "mail"
 	token := sign(t, jose.RS256, i.keys[0], claims(map[string]any{"aud": "shop", "iss": nil, "mail": "a@b"}))
 	id, err := bearerServer(t, properties).BearerToken(t.Context(), token)
 	if err != nil || id.Principal != "User:a@b" {
@@ -270,11 +270,11 @@ func TestKeysOfTokensAreFetched(t *testing.T) {
 	check(first, nil, 1)
 	check(second, ErrRefused, 1) // too soon for another request
 	count.Store(2)
-	b.keys.pause = 0
+	b.keys.retryBackoff = 0
 	check(second, nil, 2)
 	check(second, nil, 2)
 	broken.Store(true)
-	b.keys.refresh = 0
+	b.keys.refreshInterval = 0
 	check(first, nil, 3) // the keys before stay in use
 
 	broken.Store(false)
@@ -305,7 +305,7 @@ func TestKeysAreLoadedAgainInTime(t *testing.T) {
 		i := newIssuer(t)
 		loads := 0
 		var failure error
-		keys := &keySet{refresh: time.Hour, pause: 10 * time.Second}
+		keys := &keySet{refreshInterval: time.Hour, retryBackoff: 10 * time.Second}
 		keys.read = func(context.Context) ([]byte, error) {
 			loads++
 			return i.published(t, 1), failure
@@ -323,7 +323,7 @@ func TestKeysAreLoadedAgainInTime(t *testing.T) {
 				failure = errors.New("unreachable")
 			}
 			time.Sleep(step.wait)
-			found, err := keys.find(t.Context(), step.id)
+			found, err := keys.findOrLoad(t.Context(), step.id)
 			if err != nil || len(found) != strings.Count(step.id, "rsa") || loads != step.want {
 				t.Errorf("%+v: got %d keys, %v after %d loads", step, len(found), err, loads)
 			}
@@ -340,11 +340,11 @@ func TestSettingsOfTokensAreChecked(t *testing.T) {
 		{keysURL, "file:///etc/passwd", "not allowed"},
 		{keysURL, "https://y/", "not allowed"}, // a list limits all URLs
 		{allowedURLs, "", "not allowed"},
-		{expectedIssuer, "", anyIssuer},
-		{expectedAudience, "", anyAudience},
+		{expectedIssuer, "", allowAnyIssuer},
+		{expectedAudience, "", allowAnyAudience},
 		{clockSkew, "-1", "whole number"},
 		{keysRefresh, "x", "whole number"},
-		{keysPause, "9223372036854775807", "whole number"},
+		{keysRetryBackoff, "9223372036854775807", "whole number"},
 	} {
 		properties := maps.Clone(good)
 		properties[test.key] = test.value

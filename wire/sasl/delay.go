@@ -10,28 +10,28 @@ import (
 // Each failed login of a network delays its next ones. Brokers often share an address with other
 // clients. Therefore the delay stays short, and no failure blocks a network.
 const (
-	delayEach = 20 * time.Millisecond
-	maxDelay  = time.Second
-	// forgetHalf is the time after which half of the failures no longer count.
-	forgetHalf = 10 * time.Second
+	delayPerFailure = 20 * time.Millisecond
+	maxDelay        = time.Second
+	// failureHalfLife is the time after which half of the failures no longer count.
+	failureHalfLife = 10 * time.Second
 	// maxNetworks limits the memory for networks with failures.
 	maxNetworks = 4096
 )
 
-// failures counts the recent failed logins of each network.
-type failures struct {
-	mu    sync.Mutex
-	byNet map[string]recent
+// failureCounter counts the recent failed logins of each network.
+type failureCounter struct {
+	mu        sync.Mutex
+	byNetwork map[string]decayingCount
 }
 
-// recent is a count that halves with time.
-type recent struct {
+// decayingCount is a count that halves with time.
+type decayingCount struct {
 	count float64
 	at    time.Time
 }
 
-func (r recent) now() float64 {
-	return r.count * math.Exp2(-float64(time.Since(r.at))/float64(forgetHalf))
+func (r decayingCount) current() float64 {
+	return r.count * math.Exp2(-float64(time.Since(r.at))/float64(failureHalfLife))
 }
 
 // Delay waits before a login from a network, for at most a second. The delay comes before the check
@@ -52,32 +52,32 @@ func (s *Server) Delay(ctx context.Context, network string) error {
 // Failed counts a failed login from a network.
 func (s *Server) Failed(network string) { s.failures.add(network) }
 
-func (f *failures) delay(network string) time.Duration {
+func (f *failureCounter) delay(network string) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return min(time.Duration(f.byNet[network].now())*delayEach, maxDelay)
+	return min(time.Duration(f.byNetwork[network].current())*delayPerFailure, maxDelay)
 }
 
-func (f *failures) add(network string) {
+func (f *failureCounter) add(network string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r, known := f.byNet[network]
-	if !known && len(f.byNet) >= maxNetworks {
-		f.forget()
+	r, known := f.byNetwork[network]
+	if !known && len(f.byNetwork) >= maxNetworks {
+		f.makeRoom()
 	}
-	f.byNet[network] = recent{r.now() + 1, time.Now()}
+	f.byNetwork[network] = decayingCount{r.current() + 1, time.Now()}
 }
 
-// forget removes the networks without a delay, or else any one. The caller holds f.mu.
-func (f *failures) forget() {
+// makeRoom removes the networks without a delay, or else any one. The caller holds f.mu.
+func (f *failureCounter) makeRoom() {
 	var any string
-	for network, r := range f.byNet {
+	for network, r := range f.byNetwork {
 		any = network
-		if r.now() < 1 {
-			delete(f.byNet, network)
+		if r.current() < 1 {
+			delete(f.byNetwork, network)
 		}
 	}
-	if len(f.byNet) >= maxNetworks {
-		delete(f.byNet, any)
+	if len(f.byNetwork) >= maxNetworks {
+		delete(f.byNetwork, any)
 	}
 }

@@ -15,7 +15,7 @@ func FuzzServer(f *testing.F) {
 	users.config.Bearer = bearerServer(f, fileProperties(f, i.published(f, 2))).config.Bearer
 	users.config.Passwords = map[string]string{"alice": "\x00"} // PLAIN cannot send it
 	users.config.Mechanisms = []string{Plain, ScramSHA256, ScramSHA512, OAuthBearer}
-	users.nonce = func() string { return "server" }
+	users.newNonce = func() string { return "server" }
 
 	f.Add(uint8(0), []byte("\x00alice\x00secret"), []byte{})
 	f.Add(uint8(2), []byte("n,,n=alice,r=x"), []byte("c=biws,r=xserver,p=AAAA"))

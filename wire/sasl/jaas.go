@@ -20,10 +20,10 @@ var moduleOf = map[string]string{
 	Plain: plainModule, ScramSHA256: scramModule, ScramSHA512: scramModule, OAuthBearer: bearerModule,
 }
 
-// module is the value of sasl.jaas.config:
+// loginModule is the value of sasl.jaas.config:
 //
 //	org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b";
-type module struct {
+type loginModule struct {
 	class   string
 	options map[string]string
 }
@@ -51,60 +51,60 @@ func Users(jaas string) (map[string]string, error) {
 
 // parseModule parses the sasl.jaas.config of a mechanism. Its errors quote no values, because these
 // may be passwords.
-func parseModule(mechanism, jaas string) (module, error) {
+func parseModule(mechanism, jaas string) (loginModule, error) {
 	want, ok := moduleOf[mechanism]
 	if !ok {
-		return module{}, unsupported(mechanism)
+		return loginModule{}, unsupported(mechanism)
 	}
 	if jaas == "" {
-		return module{}, errors.New("sasl.jaas.config is missing; set it, or name a JAAS file in KAFKA_OPTS " +
+		return loginModule{}, errors.New("sasl.jaas.config is missing; set it, or name a JAAS file in KAFKA_OPTS " +
 			"with -Djava.security.auth.login.config=FILE")
 	}
-	s := &scanner{rest: jaas}
-	m, err := s.module()
+	s := &jaasScanner{rest: jaas}
+	m, err := s.readModule()
 	if err != nil {
-		return module{}, err
+		return loginModule{}, err
 	}
 	next, err := s.next()
 	if err != nil {
-		return module{}, err
+		return loginModule{}, err
 	}
-	if next.kind != end {
-		return module{}, errors.New("only one login module is allowed; remove the others")
+	if next.kind != endToken {
+		return loginModule{}, errors.New("only one login module is allowed; remove the others")
 	}
 	if m.class == want {
 		return m, nil
 	}
 	if slices.Contains([]string{plainModule, scramModule, bearerModule}, m.class) {
-		return module{}, fmt.Errorf("the login module is not for %s; use %s", mechanism, want)
+		return loginModule{}, fmt.Errorf("the login module is not for %s; use %s", mechanism, want)
 	}
-	return module{}, fmt.Errorf("the login module %q is a Java class that YAKt cannot load; use %s", m.class, want)
+	return loginModule{}, fmt.Errorf("the login module %q is a Java class that YAKt cannot load; use %s", m.class, want)
 }
 
-// module reads one login module, up to its semicolon.
-func (s *scanner) module() (module, error) {
+// readModule reads one login module, up to its semicolon.
+func (s *jaasScanner) readModule() (loginModule, error) {
 	class, err := s.next()
 	if err != nil {
-		return module{}, err
+		return loginModule{}, err
 	}
 	flag, err := s.next()
 	if err != nil {
-		return module{}, err
+		return loginModule{}, err
 	}
-	if class.kind != word || flag.kind != word {
-		return module{}, errors.New(`a login module and a flag are missing; write MODULE required name="value";`)
+	if class.kind != wordToken || flag.kind != wordToken {
+		return loginModule{}, errors.New(`a login module and a flag are missing; write MODULE required name="value";`)
 	}
 	flags := []string{"required", "requisite", "sufficient", "optional"}
 	if !slices.Contains(flags, strings.ToLower(flag.text)) {
-		return module{}, errors.New("the word after the login module is not a flag; use required")
+		return loginModule{}, errors.New("the word after the login module is not a flag; use required")
 	}
-	m := module{class.text, map[string]string{}}
+	m := loginModule{class.text, map[string]string{}}
 	for {
 		name, err := s.next()
 		if err != nil || name.kind == ';' {
 			return m, err
 		}
-		if name.kind != word {
+		if name.kind != wordToken {
 			return m, errors.New("the semicolon at the end is missing; quote values with special characters")
 		}
 		equals, err1 := s.next()
@@ -112,61 +112,61 @@ func (s *scanner) module() (module, error) {
 		if err := errors.Join(err1, err2); err != nil {
 			return m, err
 		}
-		if equals.kind != '=' || value.kind != word {
+		if equals.kind != '=' || value.kind != wordToken {
 			return m, errors.New(`an option has no value; write name="value"`)
 		}
 		m.options[name.text] = value.text
 	}
 }
 
-// scanner splits a login module into tokens, by the rules of Java's StreamTokenizer.
-type scanner struct {
-	rest   string
-	braces bool // are tokens, as in a JAAS file
+// jaasScanner splits a login module into tokens, by the rules of Java's StreamTokenizer.
+type jaasScanner struct {
+	rest            string
+	bracesAreTokens bool // are tokens, as in a JAAS file
 }
 
-type token struct {
+type jaasToken struct {
 	kind byte // end, word, or the sign itself
 	text string
 }
 
 const (
-	end  = 0
-	word = 'w'
+	endToken  = 0
+	wordToken = 'w'
 )
 
 // next returns the next token.
-func (s *scanner) next() (token, error) {
-	if err := s.skip(); err != nil {
-		return token{}, err
+func (s *jaasScanner) next() (jaasToken, error) {
+	if err := s.skipSpaceAndComments(); err != nil {
+		return jaasToken{}, err
 	}
 	if s.rest == "" {
-		return token{kind: end}, nil
+		return jaasToken{kind: endToken}, nil
 	}
 	signs := ";="
-	if s.braces {
+	if s.bracesAreTokens {
 		signs = ";={}"
 	}
 	switch c := s.rest[0]; {
 	case strings.IndexByte(signs, c) >= 0:
 		s.rest = s.rest[1:]
-		return token{kind: c}, nil
+		return jaasToken{kind: c}, nil
 	case c == '"', c == '\'':
 		s.rest = s.rest[1:]
-		return s.quoted(c)
+		return s.readQuoted(c)
 	}
 	ends := signs + `/"'`
 	n := strings.IndexFunc(s.rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(ends, r) })
 	if n < 0 {
 		n = len(s.rest)
 	}
-	t := token{word, s.rest[:n]}
+	t := jaasToken{wordToken, s.rest[:n]}
 	s.rest = s.rest[n:]
 	return t, nil
 }
 
-// skip removes white space and comments. A single slash begins a comment too.
-func (s *scanner) skip() error {
+// skipSpaceAndComments removes white space and comments. A single slash begins a comment too.
+func (s *jaasScanner) skipSpaceAndComments() error {
 	for {
 		s.rest = strings.TrimLeftFunc(s.rest, func(r rune) bool { return r <= ' ' })
 		if !strings.HasPrefix(s.rest, "/") {
@@ -186,31 +186,31 @@ func (s *scanner) skip() error {
 
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
-// quoted returns the text up to a closing quote. Backslashes have the same meaning as in Java.
-func (s *scanner) quoted(quote byte) (token, error) {
+// readQuoted returns the text up to a closing quote. Backslashes have the same meaning as in Java.
+func (s *jaasScanner) readQuoted(quote byte) (jaasToken, error) {
 	var text strings.Builder
 	for i := 0; i < len(s.rest); i++ {
 		switch c := s.rest[i]; c {
 		case quote:
 			s.rest = s.rest[i+1:]
-			return token{word, text.String()}, nil
+			return jaasToken{wordToken, text.String()}, nil
 		case '\n', '\r':
-			return token{}, errUnquoted
+			return jaasToken{}, errUnclosedQuote
 		case '\\':
 			i++
-			i += escape(&text, s.rest[min(i, len(s.rest)):])
+			i += writeEscaped(&text, s.rest[min(i, len(s.rest)):])
 		default:
 			text.WriteByte(c)
 		}
 	}
-	return token{}, errUnquoted
+	return jaasToken{}, errUnclosedQuote
 }
 
-var errUnquoted = errors.New("a quoted value does not end; add the quote")
+var errUnclosedQuote = errors.New("a quoted value does not end; add the quote")
 
-// escape writes the character that follows a backslash. It returns the number of further bytes that
+// writeEscaped writes the character that follows a backslash. It returns the number of further bytes that
 // belong to it.
-func escape(text *strings.Builder, after string) int {
+func writeEscaped(text *strings.Builder, after string) int {
 	if after == "" {
 		return 0
 	}

@@ -17,13 +17,13 @@ type JAASFile struct{ sections map[string]section }
 
 type section struct {
 	line    int
-	modules []module
+	modules []loginModule
 }
 
 // ParseJAASFile parses the content of a JAAS file. Its errors name a line and quote no value.
 func ParseJAASFile(text string) (*JAASFile, error) {
 	f := &JAASFile{map[string]section{}}
-	s := &scanner{rest: strings.TrimPrefix(text, "\uFEFF"), braces: true}
+	s := &jaasScanner{rest: strings.TrimPrefix(text, "\uFEFF"), bracesAreTokens: true}
 	line, counted := 1, 0
 	lineNow := func() int {
 		read := len(text) - len(s.rest)
@@ -32,7 +32,7 @@ func ParseJAASFile(text string) (*JAASFile, error) {
 	}
 	for {
 		name, err := s.next()
-		if err == nil && name.kind == end {
+		if err == nil && name.kind == endToken {
 			return f, nil
 		}
 		next := section{line: lineNow()}
@@ -40,7 +40,7 @@ func ParseJAASFile(text string) (*JAASFile, error) {
 			err = fmt.Errorf("the section %q appears twice; merge the two", name.text)
 		}
 		if err == nil {
-			next.modules, err = s.section(name)
+			next.modules, err = s.readSection(name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", lineNow(), err)
@@ -49,16 +49,16 @@ func ParseJAASFile(text string) (*JAASFile, error) {
 	}
 }
 
-// section reads the rest of a section, after its name.
-func (s *scanner) section(name token) (modules []module, err error) {
-	if name.kind != word || !s.take('{') {
+// readSection reads the rest of a section, after its name.
+func (s *jaasScanner) readSection(name jaasToken) (modules []loginModule, err error) {
+	if name.kind != wordToken || !s.take('{') {
 		return nil, errors.New("a section must begin like KafkaServer {, and a comment with // or /*")
 	}
 	for !s.take('}') {
-		if s.take(end) {
+		if s.take(endToken) {
 			return nil, errors.New("a section does not end; add };")
 		}
-		m, err := s.module()
+		m, err := s.readModule()
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +71,7 @@ func (s *scanner) section(name token) (modules []module, err error) {
 }
 
 // take consumes the next token if it is of this kind.
-func (s *scanner) take(kind byte) bool {
+func (s *jaasScanner) take(kind byte) bool {
 	ahead := *s
 	t, err := ahead.next()
 	if err != nil || t.kind != kind {
@@ -95,7 +95,7 @@ func (f *JAASFile) Config(mechanism string, sections []string, expand func(strin
 		return "", 0, fmt.Errorf("there is no section %s; add one with %s", strings.Join(sections, " or "), class)
 	}
 	found := f.sections[sections[i]]
-	options := found.options(class)
+	options := found.mergedOptions(class)
 	if options == nil {
 		return "", 0, fmt.Errorf("line %d: the section %s has no login module for %s, and YAKt cannot load "+
 			"other Java classes; add %s", found.line, sections[i], mechanism, class)
@@ -111,10 +111,10 @@ func (f *JAASFile) Config(mechanism string, sections []string, expand func(strin
 	return strings.Join(text, " ") + ";", found.line, nil
 }
 
-// options merges the options of the modules of a class, or returns nil if there is none. As in
+// mergedOptions merges the options of the modules of a class, or returns nil if there is none. As in
 // Kafka, the first module wins, and the name and password to log in with may be those of another
 // mechanism.
-func (s section) options(class string) (options map[string]string) {
+func (s section) mergedOptions(class string) (options map[string]string) {
 	login := map[string]string{}
 	for _, m := range slices.Backward(s.modules) {
 		if m.class == class {

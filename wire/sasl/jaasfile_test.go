@@ -76,7 +76,7 @@ func FuzzJAASFile(f *testing.F) {
 		}
 		for name, section := range file.sections {
 			if config, _, err := file.Config(Plain, []string{name}, unchanged); err == nil {
-				if m, err := parseModule(Plain, config); err != nil || !maps.Equal(m.options, section.options(plainModule)) {
+				if m, err := parseModule(Plain, config); err != nil || !maps.Equal(m.options, section.mergedOptions(plainModule)) {
 					t.Fatalf("%q: %q, %v", config, m.options, err)
 				}
 			}

@@ -25,7 +25,7 @@ func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger) 
 	saved, _ := os.ReadFile(file) // without a usable copy, logins wait for the issuer
 	for failed := false; ; {
 		keys.loadIfDue(ctx, saved)
-		if last := keys.known.Load(); last != nil && ctx.Err() == nil {
+		if last := keys.latest.Load(); last != nil && ctx.Err() == nil {
 			if last.err != nil && !failed {
 				logger.Warn("cannot fetch the keys for tokens; retrying", "err", last.err, "known_keys", len(last.keys))
 			} else if last.err == nil && failed {
@@ -54,12 +54,12 @@ func (s *keySet) loadIfDue(ctx context.Context, saved []byte) {
 		return
 	}
 	defer s.loading.Unlock()
-	if s.due("") {
+	if s.loadIsDue("") {
 		s.reload(ctx)
 	}
-	if last := *s.known.Load(); len(last.keys) == 0 {
+	if last := *s.latest.Load(); len(last.keys) == 0 {
 		last.keys, _ = parseKeys(saved)
-		s.known.Store(&last)
+		s.latest.Store(&last)
 	}
 }
 

@@ -29,13 +29,13 @@ const (
 // keySet has the public keys of an issuer (JWKS, RFC 7517). It loads them again when they are old,
 // or when a token names an unknown key. A login that notices this before KeepKeys waits for them.
 type keySet struct {
-	url     string // empty: a local file
-	read    func(context.Context) ([]byte, error)
-	refresh time.Duration // between two loads
-	pause   time.Duration // before the next load after a failure, or because of an unknown key
+	url             string // empty: a local file
+	read            func(context.Context) ([]byte, error)
+	refreshInterval time.Duration // between two loads
+	retryBackoff    time.Duration // before the next load after a failure, or because of an unknown key
 
 	loading sync.Mutex
-	known   atomic.Pointer[loadedKeys]
+	latest  atomic.Pointer[loadedKeys]
 }
 
 // loadedKeys is the result of the last load. It is immutable.
@@ -59,10 +59,10 @@ func (k *loadedKeys) matching(id string) (keys []jose.JSONWebKey) {
 	return keys
 }
 
-// find returns the keys with an id. It returns an error if the last load failed and no key matches,
+// findOrLoad returns the keys with an id. It returns an error if the last load failed and no key matches,
 // because the next one may bring the key.
-func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
-	keys := s.known.Load().matching(id)
+func (s *keySet) findOrLoad(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
+	keys := s.latest.Load().matching(id)
 	if len(keys) > 0 && !s.loading.TryLock() {
 		return keys, nil // another login loads them
 	}
@@ -70,10 +70,10 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 		s.loading.Lock()
 	}
 	defer s.loading.Unlock()
-	if s.due(id) {
+	if s.loadIsDue(id) {
 		s.reload(context.WithoutCancel(ctx)) // one client that gives up must not fail the others
 	}
-	last := s.known.Load()
+	last := s.latest.Load()
 	keys = last.matching(id)
 	if len(keys) == 0 {
 		return nil, last.err
@@ -81,28 +81,28 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	return keys, nil
 }
 
-// due reports whether a login with this key must load the keys.
-func (s *keySet) due(id string) bool {
-	last := s.known.Load()
+// loadIsDue reports whether a login with this key must load the keys.
+func (s *keySet) loadIsDue(id string) bool {
+	last := s.latest.Load()
 	if last == nil {
 		return true
 	}
-	interval := s.refresh
+	interval := s.refreshInterval
 	if last.err != nil || len(last.matching(id)) == 0 {
-		interval = s.pause
+		interval = s.retryBackoff
 	}
 	return time.Since(last.started) >= interval
 }
 
 // reload loads the keys. The caller holds the lock.
 func (s *keySet) reload(ctx context.Context) {
-	known := s.known.Load()
+	known := s.latest.Load()
 	next := &loadedKeys{started: time.Now()}
 	next.keys, next.text, next.err = s.load(ctx)
 	if next.err != nil && known != nil {
 		next.keys, next.text = known.keys, known.text
 	}
-	s.known.Store(next)
+	s.latest.Store(next)
 }
 
 func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte, err error) {
@@ -129,11 +129,11 @@ func issuerClient(secure *ssl.TLS) *http.Client {
 			return dialTLS(ctx, network, address, secure)
 		}
 	}
-	return &http.Client{Transport: transport, CheckRedirect: onlyHTTPS}
+	return &http.Client{Transport: transport, CheckRedirect: checkRedirect}
 }
 
-// readURL returns a reader of a URL.
-func readURL(url string, client *http.Client) func(context.Context) ([]byte, error) {
+// urlReader returns a reader of a URL.
+func urlReader(url string, client *http.Client) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
@@ -168,8 +168,8 @@ func dialTLS(ctx context.Context, network, address string, secure *ssl.TLS) (net
 	return conn, nil
 }
 
-// onlyHTTPS refuses redirections to plain text, where another host could replace the keys.
-func onlyHTTPS(request *http.Request, before []*http.Request) error {
+// checkRedirect refuses redirections to plain text, where another host could replace the keys.
+func checkRedirect(request *http.Request, before []*http.Request) error {
 	if request.URL.Scheme != "https" || len(before) > 5 {
 		return errors.New("the redirection is not allowed; set the final URL")
 	}

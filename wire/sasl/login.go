@@ -23,8 +23,8 @@ type Login struct {
 
 // httpLogin has the same credentials for HTTP. Its function keeps them from being printed.
 type httpLogin struct {
-	header func(context.Context) (string, error)
-	hidden bool // SASL never shows them to the network
+	header       func(context.Context) (string, error)
+	needsPrivacy bool // SASL never shows them to the network
 }
 
 // ParseLogin returns the login with a password that sasl.mechanism and sasl.jaas.config describe.
@@ -66,7 +66,7 @@ func (l Login) Authorization(ctx context.Context, private bool) (string, error) 
 	switch {
 	case l.http == nil:
 		return "", errors.New("HTTP accepts no delegation tokens; authenticate as a user")
-	case l.http.hidden && !private:
+	case l.http.needsPrivacy && !private:
 		return "", errors.New("HTTP would show the SCRAM password to the network; use a listener with TLS")
 	}
 	return l.http.header(ctx)

@@ -14,20 +14,20 @@ import (
 // counts as a guess, but the client gets no refusal and may try again.
 var ErrUnconfirmed = errors.New("the user or password is not known here")
 
-// failure returns the error for a failed login. doubt is an error of Credentials, or nil.
-func failure(doubt error) error {
+// loginError returns the error for a failed login. doubt is an error of Credentials, or nil.
+func loginError(doubt error) error {
 	if doubt != nil {
 		return fmt.Errorf("%w: %w", ErrUnconfirmed, doubt)
 	}
-	return errWrong
+	return errWrongPassword
 }
 
-// lookup reports whether the credential of a login still exists. The error is that of Credentials.
-type lookup func(context.Context) (exists bool, doubt error)
+// recheckFunc reports whether the credential of a login still exists. The error is that of Credentials.
+type recheckFunc func(context.Context) (exists bool, doubt error)
 
-// provisional is the state of a login that succeeded against outdated credentials.
-type provisional struct {
-	lookup    lookup
+// provisionalLogin is the state of a login that succeeded against outdated credentials.
+type provisionalLogin struct {
+	recheck   recheckFunc
 	confirmed atomic.Bool
 }
 
@@ -43,7 +43,7 @@ func (id *Identity) Revoked(ctx context.Context) bool {
 	if !id.Provisional() {
 		return false
 	}
-	exists, doubt := id.provisional.lookup(ctx)
+	exists, doubt := id.provisional.recheck(ctx)
 	if exists && doubt == nil {
 		id.provisional.confirmed.Store(true)
 	}

@@ -27,7 +27,7 @@ func TestPasswordAuthenticatesUsers(t *testing.T) {
 			switch {
 			case test.ok && (err != nil || id != Identity{Principal: "User:" + test.name}):
 				t.Errorf("%v: got %v, %v", test, id, err)
-			case !test.ok && !errors.Is(err, errWrong):
+			case !test.ok && !errors.Is(err, errWrongPassword):
 				t.Errorf("%v: got %v, %v", test, id, err)
 			}
 		}
@@ -54,18 +54,18 @@ func TestChangedCredentialEndsRememberedPasswords(t *testing.T) {
 }
 
 func TestRememberedPasswordsAreBounded(t *testing.T) {
-	p := newPasswords()
-	for i := range 3 * maxRemembered {
-		m := p.mark(fmt.Sprint(i), "secret", Credential{})
+	p := newPasswordChecker()
+	for i := range 3 * maxRememberedPasswords {
+		m := p.fingerprint(fmt.Sprint(i), "secret", Credential{})
 		p.remember(m)
 		if !p.remembers(m) {
 			t.Fatalf("mark %d is not remembered", i)
 		}
 	}
-	if len(p.verified) != maxRemembered {
-		t.Errorf("%d are remembered, not %d", len(p.verified), maxRemembered)
+	if len(p.verified) != maxRememberedPasswords {
+		t.Errorf("%d are remembered, not %d", len(p.verified), maxRememberedPasswords)
 	}
-	if p.mark("ab", "c", Credential{}) == p.mark("a", "bc", Credential{}) {
+	if p.fingerprint("ab", "c", Credential{}) == p.fingerprint("a", "bc", Credential{}) {
 		t.Error("two users share a mark")
 	}
 }
@@ -76,7 +76,7 @@ func TestDerivationsAreBounded(t *testing.T) {
 	if _, err := s.Password(t.Context(), "host", "alice", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.passwords.slots.Claim(t.Context(), "other", math.MaxInt64); err != nil {
+	if _, err := s.passwordChecker.slots.Claim(t.Context(), "other", math.MaxInt64); err != nil {
 		t.Fatal(err)
 	}
 	stopped, stop := context.WithCancel(t.Context())
@@ -113,7 +113,7 @@ func TestUnknownUsersTakeTheSameTime(t *testing.T) {
 	work := map[string]int{}
 	for _, name := range []string{"alice", "bob", "carol"} {
 		writes = 0
-		if _, err := s.Password(t.Context(), "host", name, "wrong"); !errors.Is(err, errWrong) {
+		if _, err := s.Password(t.Context(), "host", name, "wrong"); !errors.Is(err, errWrongPassword) {
 			t.Fatal(err)
 		}
 		work[name] = writes

@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// plain answers the only message of PLAIN (RFC 4616):
+// answerPlain answers the only message of PLAIN (RFC 4616):
 //
 //	authorization id NUL user NUL password
-func (s *Server) plain(_ context.Context, message []byte) ([]byte, *Identity, error) {
+func (s *Server) answerPlain(_ context.Context, message []byte) ([]byte, *Identity, error) {
 	fields := strings.Split(string(message), "\x00")
 	if len(fields) != 3 {
 		return nil, nil, refuse("the message is not valid for PLAIN")
 	}
 	authorization, name, password := fields[0], fields[1], fields[2]
-	if !s.hasPassword(name, password) {
-		return nil, nil, errWrong
+	if !s.hasPlainPassword(name, password) {
+		return nil, nil, errWrongPassword
 	}
 	if authorization != "" && authorization != name {
-		return nil, nil, errAuthorization
+		return nil, nil, errAuthorizationID
 	}
-	return nil, s.session(Plain, Identity{Principal: user(name)}), nil
+	return nil, s.withSessionLimit(Plain, Identity{Principal: userPrincipal(name)}), nil
 }
 
-// errAuthorization refuses to act for another user, as Kafka does.
-var errAuthorization = refuse("the authorization id differs from the user")
+// errAuthorizationID refuses to act for another user, as Kafka does.
+var errAuthorizationID = refuse("the authorization id differs from the user")
 
-// hasPassword reports whether a user of PLAIN has this password. It takes the same time for each
+// hasPlainPassword reports whether a user of PLAIN has this password. It takes the same time for each
 // password and for unknown users.
-func (s *Server) hasPassword(name, password string) bool {
+func (s *Server) hasPlainPassword(name, password string) bool {
 	given, equal := sha256.Sum256([]byte(password)), 0
 	for _, passwords := range []map[string]string{s.config.Passwords, s.config.OtherPasswords} {
 		want := sha256.Sum256([]byte(passwords[name])) // an unknown user has the empty one

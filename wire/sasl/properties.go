@@ -20,11 +20,11 @@ import (
 const (
 	keysURL          = "sasl.oauthbearer.jwks.endpoint.url"
 	keysRefresh      = "sasl.oauthbearer.jwks.endpoint.refresh.ms"
-	keysPause        = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"
+	keysRetryBackoff = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"
 	expectedIssuer   = "sasl.oauthbearer.expected.issuer"
 	expectedAudience = "sasl.oauthbearer.expected.audience"
-	anyIssuer        = "sasl.oauthbearer.allow.unverified.issuer"
-	anyAudience      = "sasl.oauthbearer.allow.unverified.audience"
+	allowAnyIssuer   = "sasl.oauthbearer.allow.unverified.issuer"
+	allowAnyAudience = "sasl.oauthbearer.allow.unverified.audience"
 	clockSkew        = "sasl.oauthbearer.clock.skew.seconds"
 	subjectClaim     = "sasl.oauthbearer.sub.claim.name"
 	// Kafka takes this one as a property of the JVM.
@@ -32,12 +32,12 @@ const (
 )
 
 var bearerKeys = []string{
-	keysURL, keysRefresh, keysPause, expectedIssuer, expectedAudience, anyIssuer, anyAudience, clockSkew, subjectClaim,
+	keysURL, keysRefresh, keysRetryBackoff, expectedIssuer, expectedAudience, allowAnyIssuer, allowAnyAudience, clockSkew, subjectClaim,
 	allowedURLs,
 }
 
-// otherKeys lists further keys with an effect. The callers of this package apply them.
-var otherKeys = []string{
+// callerKeys lists further keys with an effect. The callers of this package apply them.
+var callerKeys = []string{
 	"sasl.enabled.mechanisms", "sasl.mechanism.controller.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"connections.max.reauth.ms",
 }
@@ -88,7 +88,7 @@ var classKeys = map[string][]string{
 func Check(key, value string) (ignored bool, err error) {
 	classes, isClass := classKeys[key]
 	switch {
-	case slices.Contains(bearerKeys, key), slices.Contains(otherKeys, key):
+	case slices.Contains(bearerKeys, key), slices.Contains(callerKeys, key):
 		return false, nil
 	case slices.Contains(ignoredKeys, key), isClass && (value == "" || slices.Contains(classes, value)),
 		strings.HasPrefix(key, "sasl.kerberos."): // New refuses the mechanism itself
@@ -114,22 +114,22 @@ func SplitMechanism(key string) (mechanism, rest string) {
 // of the login module secure the connection to the issuer. The module may be empty.
 func NewBearer(properties map[string]string, jaas string) (*Bearer, error) {
 	b := &Bearer{
-		issuer:   properties[expectedIssuer],
-		audience: list(properties[expectedAudience]),
-		subject:  cmp.Or(strings.TrimSpace(properties[subjectClaim]), "sub"),
+		issuer:       properties[expectedIssuer],
+		audience:     splitList(properties[expectedAudience]),
+		subjectClaim: cmp.Or(strings.TrimSpace(properties[subjectClaim]), "sub"),
 	}
 	if err := b.checkExpectations(properties); err != nil {
 		return nil, err
 	}
 	var err1, err2, err3 error
-	b.skew, err1 = duration(properties, clockSkew, time.Second, 30*time.Second)
+	b.clockSkew, err1 = parseDuration(properties, clockSkew, time.Second, 30*time.Second)
 	b.keys = new(keySet)
-	b.keys.refresh, err2 = duration(properties, keysRefresh, time.Millisecond, time.Hour)
-	b.keys.pause, err3 = duration(properties, keysPause, time.Millisecond, 10*time.Second)
+	b.keys.refreshInterval, err2 = parseDuration(properties, keysRefresh, time.Millisecond, time.Hour)
+	b.keys.retryBackoff, err3 = parseDuration(properties, keysRetryBackoff, time.Millisecond, 10*time.Second)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, err
 	}
-	b.keys.pause = max(b.keys.pause, time.Second) // anyone can send a token with an unknown key
+	b.keys.retryBackoff = max(b.keys.retryBackoff, time.Second) // anyone can send a token with an unknown key
 	return b, b.keys.open(properties, jaas)
 }
 
@@ -139,7 +139,7 @@ func (b *Bearer) checkExpectations(properties map[string]string) error {
 	for _, rule := range []struct {
 		expected, open string
 		given          bool
-	}{{expectedIssuer, anyIssuer, b.issuer != ""}, {expectedAudience, anyAudience, len(b.audience) > 0}} {
+	}{{expectedIssuer, allowAnyIssuer, b.issuer != ""}, {expectedAudience, allowAnyAudience, len(b.audience) > 0}} {
 		if !rule.given && !strings.EqualFold(properties[rule.open], "true") {
 			return fmt.Errorf("%s is missing; set it, or accept any with %s=true", rule.expected, rule.open)
 		}
@@ -159,20 +159,20 @@ func (s *keySet) open(properties map[string]string, jaas string) error {
 	}
 	if source.Scheme == "file" {
 		s.read = func(context.Context) ([]byte, error) { return smallfile.Read(source.Path) }
-		s.refresh, s.pause = time.Second, time.Second // reading is cheap
-		if _, err := s.find(context.Background(), ""); err != nil {
+		s.refreshInterval, s.retryBackoff = time.Second, time.Second // reading is cheap
+		if _, err := s.findOrLoad(context.Background(), ""); err != nil {
 			return fmt.Errorf("%s: %w", keysURL, err)
 		}
 		return nil
 	}
-	var m module
+	var m loginModule
 	if jaas != "" {
 		if m, err = parseModule(OAuthBearer, jaas); err != nil {
 			return err
 		}
 	}
 	secure, err := issuerTLS(m.options)
-	s.url, s.read = source.String(), readURL(source.String(), issuerClient(secure))
+	s.url, s.read = source.String(), urlReader(source.String(), issuerClient(secure))
 	return err
 }
 
@@ -187,8 +187,8 @@ func issuerTLS(options map[string]string) (*ssl.TLS, error) {
 	return ssl.New(options, ssl.Client)
 }
 
-// list splits a value at its commas.
-func list(value string) (all []string) {
+// splitList splits a value at its commas.
+func splitList(value string) (all []string) {
 	for item := range strings.SplitSeq(value, ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			all = append(all, item)
@@ -197,8 +197,8 @@ func list(value string) (all []string) {
 	return all
 }
 
-// duration returns a number of units, or the default without a value.
-func duration(properties map[string]string, key string, unit, byDefault time.Duration) (time.Duration, error) {
+// parseDuration returns a number of units, or the default without a value.
+func parseDuration(properties map[string]string, key string, unit, byDefault time.Duration) (time.Duration, error) {
 	value := properties[key]
 	if value == "" {
 		return byDefault, nil

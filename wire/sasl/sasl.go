@@ -91,26 +91,26 @@ type Identity struct {
 	Token     bool      // by a delegation token
 	Expires   time.Time // the end of the session; zero: never
 
-	provisional *provisional // nil: the credential was current
+	provisional *provisionalLogin // nil: the credential was current
 }
 
 // ErrRefused is wrapped by errors that the client may see. With the same credentials, a new attempt
 // fails too.
 var ErrRefused = errors.New("authentication failed")
 
-// errWrong is one error for unknown users and wrong passwords, because the difference would reveal
+// errWrongPassword is one error for unknown users and wrong passwords, because the difference would reveal
 // the names of users.
-var errWrong = fmt.Errorf("%w: wrong user or password", ErrRefused)
+var errWrongPassword = fmt.Errorf("%w: wrong user or password", ErrRefused)
 
 func refuse(reason string) error { return fmt.Errorf("%w: %s", ErrRefused, reason) }
 
 // Server authenticates clients. Any goroutine may call its methods.
 type Server struct {
-	config    Config
-	passwords *passwords
-	failures  failures
-	secret    []byte        // in place of an empty Config.Secret
-	nonce     func() string // returns the server's part of SCRAM's nonces
+	config          Config
+	passwordChecker *passwordChecker
+	failures        failureCounter
+	ownSecret       []byte        // in place of an empty Config.Secret
+	newNonce        func() string // returns the server's part of SCRAM's nonces
 }
 
 // New returns a server. An error names the setting to change.
@@ -119,22 +119,22 @@ func New(c Config) (*Server, error) {
 		return nil, errors.New("no mechanism is enabled; set sasl.enabled.mechanisms")
 	}
 	for _, mechanism := range c.Mechanisms {
-		if err := c.check(mechanism); err != nil {
+		if err := c.checkMechanism(mechanism); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(c.Passwords)), maps.Keys(c.OtherPasswords)) {
-		if reserved(name) {
+		if isReservedName(name) {
 			return nil, fmt.Errorf("user_%s: the name is reserved; choose another", name)
 		}
 	}
 	return &Server{
-		config: c, passwords: newPasswords(), failures: failures{byNet: map[string]recent{}},
-		secret: []byte(rand.Text()), nonce: rand.Text,
+		config: c, passwordChecker: newPasswordChecker(), failures: failureCounter{byNetwork: map[string]decayingCount{}},
+		ownSecret: []byte(rand.Text()), newNonce: rand.Text,
 	}, nil
 }
 
-func (c *Config) check(mechanism string) error {
+func (c *Config) checkMechanism(mechanism string) error {
 	switch mechanism {
 	case Plain:
 		if len(c.Passwords) == 0 {
@@ -178,9 +178,9 @@ func (s *Server) Begin(mechanism string) (x *Exchange, ok bool) {
 	}
 	switch mechanism {
 	case Plain:
-		return &Exchange{next: s.plain}, true
+		return &Exchange{next: s.answerPlain}, true
 	case OAuthBearer:
-		return &Exchange{next: s.bearer}, true
+		return &Exchange{next: s.answerBearer}, true
 	default:
 		return &Exchange{next: (&scramExchange{server: s, mechanism: mechanism}).next}, true
 	}
@@ -198,12 +198,12 @@ func (x *Exchange) Next(ctx context.Context, message []byte) (reply []byte, id *
 	return reply, id, err
 }
 
-// reserved reports whether a client cannot have this name. In ACLs, User:* is every user.
-func reserved(name string) bool { return name == "" || name == "*" }
+// isReservedName reports whether a client cannot have this name. In ACLs, User:* is every user.
+func isReservedName(name string) bool { return name == "" || name == "*" }
 
-// session returns the identity of a client that has proved it. The session ends with the client's
+// withSessionLimit returns the identity of a client that has proved it. The session ends with the client's
 // credential, or earlier because of a limit.
-func (s *Server) session(mechanism string, id Identity) *Identity {
+func (s *Server) withSessionLimit(mechanism string, id Identity) *Identity {
 	limit, ok := s.config.MaxSessions[mechanism]
 	if !ok {
 		limit = s.config.MaxSession
@@ -215,5 +215,5 @@ func (s *Server) session(mechanism string, id Identity) *Identity {
 	return &id
 }
 
-// user returns the principal of a user's name.
-func user(name string) string { return "User:" + name }
+// userPrincipal returns the principal of a user's name.
+func userPrincipal(name string) string { return "User:" + name }

@@ -33,7 +33,7 @@ func TestScramLogsUsersIn(t *testing.T) {
 		switch {
 		case test.ok && (err != nil || *id != Identity{Principal: "User:" + test.name}):
 			t.Errorf("%v: got %v, %v", test, id, err)
-		case !test.ok && !errors.Is(err, errWrong):
+		case !test.ok && !errors.Is(err, errWrongPassword):
 			t.Errorf("%v: got %v, %v", test, id, err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestScramMatchesKnownAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 		salted := Credential{Salt: raw, Iterations: 4096}
-		stored, err := newPasswords().derive(t.Context(), "host", mechanism, "pencil", salted)
+		stored, err := newPasswordChecker().derive(t.Context(), "host", mechanism, "pencil", salted)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func TestScramMatchesKnownAnswers(t *testing.T) {
 			Salt: raw, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey, Iterations: 4096,
 		}}}
 		s := newServer(t, Config{Mechanisms: []string{mechanism}, Credentials: c})
-		s.nonce = func() string { return serverNonce }
+		s.newNonce = func() string { return serverNonce }
 		x, _ := s.Begin(mechanism)
 		reply, _, err := x.Next(t.Context(), []byte("n,,n=user,r="+clientNonce))
 		if err != nil || string(reply) != "r="+clientNonce+serverNonce+",s="+salt+",i=4096" {
@@ -105,7 +105,7 @@ func proof(t *testing.T, password string, salt []byte, messages ...string) strin
 // nonce, a recorded login could be sent again.
 func TestFinalMessageBelongsToTheFirst(t *testing.T) {
 	s, c := scramServer(t)
-	s.nonce = func() string { return "server" }
+	s.newNonce = func() string { return "server" }
 	salt := c.users[ScramSHA512+" alice"].Salt
 	for final, ok := range map[string]bool{
 		"c=biws,r=clientserver":     true,
@@ -133,8 +133,8 @@ func TestAuthorizationIDMustBeTheUser(t *testing.T) {
 	s, _ := scramServer(t)
 	for message, want := range map[string]error{
 		"n,a=alice,n=alice,r=x":        nil,
-		"n,a=bob,n=alice,r=x":          errAuthorization,
-		"n,a=carol,n=carol2,r=x":       errAuthorization, // unknown users get the same answer
+		"n,a=bob,n=alice,r=x":          errAuthorizationID,
+		"n,a=carol,n=carol2,r=x":       errAuthorizationID, // unknown users get the same answer
 		"y,,n=alice,r=x":               nil,
 		"p=tls-exporter,,n=alice,r=x":  ErrRefused,
 		"n,,m=x,n=alice,r=x":           ErrRefused,
@@ -223,7 +223,7 @@ func TestDelegationTokensLogTheirOwnerIn(t *testing.T) {
 			"expired":         newLogin(t, mechanism, "expired", password, byToken),
 			"reserved owner":  newLogin(t, mechanism, "all", password, byToken),
 		} {
-			if id, err := login(t, s, l); !errors.Is(err, errWrong) {
+			if id, err := login(t, s, l); !errors.Is(err, errWrongPassword) {
 				t.Errorf("%s, %s: got %v, %v", mechanism, name, id, err)
 			}
 		}
@@ -243,8 +243,8 @@ func TestBothReadingsOfASecretLogIn(t *testing.T) {
 		want                      error
 	}{
 		{Plain, "a", "Ã¤", nil}, {Plain, "a", "ä", nil}, {Plain, "ö", "x", nil}, {Plain, "Ã¶", "x", nil},
-		{Plain, "a", "x", errWrong}, {Plain, "b", "ä", errWrong},
-		{ScramSHA256, "id", "AQ==", nil}, {ScramSHA256, "id", "Ag==", nil}, {ScramSHA256, "id", "Aw==", errWrong},
+		{Plain, "a", "x", errWrongPassword}, {Plain, "b", "ä", errWrongPassword},
+		{ScramSHA256, "id", "AQ==", nil}, {ScramSHA256, "id", "Ag==", nil}, {ScramSHA256, "id", "Aw==", errWrongPassword},
 	} {
 		if _, err := login(t, s, newLogin(t, c.mechanism, c.name, c.password, " tokenauth=true")); !errors.Is(err, c.want) {
 			t.Errorf("%v: got %v", c, err)

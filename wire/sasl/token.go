@@ -63,7 +63,7 @@ func NewLogin(properties map[string]string) (Login, error) {
 
 // tokenSource returns a function that gets a token: from a file, or from an issuer in exchange for
 // the client's id and secret (RFC 6749, section 4.4).
-func tokenSource(properties map[string]string, m module) (func(context.Context) (string, error), error) {
+func tokenSource(properties map[string]string, m loginModule) (func(context.Context) (string, error), error) {
 	source, err := allowedURL(properties, tokenURL)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 		return nil, err
 	}
 	client := issuerClient(secure)
-	return keepToken(func(ctx context.Context) (string, time.Duration, error) {
+	return cacheToken(func(ctx context.Context) (string, time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, source.String(), strings.NewReader(form))
@@ -111,10 +111,10 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 
 // A token is kept for half of its life, but at most for longestKept, since the issuer may withdraw its key. A
 // failure, or a token whose life is unknown, only serves the connections that are opened together.
-const shortestKept, longestKept = time.Second, 5 * time.Minute
+const minTokenCacheTime, maxTokenCacheTime = time.Second, 5 * time.Minute
 
-// keepToken returns a function that asks the issuer only when the last answer is too old.
-func keepToken(fetch func(context.Context) (string, time.Duration, error)) func(context.Context) (string, error) {
+// cacheToken returns a function that asks the issuer only when the last answer is too old.
+func cacheToken(fetch func(context.Context) (string, time.Duration, error)) func(context.Context) (string, error) {
 	type answer struct {
 		token string
 		err   error
@@ -136,7 +136,7 @@ func keepToken(fetch func(context.Context) (string, time.Duration, error)) func(
 				life = 0
 			}
 			if ctx.Err() == nil {
-				a.until = time.Now().Add(min(max(life/2, shortestKept), longestKept))
+				a.until = time.Now().Add(min(max(life/2, minTokenCacheTime), maxTokenCacheTime))
 			}
 		}
 		return a.token, a.err
@@ -187,7 +187,7 @@ func allowedURL(properties map[string]string, key string) (*url.URL, error) {
 	if !slices.Contains([]string{"https", "http", "file"}, source.Scheme) {
 		return nil, fmt.Errorf("%s: %s is not supported; use a URL with https, or a file", key, source.Redacted())
 	}
-	allowed := list(properties[allowedURLs])
+	allowed := splitList(properties[allowedURLs])
 	if (len(allowed) > 0 || source.Scheme != "https") && !slices.Contains(allowed, text) {
 		return nil, fmt.Errorf("%s: %s is not allowed; add it to %s", key, source.Redacted(), allowedURLs)
 	}

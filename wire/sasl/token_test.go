@@ -93,7 +93,7 @@ func TestConnectionsShareATokenForHalfOfItsLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var issued int
 		var failure error
-		token := keepToken(func(context.Context) (string, time.Duration, error) {
+		token := cacheToken(func(context.Context) (string, time.Duration, error) {
 			issued++
 			time.Sleep(time.Second)
 			return fmt.Sprint(issued), time.Minute, failure
