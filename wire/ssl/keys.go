@@ -18,23 +18,23 @@ import (
 // keyRing has the keys of a key store, each with its chain. The first one is the usual choice.
 type keyRing struct{ all []tls.Certificate }
 
-// keys reads a key store for one side of connections.
-func (s *store) keys(usage x509.ExtKeyUsage) (*keyRing, error) {
-	entries, err := s.entries()
+// readKeys reads a key store for one side of connections.
+func (s *storeConfig) readKeys(usage x509.ExtKeyUsage) (*keyRing, error) {
+	entries, err := s.readEntries()
 	if err != nil {
 		return nil, s.wrap(err)
 	}
 	if s.kind == kindPEM && len(entries.Keys) > 1 { // nothing tells which certificates belong to which key
 		entries.Keys = entries.Keys[len(entries.Keys)-1:]
 	}
-	slices.SortStableFunc(entries.Keys, func(a, b keystore.Key) int { return bucket(a.Alias) - bucket(b.Alias) })
+	slices.SortStableFunc(entries.Keys, func(a, b keystore.Key) int { return hashMapBucket(a.Alias) - hashMapBucket(b.Alias) })
 	ring, unusable := new(keyRing), errors.New("the store has no private key; add it")
 	if entries.Locked {
 		unusable = fmt.Errorf("the store is encrypted; add %s.password", s.name)
 		entries.Keys = nil
 	}
 	for _, entry := range entries.Keys {
-		certificate, err := s.open(entry, entries)
+		certificate, err := s.openKey(entry, entries)
 		if err != nil {
 			unusable = err
 			continue
@@ -47,7 +47,7 @@ func (s *store) keys(usage x509.ExtKeyUsage) (*keyRing, error) {
 	// Java prefers elliptic curves too.
 	rank := func(c tls.Certificate) (n int) {
 		for _, flaw := range []bool{
-			!allows(c.Leaf, usage), checkDates(c.Leaf) != nil, c.Leaf.PublicKeyAlgorithm == x509.RSA,
+			!allowsUsage(c.Leaf, usage), checkDates(c.Leaf) != nil, c.Leaf.PublicKeyAlgorithm == x509.RSA,
 		} {
 			if n *= 2; flaw {
 				n++
@@ -59,9 +59,9 @@ func (s *store) keys(usage x509.ExtKeyUsage) (*keyRing, error) {
 	return ring, nil
 }
 
-// bucket returns the place of an alias in a small HashMap. Java takes the first fitting key in that
+// hashMapBucket returns the place of an alias in a small HashMap. Java takes the first fitting key in that
 // order, and the choice decides this node's principal.
-func bucket(alias string) int {
+func hashMapBucket(alias string) int {
 	var h uint32
 	for _, unit := range utf16.Encode([]rune(strings.ToLower(alias))) {
 		h = 31*h + uint32(unit)
@@ -69,8 +69,8 @@ func bucket(alias string) int {
 	return int(h^h>>16) & 15
 }
 
-// open decrypts a key and finds its chain.
-func (s *store) open(entry keystore.Key, entries keystore.Store) (c tls.Certificate, err error) {
+// openKey decrypts a key and finds its chain.
+func (s *storeConfig) openKey(entry keystore.Key, entries keystore.Store) (c tls.Certificate, err error) {
 	der, err := withPassword(entry.Open, cmp.Or(s.keyPassword, s.password), s.password)
 	if errors.Is(err, keystore.ErrPassword) {
 		err = fmt.Errorf("%w; check ssl.key.password", err)
@@ -82,7 +82,7 @@ func (s *store) open(entry keystore.Key, entries keystore.Store) (c tls.Certific
 	if err != nil {
 		return c, fmt.Errorf("cannot use the key; create one for RSA, or for the curve P-256 or P-384: %w", err)
 	}
-	chain, skipped := parseAll(entry.Chain, entries.Untrusted)
+	chain, skipped := parseCertificates(entry.Chain, entries.Untrusted)
 	own := slices.IndexFunc(chain, func(c *x509.Certificate) bool {
 		public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 		return ok && public.Equal(c.PublicKey)
@@ -97,8 +97,8 @@ func (s *store) open(entry keystore.Key, entries keystore.Store) (c tls.Certific
 	}
 	c = tls.Certificate{PrivateKey: key, Leaf: chain[own]}
 	if len(entries.Untrusted) > 0 {
-		trusted, _ := parseAll(entries.Trusted)
-		chain = issuers(c.Leaf, slices.Concat(chain, trusted))
+		trusted, _ := parseCertificates(entries.Trusted)
+		chain = findIssuers(c.Leaf, slices.Concat(chain, trusted))
 	}
 	c.Certificate = [][]byte{c.Leaf.Raw}
 	for _, issuer := range chain {
@@ -124,10 +124,10 @@ func parseKey(der []byte) (crypto.Signer, error) {
 	return signer, nil
 }
 
-// issuers returns the chain of a certificate. A PKCS12 file has the certificates of all its keys in
+// findIssuers returns the chain of a certificate. A PKCS12 file has the certificates of all its keys in
 // any order.
-func issuers(c *x509.Certificate, all []*x509.Certificate) (chain []*x509.Certificate) {
-	for len(chain) < maxChain-1 && !signedBy(c, c) {
+func findIssuers(c *x509.Certificate, all []*x509.Certificate) (chain []*x509.Certificate) {
+	for len(chain) < maxChainLength-1 && !signedBy(c, c) {
 		i := slices.IndexFunc(all, func(issuer *x509.Certificate) bool { return signedBy(c, issuer) })
 		if i < 0 || slices.ContainsFunc(chain, all[i].Equal) {
 			break
@@ -143,8 +143,8 @@ func signedBy(c, issuer *x509.Certificate) bool {
 		issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
-// allows reports whether the extended key usage of a certificate includes a usage.
-func allows(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
+// allowsUsage reports whether the extended key usage of a certificate includes a usage.
+func allowsUsage(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
 	return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 ||
 		slices.Contains(c.ExtKeyUsage, usage) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
@@ -154,7 +154,7 @@ func allows(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
 func (r *keyRing) forServer(request *tls.CertificateRequestInfo) *tls.Certificate {
 	for i := range r.all {
 		c := &r.all[i]
-		if allows(c.Leaf, x509.ExtKeyUsageClientAuth) && request.SupportsCertificate(c) == nil {
+		if allowsUsage(c.Leaf, x509.ExtKeyUsageClientAuth) && request.SupportsCertificate(c) == nil {
 			return c
 		}
 	}

@@ -26,7 +26,7 @@ func (t *TLS) Expiry() time.Time {
 		known = slices.Concat(known, s.trusted.all)
 	}
 	valid := func(at time.Time) bool { return s.trusted.verifyAt(at, chain, x509.ExtKeyUsageAny, "") == nil }
-	for c, n := issuerOf(chain[0], known), 1; c != nil && n < maxChain; c, n = issuerOf(c, known), n+1 {
+	for c, n := issuerOf(chain[0], known), 1; c != nil && n < maxChainLength; c, n = issuerOf(c, known), n+1 {
 		// An expired issuer need not matter: Java accepts an expired root, and there may be another path.
 		if c.NotAfter.Before(earliest) && (now.Before(c.NotAfter) || !valid(now) && valid(c.NotAfter)) {
 			earliest = c.NotAfter
@@ -49,7 +49,7 @@ func issuerOf(c *x509.Certificate, known []*x509.Certificate) (issuer *x509.Cert
 // CheckAsClient returns an error if this server would refuse each of its own certificates from a client.
 func (t *TLS) CheckAsClient() error {
 	s := t.current()
-	accept := func(c tls.Certificate) error { return s.accept(&c, x509.ExtKeyUsageClientAuth) }
+	accept := func(c tls.Certificate) error { return s.verifyOwn(&c, x509.ExtKeyUsageClientAuth) }
 	if s.keys == nil || slices.ContainsFunc(s.keys.all, func(c tls.Certificate) bool { return accept(c) == nil }) {
 		return nil
 	}

@@ -8,31 +8,31 @@ import (
 	"strings"
 )
 
-// rules are the parsed ssl.principal.mapping.rules. The first one that matches a whole subject
+// mappingRules are the parsed ssl.principal.mapping.rules. The first one that matches a whole subject
 // makes the name of the principal.
-type rules []rule
+type mappingRules []mappingRule
 
-// rule is one entry of the list. Without a pattern it is DEFAULT, which returns the subject itself.
-type rule struct {
+// mappingRule is one entry of the list. Without a pattern it is DEFAULT, which returns the subject itself.
+type mappingRule struct {
 	pattern     *regexp.Regexp
 	whole       *regexp.Regexp // the pattern for a whole subject
-	replacement []part
-	change      func(string) string // of the letters' case; nil: none
+	replacement []replacementPart
+	changeCase  func(string) string // of the letters' case; nil: none
 }
 
-// part of a replacement is the text of a group, or literal text.
-type part struct {
+// replacementPart of a replacement is the text of a group, or literal text.
+type replacementPart struct {
 	literal string
 	group   int // -1: literal
 }
 
-// entry matches one rule at the start of the rest of the list. \/ is a slash inside a rule.
-var entry = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
+// rulePattern matches one rule at the start of the rest of the list. \/ is a slash inside a rule.
+var rulePattern = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
 
-func parseRules(text string) (rules, error) {
-	parsed := rules{}
+func parseRules(text string) (mappingRules, error) {
+	parsed := mappingRules{}
 	for rest := text; strings.TrimSpace(rest) != ""; {
-		found := entry.FindStringSubmatch(rest)
+		found := rulePattern.FindStringSubmatch(rest)
 		if found == nil {
 			return nil, fmt.Errorf("%q is not a rule; write RULE:PATTERN/REPLACEMENT/, or DEFAULT", rest)
 		}
@@ -46,9 +46,9 @@ func parseRules(text string) (rules, error) {
 	return parsed, nil
 }
 
-func newRule(isDefault bool, pattern, replacement, letters string) (r rule, err error) {
+func newRule(isDefault bool, pattern, replacement, letters string) (r mappingRule, err error) {
 	if isDefault {
-		return rule{}, nil
+		return mappingRule{}, nil
 	}
 	if r.pattern, err = regexp.Compile(pattern); err != nil {
 		return r, fmt.Errorf("%w; Go's patterns have no look-around and no back-references", err)
@@ -58,9 +58,9 @@ func newRule(isDefault bool, pattern, replacement, letters string) (r rule, err 
 	}
 	switch letters {
 	case "L":
-		r.change = strings.ToLower
+		r.changeCase = strings.ToLower
 	case "U":
-		r.change = strings.ToUpper
+		r.changeCase = strings.ToUpper
 	}
 	r.replacement, err = parseReplacement(replacement, r.pattern.NumSubexp())
 	return r, err
@@ -68,25 +68,25 @@ func newRule(isDefault bool, pattern, replacement, letters string) (r rule, err 
 
 // parseReplacement reads text with references such as $1. As in Kafka, $12 means $1 and a 2 if
 // there are fewer than 12 groups. A reference to a missing group is plain text.
-func parseReplacement(text string, groups int) (parts []part, err error) {
+func parseReplacement(text string, groups int) (parts []replacementPart, err error) {
 	for i := 0; i < len(text); i++ {
 		switch {
 		case text[i] == '\\': // never the last character, see entry
 			i++
-			parts = append(parts, part{text[i : i+1], -1})
+			parts = append(parts, replacementPart{text[i : i+1], -1})
 		case text[i] != '$':
-			parts = append(parts, part{text[i : i+1], -1})
+			parts = append(parts, replacementPart{text[i : i+1], -1})
 		case i+1 == len(text) || text[i+1] < '0' || text[i+1] > '9':
 			return nil, fmt.Errorf("the replacement %q has a $ without a number; write \\\\$ for a dollar sign", text)
 		default:
 			end := i + 2
-			for end < len(text) && text[end] >= '0' && text[end] <= '9' && number(text[i+1:end+1]) <= groups {
+			for end < len(text) && text[end] >= '0' && text[end] <= '9' && parseGroupNumber(text[i+1:end+1]) <= groups {
 				end++
 			}
-			if group := number(text[i+1 : end]); group <= groups {
-				parts = append(parts, part{"", group})
+			if group := parseGroupNumber(text[i+1 : end]); group <= groups {
+				parts = append(parts, replacementPart{"", group})
 			} else {
-				parts = append(parts, part{text[i:end], -1})
+				parts = append(parts, replacementPart{text[i:end], -1})
 			}
 			i = end - 1
 		}
@@ -94,14 +94,14 @@ func parseReplacement(text string, groups int) (parts []part, err error) {
 	return parts, nil
 }
 
-// number reads digits. A number that is too large gets the largest value, which matches no group.
-func number(digits string) int {
+// parseGroupNumber reads digits. A number that is too large gets the largest value, which matches no group.
+func parseGroupNumber(digits string) int {
 	n, _ := strconv.Atoi(digits)
 	return n
 }
 
 // principal returns the principal of a certificate. As in Kafka, its name may be empty.
-func (all rules) principal(c *x509.Certificate) (string, error) {
+func (all mappingRules) principal(c *x509.Certificate) (string, error) {
 	name := subject(c)
 	for _, r := range all {
 		mapped, ok := r.apply(name)
@@ -118,7 +118,7 @@ func (all rules) principal(c *x509.Certificate) (string, error) {
 }
 
 // apply returns the name for a subject, or false if the rule does not match it.
-func (r rule) apply(subject string) (string, bool) {
+func (r mappingRule) apply(subject string) (string, bool) {
 	if r.pattern == nil {
 		return subject, true
 	}
@@ -141,8 +141,8 @@ func (r rule) apply(subject string) (string, bool) {
 		}
 	}
 	b.WriteString(subject[end:])
-	if r.change != nil {
-		return r.change(b.String()), true
+	if r.changeCase != nil {
+		return r.changeCase(b.String()), true
 	}
 	return b.String(), true
 }

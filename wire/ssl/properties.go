@@ -13,48 +13,48 @@ import (
 
 // settings are the parsed properties.
 type settings struct {
-	keys, trust      store
-	clientAuth       tls.ClientAuthType
-	minVersion       uint16
-	maxVersion       uint16
-	maxClientVersion uint16 // for connections that this side opens
-	suites           []uint16
-	anyHost          bool // a server's certificate may have any name
-	rules            rules
-	dnChanges        bool             // a reloaded certificate may have another subject
-	sanChanges       bool             // it may lack names of the one before
-	usage            x509.ExtKeyUsage // decides between several keys
-	warnings         []string
+	keyStore, trustStore storeConfig
+	clientAuth           tls.ClientAuthType
+	minVersion           uint16
+	maxVersion           uint16
+	maxClientVersion     uint16 // for connections that this side opens
+	suites               []uint16
+	anyHost              bool // a server's certificate may have any name
+	rules                mappingRules
+	allowDNChanges       bool             // a reloaded certificate may have another subject
+	allowSANChanges      bool             // it may lack names of the one before
+	usage                x509.ExtKeyUsage // decides between several keys
+	warnings             []string
 }
 
 // setters maps the keys with an effect to their setters.
 var setters = map[string]func(s *settings, value string) error{
-	"ssl.keystore.type":              func(s *settings, v string) error { return s.keys.setKind(v) },
-	"ssl.keystore.location":          text(func(s *settings) *string { return &s.keys.location }),
-	"ssl.keystore.password":          text(func(s *settings) *string { return &s.keys.password }),
-	"ssl.keystore.key":               text(func(s *settings) *string { return &s.keys.key }),
-	"ssl.keystore.certificate.chain": text(func(s *settings) *string { return &s.keys.certificates }),
-	"ssl.key.password":               text(func(s *settings) *string { return &s.keys.keyPassword }),
-	"ssl.truststore.type":            func(s *settings, v string) error { return s.trust.setKind(v) },
-	"ssl.truststore.location":        text(func(s *settings) *string { return &s.trust.location }),
-	"ssl.truststore.password":        text(func(s *settings) *string { return &s.trust.password }),
-	"ssl.truststore.certificates":    text(func(s *settings) *string { return &s.trust.certificates }),
+	"ssl.keystore.type":              func(s *settings, v string) error { return s.keyStore.setKind(v) },
+	"ssl.keystore.location":          textSetter(func(s *settings) *string { return &s.keyStore.location }),
+	"ssl.keystore.password":          textSetter(func(s *settings) *string { return &s.keyStore.password }),
+	"ssl.keystore.key":               textSetter(func(s *settings) *string { return &s.keyStore.key }),
+	"ssl.keystore.certificate.chain": textSetter(func(s *settings) *string { return &s.keyStore.certificates }),
+	"ssl.key.password":               textSetter(func(s *settings) *string { return &s.keyStore.keyPassword }),
+	"ssl.truststore.type":            func(s *settings, v string) error { return s.trustStore.setKind(v) },
+	"ssl.truststore.location":        textSetter(func(s *settings) *string { return &s.trustStore.location }),
+	"ssl.truststore.password":        textSetter(func(s *settings) *string { return &s.trustStore.password }),
+	"ssl.truststore.certificates":    textSetter(func(s *settings) *string { return &s.trustStore.certificates }),
 	"ssl.client.auth":                (*settings).setClientAuth,
 	"ssl.protocol":                   (*settings).setProtocol,
 	"ssl.enabled.protocols":          (*settings).setProtocols,
 	"ssl.cipher.suites":              (*settings).setSuites,
 	"ssl.principal.mapping.rules":    (*settings).setRules,
-	"ssl.allow.dn.changes":           boolean(func(s *settings) *bool { return &s.dnChanges }),
-	"ssl.allow.san.changes":          boolean(func(s *settings) *bool { return &s.sanChanges }),
+	"ssl.allow.dn.changes":           booleanSetter(func(s *settings) *bool { return &s.allowDNChanges }),
+	"ssl.allow.san.changes":          booleanSetter(func(s *settings) *bool { return &s.allowSANChanges }),
 
 	"ssl.endpoint.identification.algorithm": (*settings).setIdentification,
 
-	"ssl.provider":             builtIn("SunJSSE"),
-	"ssl.engine.factory.class": builtIn("org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
+	"ssl.provider":             builtInSetter("SunJSSE"),
+	"ssl.engine.factory.class": builtInSetter("org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
 }
 
-// onlyJava lists the keys that tune the JVM and have no effect here.
-var onlyJava = []string{
+// javaOnlyKeys lists the keys that tune the JVM and have no effect here.
+var javaOnlyKeys = []string{
 	"ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.secure.random.implementation",
 }
 
@@ -69,20 +69,20 @@ func Check(key string) (ignored bool, err error) {
 	switch {
 	case setters[key] != nil:
 		return false, nil
-	case slices.Contains(onlyJava, key):
+	case slices.Contains(javaOnlyKeys, key):
 		return true, nil
 	}
 	return false, errors.New("no such key in Kafka; correct it or remove it")
 }
 
-func parse(properties map[string]string) (settings, error) {
+func parseSettings(properties map[string]string) (settings, error) {
 	s := settings{
-		keys:             store{name: "ssl.keystore"},
-		trust:            store{name: "ssl.truststore"},
+		keyStore:         storeConfig{name: "ssl.keystore"},
+		trustStore:       storeConfig{name: "ssl.truststore"},
 		minVersion:       tls.VersionTLS12,
 		maxVersion:       tls.VersionTLS13,
 		maxClientVersion: math.MaxUint16,
-		rules:            rules{{}},
+		rules:            mappingRules{{}},
 	}
 	var problems []error
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
@@ -99,20 +99,20 @@ func parse(properties map[string]string) (settings, error) {
 		}
 	}
 	if len(problems) == 0 {
-		problems = append(problems, s.keys.check(), s.trust.check(), s.checkVersions())
+		problems = append(problems, s.keyStore.check(), s.trustStore.check(), s.settleVersions())
 	}
 	return s, errors.Join(problems...)
 }
 
-func text(field func(*settings) *string) func(*settings, string) error {
+func textSetter(field func(*settings) *string) func(*settings, string) error {
 	return func(s *settings, value string) error {
 		*field(s) = value
 		return nil
 	}
 }
 
-// builtIn returns the setter of a key that names a Java class. Only Java's own choice is accepted.
-func builtIn(name string) func(*settings, string) error {
+// builtInSetter returns the setter of a key that names a Java class. Only Java's own choice is accepted.
+func builtInSetter(name string) func(*settings, string) error {
 	return func(_ *settings, value string) error {
 		if value != name {
 			return errors.New("cannot load Java classes; remove the key to use Go's TLS")
@@ -121,7 +121,7 @@ func builtIn(name string) func(*settings, string) error {
 	}
 }
 
-func boolean(field func(*settings) *bool) func(*settings, string) error {
+func booleanSetter(field func(*settings) *bool) func(*settings, string) error {
 	return func(s *settings, value string) error {
 		*field(s) = strings.EqualFold(value, "true")
 		if !*field(s) && !strings.EqualFold(value, "false") {
@@ -162,16 +162,16 @@ func (s *settings) setProtocol(value string) error {
 }
 
 func (s *settings) setProtocols(value string) error {
-	known := s.known("ssl.enabled.protocols", value, func(name string) uint16 { return versions[name] })
+	known := s.resolveNames("ssl.enabled.protocols", value, func(name string) uint16 { return versions[name] })
 	if len(known) == 0 {
 		return fmt.Errorf("%q is not supported; use TLSv1.2 and TLSv1.3", value)
 	}
-	s.narrow(slices.Min(known), slices.Max(known))
+	s.narrowVersions(slices.Min(known), slices.Max(known))
 	return nil
 }
 
-// known returns the numbers of the names in a list. Names without one get a warning.
-func (s *settings) known(key, list string, number func(name string) uint16) (numbers []uint16) {
+// resolveNames returns the numbers of the names in a list. Names without one get a warning.
+func (s *settings) resolveNames(key, list string, number func(name string) uint16) (numbers []uint16) {
 	var unknown []string
 	for _, name := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
 		if n := number(name); n == 0 {
@@ -186,12 +186,12 @@ func (s *settings) known(key, list string, number func(name string) uint16) (num
 	return numbers
 }
 
-// narrow limits the versions of TLS further.
-func (s *settings) narrow(lowest, highest uint16) {
+// narrowVersions limits the versions of TLS further.
+func (s *settings) narrowVersions(lowest, highest uint16) {
 	s.minVersion, s.maxVersion = max(s.minVersion, lowest), min(s.maxVersion, highest)
 }
 
-func (s *settings) checkVersions() error {
+func (s *settings) settleVersions() error {
 	if s.minVersion > s.maxVersion {
 		return errors.New("ssl.cipher.suites has no suite for ssl.enabled.protocols; correct one of them")
 	}
@@ -202,7 +202,7 @@ func (s *settings) checkVersions() error {
 // setSuites accepts the names of Java, which are those of the standards. Go always offers its three
 // suites of TLS 1.3, so a list can only turn off all of them.
 func (s *settings) setSuites(value string) error {
-	known := s.known("ssl.cipher.suites", value, suiteID)
+	known := s.resolveNames("ssl.cipher.suites", value, suiteID)
 	if len(known) == 0 {
 		return fmt.Errorf("%q is unknown or insecure; remove the key, or add a suite with ECDHE and AES", value)
 	}
@@ -215,10 +215,10 @@ func (s *settings) setSuites(value string) error {
 			"TLS_AES_128_GCM_SHA256, TLS_AES_256_GCM_SHA384 and TLS_CHACHA20_POLY1305_SHA256 are all in use")
 	}
 	if modern == 0 {
-		s.narrow(tls.VersionTLS12, tls.VersionTLS12)
+		s.narrowVersions(tls.VersionTLS12, tls.VersionTLS12)
 	}
 	if len(s.suites) == 0 {
-		s.narrow(tls.VersionTLS13, tls.VersionTLS13)
+		s.narrowVersions(tls.VersionTLS13, tls.VersionTLS13)
 	}
 	return nil
 }

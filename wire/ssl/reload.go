@@ -14,43 +14,43 @@ const (
 	// checkInterval is how often handshakes look for changed files. Checking them is simpler than a
 	// watcher, and also works with mounted secrets, whose files are links.
 	checkInterval = time.Second
-	// repeatWarning is how often the same refusal is logged.
-	repeatWarning = time.Minute
+	// warningInterval is how often the same refusal is logged.
+	warningInterval = time.Minute
 )
 
-// stores are the contents of the key store and the trust store.
-type stores struct {
-	ownKey
-	authorities
+// loadedStores are the contents of the key store and the trust store.
+type loadedStores struct {
+	loadedKeyStore
+	loadedTrustStore
 }
 
 // Each file is described as it was before it was read. It is nil for text in the properties.
 type (
-	ownKey struct {
+	loadedKeyStore struct {
 		certificate *tls.Certificate // nil: a client without a key store
 		keys        *keyRing         // certificate is its first one
 		keyFile     os.FileInfo
 	}
-	authorities struct {
-		trusted   *anchors // nil: the CAs of the system
+	loadedTrustStore struct {
+		trusted   *trustAnchors // nil: the CAs of the system
 		trustFile os.FileInfo
 	}
 )
 
 // load reads the stores whose files have changed. A store that cannot be read stays as it was.
-func (s *settings) load(before stores) (stores, error) {
+func (s *settings) load(before loadedStores) (loadedStores, error) {
 	after := before
-	keysErr := s.keys.ifChanged(before.keyFile, before.certificate != nil, func(file os.FileInfo) error {
-		keys, err := s.keys.keys(s.usage)
+	keysErr := s.keyStore.ifChanged(before.keyFile, before.certificate != nil, func(file os.FileInfo) error {
+		keys, err := s.keyStore.readKeys(s.usage)
 		if err == nil {
-			after.ownKey = ownKey{&keys.all[0], keys, file}
+			after.loadedKeyStore = loadedKeyStore{&keys.all[0], keys, file}
 		}
 		return err
 	})
-	trustErr := s.trust.ifChanged(before.trustFile, before.trusted != nil, func(file os.FileInfo) error {
-		trusted, err := s.trust.trusted()
+	trustErr := s.trustStore.ifChanged(before.trustFile, before.trusted != nil, func(file os.FileInfo) error {
+		trusted, err := s.trustStore.readTrusted()
 		if err == nil {
-			after.authorities = authorities{trusted, file}
+			after.loadedTrustStore = loadedTrustStore{trusted, file}
 		}
 		return err
 	})
@@ -58,7 +58,7 @@ func (s *settings) load(before stores) (stores, error) {
 }
 
 // ifChanged calls read if the store has not been loaded yet, or its file has changed.
-func (s *store) ifChanged(was os.FileInfo, loaded bool, read func(os.FileInfo) error) error {
+func (s *storeConfig) ifChanged(was os.FileInfo, loaded bool, read func(os.FileInfo) error) error {
 	if s.location == "" {
 		if loaded || !s.given() {
 			return nil
@@ -72,23 +72,23 @@ func (s *store) ifChanged(was os.FileInfo, loaded bool, read func(os.FileInfo) e
 	if loaded && os.SameFile(was, is) && was.ModTime().Equal(is.ModTime()) && was.Size() == is.Size() {
 		return nil
 	}
-	s.replaced = loaded
+	s.isReplacement = loaded
 	return read(is)
 }
 
 // current returns the latest usable stores. It loads changed files, at most once in each
 // checkInterval. Refused files are tried again, because time or the other file can make them fit.
-func (t *TLS) current() stores {
+func (t *TLS) current() loadedStores {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if time.Since(t.checked) < checkInterval {
+	if time.Since(t.lastFileCheck) < checkInterval {
 		return t.stores
 	}
-	t.checked = time.Now()
+	t.lastFileCheck = time.Now()
 	before := t.stores
 	after, err := t.settings.load(before)
 	// A mistake in one file must not hold back the other one.
-	for i, next := range []stores{after, {before.ownKey, after.authorities}, {after.ownKey, before.authorities}} {
+	for i, next := range []loadedStores{after, {before.loadedKeyStore, after.loadedTrustStore}, {after.loadedKeyStore, before.loadedTrustStore}} {
 		if next == before {
 			continue
 		}
@@ -104,22 +104,22 @@ func (t *TLS) current() stores {
 	}
 	if err == nil {
 		t.refusal = ""
-	} else if err.Error() != t.refusal || time.Since(t.warned) >= repeatWarning {
-		t.refusal, t.warned = err.Error(), time.Now()
+	} else if err.Error() != t.refusal || time.Since(t.refusalLoggedAt) >= warningInterval {
+		t.refusal, t.refusalLoggedAt = err.Error(), time.Now()
 		t.log().Warn("changed certificates refused; the previous ones stay in use", "err", err)
 	}
 	return t.stores
 }
 
 // checkChange returns an error if connections that work with some stores would fail with others.
-func (t *TLS) checkChange(before, after stores) error {
+func (t *TLS) checkChange(before, after loadedStores) error {
 	if after.certificate == nil {
 		return nil
 	}
-	if after.ownKey != before.ownKey {
-		err := t.settings.compatible(before.certificate, after.certificate)
+	if after.loadedKeyStore != before.loadedKeyStore {
+		err := t.settings.checkCompatible(before.certificate, after.certificate)
 		if err := errors.Join(checkDates(after.certificate.Leaf), err); err != nil {
-			return t.settings.keys.wrap(err)
+			return t.settings.keyStore.wrap(err)
 		}
 	}
 	if t.side == Client {
@@ -131,16 +131,16 @@ func (t *TLS) checkChange(before, after stores) error {
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {
-		if before.accept(before.certificate, usage) != nil {
+		if before.verifyOwn(before.certificate, usage) != nil {
 			continue // the trust store is for clients only, and says nothing about this certificate
 		}
-		if err := after.accept(after.certificate, usage); err != nil {
+		if err := after.verifyOwn(after.certificate, usage); err != nil {
 			return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
 				"correct the files, and keep both CAs in the trust store while you replace one", err)
 		}
 		// The peers are taken to have stores like those before. An expired node has nothing to lose.
 		if hasPeers && checkDates(before.certificate.Leaf) == nil &&
-			after.accept(before.certificate, usage) != nil && before.accept(after.certificate, usage) != nil {
+			after.verifyOwn(before.certificate, usage) != nil && before.verifyOwn(after.certificate, usage) != nil {
 			return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
 				"first put both CAs into the trust stores of all nodes, or restart all of them")
 		}
@@ -159,8 +159,8 @@ func checkDates(c *x509.Certificate) error {
 	return nil
 }
 
-// accept verifies a certificate of this node, as of its last moment if it has expired.
-func (a authorities) accept(own *tls.Certificate, usage x509.ExtKeyUsage) error {
+// verifyOwn verifies a certificate of this node, as of its last moment if it has expired.
+func (a loadedTrustStore) verifyOwn(own *tls.Certificate, usage x509.ExtKeyUsage) error {
 	chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
 	if err != nil {
 		return err
@@ -172,15 +172,15 @@ func (a authorities) accept(own *tls.Certificate, usage x509.ExtKeyUsage) error 
 	return a.trusted.verifyAt(at, chain, usage, "")
 }
 
-// compatible returns an error if Kafka would refuse a new certificate in place of another.
-func (s *settings) compatible(before, after *tls.Certificate) error {
+// checkCompatible returns an error if Kafka would refuse a new certificate in place of another.
+func (s *settings) checkCompatible(before, after *tls.Certificate) error {
 	was, is := subject(before.Leaf), subject(after.Leaf)
-	if was != is && !s.dnChanges {
+	if was != is && !s.allowDNChanges {
 		return fmt.Errorf("the subject has changed from %q to %q; restart, or set ssl.allow.dn.changes=true", was, is)
 	}
 	names := alternativeNames(after.Leaf)
 	for _, name := range alternativeNames(before.Leaf) {
-		if !slices.Contains(names, name) && !s.sanChanges {
+		if !slices.Contains(names, name) && !s.allowSANChanges {
 			return fmt.Errorf("the name %s is missing; restart, or set ssl.allow.san.changes=true", name)
 		}
 	}

@@ -68,17 +68,17 @@ func (r *reloading) replace(key, trust []byte, wantLoaded, wantReason string) {
 	before := r.stores
 	r.log.Reset()
 	if key != nil {
-		r.write(r.settings.keys.location, key)
+		r.write(r.settings.keyStore.location, key)
 	}
 	if trust != nil {
-		r.write(r.settings.trust.location, trust)
+		r.write(r.settings.trustStore.location, trust)
 	}
-	time.Sleep(repeatWarning)
+	time.Sleep(warningInterval)
 	var loaded []string
-	if r.current().ownKey != before.ownKey {
+	if r.current().loadedKeyStore != before.loadedKeyStore {
 		loaded = append(loaded, "key")
 	}
-	if r.current().authorities != before.authorities {
+	if r.current().loadedTrustStore != before.loadedTrustStore {
 		loaded = append(loaded, "trust")
 	}
 	log := r.log.String()

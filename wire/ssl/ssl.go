@@ -51,33 +51,33 @@ type TLS struct {
 	// replace the CA in one step. Set it before the first connection. Nil means false.
 	HasPeers func() bool
 
-	side     Side
-	settings settings
-	mu       sync.Mutex
-	checked  time.Time // when the files were last compared
-	stores   stores
-	refusal  string    // of the changed files; empty: there is none
-	warned   time.Time // when it was last logged
+	side            Side
+	settings        settings
+	mu              sync.Mutex
+	lastFileCheck   time.Time // when the files were last compared
+	stores          loadedStores
+	refusal         string    // of the changed files; empty: there is none
+	refusalLoggedAt time.Time // when it was last logged
 }
 
 // New loads the stores that the properties name. The keys begin with "ssl.". A server needs a key
 // store.
 func New(properties map[string]string, side Side) (*TLS, error) {
-	s, err := parse(properties)
+	s, err := parseSettings(properties)
 	if err != nil {
 		return nil, err
 	}
-	if side != Client && !s.keys.given() {
+	if side != Client && !s.keyStore.given() {
 		return nil, errors.New("ssl.keystore.location is missing; add this node's key and certificate")
 	}
 	// Kafka does not start with an empty location either. It must not mean the CAs of the system.
 	_, named := properties["ssl.truststore.location"]
-	if named && !s.trust.given() && side == Server && s.clientAuth != tls.NoClientCert {
+	if named && !s.trustStore.given() && side == Server && s.clientAuth != tls.NoClientCert {
 		return nil, errors.New("ssl.truststore.location is missing its value; add the CA of the clients")
 	}
 	if side == SASLServer {
 		s.clientAuth = tls.NoClientCert
-		if s.trust.given() {
+		if s.trustStore.given() {
 			s.clientAuth = tls.RequestClientCert
 		}
 	}
@@ -85,15 +85,15 @@ func New(properties map[string]string, side Side) (*TLS, error) {
 	if side == Client {
 		s.usage = x509.ExtKeyUsageClientAuth
 	}
-	t := &TLS{side: side, settings: s, checked: time.Now()}
-	t.stores, err = s.load(stores{})
+	t := &TLS{side: side, settings: s, lastFileCheck: time.Now()}
+	t.stores, err = s.load(loadedStores{})
 	if err != nil {
 		return nil, err
 	}
 	// Kafka starts with an empty trust store too, which only matters if no connection could work.
 	if trusted := t.stores.trusted; trusted != nil && len(trusted.all) == 0 &&
 		(side == Client || t.DemandsCertificates()) {
-		return nil, trusted.flaw
+		return nil, trusted.problem
 	}
 	if _, err := t.Self(); err != nil && t.DemandsCertificates() && len(s.rules) == 0 {
 		return nil, fmt.Errorf("this node's own certificate: %w", err)
@@ -106,8 +106,8 @@ func New(properties map[string]string, side Side) (*TLS, error) {
 func (t *TLS) Warnings() []string {
 	warnings := slices.Clone(t.settings.warnings)
 	authenticates := t.side == Server && t.Authenticates()
-	if trusted := t.current().trusted; trusted != nil && trusted.flaw != nil {
-		warnings = append(warnings, trusted.flaw.Error())
+	if trusted := t.current().trusted; trusted != nil && trusted.problem != nil {
+		warnings = append(warnings, trusted.problem.Error())
 	} else if trusted == nil && authenticates {
 		warnings = append(warnings, "ssl.client.auth accepts the certificates of all CAs of this system; "+
 			"add ssl.truststore.location with the CA of the clients")
@@ -134,8 +134,8 @@ func (t *TLS) AcceptsAnyHost() bool { return t.settings.anyHost }
 // Conn is a secure connection.
 type Conn struct {
 	*tls.Conn
-	rules   rules
-	clients *anchors // of a SASLServer: the CAs of clients, which the handshake does not check
+	rules     mappingRules
+	clientCAs *trustAnchors // of a SASLServer: the CAs of clients, which the handshake does not check
 }
 
 // Principal returns the principal of the peer's certificate, or an empty string without one. For a
@@ -145,11 +145,11 @@ func (c *Conn) Principal() (string, error) {
 	if len(certificates) == 0 {
 		return "", nil
 	}
-	if c.clients != nil && c.clients.verify(certificates, x509.ExtKeyUsageClientAuth, "") != nil {
+	if c.clientCAs != nil && c.clientCAs.verify(certificates, x509.ExtKeyUsageClientAuth, "") != nil {
 		return "", nil
 	}
 	principal, err := c.rules.principal(certificates[0])
-	if c.clients != nil {
+	if c.clientCAs != nil {
 		err = nil
 	}
 	return principal, err
@@ -176,12 +176,12 @@ func (t *TLS) Server(ctx context.Context, accepted net.Conn) (*Conn, error) {
 	now := t.current()
 	conn, err := t.handshake(ctx, tls.Server(accepted, t.serverConfig(now)))
 	if err == nil && t.side == SASLServer {
-		conn.clients = now.trusted
+		conn.clientCAs = now.trusted
 	}
 	return conn, err
 }
 
-func (t *TLS) serverConfig(now stores) *tls.Config {
+func (t *TLS) serverConfig(now loadedStores) *tls.Config {
 	config := &tls.Config{
 		Certificates: now.keys.all,
 		ClientCAs:    now.trusted.roots(),

@@ -267,14 +267,14 @@ func TestLongChainsAreRefused(t *testing.T) {
 	ca := harness.NewCA(t)
 	long := mustNew(t, pemNode(t, ca, "alice"))
 	chain := &long.stores.certificate.Certificate
-	*chain = append(*chain, slices.Repeat([][]byte{ca.Cert.Raw}, maxChain)...)
+	*chain = append(*chain, slices.Repeat([][]byte{ca.Cert.Raw}, maxChainLength)...)
 	if _, err := connect(t, long, mustNew(t, pemNode(t, ca, "node")), "localhost"); err == nil ||
 		!strings.Contains(err.Error(), "at most 10 are allowed") {
 		t.Errorf("the handshake ends with %v", err)
 	}
 	own, _ := ca.Pair(t, "node")
-	trusted := newAnchors([]*x509.Certificate{ca.Cert})
-	for n, want := range map[int]bool{1: true, maxChain: true, maxChain + 1: false} {
+	trusted := newTrustAnchors([]*x509.Certificate{ca.Cert})
+	for n, want := range map[int]bool{1: true, maxChainLength: true, maxChainLength + 1: false} {
 		err := trusted.verify(slices.Repeat([]*x509.Certificate{own}, n), x509.ExtKeyUsageClientAuth, "")
 		if (err == nil) != want {
 			t.Errorf("%d certificates: %v", n, err)
@@ -288,7 +288,7 @@ func TestChangedCertificatesAreLoaded(t *testing.T) {
 		node := mustNew(t, pemNode(t, ca, "node"))
 		var log bytes.Buffer
 		node.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		file := node.settings.keys.location
+		file := node.settings.keyStore.location
 		serial := func() string {
 			time.Sleep(checkInterval)
 			return node.current().certificate.Leaf.SerialNumber.String()

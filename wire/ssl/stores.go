@@ -12,41 +12,41 @@ import (
 	"yakt/wire/ssl/internal/keystore"
 )
 
-// store is a key store or a trust store: a file, or PEM text in the properties.
-type store struct {
-	name         string // the first part of its keys
-	kind         string // in upper case; empty: JKS
-	location     string
-	password     string
-	keyPassword  string // empty: as password
-	key          string // PEM text
-	certificates string // PEM text
-	replaced     bool   // the file takes the place of one in use, and may still be being written
+// storeConfig is a key store or a trust store: a file, or PEM text in the properties.
+type storeConfig struct {
+	name          string // the first part of its keys
+	kind          string // in upper case; empty: JKS
+	location      string
+	password      string
+	keyPassword   string // empty: as password
+	key           string // PEM text
+	certificates  string // PEM text
+	isReplacement bool   // the file takes the place of one in use, and may still be being written
 }
 
 const kindPEM = "PEM"
 
-// kinds lists the types of stores. Except for PEM, the content decides, as in Java: since Java 9,
+// storeKinds lists the types of stores. Except for PEM, the content decides, as in Java: since Java 9,
 // keytool writes PKCS12 into files named .jks.
-var kinds = []string{"", kindPEM, "PKCS12", "JKS", "JCEKS"}
+var storeKinds = []string{"", kindPEM, "PKCS12", "JKS", "JCEKS"}
 
-func (s *store) setKind(value string) error {
+func (s *storeConfig) setKind(value string) error {
 	s.kind = strings.ToUpper(value)
 	return nil
 }
 
 // given reports whether the properties name a store.
-func (s *store) given() bool { return s.location != "" || s.inline() }
+func (s *storeConfig) given() bool { return s.location != "" || s.inline() }
 
-func (s *store) inline() bool { return s.key != "" || s.certificates != "" }
+func (s *storeConfig) inline() bool { return s.key != "" || s.certificates != "" }
 
 // check returns an error if Kafka would not start with the store.
-func (s *store) check() error {
+func (s *storeConfig) check() error {
 	switch {
 	case !s.given() && s.password != "":
 		return fmt.Errorf("%s.location is missing; add it, or remove %[1]s.password", s.name)
 	case !s.given():
-	case !slices.Contains(kinds, s.kind):
+	case !slices.Contains(storeKinds, s.kind):
 		return fmt.Errorf("%s.type: %q is not supported; use PEM, PKCS12 or JKS", s.name, s.kind)
 	case s.inline() && s.location != "":
 		return fmt.Errorf("%s.location cannot be combined with PEM text in other keys; remove one of them", s.name)
@@ -58,8 +58,8 @@ func (s *store) check() error {
 	return nil
 }
 
-// entries reads the store.
-func (s *store) entries() (entries keystore.Store, err error) {
+// readEntries reads the store.
+func (s *storeConfig) readEntries() (entries keystore.Store, err error) {
 	content := []byte(s.certificates + "\n" + s.key)
 	if !s.inline() {
 		if content, err = smallfile.Read(s.location); err != nil {
@@ -68,7 +68,7 @@ func (s *store) entries() (entries keystore.Store, err error) {
 	}
 	if s.kind == kindPEM {
 		entries, whole := keystore.ReadPEM(content)
-		if s.replaced && !whole {
+		if s.isReplacement && !whole {
 			err = errors.New("a PEM block is cut off or damaged; write the whole file")
 		}
 		return entries, err
@@ -86,7 +86,7 @@ func (s *store) entries() (entries keystore.Store, err error) {
 // withPassword calls open until a reading of one of the passwords fits.
 func withPassword[T any](open func(password string) (T, error), passwords ...string) (opened T, err error) {
 	for _, password := range passwords {
-		for _, reading := range readings(password) {
+		for _, reading := range passwordReadings(password) {
 			if opened, err = open(reading); !errors.Is(err, keystore.ErrPassword) {
 				return opened, err
 			}
@@ -95,9 +95,9 @@ func withPassword[T any](open func(password string) (T, error), passwords ...str
 	return opened, err
 }
 
-// readings returns the forms of a password. Kafka trims it, and reads its file as ISO 8859-1, while
+// passwordReadings returns the forms of a password. Kafka trims it, and reads its file as ISO 8859-1, while
 // the tool that wrote the store may have read the same bytes as UTF-8.
-func readings(password string) []string {
+func passwordReadings(password string) []string {
 	all := []string{password}
 	if trimmed := strings.TrimSpace(password); trimmed != "" {
 		password = trimmed
@@ -117,15 +117,15 @@ func readings(password string) []string {
 	return slices.Compact(all)
 }
 
-func (s *store) wrap(err error) error {
+func (s *storeConfig) wrap(err error) error {
 	if s.inline() {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	return fmt.Errorf("%s.location %s: %w", s.name, s.location, err)
 }
 
-// parseAll returns the certificates that Go can read, and the error of one that it cannot.
-func parseAll(all ...[][]byte) (parsed []*x509.Certificate, skipped error) {
+// parseCertificates returns the certificates that Go can read, and the error of one that it cannot.
+func parseCertificates(all ...[][]byte) (parsed []*x509.Certificate, skipped error) {
 	for _, der := range slices.Concat(all...) {
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
@@ -137,18 +137,18 @@ func parseAll(all ...[][]byte) (parsed []*x509.Certificate, skipped error) {
 	return parsed, skipped
 }
 
-// trusted returns the certificates of a trust store. As in Java, they include the own certificate
+// readTrusted returns the certificates of a trust store. As in Java, they include the own certificate
 // of each key in it, but not the rest of that key's chain.
-func (s *store) trusted() (*anchors, error) {
-	entries, err := s.entries()
+func (s *storeConfig) readTrusted() (*trustAnchors, error) {
+	entries, err := s.readEntries()
 	if err != nil {
 		return nil, s.wrap(err)
 	}
 	for _, key := range entries.Keys {
 		entries.Trusted = append(entries.Trusted, key.Chain[:min(1, len(key.Chain))]...)
 	}
-	all, skipped := parseAll(entries.Trusted)
-	a := newAnchors(all)
+	all, skipped := parseCertificates(entries.Trusted)
+	a := newTrustAnchors(all)
 	switch {
 	case len(all) > 0 && skipped == nil:
 		return a, nil
@@ -161,9 +161,9 @@ func (s *store) trusted() (*anchors, error) {
 	default:
 		err = errors.New("the store has no trusted certificate; import the CA")
 	}
-	a.flaw = s.wrap(err)
-	if len(all) == 0 && s.replaced {
-		return nil, a.flaw
+	a.problem = s.wrap(err)
+	if len(all) == 0 && s.isReplacement {
+		return nil, a.problem
 	}
 	return a, nil
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// attributes are the names that Java writes. All others appear as numbers.
-var attributes = map[string]string{
+// attributeNames are the names that Java writes. All others appear as numbers.
+var attributeNames = map[string]string{
 	"2.5.4.3":                    "CN",
 	"2.5.4.6":                    "C",
 	"2.5.4.7":                    "L",
@@ -21,8 +21,8 @@ var attributes = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC",
 }
 
-// texts are the ASN.1 types that Java writes as text.
-var texts = []int{
+// textTags are the ASN.1 types that Java writes as text.
+var textTags = []int{
 	asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString,
 	asn1.TagBMPString, tagUniversalString,
 }
@@ -58,18 +58,18 @@ func subject(c *x509.Certificate) string {
 
 func (a attribute) String() string {
 	encoded := "=#" + hex.EncodeToString(a.Value.FullBytes)
-	name, ok := attributes[a.Type.String()]
+	name, ok := attributeNames[a.Type.String()]
 	switch {
 	case !ok:
 		return a.Type.String() + encoded
-	case !slices.Contains(texts, a.Value.Tag):
+	case !slices.Contains(textTags, a.Value.Tag):
 		return name + encoded
 	}
-	return name + "=" + escape(string(a.Value.Bytes))
+	return name + "=" + escapeValue(string(a.Value.Bytes))
 }
 
-// escape marks special characters, and spaces at both ends.
-func escape(value string) string {
+// escapeValue marks special characters, and spaces at both ends.
+func escapeValue(value string) string {
 	leading := len(value) - len(strings.TrimLeft(value, " \r"))
 	trailing := len(strings.TrimRight(value, " \r"))
 	var b strings.Builder

@@ -26,9 +26,9 @@ import (
 // Go's verifier decides first. After a refusal, this file checks those points, and gives Go copies
 // of the certificates without them. So Go still checks everything else.
 
-// maxChain limits the certificates from a peer. A hundred of them could take half a second to
+// maxChainLength limits the certificates from a peer. A hundred of them could take half a second to
 // check. Java accepts 8 to 10.
-const maxChain = 10
+const maxChainLength = 10
 
 // The numbers of extensions.
 var (
@@ -37,14 +37,16 @@ var (
 	oidNetscapeType     = asn1.ObjectIdentifier{2, 16, 840, 1, 113730, 1, 1}
 )
 
-// anchors are the certificates of a trust store. Nil stands for the CAs of the system.
-type anchors struct {
-	all  []*x509.Certificate
-	pool *x509.CertPool
-	flaw error // of the store, for a warning
+// trustAnchors are the certificates of a trust store. Nil stands for the CAs of the system.
+type trustAnchors struct {
+	all     []*x509.Certificate
+	pool    *x509.CertPool
+	problem error // of the store, for a warning
 }
 
-func newAnchors(all []*x509.Certificate) *anchors { return &anchors{all: all, pool: poolOf(all)} }
+func newTrustAnchors(all []*x509.Certificate) *trustAnchors {
+	return &trustAnchors{all: all, pool: poolOf(all)}
+}
 
 func poolOf(all []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
@@ -54,7 +56,7 @@ func poolOf(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-func (a *anchors) roots() *x509.CertPool {
+func (a *trustAnchors) roots() *x509.CertPool {
 	if a == nil {
 		return nil
 	}
@@ -62,16 +64,16 @@ func (a *anchors) roots() *x509.CertPool {
 }
 
 // verify checks the certificates of a peer. An empty host means that any name will do.
-func (a *anchors) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, host string) error {
+func (a *trustAnchors) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, host string) error {
 	if err := a.verifyAt(time.Now(), chain, usage, host); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	return nil
 }
 
-func (a *anchors) verifyAt(at time.Time, chain []*x509.Certificate, usage x509.ExtKeyUsage, host string) error {
-	if len(chain) > maxChain {
-		return fmt.Errorf("the peer sent %d certificates; at most %d are allowed", len(chain), maxChain)
+func (a *trustAnchors) verifyAt(at time.Time, chain []*x509.Certificate, usage x509.ExtKeyUsage, host string) error {
+	if len(chain) > maxChainLength {
+		return fmt.Errorf("the peer sent %d certificates; at most %d are allowed", len(chain), maxChainLength)
 	}
 	options := x509.VerifyOptions{
 		Roots: a.roots(), Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage},
@@ -88,7 +90,7 @@ func (a *anchors) verifyAt(at time.Time, chain []*x509.Certificate, usage x509.E
 	if err := checkAsJava(path, usage); err != nil {
 		return err
 	}
-	path = standIns(path, at, host)
+	path = verifiableCopies(path, at, host)
 	last := len(path) - 1
 	options.Roots, options.Intermediates = poolOf(path[last:]), poolOf(path[min(1, last):last])
 	_, err = path[0].Verify(options)
@@ -97,7 +99,7 @@ func (a *anchors) verifyAt(at time.Time, chain []*x509.Certificate, usage x509.E
 
 // pathOf returns the certificates from the peer's own to a trusted one, each signed by the next. It
 // returns nil if there are none.
-func (a *anchors) pathOf(chain []*x509.Certificate) []*x509.Certificate {
+func (a *trustAnchors) pathOf(chain []*x509.Certificate) []*x509.Certificate {
 	if slices.ContainsFunc(a.all, chain[0].Equal) {
 		return chain[:1]
 	}
@@ -155,10 +157,10 @@ func usesSHA1(c *x509.Certificate) bool {
 	return c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1
 }
 
-// standIns returns copies of a path whose signatures are known to be right. The copies have keys
+// verifiableCopies returns copies of a path whose signatures are known to be right. The copies have keys
 // and signatures that Go accepts, and nothing else that only Java would accept. Each has its own
 // key, so that Go finds no shorter path.
-func standIns(path []*x509.Certificate, at time.Time, host string) (copies []*x509.Certificate) {
+func verifiableCopies(path []*x509.Certificate, at time.Time, host string) (copies []*x509.Certificate) {
 	public, _, _ := ed25519.GenerateKey(nil) // never fails
 	for i, original := range path {
 		c := *original
