@@ -40,7 +40,7 @@ func toDER(ber []byte, depth int) (der, rest []byte, err error) {
 			}
 			value = append(value, der...)
 		}
-		der, err = encode(tag, value)
+		der, err = encodeDER(tag, value)
 		return der, rest[2:], err
 	}
 	if length > indefinite {
@@ -66,11 +66,11 @@ func toDER(ber []byte, depth int) (der, rest []byte, err error) {
 			}
 		}
 	}
-	der, err = encode(tag, value)
+	der, err = encodeDER(tag, value)
 	return der, rest, err
 }
 
-func encode(tag byte, value []byte) (der []byte, err error) {
+func encodeDER(tag byte, value []byte) (der []byte, err error) {
 	if tag == asn1.TagOctetString|constructed {
 		tag = asn1.TagOctetString
 		if value, err = joinPieces(value); err != nil {

@@ -28,49 +28,49 @@ const (
 
 // jksReader reads the fields of a file. After the first one that is missing, all are empty.
 type jksReader struct {
-	rest    cryptobyte.String
-	version uint32
-	short   bool
+	rest      cryptobyte.String
+	version   uint32
+	truncated bool
 }
 
-func (r *jksReader) number() (n uint32) {
-	r.short = r.short || !r.rest.ReadUint32(&n)
+func (r *jksReader) readUint32() (n uint32) {
+	r.truncated = r.truncated || !r.rest.ReadUint32(&n)
 	return n
 }
 
-func (r *jksReader) text() string {
+func (r *jksReader) readString() string {
 	var text cryptobyte.String
-	r.short = r.short || !r.rest.ReadUint16LengthPrefixed(&text)
+	r.truncated = r.truncated || !r.rest.ReadUint16LengthPrefixed(&text)
 	return string(text)
 }
 
-func (r *jksReader) bytes(n uint32) (b []byte) {
-	r.short = r.short || !r.rest.ReadBytes(&b, int(n))
+func (r *jksReader) readBytes(n uint32) (b []byte) {
+	r.truncated = r.truncated || !r.rest.ReadBytes(&b, int(n))
 	return b
 }
 
-func (r *jksReader) certificate() []byte {
+func (r *jksReader) readCertificate() []byte {
 	if r.version > 1 {
-		r.text() // X.509
+		r.readString() // X.509
 	}
-	return r.bytes(r.number())
+	return r.readBytes(r.readUint32())
 }
 
 func readJKS(content []byte, password string) (s Store, err error) {
 	r := jksReader{rest: content[len(jksMagic):]}
-	r.version = r.number()
-	for entries := r.number(); entries > 0 && !r.short; entries-- {
-		kind, alias := r.number(), r.text()
-		r.bytes(8) // the time of its creation
+	r.version = r.readUint32()
+	for entries := r.readUint32(); entries > 0 && !r.truncated; entries-- {
+		kind, alias := r.readUint32(), r.readString()
+		r.readBytes(8) // the time of its creation
 		switch kind {
 		case jksKey:
-			key := Key{Alias: alias, Open: encryptedKey(r.bytes(r.number()))}
-			for n := r.number(); n > 0 && !r.short; n-- {
-				key.Chain = append(key.Chain, r.certificate())
+			key := Key{Alias: alias, Open: encryptedKeyOpener(r.readBytes(r.readUint32()))}
+			for n := r.readUint32(); n > 0 && !r.truncated; n-- {
+				key.Chain = append(key.Chain, r.readCertificate())
 			}
 			s.Keys = append(s.Keys, key)
 		case jksTrusted:
-			s.Trusted = append(s.Trusted, r.certificate())
+			s.Trusted = append(s.Trusted, r.readCertificate())
 		case jksSecret:
 			return s, errors.New("it has a secret key as a Java object; " +
 				"convert it with `keytool -importkeystore -deststoretype PKCS12`")
@@ -79,11 +79,11 @@ func readJKS(content []byte, password string) (s Store, err error) {
 		}
 	}
 	signed := content[:len(content)-len(r.rest)]
-	digest := r.bytes(sha1.Size)
-	if r.short {
+	digest := r.readBytes(sha1.Size)
+	if r.truncated {
 		return s, errDamaged
 	}
-	want := sha1.Sum(slices.Concat(bigEndian(password), []byte("Mighty Aphrodite"), signed))
+	want := sha1.Sum(slices.Concat(utf16BigEndian(password), []byte("Mighty Aphrodite"), signed))
 	if password != "" && !bytes.Equal(digest, want[:]) {
 		return s, ErrPassword
 	}
@@ -96,7 +96,7 @@ func decryptJKS(data []byte, password string) ([]byte, error) {
 	if len(data) < 2*sha1.Size {
 		return nil, errDamaged
 	}
-	secret, digest := bigEndian(password), [sha1.Size]byte(data)
+	secret, digest := utf16BigEndian(password), [sha1.Size]byte(data)
 	key := slices.Clone(data[sha1.Size : len(data)-sha1.Size])
 	for part := range slices.Chunk(key, sha1.Size) {
 		digest = sha1.Sum(slices.Concat(secret, digest[:]))
@@ -110,7 +110,7 @@ func decryptJKS(data []byte, password string) ([]byte, error) {
 
 // decryptJCEKS decrypts a key of a JCEKS file. Each half of the salt gives half of the key and the
 // initialization vector for Triple DES.
-func decryptJCEKS(data []byte, password string, p saltAndCount) ([]byte, error) {
+func decryptJCEKS(data []byte, password string, p pbeParameters) ([]byte, error) {
 	if len(p.Salt) != 8 {
 		return nil, errDamaged
 	}

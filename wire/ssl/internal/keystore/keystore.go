@@ -56,12 +56,12 @@ func Read(content []byte, password string) (Store, error) {
 	return Store{}, errors.New("the file is not in the format JKS, JCEKS or PKCS12")
 }
 
-func plainKey(der []byte) func(string) ([]byte, error) {
+func plainKeyOpener(der []byte) func(string) ([]byte, error) {
 	return func(string) ([]byte, error) { return der, nil }
 }
 
-// bigEndian returns text in UTF-16.
-func bigEndian(text string) (b []byte) {
+// utf16BigEndian returns text in UTF-16.
+func utf16BigEndian(text string) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = binary.BigEndian.AppendUint16(b, unit)
 	}

@@ -50,8 +50,8 @@ type scheme struct {
 	newHash   func() hash.Hash // of PBES1; nil: the key derivation of PKCS12
 }
 
-// oldSchemes has the algorithms of PBES1 and PKCS12, whose parameters are a saltAndCount.
-var oldSchemes = map[string]scheme{
+// legacySchemes has the algorithms of PBES1 and PKCS12, whose parameters are a saltAndCount.
+var legacySchemes = map[string]scheme{
 	"1.2.840.113549.1.5.3":    {des.NewCipher, 8, md5.New},
 	"1.2.840.113549.1.5.6":    {newRC2, 8, md5.New},
 	"1.2.840.113549.1.5.10":   {des.NewCipher, 8, sha1.New},
@@ -63,8 +63,8 @@ var oldSchemes = map[string]scheme{
 	"1.2.840.113549.1.12.1.6": {newRC2, 5, nil},
 }
 
-// ciphers has those of PBES2.
-var ciphers = map[string]scheme{
+// pbes2Schemes has those of PBES2.
+var pbes2Schemes = map[string]scheme{
 	"2.16.840.1.101.3.4.1.2":  {newCipher: aes.NewCipher, keyLength: 16},
 	"2.16.840.1.101.3.4.1.22": {newCipher: aes.NewCipher, keyLength: 24},
 	"2.16.840.1.101.3.4.1.42": {newCipher: aes.NewCipher, keyLength: 32},
@@ -84,16 +84,16 @@ func hashOf(a pkix.AlgorithmIdentifier) (func() hash.Hash, error) {
 	return nil, unsupported(a)
 }
 
-// encrypted is data with the algorithm that made it.
-type encrypted struct {
+// ciphertext is data with the algorithm that made it.
+type ciphertext struct {
 	Algorithm pkix.AlgorithmIdentifier
 	Data      []byte
 }
 
-// encryptedKey returns the Open function for an EncryptedPrivateKeyInfo.
-func encryptedKey(der []byte) func(string) ([]byte, error) {
+// encryptedKeyOpener returns the Open function for an EncryptedPrivateKeyInfo.
+func encryptedKeyOpener(der []byte) func(string) ([]byte, error) {
 	return func(password string) ([]byte, error) {
-		e, err := unmarshal[encrypted](der)
+		e, err := unmarshal[ciphertext](der)
 		if err != nil {
 			return nil, err
 		}
@@ -108,10 +108,10 @@ func encryptedKey(der []byte) func(string) ([]byte, error) {
 }
 
 // decrypt returns the plain data, which must be an ASN.1 sequence.
-func (e encrypted) decrypt(password string) ([]byte, error) {
-	plain, err := e.decryptBy(password, terminated(password))
+func (e ciphertext) decrypt(password string) ([]byte, error) {
+	plain, err := e.decryptWith(password, pkcs12Password(password))
 	if password == "" && (err != nil || !isSequence(plain)) { // some tools leave the terminator out
-		plain, err = e.decryptBy("", nil)
+		plain, err = e.decryptWith("", nil)
 	}
 	if err == nil && !isSequence(plain) {
 		return nil, ErrPassword
@@ -119,10 +119,10 @@ func (e encrypted) decrypt(password string) ([]byte, error) {
 	return plain, err
 }
 
-// decryptBy takes the password also in the form that PKCS12 has for it.
-func (e encrypted) decryptBy(password string, wide []byte) ([]byte, error) {
+// decryptWith takes the password also in the form that PKCS12 has for it.
+func (e ciphertext) decryptWith(password string, wide []byte) ([]byte, error) {
 	oid, parameters := e.Algorithm.Algorithm.String(), e.Algorithm.Parameters.FullBytes
-	s, isOld := oldSchemes[oid]
+	s, isOld := legacySchemes[oid]
 	switch {
 	case oid == oidJKS:
 		return decryptJKS(e.Data, password)
@@ -131,7 +131,7 @@ func (e encrypted) decryptBy(password string, wide []byte) ([]byte, error) {
 	case !isOld && oid != oidJCEKS:
 		return nil, unsupported(e.Algorithm)
 	}
-	p, err := unmarshal[saltAndCount](parameters)
+	p, err := unmarshal[pbeParameters](parameters)
 	if err = cmp.Or(err, p.check()); err != nil {
 		return nil, err
 	}
@@ -139,12 +139,12 @@ func (e encrypted) decryptBy(password string, wide []byte) ([]byte, error) {
 	case oid == oidJCEKS:
 		return decryptJCEKS(e.Data, password, p)
 	case s.newHash != nil:
-		derived := iterate(s.newHash(), slices.Concat([]byte(password), p.Salt), p.Iterations)
+		derived := hashRepeatedly(s.newHash(), slices.Concat([]byte(password), p.Salt), p.Iterations)
 		return decryptCBC(s.newCipher, derived[:8], derived[8:16], e.Data)
 	}
-	key := p.derive(sha1.New, wide, forKey, s.keyLength)
+	key := p.derivePKCS12(sha1.New, wide, purposeKey, s.keyLength)
 	if s.newCipher != nil {
-		return decryptCBC(s.newCipher, key, p.derive(sha1.New, wide, forIV, 8), e.Data)
+		return decryptCBC(s.newCipher, key, p.derivePKCS12(sha1.New, wide, purposeIV, 8), e.Data)
 	}
 	stream, err := rc4.NewCipher(key)
 	if err != nil {
@@ -173,27 +173,27 @@ func decryptCBC(newCipher func([]byte) (cipher.Block, error), key, iv, data []by
 	return plain, nil
 }
 
-// pbes2 has the parameters of PBES2, or of PBMAC1.
-type pbes2 struct{ Derivation, Scheme pkix.AlgorithmIdentifier }
+// pbes2Parameters has the parameters of PBES2, or of PBMAC1.
+type pbes2Parameters struct{ Derivation, Scheme pkix.AlgorithmIdentifier }
 
 func decryptPBES2(data []byte, password string, parameters []byte) ([]byte, error) {
-	p, err := unmarshal[pbes2](parameters)
+	p, err := unmarshal[pbes2Parameters](parameters)
 	if err != nil {
 		return nil, err
 	}
-	s, ok := ciphers[p.Scheme.Algorithm.String()]
+	s, ok := pbes2Schemes[p.Scheme.Algorithm.String()]
 	if !ok {
 		return nil, unsupported(p.Scheme)
 	}
-	key, err := p.key(password, s.keyLength)
+	key, err := p.deriveKey(password, s.keyLength)
 	if err != nil {
 		return nil, err
 	}
 	return decryptCBC(s.newCipher, key, p.Scheme.Parameters.Bytes, data)
 }
 
-// key derives a key. With a length of 0, the parameters have it.
-func (p pbes2) key(password string, length int) ([]byte, error) {
+// deriveKey derives a key. With a length of 0, the parameters have it.
+func (p pbes2Parameters) deriveKey(password string, length int) ([]byte, error) {
 	if p.Derivation.Algorithm.String() != oidPBKDF2 {
 		return nil, unsupported(p.Derivation)
 	}
@@ -203,7 +203,7 @@ func (p pbes2) key(password string, length int) ([]byte, error) {
 		Length     int                      `asn1:"optional"`
 		Function   pkix.AlgorithmIdentifier `asn1:"optional"`
 	}](p.Derivation.Parameters.FullBytes)
-	if err = cmp.Or(err, saltAndCount{d.Salt, d.Iterations}.check()); err != nil {
+	if err = cmp.Or(err, pbeParameters{d.Salt, d.Iterations}.check()); err != nil {
 		return nil, err
 	}
 	newHash := sha1.New
@@ -215,37 +215,37 @@ func (p pbes2) key(password string, length int) ([]byte, error) {
 	return pbkdf2.Key(newHash, password, d.Salt, d.Iterations, cmp.Or(length, min(d.Length, maxKeyLength)))
 }
 
-type saltAndCount struct {
+type pbeParameters struct {
 	Salt       []byte
 	Iterations int
 }
 
-func (p saltAndCount) check() error {
+func (p pbeParameters) check() error {
 	if p.Iterations < 1 || p.Iterations > maxIterations {
 		return fmt.Errorf("it asks for %d iterations; at most %d are allowed", p.Iterations, maxIterations)
 	}
 	return nil
 }
 
-// terminated returns a password in the form of PKCS12.
-func terminated(password string) []byte { return append(bigEndian(password), 0, 0) }
+// pkcs12Password returns a password in the form of PKCS12.
+func pkcs12Password(password string) []byte { return append(utf16BigEndian(password), 0, 0) }
 
 // The purposes of derived bytes.
 const (
-	forKey = 1
-	forIV  = 2
-	forMAC = 3
+	purposeKey = 1
+	purposeIV  = 2
+	purposeMAC = 3
 )
 
-// derive is the key derivation of PKCS12, from appendix B.2 of RFC 7292.
-func (p saltAndCount) derive(newHash func() hash.Hash, password []byte, purpose byte, length int) []byte {
+// derivePKCS12 is the key derivation of PKCS12, from appendix B.2 of RFC 7292.
+func (p pbeParameters) derivePKCS12(newHash func() hash.Hash, password []byte, purpose byte, length int) []byte {
 	h := newHash()
 	size := h.BlockSize()
 	fill := func(b []byte) []byte { return bytes.Repeat(b, size)[:(len(b)+size-1)/size*size] }
 	input := slices.Concat(fill(p.Salt), fill(password))
 	var derived []byte
 	for len(derived) < length {
-		digest := iterate(h, slices.Concat(fill([]byte{purpose}), input), p.Iterations)
+		digest := hashRepeatedly(h, slices.Concat(fill([]byte{purpose}), input), p.Iterations)
 		derived = append(derived, digest...)
 		addend := fill(digest)
 		for block := range slices.Chunk(input, size) {
@@ -258,8 +258,8 @@ func (p saltAndCount) derive(newHash func() hash.Hash, password []byte, purpose 
 	return derived[:length]
 }
 
-// iterate hashes b, then the digest, and so on.
-func iterate(h hash.Hash, b []byte, times int) []byte {
+// hashRepeatedly hashes b, then the digest, and so on.
+func hashRepeatedly(h hash.Hash, b []byte, times int) []byte {
 	for range times {
 		h.Reset()
 		h.Write(b)

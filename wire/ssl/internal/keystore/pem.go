@@ -40,9 +40,9 @@ func ReadPEM(content []byte) (s Store, whole bool) {
 				return nil, errors.New("it has OpenSSL's own encryption; convert it with `openssl pkcs8 -topk8`")
 			}})
 		case isEncrypted(der):
-			s.Keys = append(s.Keys, Key{Open: encryptedKey(der)})
+			s.Keys = append(s.Keys, Key{Open: encryptedKeyOpener(der)})
 		default:
-			s.Keys = append(s.Keys, Key{Open: plainKey(der)})
+			s.Keys = append(s.Keys, Key{Open: plainKeyOpener(der)})
 		}
 	}
 	for i := range s.Keys {
@@ -52,6 +52,6 @@ func ReadPEM(content []byte) (s Store, whole bool) {
 }
 
 func isEncrypted(key []byte) bool {
-	_, err := asn1.Unmarshal(key, new(encrypted))
+	_, err := asn1.Unmarshal(key, new(ciphertext))
 	return err == nil
 }

@@ -27,16 +27,16 @@ const (
 
 type pfx struct {
 	Version int
-	Content typed
+	Content typedValue
 	MAC     struct {
-		Digest     encrypted
+		Digest     ciphertext
 		Salt       []byte
 		Iterations int `asn1:"optional,default:1"`
 	} `asn1:"optional"`
 }
 
-// typed is a ContentInfo, a SafeBag or a CertBag.
-type typed struct {
+// typedValue is a ContentInfo, a SafeBag or a CertBag.
+type typedValue struct {
 	Type       asn1.ObjectIdentifier
 	Value      asn1.RawValue `asn1:"tag:0"`
 	Attributes []struct {
@@ -46,7 +46,7 @@ type typed struct {
 }
 
 // attribute returns the content of an attribute, or nil.
-func (t typed) attribute(oid string) []byte {
+func (t typedValue) attribute(oid string) []byte {
 	for _, a := range t.Attributes {
 		if a.Type.String() == oid && len(a.Values) > 0 {
 			return a.Values[0].Bytes
@@ -55,7 +55,7 @@ func (t typed) attribute(oid string) []byte {
 	return nil
 }
 
-func (t typed) alias() string {
+func (t typedValue) alias() string {
 	var units []uint16
 	for name := t.attribute(oidFriendlyName); len(name) > 1; name = name[2:] {
 		units = append(units, binary.BigEndian.Uint16(name))
@@ -86,11 +86,11 @@ func readPKCS12(content []byte, password string) (s Store, err error) {
 			return s, err
 		}
 	}
-	safes, err := unmarshal[[]typed](signed)
+	safes, err := unmarshal[[]typedValue](signed)
 	if err != nil {
 		return s, err
 	}
-	var bags []typed
+	var bags []typedValue
 	for _, safe := range safes {
 		more, err := openSafe(safe, password)
 		if password == "" && errors.Is(err, ErrPassword) {
@@ -109,17 +109,17 @@ func (f pfx) checkMAC(signed []byte, password string) error {
 	var key []byte
 	switch {
 	case algorithm.Algorithm.String() == oidPBMAC1:
-		var p pbes2
-		if p, err = unmarshal[pbes2](algorithm.Parameters.FullBytes); err != nil {
+		var p pbes2Parameters
+		if p, err = unmarshal[pbes2Parameters](algorithm.Parameters.FullBytes); err != nil {
 			return err
 		}
 		if newHash, err = hashOf(p.Scheme); err == nil {
-			key, err = p.key(password, 0)
+			key, err = p.deriveKey(password, 0)
 		}
 	case err == nil:
-		p := saltAndCount{f.MAC.Salt, f.MAC.Iterations}
+		p := pbeParameters{f.MAC.Salt, f.MAC.Iterations}
 		if err = p.check(); err == nil {
-			key = p.derive(newHash, terminated(password), forMAC, newHash().Size())
+			key = p.derivePKCS12(newHash, pkcs12Password(password), purposeMAC, newHash().Size())
 		}
 	}
 	if err != nil {
@@ -134,7 +134,7 @@ func (f pfx) checkMAC(signed []byte, password string) error {
 }
 
 // openSafe returns the bags in a part of the file.
-func openSafe(safe typed, password string) (bags []typed, err error) {
+func openSafe(safe typedValue, password string) (bags []typedValue, err error) {
 	var plain []byte
 	switch safe.Type.String() {
 	case oidData:
@@ -149,7 +149,7 @@ func openSafe(safe typed, password string) (bags []typed, err error) {
 			data, err = joinPieces(data)
 		}
 		if err == nil {
-			plain, err = encrypted{e.Content.Algorithm, data}.decrypt(password)
+			plain, err = ciphertext{e.Content.Algorithm, data}.decrypt(password)
 		}
 	default:
 		err = fmt.Errorf("its content of type %s is not supported; export it with a password", safe.Type)
@@ -157,19 +157,19 @@ func openSafe(safe typed, password string) (bags []typed, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return unmarshal[[]typed](plain)
+	return unmarshal[[]typedValue](plain)
 }
 
 // addBags sorts the bags into keys and certificates. Secret keys and revocation lists do not count.
-func (s *Store) addBags(bags []typed) error {
-	var keys, certificates []typed
+func (s *Store) addBags(bags []typedValue) error {
+	var keys, certificates []typedValue
 	var all [][]byte
 	for _, bag := range bags {
 		switch bag.Type.String() {
 		case oidKeyBag, oidShroudedBag:
 			keys = append(keys, bag)
 		case oidCertBag:
-			inner, err := unmarshal[typed](bag.Value.Bytes)
+			inner, err := unmarshal[typedValue](bag.Value.Bytes)
 			if err != nil {
 				return err
 			}
@@ -186,13 +186,13 @@ func (s *Store) addBags(bags []typed) error {
 		}
 	}
 	for _, bag := range keys {
-		key := Key{Alias: bag.alias(), Open: encryptedKey(bag.Value.Bytes)}
+		key := Key{Alias: bag.alias(), Open: encryptedKeyOpener(bag.Value.Bytes)}
 		if bag.Type.String() == oidKeyBag {
-			key.Open = plainKey(bag.Value.Bytes)
+			key.Open = plainKeyOpener(bag.Value.Bytes)
 		}
 		for _, oid := range []string{oidLocalKeyID, oidFriendlyName} {
 			want := bag.attribute(oid)
-			i := slices.IndexFunc(certificates, func(c typed) bool { return bytes.Equal(c.attribute(oid), want) })
+			i := slices.IndexFunc(certificates, func(c typedValue) bool { return bytes.Equal(c.attribute(oid), want) })
 			if want != nil && i >= 0 {
 				key.Chain = [][]byte{all[i]}
 				break
