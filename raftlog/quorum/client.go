@@ -64,7 +64,14 @@ func (q *Quorum) askLeader(ctx context.Context, peer Peer, kind RequestKind, sel
 	// With the peer's cluster id in the handshake, a node of another cluster at the leader's address refuses.
 	self.Cluster = first.cluster
 	leader := Peer{NodeID: first.reply.Leader.ID, Addr: first.reply.Address}
-	return q.askPeer(ctx, leader, kind, self)
+	second, err := q.askPeer(ctx, leader, kind, self)
+
+	// The peer has accepted this node's login, so the leader's rejection must not count as the peer's. All peers name
+	// the same leader, and that one controller would otherwise make a joining node give up. Only the text is kept.
+	if isRejectedLogin(err) {
+		return peerReply{}, errors.New(err.Error())
+	}
+	return second, err
 }
 
 // askPeer sends one request to one peer, and returns its reply. It notes if the peer belongs to a cluster.
