@@ -260,7 +260,7 @@ func readHello(r io.Reader) (h Hello, wantedOrRefusal string, err error) {
 	case version2:
 		err = ReadStrings(r, &h.Cluster, from, &wantedOrRefusal, &h.Address, &h.Process)
 		if err == nil && h.Process == "" { // Such a Hello would count as one of version 1.
-			err = errors.New("it names no process")
+			err = errors.New("the process id is missing, which version 2 requires")
 		}
 	default:
 		err = fmt.Errorf("handshake of version %d; this program speaks version %d", version, version2)

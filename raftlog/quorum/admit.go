@@ -43,7 +43,7 @@ func (q *Quorum) answerServer(ctx context.Context, server records.ReplicaKey, re
 	case !isValidAddress(req.Address):
 		return refuse("the address %q is not HOST:PORT", req.Address)
 	case req.Kind == Bootstrap: // At the caller's handshake, this node's directory was still empty.
-		return notNow("it has just entered a quorum")
+		return notNow("it became part of a quorum during this request; ask again to join that quorum")
 	case server.ID == q.config.NodeID:
 		return refuse("node id %d is this node's own, with directory %s", server.ID, q.ownKey().DirectoryID)
 	case req.Kind == Moved: // This needs no leader, since a quorum whose members have moved may have none.
@@ -180,7 +180,8 @@ func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Requ
 func (q *Quorum) objectionToReplacing(ctx context.Context, member Member) (reply Reply, objects bool) {
 	up, known := q.awaitResponse(ctx, member.ReplicaKey)
 	if !known {
-		return notNow("it is not known yet whether directory %s is still up", member.DirectoryID), true
+		return notNow("the request ended before the leader could tell whether node %d still runs with directory %s",
+			member.ID, member.DirectoryID), true
 	}
 	if up {
 		return refuse("node id %d is in use by directory %s at %s, which is up: give the new node another id",

@@ -113,7 +113,7 @@ func (m *Monitor) admitOlderCaller(ctx context.Context, id raft.ServerID) error 
 			return nil
 		}
 		if answered {
-			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own",
+			return fmt.Errorf("the caller claims to be node %d of an older release, but that node runs a newer one at %s",
 				nodeID(id), knownAddress)
 		}
 	}
