@@ -2,8 +2,8 @@ package link
 
 // This file knows the address at which each member of the quorum runs now.
 //
-// raft's configuration holds an address too, but only the one at which the server joined or last led. That counts only
-// for a server that the table in this file lacks: in a copy of a cluster, it is the address of the original.
+// raft's configuration holds an address too, but only the one at which the server joined or last led. In a copy of a
+// cluster, that is the address of the original. So it is used only for a server that the table in this file lacks.
 // See docs/decisions/0015-addresses-in-a-table.md.
 
 import (

@@ -61,6 +61,7 @@ func (t *Transport) checkDelivery(tick time.Duration) {
 	followers := t.votingFollowers(watch.halfway)
 	t.measureStall(followers, tick)
 
+	// The probes leave when the stall has reached half of its limit. That gives them the other half to be answered.
 	limit := t.leaderTimeout / 2
 	if watch.stalledFor <= limit/2 {
 		watch.halfway = time.Now()

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// AskTimeout bounds one request. The leader may wait that long for a sign of life from an old
-	// member.
+	// AskTimeout bounds one request. It is long, because the leader may first wait for another change of the members,
+	// and then for a sign of life from a member that the caller would replace.
 	AskTimeout = 30 * time.Second
 
 	// adviceToWait is in the reply to a node that only an operator can add. It names the flag behind Config.Wait.

@@ -172,6 +172,8 @@ func (q *Quorum) askEachPeer(ctx context.Context, attempt *joinAttempt) (roundRe
 		// The leader refuses a voter that says that its log is empty. If entries have come during the request, such a
 		// refusal no longer counts.
 		switched := q.switchToRejoin(attempt)
+
+		// A rejected login speaks for one peer only, so it is judged after the round.
 		isFinal := errors.Is(err, os.ErrInvalid) && !isRejectedLogin(err)
 		if isFinal && !switched {
 			return roundResult{}, fmt.Errorf("raftlog: not admitted to the quorum: %w", err)
@@ -195,6 +197,7 @@ type rejectedLogin interface {
 	LoginRejected()
 }
 
+// isRejectedLogin reports whether a request has failed because the peer does not accept this node's credentials.
 func isRejectedLogin(err error) bool {
 	_, rejected := errors.AsType[rejectedLogin](err)
 	return rejected

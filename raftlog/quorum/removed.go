@@ -55,7 +55,7 @@ func (q *Quorum) hearsLeader() bool {
 }
 
 // leaderSaysRemoved asks the other members, one after another, whether this node is still a member. They refer it to
-// their leader. Only that leader's no counts: without an answer, the result is false.
+// their leader. The result is true only if that leader denies the membership, and false if no leader answers.
 func (q *Quorum) leaderSaysRemoved() bool {
 	for _, member := range q.log.Latest() {
 		if member.ReplicaKey == q.ownKey() {

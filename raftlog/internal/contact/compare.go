@@ -80,6 +80,9 @@ type logDifference struct {
 	onlyExtents bool
 }
 
+// String describes the difference for health checks, and for the stored reason of a node that is set aside.
+// A batch that "counts only there" is one that the member has kept and this node has dropped. Entries "end at other
+// offsets" if the offsets that the two nodes have reached do not fit the entries that they have applied.
 func (d logDifference) String() string {
 	switch {
 	case d.droppedIndex > 0:

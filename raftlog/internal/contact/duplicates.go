@@ -101,8 +101,8 @@ func (m *Monitor) countDuplicateProof(ctx context.Context, witness raft.ServerID
 		return
 	}
 
-	// DuplicateSeen alone is no proof, since release 4171c717 also sets it after a broken handshake. This node then
-	// looks for itself.
+	// DuplicateSeen alone is no proof, since the release of commit 4171c717 also sets it after a broken handshake.
+	// This node then dials its own address, to see which process answers there.
 	proven := resp.DuplicateSeenNow
 	if !proven && resp.DuplicateSeen {
 		proven = m.ownAddressLeadsToOtherProcess(ctx)

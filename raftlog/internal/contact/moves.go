@@ -210,7 +210,7 @@ func (mv move) leaderVouches() bool {
 
 // isNewcomer reports whether the mover is no known member, but has joined this quorum while this node was away.
 // Its log must be as new as this node's, have the mover at its present address, and have a majority of the voters
-// where this node has them. The log of a copied cluster does not.
+// at the addresses where this node has them. The log of a copied cluster has its voters elsewhere.
 func (m *Monitor) isNewcomer(mv move) bool {
 	if mv.oldAddress != "" || !mv.mover.hasLogAsNewAs(mv.own) {
 		return false

@@ -66,9 +66,9 @@ func (m *Monitor) belongsToThisQuorum(ctx context.Context, own, theirs NodeState
 		return true
 	}
 
-	// The node names no controller that this one knows. It is a copy, or its settings are only outdated. Both kinds
-	// of copies show: if a copy has served in its own cluster, its log has the members that its settings name. If it
-	// has not, it lacks the latest entries.
+	// The node names no controller that this one knows. Either it is a copy, or its settings are only outdated.
+	// A copy fails one of the two checks below. If it has served in a cluster of its own, its log has the members that
+	// its settings name. If it has not, it lacks the latest entries.
 	settingsMatchItsLog := shareAnAddress(theirPeers, theirMembers)
 	if settingsMatchItsLog {
 		return false
