@@ -107,8 +107,9 @@ func (c brokerClient) ListOffsets(
 	return c.askOffsets(ctx, b, req)
 }
 
-// balance begins the next round of the balancer, with a watch if one is due. It does nothing before the step of the last
-// round is committed. The run loop of the active controller calls it at each tick.
+// balance begins the next round of the balancer. If it is due, a watch comes first, which polls the disks and runs the
+// policies. balance does nothing before the step of the last round is committed. The run loop of the active controller
+// calls it at each tick.
 func (c *Controller) balance(now time.Time) {
 	b := &c.balancing
 	if b.busy {

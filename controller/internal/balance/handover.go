@@ -5,6 +5,9 @@ package balance
 // The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
 // on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
 // old mark. So nothing is taken from a working leader before the brokers have told where their logs end.
+//
+// Such a change is called a handover. Its successors are the followers that it makes the leader, or moves closer to
+// leading. It may be written once each of them has reached a log end that the leader had a moment ago.
 
 import (
 	"fmt"
@@ -28,7 +31,7 @@ const (
 	handoverTimeout = time.Minute
 )
 
-// handover is a change of the leader or of the list that waits for evidence.
+// handover is a change of a partition's leader or list of replicas that waits for evidence that it loses no records.
 type handover struct {
 	// partition is the partition before the change.
 	partition partition
@@ -58,8 +61,9 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 		change:    goals.Change{Partition: p.at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
 	}
 
-	// Not only the new leader needs the records. The automatic return of leaders and a controlled shutdown go by the
-	// list and by the ISR alone, so each replica in the ISR that moves up may lead soon, without another check.
+	// Not only the new leader needs the records. Preferred leader elections (auto.leader.rebalance.enable) and a controlled
+	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
+	// may lead soon, without another check.
 	for i, id := range replicas {
 		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
 		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
@@ -178,7 +182,8 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	case canCompare && ends.slowestEnd < target.offset:
 		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
 			ends.slowest, ends.leader.Offset-ends.slowestEnd)
-		// If the next question fails, a steady ISR must not count as evidence against what was seen here.
+		// If the brokers cannot be asked next time, the last case below would trust an ISR that has not changed for long.
+		// This replica has just been seen to lag, so that wait begins again.
 		k.history.markUnsettled(at, now)
 
 	case ends.err == nil:
@@ -215,8 +220,9 @@ func (k *handoverChecker) nextTarget(h *handover, ends logEnds, now time.Time) c
 		target = catchUpTarget{epoch: h.change.Epoch, firstCheck: now}
 	}
 
-	// The earlier log end stays the target while there is time left to write a change that rests on it. If the successors
-	// have reached even the present one, that is the better evidence.
+	// The log end from an earlier check stays the target, or the followers of a busy leader would never reach it.
+	// The leader's present log end replaces it in two cases: the earlier one is too old for the change to be written in
+	// time, or the successors have reached the present one too, which is the better evidence.
 	age := now.Sub(target.readAt)
 	tooOld := age < 0 || age > maxLogEndAge-recheckInterval
 	reachedPresentEnd := ends.slowestEnd >= ends.leader.Offset

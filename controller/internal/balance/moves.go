@@ -93,7 +93,8 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	}
 
 	if r.shouldCancel(p, m, progress, targetIsReserved) && r.cluster.Serves(p.Leader) {
-		// The reassignment is over if the new replica was in the ISR for a while. It then has to be dropped as any other.
+		// If the new replica has joined the ISR and left it again, its reassignment has ended, and cannot be cancelled.
+		// A handover then takes the replica off the list.
 		if !p.Reassigning() {
 			return handOver(p.Leader, workplan.Without(p.Replicas, m.Add))
 		}
@@ -161,7 +162,8 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 		return handOver(r.cluster.BestLeader(r.state, m.FinalReplicas, p.Partition), m.FinalReplicas)
 	}
 
-	// If the missing replica is to be drained too, the new one replaces that one instead, and the good copy stays.
+	// If the replica that is not in sync is on a broker that is being drained too, it is dropped in place of m.Remove.
+	// So the partition keeps its good copy.
 	if missing != m.Add && r.state.Drain[missing] && !r.paused {
 		return handOver(p.Leader, workplan.Without(p.Replicas, missing))
 	}

@@ -213,6 +213,8 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 // help. intake is what its target gains in all moves.
 func (r *round) isSlowedByOthers(p partition, m goals.Move, last *pace, intake int64) bool {
 	rate := r.state.BytesPerSecond()
+
+	// A move that only the rate limits reaches about four fifths of it. Below a quarter, something else is the limit.
 	farBelowRate := intake < rate/4
 	if farBelowRate {
 		return true
@@ -227,6 +229,7 @@ func (r *round) isSlowedByOthers(p partition, m goals.Move, last *pace, intake i
 	}
 
 	// A leader shares its throttle among all that copy from it, so only a move that runs alone shows what is left.
+	// That throttle is blamed if the move stays below three quarters of the rate.
 	belowRate := intake < rate*3/4
 	return last.hadFullRate && belowRate && leaderThrottle(r.cluster.Image, p) != ""
 }

@@ -253,7 +253,7 @@ func (r *round) whyAllWait(p partition, m goals.Move) string {
 		return reason
 	}
 
-	// While any partition lacks a replica in sync, only those moves copy that repair such partitions.
+	// While any partition lacks a replica in sync, a move may copy only if it gives such a partition that replica.
 	copies := m.Add != goals.None && p.HasLeader()
 	if r.survey.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {
 		return r.survey.UnderReplicatedNote()

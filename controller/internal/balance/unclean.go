@@ -159,7 +159,8 @@ func newCandidate(c *Cluster, p *image.Partition, broker int32, end, newest brok
 	return one, true
 }
 
-// contested reports whether there is a replica to elect, and another one whose records that could discard.
+// contested reports whether the choice matters: one running replica can lead, and another one could lose records if
+// it does.
 func (p offlinePartition) contested() bool {
 	return len(p.candidates) > 1 && slices.ContainsFunc(p.candidates, candidate.canLead)
 }
@@ -337,15 +338,16 @@ func epochsTell(p *image.Partition, all []candidate) bool {
 			return false
 		}
 
-		// The rest of the log has no later epoch if there is no rest, or if no later epoch has had a leader.
+		// The epoch of the newest record is that of the whole log if no record follows it, or if no later epoch has had
+		// a leader.
 		newestIsLast := c.newest.Offset == c.end.Offset-1
 		inLatestEpoch := c.newest.Epoch >= p.LeaderEpoch-1
 		if newestIsLast || inLatestEpoch {
 			continue
 		}
 
-		// The last known leader is likely to have a later epoch in its rest, unless the best log has the same epoch
-		// beyond its end.
+		// The last known leader has probably written the rest of its log in a later epoch. That is ruled out only if the
+		// best log is still in the same epoch at an offset beyond the end of this one.
 		overtaken := best.newest.Epoch == c.newest.Epoch && best.newest.Offset >= c.end.Offset
 		if hasLedLast(p, c) && c.broker != best.broker && !overtaken {
 			return false

@@ -135,7 +135,7 @@ type proposal struct {
 	after *goals.State
 }
 
-// heldBack returns the proposal to set no goal, for a reason that does not pass by waiting alone.
+// heldBack returns the proposal to set no goal, because something else than a countdown or a deletion is in the way.
 func heldBack(intent query.Intent, reason string) proposal {
 	intent.Reason = reason
 	intent.Held = true

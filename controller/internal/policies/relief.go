@@ -1,11 +1,13 @@
 package policies
 
 // This file has the policy relieve.above. When a disk is that full, the policy sets the goal to move just enough
-// replicas off it to bring it goals.ReliefMargin points below the threshold. One relief runs at a time.
+// replicas off it to bring it goals.ReliefMargin percentage points below the threshold. That goal is called a relief,
+// and one runs at a time. Before it is set, the policy makes a trial plan for it: the preview. For each full disk whose
+// relief has to wait, an intent tells operators why.
 //
 // A broker deletes an old replica only a minute after a move (log.segment.delete.delay.ms), and until then its disk is as
-// full as before. So a relief is a goal in bytes of replicas, which is fixed at its start, and the disk only decides
-// about the next one.
+// full as before. A relief that ran until the disk looked better would move far too much. So it fixes at its start how
+// many bytes of replicas may stay, and the usage of the disk decides whether another relief follows.
 
 import (
 	"fmt"
@@ -25,14 +27,15 @@ const (
 	// maxDeletionDelay is the time after a relief in which its old replicas must have freed their space.
 	maxDeletionDelay = 3 * time.Minute
 
-	// marginWhileMoving is how many points below the threshold a disk must be to end its relief while moves run. It is
-	// wider than goals.ReliefMargin, because a dip of retention must not take a move back.
+	// marginWhileMoving is how many percentage points below the threshold a disk must be to end its relief while moves
+	// run. Ending it cancels those moves. The margin is wider than goals.ReliefMargin, so that this does not happen when
+	// retention deletes some segments, and the usage falls for a short time.
 	marginWhileMoving = 4 * goals.ReliefMargin
-	// marginToForget is how many points below the threshold a disk must be until its ended relief is forgotten.
+	// marginToForget is how many percentage points below the threshold a disk must be until its ended relief is forgotten.
 	marginToForget = goals.ReliefMargin / 2
 
-	// previewBudget limits the partitions that the previews of one pass look at, apart from the first preview. Each may
-	// pass over all partitions.
+	// previewBudget limits the work of one pass, counted in partitions. Each preview may look at all partitions, so a
+	// pass makes one preview, and as many more as fit into this budget.
 	previewBudget = 5_000_000
 )
 
@@ -61,8 +64,8 @@ func (p *pass) endReliefs() {
 	maps.DeleteFunc(s.Relieved, func(id int32, relief goals.Relief) bool { return p.causeIsGone(id, relief, marginToForget) })
 }
 
-// causeIsGone reports whether the disk of a relief is more than margin points below the threshold. That also counts as
-// true if its broker is unregistered, or the policy is off.
+// causeIsGone reports whether a relief is no longer needed: its disk is more than margin percentage points below the
+// threshold, its broker is unregistered, or the policy is off.
 func (p *pass) causeIsGone(broker int32, relief goals.Relief, margin int) bool {
 	threshold := int(p.state.Policies[goals.RelieveAbove])
 	_, registered := p.cluster.Image.Broker(broker)
@@ -162,7 +165,7 @@ func (p *pass) fullDisks() (full []query.Disk) {
 }
 
 // whyReliefWaits says why a broker's relief is not even previewed now, or returns "". commonReason is the result of
-// whyNoAutomaticMove. held says that the reason does not pass by waiting alone.
+// whyNoAutomaticMove. held is false if the relief only waits for another relief, or for the deletion of replicas.
 func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string, held bool) {
 	if commonReason != "" {
 		return commonReason, true
@@ -211,7 +214,8 @@ func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) quer
 
 	p.accept(about, proposed)
 	if proposed.after != nil {
-		p.engine.lastRelief = p.cluster.Now // A small relief ends before the next pass could see it run.
+		// endReliefs notes this time while a relief runs, but a small one may be over before the next pass.
+		p.engine.lastRelief = p.cluster.Now
 	}
 	return proposed.intent
 }
@@ -278,13 +282,14 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 			"add a broker, or free some space.", s.PolicyLimit()))
 	}
 
+	// Only as much can leave as the other brokers have room for.
+	bytesToKeep := held - min(excess, freed)
+
 	// A replica that has moved turns into free space, so the sum of both stays the same. If the sum falls by more than
-	// half of what moves, the relief counts as having freed nothing.
-	goal := goals.Relief{
-		Dir:   dir.Path,
-		Keep:  held - min(excess, freed),
-		Space: dir.Free + dir.Held - freed/2,
-	}
+	// half of what moves, lastReliefFreedNothing counts the relief as having freed nothing.
+	minSpaceAfterwards := dir.Free + dir.Held - freed/2
+
+	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minSpaceAfterwards}
 	delete(s.Relieved, intent.Broker)
 	goals.Put(&s.Relieve, intent.Broker, goal)
 	s.Planned = plannedWork(c, s, v, workplan.Plan{Tasks: tasks})

@@ -145,8 +145,8 @@ func (r *reliefPlanner) findTargets(otherTasks []workplan.Task) (targets []targe
 	return targets
 }
 
-// mayShareFileSystem reports whether a directory has about as many bytes free as the full one. The two may then be in
-// one pool, and a copy would take the last of its space.
+// mayShareFileSystem reports whether a directory has about as many bytes free as the full one. The two may then be on
+// one file system or storage pool, and a copy would take the last of its space.
 func (r *reliefPlanner) mayShareFileSystem(other brokerinfo.Directory) bool {
 	difference := max(other.Free-r.dir.Free, r.dir.Free-other.Free)
 	return difference <= r.dir.Free/sameSpaceDivisor

@@ -169,8 +169,8 @@ func closeEmptyBrokers(brokers []planner.Broker, v *Survey) {
 	}
 }
 
-// diskLimitOfPlan returns the percentage of a disk that a plan may fill. While the broker of a repair has replicas,
-// nothing but repairs can run, so the limit for policies applies to the whole plan.
+// diskLimitOfPlan returns the percentage of a disk that a plan may fill. While the dead broker of a repair has replicas,
+// their partitions lack a replica in sync, and other moves wait. So the limit for policies applies to the whole plan.
 func diskLimitOfPlan(s goals.State, v *Survey) int {
 	for id := range s.Repair {
 		if v.Undrained[id] {
