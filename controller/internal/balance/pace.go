@@ -181,8 +181,8 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	}
 	throttles := progress.window.otherThrottles
 	if last.gained == 0 {
-		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that the first can "+
-			"connect to the second, and read its log.%s", m.Add, p.Leader, throttles)}
+		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that broker %[1]d can "+
+			"connect to broker %[2]d, and read the log of broker %[1]d.%[3]s", m.Add, p.Leader, throttles)}
 	}
 
 	intake, known := r.intake(m.Add)

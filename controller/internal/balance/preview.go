@@ -244,7 +244,7 @@ func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
 	case v.plan.LacksRoom():
 		return "disks lack the room"
 	case emptiestBroker.Cordoned():
-		return "the log directories of the second are cordoned"
+		return fmt.Sprintf("all log directories of broker %d are cordoned", emptiest.Broker)
 	case v.state.Scope != goals.Scope{}:
 		return "only some topics may move"
 	case emptiest.Rack != fullest.Rack:

@@ -139,7 +139,7 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 		answer.Err = fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(p.ErrorCode).Message)
 	case p.Offset < 0 && what != NewestRecord:
 		// Even an empty log has a start and an end. Taken for an offset, this would be shorter than any other log.
-		answer.Err = fmt.Errorf("broker %d knows no offset of it", broker)
+		answer.Err = fmt.Errorf("broker %d reports no offset for the partition", broker)
 	default:
 		answer.Offset = p.Offset
 		answer.Epoch = p.LeaderEpoch
@@ -181,7 +181,7 @@ func (c *Collector) listOffsets(
 	defer c.mu.Unlock()
 	if err == nil {
 		delete(c.offsetFailures, broker)
-		return *resp, Position{Responded: true, Err: fmt.Errorf("broker %d leaves it out of its answer", broker)}
+		return *resp, Position{Responded: true, Err: fmt.Errorf("broker %d leaves the partition out of its answer", broker)}
 	}
 
 	// One timeout does not show that the broker is unreachable, since a stall of either side causes it.

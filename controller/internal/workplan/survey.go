@@ -177,6 +177,6 @@ func (v *Survey) GoesBySizes(s goals.State) bool { return s.Planned.Sized && v.S
 
 // UnderReplicatedNote says that other moves wait until all partitions have their replicas in sync.
 func (v *Survey) UnderReplicatedNote() string {
-	return fmt.Sprintf("Only repairs run while a partition lacks a replica in sync. That applies to %d now, "+
-		"for example on broker %d; wait for that broker, or drain it.", v.UnderReplicated, v.MissingBroker)
+	return fmt.Sprintf("Only moves that restore a missing replica run while a partition lacks a replica in sync. "+
+		"That applies to %d now, for example on broker %d; wait for that broker, or drain it.", v.UnderReplicated, v.MissingBroker)
 }
