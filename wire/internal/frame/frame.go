@@ -22,14 +22,16 @@ import (
 	"io"
 )
 
-// initialBufferSize is the most memory that a connection gets for a length alone.
-const initialBufferSize = 4 << 10
-
-// MaxUnreserved is the length up to which Read needs no reservation.
-const MaxUnreserved = 64 << 10
-
-// tlsAlert is the first two bytes with which Kafka's TLS port answers a client without TLS.
-const tlsAlert = 0x1503
+const (
+	// LengthSize is the size of the length field that starts each frame. The length does not include it.
+	LengthSize = 4
+	// MaxUnreserved is the length of the longest frame for which Read reserves no memory.
+	MaxUnreserved = 64 << 10
+	// initialBufferSize is the most memory that a peer gets for a length alone, before it has sent data.
+	initialBufferSize = 4 << 10
+	// tlsAlert is the first two bytes with which Kafka's TLS port answers a client without TLS.
+	tlsAlert = 0x1503
+)
 
 // Malformed is an error that the peer caused, with invalid data or by being too slow.
 type Malformed string
@@ -37,43 +39,64 @@ type Malformed string
 func (m Malformed) Error() string { return string(m) }
 
 // Read reads one frame and returns it without its length field. It reads no byte after the frame. A
-// length outside of least to most is Malformed.
+// length outside of minLength to maxLength is Malformed.
 //
-// The buffer is at most twice as large as the data that has arrived. Before it grows beyond Small,
-// Read calls reserve once with the length, unless reserve is nil.
-func Read(r io.Reader, least, most int, reserve func(n int) error) ([]byte, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
+// Before the buffer grows beyond MaxUnreserved, Read calls reserve once with the length of the whole
+// frame, unless reserve is nil. The caller can wait for memory there, or end the read with an error.
+func Read(r io.Reader, minLength, maxLength int, reserve func(length int) error) ([]byte, error) {
+	length, err := readLength(r, minLength, maxLength)
+	if err != nil {
 		return nil, err
 	}
-	n := int(int32(binary.BigEndian.Uint32(length[:])))
-	if n>>16 == tlsAlert {
-		return nil, Malformed("the port only accepts TLS; " +
-			"use --command-config with security.protocol=SSL or SASL_SSL, and a trust store")
-	}
-	if n < least || n > most {
-		return nil, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", n, least, most))
-	}
-	frame := make([]byte, min(n, initialBufferSize))
-	for have := 0; ; {
-		if _, err := io.ReadFull(r, frame[have:]); err != nil {
-			if errors.Is(err, io.EOF) { // which means an end between two frames
+
+	// The buffer doubles each time that it is full. So it is at most twice as large as the data that
+	// has arrived, and a peer cannot exhaust the memory by claiming a length.
+	frame := make([]byte, min(length, initialBufferSize))
+	received := 0
+	for {
+		if _, err := io.ReadFull(r, frame[received:]); err != nil {
+			// To callers, io.EOF means that the connection has ended between two frames.
+			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
 			return nil, err
 		}
-		have = len(frame)
-		if have == n {
+		received = len(frame)
+		if received == length {
 			return frame, nil
 		}
-		size := min(n, 2*have)
-		if reserve != nil && have <= MaxUnreserved && size > MaxUnreserved {
-			if err := reserve(n); err != nil {
+
+		nextSize := min(length, 2*received)
+		outgrowsUnreserved := received <= MaxUnreserved && nextSize > MaxUnreserved
+		if reserve != nil && outgrowsUnreserved {
+			if err := reserve(length); err != nil {
 				return nil, err
 			}
 		}
-		grown := make([]byte, size)
+
+		grown := make([]byte, nextSize)
 		copy(grown, frame)
 		frame = grown
 	}
+}
+
+// readLength reads the length field of a frame, and checks it.
+func readLength(r io.Reader, minLength, maxLength int) (int, error) {
+	var field [LengthSize]byte
+	if _, err := io.ReadFull(r, field[:]); err != nil {
+		return 0, err
+	}
+	length := int(int32(binary.BigEndian.Uint32(field[:])))
+
+	// A TLS alert looks like a huge length. An error about that length would not tell what is wrong.
+	firstTwoBytes := length >> 16
+	if firstTwoBytes == tlsAlert {
+		return 0, Malformed("the port only accepts TLS; " +
+			"use --command-config with security.protocol=SSL or SASL_SSL, and a trust store")
+	}
+
+	if length < minLength || length > maxLength {
+		return 0, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", length, minLength, maxLength))
+	}
+	return length, nil
 }

@@ -1,5 +1,8 @@
 package frame
 
+// This file decodes the frame of a request. The header and the body are separate steps, so that a server
+// can check the API and wait for memory before it decodes the body. The package comment has the layout.
+
 import (
 	"encoding/binary"
 	"fmt"
@@ -9,46 +12,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MinRequestSize is the length of the fields that start every request header.
+// MinRequestSize is the size of the fields that start every request header: the API key, the version
+// and the correlation id.
 const MinRequestSize = 2 + 2 + 4
+
+// These errors describe a body. DecodeRequest puts the name of the API before them.
+const (
+	errTooShort   = Malformed("ends early, or contains a wrong length")
+	errLongString = Malformed("contains a string of more than 32767 bytes")
+)
 
 // Header is the header of a request.
 type Header struct {
-	Key, Version  int16
+	// Key identifies the API, and Version is the version of its request and response.
+	Key, Version int16
+	// CorrelationID is chosen by the client. The response repeats it.
 	CorrelationID int32
-	ClientID      string
+	// ClientID is the name that the client gives itself. NewRequest sets it, and ParseHeader does not.
+	ClientID string
 }
 
 // ParseHeader reads the header up to the correlation id, and returns the rest of the frame. The frame
-// must have at least MinRequest bytes.
+// must have at least MinRequestSize bytes.
 func ParseHeader(frame []byte) (Header, []byte) {
-	return Header{
+	header := Header{
 		Key:           int16(binary.BigEndian.Uint16(frame)),
 		Version:       int16(binary.BigEndian.Uint16(frame[2:])),
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
-	}, frame[MinRequestSize:]
+	}
+	return header, frame[MinRequestSize:]
 }
 
-// NewRequest reads the rest of the header, and returns an empty request with its encoded body. kmsg
-// must know the key. If ClientID is already that of the request, it is not allocated again.
+// NewRequest completes the header from the rest that ParseHeader has returned. It returns an empty
+// request of the header's API and version, and the encoded body for DecodeRequest. kmsg must know the key.
+//
+// Most clients never change their id. A caller that sets ClientID to the id of the client's previous
+// request saves an allocation.
 func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err error) {
 	req = kmsg.RequestForKey(h.Key)
 	req.SetVersion(h.Version)
-	r := kbin.Reader{Src: rest}
-	id := r.Span(int(max(r.Int16(), 0))) // -1 stands for null
-	if string(id) != h.ClientID {        // most clients never change it
-		h.ClientID = string(id)
+
+	reader := kbin.Reader{Src: rest}
+	idLength := max(reader.Int16(), 0) // The length -1 stands for null, which counts as empty.
+	clientID := reader.Span(int(idLength))
+	if string(clientID) != h.ClientID {
+		h.ClientID = string(clientID)
 	}
-	if !r.Ok() {
+	if !reader.Ok() {
 		return req, nil, Malformed("header ends within the client id")
 	}
+
 	if req.IsFlexible() {
-		kmsg.SkipTags(&r) // Kafka defines none for request headers
+		kmsg.SkipTags(&reader) // Kafka defines no tagged fields for request headers.
 	}
-	if !r.Ok() {
+	if !reader.Ok() {
 		return req, nil, Malformed("header ends within its tags")
 	}
-	return req, r.Src, nil
+	return req, reader.Src, nil
 }
 
 // DecodeRequest decodes a body into a request. As in Apache, bytes after the last field have no
@@ -66,48 +86,29 @@ func DecodeRequest(req kmsg.Request, body []byte) error {
 
 // hasLongString reports whether a decoded request has a string that the protocol does not allow.
 // kmsg decodes such a string but cannot encode it, so no response could repeat it.
-//
-// kmsg's encoder is the only code that visits each field. Few requests are long enough to need it.
-func hasLongString(req kmsg.Request, bodyBytes int) bool {
-	if bodyBytes <= math.MaxInt16 {
+func hasLongString(req kmsg.Request, bodySize int) bool {
+	// Few requests are long enough to hold such a string, so few need the costly check below.
+	if bodySize <= math.MaxInt16 {
 		return false
 	}
-	return req.AppendTo(make([]byte, 0, bodyBytes)) == nil
+
+	// kmsg's encoder is the only code that visits each field. It returns nil if one is too long.
+	encoded := req.AppendTo(make([]byte, 0, bodySize))
+	return encoded == nil
 }
 
-// decodeBody decodes a body. No input is known to make kmsg panic. If one does, only its connection
-// ends.
+// decodeBody decodes the body of a request or a response. No input is known to make kmsg panic. If
+// one does, the panic becomes an error, so that only its connection ends and not the process.
 func decodeBody(into interface{ ReadFrom([]byte) error }, body []byte) (err error) {
 	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("cannot be decoded: %v", r)
+		value := recover()
+		if value != nil {
+			err = fmt.Errorf("cannot be decoded: %v", value)
 		}
 	}()
-	if into.ReadFrom(body) != nil { // kmsg has only one error
-		return errTooShort
+
+	if err := into.ReadFrom(body); err != nil {
+		return errTooShort // kmsg has only one error, so no detail is lost.
 	}
 	return nil
-}
-
-const (
-	errTooShort   = Malformed("ends early, or contains a wrong length")
-	errLongString = Malformed("contains a string of more than 32767 bytes")
-)
-
-// This file works around github.com/twmb/franz-go/pkg/kmsg v1.15.3. AppendTo writes a tagged field
-// in every flexible version, although some fields exist only since a later one. Apache's brokers
-// exit when they read such a tag. Delete this file and its test when AppendTo checks the version.
-
-// clearNewerTags removes the tagged fields that a version of a response does not have.
-func clearNewerTags(resp kmsg.Response, version int16) {
-	switch r := resp.(type) {
-	case *kmsg.FetchResponse:
-		if version < 16 {
-			r.Brokers = nil
-		}
-	case *kmsg.FetchSnapshotResponse:
-		if version < 1 {
-			r.NodeEndpoints = nil
-		}
-	}
 }

@@ -1,5 +1,12 @@
 package frame
 
+// This file encodes the frame of a response for a server, and reads one for a client. The package comment
+// has the layout.
+//
+// Fetch and FetchSnapshot responses can have one long field: record batches, or a part of a snapshot.
+// Thousands of brokers may wait for the same bytes, so that field is never copied. kmsg encodes the
+// response with a short placeholder instead, and the frame is then cut at the placeholder.
+
 import (
 	"bytes"
 	"encoding/binary"
@@ -12,122 +19,179 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const keyAPIVersions = int16(kmsg.ApiVersions)
-
-// Response is the frame of a response, to be written in the order of the fields. Most have only a
-// Head.
-type Response struct{ Head, Shared, Tail []byte }
-
-// EncodeResponse encodes the response to the request with header h, and uses the memory of buf for
-// the Head. It may change resp.
-//
-// Thousands of brokers may wait for the same batches. So long batches and long parts of a snapshot
-// are not copied: Shared is that field of resp.
-func EncodeResponse(buf []byte, h Header, resp kmsg.Response) (Response, error) {
-	long := extractLongField(resp)
-	head, err := appendResponse(buf[:0], h, resp)
-	if long == nil || err != nil {
-		return Response{Head: head}, err
-	}
-	return insertLongField(head, long, resp.IsFlexible())
-}
-
-// appendResponse appends the frame of a response to the request with header h.
-func appendResponse(dst []byte, h Header, resp kmsg.Response) ([]byte, error) {
-	if resp.Key() != h.Key {
-		return nil, fmt.Errorf("the response belongs to another API, %s", kmsg.NameForKey(resp.Key()))
-	}
-	resp.SetVersion(h.Version)
-	clearNewerTags(resp, h.Version)
-	start := len(dst)
-	dst = append(dst, 0, 0, 0, 0) // the length, set below
-	dst = binary.BigEndian.AppendUint32(dst, uint32(h.CorrelationID))
-	if resp.IsFlexible() && h.Key != keyAPIVersions {
-		dst = append(dst, 0)
-	}
-	dst = resp.AppendTo(dst)
-	if dst == nil {
-		return nil, errors.New("response has a field that is too long to encode")
-	}
-	n := len(dst) - start - 4
-	if n > math.MaxInt32 {
-		return nil, errTooLong(n)
-	}
-	binary.BigEndian.PutUint32(dst[start:], uint32(n))
-	return dst, nil
-}
-
-func errTooLong(n int) error {
-	return fmt.Errorf("response of %d bytes is longer than a frame can be", n)
-}
-
-// ReadResponse reads and decodes the response to a request with this correlation id. A frame of more
-// than limit bytes is Malformed.
-func ReadResponse(conn io.Reader, req kmsg.Request, correlation int32, limit int) (kmsg.Response, error) {
-	b, err := Read(conn, 4, limit, nil)
-	if err != nil {
-		return nil, err
-	}
-	r := kbin.Reader{Src: b}
-	answered := r.Int32()
-	resp := req.ResponseKind()
-	resp.SetVersion(req.GetVersion())
-	if resp.IsFlexible() && req.Key() != keyAPIVersions {
-		kmsg.SkipTags(&r)
-	}
-	if !r.Ok() || answered != correlation {
-		return nil, errors.New("the peer sent no response to this request")
-	}
-	if err := decodeBody(resp, r.Src); err != nil {
-		return nil, err
-	}
-	return resp, nil
-}
-
-// minLongField is the size from which a field is not copied. Shorter ones fit the buffer of a connection.
-const minLongField = 12 << 10
+const (
+	keyAPIVersions = int16(kmsg.ApiVersions)
+	// minResponseSize is the size of the correlation id, which starts every response header.
+	minResponseSize = 4
+	// minLongField is the size from which a field is not copied. Shorter ones fit the buffer of a connection.
+	minLongField = 12 << 10
+)
 
 // placeholder stands for the long field while kmsg encodes the rest of the response.
 var placeholder = []byte("the long field goes here")
 
-// extractLongField replaces the long field of a response by the placeholder. It returns nil if there is
-// none.
-func extractLongField(resp kmsg.Response) []byte {
-	var field *[]byte
-	switch r := resp.(type) {
+// Response is the frame of a response, in parts that are to be written in this order.
+type Response struct {
+	// Head is the frame up to the long field. Most responses have no such field, and are all in Head.
+	Head []byte
+	// Shared is the long field itself, not a copy. Other responses may use the same memory.
+	Shared []byte
+	// Tail is the rest of the frame after the long field.
+	Tail []byte
+}
+
+// Size returns the number of bytes in all parts.
+func (r Response) Size() int { return len(r.Head) + len(r.Shared) + len(r.Tail) }
+
+// EncodeResponse encodes the response to the request with this header, and uses the memory of buf for
+// the Head. It may change resp.
+func EncodeResponse(buf []byte, header Header, resp kmsg.Response) (Response, error) {
+	long := extractLongField(resp)
+	frame, err := appendResponse(buf[:0], header, resp)
+	if long == nil || err != nil {
+		return Response{Head: frame}, err
+	}
+	return insertLongField(frame, long, resp.IsFlexible())
+}
+
+// appendResponse appends the frame of a response to dst. The response gets the version of its request.
+func appendResponse(dst []byte, header Header, resp kmsg.Response) ([]byte, error) {
+	if resp.Key() != header.Key {
+		return nil, fmt.Errorf("the response belongs to another API, %s", kmsg.NameForKey(resp.Key()))
+	}
+	resp.SetVersion(header.Version)
+	clearNewerTags(resp, header.Version)
+
+	start := len(dst)
+	dst = append(dst, 0, 0, 0, 0) // This is room for the length, which is set below.
+	dst = binary.BigEndian.AppendUint32(dst, uint32(header.CorrelationID))
+	if headerHasTags(resp, header.Key) {
+		dst = append(dst, 0) // The number of tagged fields is zero.
+	}
+
+	dst = resp.AppendTo(dst)
+	if dst == nil {
+		return nil, errors.New("response has a field that is too long to encode")
+	}
+
+	length := len(dst) - start - LengthSize
+	if length > math.MaxInt32 {
+		return nil, errTooLong(length)
+	}
+	binary.BigEndian.PutUint32(dst[start:], uint32(length))
+	return dst, nil
+}
+
+// headerHasTags reports whether the header of a response ends with tagged fields. That of ApiVersions
+// never does, because clients read it before they know the server's versions (KIP-511).
+func headerHasTags(resp kmsg.Response, key int16) bool {
+	return resp.IsFlexible() && key != keyAPIVersions
+}
+
+// clearNewerTags removes the tagged fields that a version of a response does not have.
+//
+// It works around github.com/twmb/franz-go/pkg/kmsg v1.15.3. AppendTo writes a tagged field in every
+// flexible version, although some fields exist only since a later one. Apache's brokers exit when they
+// read such a tag. Delete this function and newertags_test.go when AppendTo checks the version.
+func clearNewerTags(resp kmsg.Response, version int16) {
+	// These are the first versions that have the fields, in Kafka's schemas.
+	const (
+		fetchBrokersSince      = 16
+		snapshotEndpointsSince = 1
+	)
+
+	switch resp := resp.(type) {
 	case *kmsg.FetchResponse:
-		if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
-			field = &r.Topics[0].Partitions[0].RecordBatches
+		if version < fetchBrokersSince {
+			resp.Brokers = nil
 		}
 	case *kmsg.FetchSnapshotResponse:
-		if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
-			field = &r.Topics[0].Partitions[0].Bytes
+		if version < snapshotEndpointsSince {
+			resp.NodeEndpoints = nil
+		}
+	}
+}
+
+// errTooLong returns the error for a response whose length does not fit into the length field.
+func errTooLong(length int) error {
+	return fmt.Errorf("response of %d bytes is longer than a frame can be", length)
+}
+
+// extractLongField replaces the long field of a response by the placeholder, and returns the field. It
+// returns nil if there is none. It only looks at responses with one partition, as the metadata log has.
+func extractLongField(resp kmsg.Response) []byte {
+	var field *[]byte
+	switch resp := resp.(type) {
+	case *kmsg.FetchResponse:
+		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+			field = &resp.Topics[0].Partitions[0].RecordBatches
+		}
+	case *kmsg.FetchSnapshotResponse:
+		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+			field = &resp.Topics[0].Partitions[0].Bytes
 		}
 	}
 	if field == nil || len(*field) < minLongField {
 		return nil
 	}
+
 	long := *field
 	*field = placeholder
 	return long
 }
 
-// insertLongField puts the long field into a frame that has the placeholder, without a copy.
+// insertLongField puts the long field in the place of the placeholder, without a copy. It corrects the
+// length of the field and that of the frame.
 func insertLongField(frame, long []byte, flexible bool) (Response, error) {
-	at := bytes.Index(frame, placeholder)
-	if at < 0 {
+	start := bytes.Index(frame, placeholder)
+	if start < 0 {
 		return Response{}, errors.New("response lacks its long field")
 	}
-	out := Response{Shared: long, Tail: frame[at+len(placeholder):]}
-	if flexible { // the length plus one, in one byte for the placeholder
-		out.Head = binary.AppendUvarint(frame[:at-1], uint64(len(long)+1))
+	out := Response{Shared: long, Tail: frame[start+len(placeholder):]}
+
+	// The length of the placeholder stands just before it, and is overwritten. A flexible version has the
+	// length plus one as a varint. That takes one byte for the placeholder, and a longer varint spills only
+	// into the placeholder, not into the Tail. Other versions have an int32.
+	const (
+		placeholderVarintSize = 1
+		int32Size             = 4
+	)
+	if flexible {
+		out.Head = binary.AppendUvarint(frame[:start-placeholderVarintSize], uint64(len(long)+1))
 	} else {
-		out.Head = binary.BigEndian.AppendUint32(frame[:at-4], uint32(len(long)))
+		out.Head = binary.BigEndian.AppendUint32(frame[:start-int32Size], uint32(len(long)))
 	}
-	n := len(out.Head) + len(long) + len(out.Tail) - 4
-	if n > math.MaxInt32 {
-		return Response{}, errTooLong(n)
+
+	length := out.Size() - LengthSize
+	if length > math.MaxInt32 {
+		return Response{}, errTooLong(length)
 	}
-	binary.BigEndian.PutUint32(frame, uint32(n))
+	binary.BigEndian.PutUint32(frame, uint32(length)) // The Head starts with the same memory.
 	return out, nil
+}
+
+// ReadResponse reads and decodes the response to a request with this correlation id. A frame of more
+// than limit bytes is Malformed.
+func ReadResponse(conn io.Reader, req kmsg.Request, correlationID int32, limit int) (kmsg.Response, error) {
+	frame, err := Read(conn, minResponseSize, limit, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	resp := req.ResponseKind()
+	resp.SetVersion(req.GetVersion())
+
+	reader := kbin.Reader{Src: frame}
+	answeredID := reader.Int32()
+	if headerHasTags(resp, req.Key()) {
+		kmsg.SkipTags(&reader)
+	}
+	if !reader.Ok() || answeredID != correlationID {
+		return nil, errors.New("the peer sent no response to this request")
+	}
+
+	if err := decodeBody(resp, reader.Src); err != nil {
+		return nil, err
+	}
+	return resp, nil
 }
