@@ -1,5 +1,5 @@
-// Package smallfile reads the files that settings name for keys, certificates and tokens. A wrong
-// name could lead to a file that does not fit into memory.
+// Package smallfile reads the files that settings name for keys, certificates and tokens. It limits
+// their size, because a wrong name could lead to a file that does not fit into memory.
 package smallfile
 
 import (
@@ -9,19 +9,21 @@ import (
 	"os"
 )
 
-// limit is far above the trust stores of operating systems.
+// limit is the size of the largest file, in bytes. It is far above the trust stores of operating systems.
 const limit = 16 << 20
 
 var errTooLarge = errors.New("the file is larger than 16 MiB, too large for keys or certificates; check its name")
 
-// Read is [os.ReadFile] for at most 16 MiB.
+// Read is [os.ReadFile] for at most 16 MiB. A larger file is an error.
 func Read(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, limit+1))
+	defer file.Close()
+
+	// One more byte tells a file that is too large from one that just fits.
+	content, err := io.ReadAll(io.LimitReader(file, limit+1))
 	if len(content) > limit {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errTooLarge}
 	}
