@@ -1,11 +1,14 @@
 package wire
 
+// This file is a small client of Kafka's protocol. It sends one request at a time on a connection that the
+// caller has opened, and can log in with SASL there. It does not negotiate versions, retry, or look for
+// the right node.
+
 import (
 	"context"
 	"fmt"
 	"net"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,44 +17,70 @@ import (
 	"yakt/wire/sasl"
 )
 
-// maxResponse is far above the length of a response between controllers, except those with records.
-const maxResponse = 1 << 20
+const (
+	// maxResponse limits the length of a response, so that the other end cannot fill this node's memory. It
+	// is far above the length of a response between controllers, except those with records.
+	maxResponse = 1 << 20
+	// maxBrokerResponse is the limit for DescribeLogDirs and ListOffsets. It is enough for a broker with
+	// 50,000 topics, whatever their names.
+	maxBrokerResponse = 16 << 20
 
-// maxBrokerResponse is enough for DescribeLogDirs or ListOffsets of a broker with 50,000 topics, whatever their names.
-const maxBrokerResponse = 16 << 20
+	// askCorrelationID is the correlation id of each request. One is enough, since requests never overlap.
+	askCorrelationID = 1
+
+	// saslHandshakeVersion is the first version after which the messages go in SaslAuthenticate.
+	saslHandshakeVersion = 1
+	// saslAuthenticateVersion is the first version with tagged fields, which userTag needs.
+	saslAuthenticateVersion = 2
+)
 
 // Ask sends one request and returns the response. The request keeps its version.
 //
 // No other request may use the connection at the same time. After an error, close the connection.
 // Controllers use Ask to call each other. Clients have libraries, which also find the right node.
 func Ask(ctx context.Context, conn net.Conn, clientID string, req kmsg.Request) (kmsg.Response, error) {
+	limit := maxResponse
 	if req.Key() == kmsg.DescribeLogDirs.Int16() || req.Key() == kmsg.ListOffsets.Int16() {
-		return askWithLimit(ctx, conn, clientID, req, maxBrokerResponse)
+		limit = maxBrokerResponse
 	}
-	return askWithLimit(ctx, conn, clientID, req, maxResponse)
+	return askWithLimit(ctx, conn, clientID, req, limit)
 }
 
-// askWithLimit is Ask with a limit for the length of the response.
+// askWithLimit is Ask with a limit for the length of the response. Its errors name the API and the other end.
 func askWithLimit(
 	ctx context.Context, conn net.Conn, clientID string, req kmsg.Request, limit int,
-) (resp kmsg.Response, err error) {
-	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	defer func() {
-		stop()
-		if err == nil {
-			return
-		}
-		if ctx.Err() != nil {
-			err = ctx.Err()
-		}
-		err = fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), conn.RemoteAddr(), err)
-	}()
-	const correlation = 1
-	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, correlation)
-	if _, err := conn.Write(out); err != nil {
+) (kmsg.Response, error) {
+	resp, err := roundTrip(ctx, conn, clientID, req, limit)
+	if err == nil {
+		return resp, nil
+	}
+
+	// The end of ctx shows as a timeout of the connection. Report the real cause instead.
+	if ctx.Err() != nil {
+		err = ctx.Err()
+	}
+	return nil, fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), conn.RemoteAddr(), err)
+}
+
+// roundTrip writes a request and reads its response. If ctx ends first, it interrupts both with a deadline,
+// which stays on the connection.
+func roundTrip(
+	ctx context.Context, conn net.Conn, clientID string, req kmsg.Request, limit int,
+) (kmsg.Response, error) {
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(pastDeadline) })
+	defer stop()
+
+	request := encodeRequest(clientID, req, askCorrelationID)
+	if _, err := conn.Write(request); err != nil {
 		return nil, err
 	}
-	return frame.ReadResponse(conn, req, correlation, limit)
+	return frame.ReadResponse(conn, req, askCorrelationID, limit)
+}
+
+// encodeRequest returns the frame of a request.
+func encodeRequest(clientID string, req kmsg.Request, correlationID int32) []byte {
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
+	return formatter.AppendRequest(nil, req, correlationID)
 }
 
 // LogIn authenticates a new connection with SASL. The other end is then authenticated too, unless
@@ -61,8 +90,8 @@ func LogIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 	return err
 }
 
-// LogInAtController is LogIn after LoginMagic. It returns the MuxConfig.User of the other end,
-// which older nodes do not tell.
+// LogInAtController sends LoginMagic and then authenticates as LogIn does, so that any protocol of the Mux may
+// follow. It returns the MuxConfig.User of the other end. That is empty for older nodes, which do not tell it.
 func LogInAtController(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) (string, error) {
 	if _, err := conn.Write([]byte(LoginMagic)); err != nil {
 		return "", err
@@ -70,48 +99,69 @@ func LogInAtController(ctx context.Context, conn net.Conn, clientID string, logi
 	return logIn(ctx, conn, clientID, login)
 }
 
+// logIn runs a whole SASL exchange. It returns the user name that the other end has told in userTag, if any.
 func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) (user string, err error) {
-	hello := kmsg.NewPtrSASLHandshakeRequest()
-	hello.Version, hello.Mechanism = 1, login.Mechanism()
-	resp, err := Ask(ctx, conn, clientID, hello)
+	if err := sendSASLHandshake(ctx, conn, clientID, login.Mechanism()); err != nil {
+		return "", err
+	}
+	exchange, message, err := login.Start()
 	if err != nil {
 		return "", err
 	}
-	handshake := resp.(*kmsg.SASLHandshakeResponse)
-	if err := kerr.ErrorForCode(handshake.ErrorCode); err != nil {
-		enabled := strings.Join(handshake.SupportedMechanisms, ", ")
-		return "", fmt.Errorf("%w; the enabled mechanisms are %s", err, enabled)
-	}
-	exchange, message, err := login.Start()
-	for done := false; err == nil && !done; {
-		var answer *kmsg.SASLAuthenticateResponse
-		if answer, err = sendSASLMessage(ctx, conn, clientID, message); err != nil {
+
+	for {
+		resp, err := sendSASLMessage(ctx, conn, clientID, message)
+		if err != nil {
 			return "", err
 		}
-		answer.UnknownTags.Each(func(tag uint32, value []byte) {
+		resp.UnknownTags.Each(func(tag uint32, value []byte) {
 			if tag == userTag {
 				user = string(value)
 			}
 		})
-		message, done, err = exchange.Next(answer.SASLAuthBytes)
+
+		nextMessage, done, err := exchange.Next(resp.SASLAuthBytes)
+		if done || err != nil {
+			return user, err
+		}
+		message = nextMessage
 	}
-	return user, err
 }
 
-// sendSASLMessage sends one SASL message.
+// sendSASLHandshake asks the other end for a mechanism. A refusal names the mechanisms that it accepts.
+func sendSASLHandshake(ctx context.Context, conn net.Conn, clientID, mechanism string) error {
+	req := kmsg.NewPtrSASLHandshakeRequest()
+	req.Version = saslHandshakeVersion
+	req.Mechanism = mechanism
+	answer, err := Ask(ctx, conn, clientID, req)
+	if err != nil {
+		return err
+	}
+
+	resp := answer.(*kmsg.SASLHandshakeResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		enabled := strings.Join(resp.SupportedMechanisms, ", ")
+		return fmt.Errorf("%w; the enabled mechanisms are %s", err, enabled)
+	}
+	return nil
+}
+
+// sendSASLMessage sends one message of a SASL exchange, and returns the response. A refusal is an error.
 func sendSASLMessage(
 	ctx context.Context, conn net.Conn, clientID string, message []byte,
 ) (*kmsg.SASLAuthenticateResponse, error) {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
-	req.Version, req.SASLAuthBytes = 2, message
-	resp, err := Ask(ctx, conn, clientID, req)
+	req.Version = saslAuthenticateVersion
+	req.SASLAuthBytes = message
+	answer, err := Ask(ctx, conn, clientID, req)
 	if err != nil {
 		return nil, err
 	}
-	answer := resp.(*kmsg.SASLAuthenticateResponse)
-	err = kerr.ErrorForCode(answer.ErrorCode)
-	if err != nil && answer.ErrorMessage != nil {
-		err = fmt.Errorf("%w: %s", err, *answer.ErrorMessage)
+
+	resp := answer.(*kmsg.SASLAuthenticateResponse)
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	if err != nil && resp.ErrorMessage != nil {
+		err = fmt.Errorf("%w: %s", err, *resp.ErrorMessage)
 	}
-	return answer, err
+	return resp, err
 }

@@ -1,5 +1,15 @@
 package wire
 
+// This file is the server's side of SASL. Package sasl has the mechanisms. A client authenticates in one of
+// two places, with the same requests and the same session:
+//
+//   - A Kafka client does so within Kafka's protocol, on a conn.
+//   - A client of raft or HTTP sends LoginMagic, authenticates on a muxConn, and then speaks its own
+//     protocol. See docs/decisions/0023.
+//
+// The client sends SaslHandshake with a mechanism (KIP-43), and then its messages in SaslAuthenticate
+// (KIP-152). A Kafka client may do so again before its session ends (KIP-368).
+
 import (
 	"context"
 	"errors"
@@ -15,63 +25,38 @@ import (
 )
 
 const (
-	// maxAuthFrame limits requests before authentication. So an unauthenticated client never
-	// takes a part of Config.MaxReceiveBytes from others. Kafka allows 512 KiB, because of
-	// Kerberos.
+	// maxAuthFrame limits the length of requests before authentication. So an unauthenticated client never
+	// takes a part of Config.MaxReceiveBytes from others. Kafka allows 512 KiB, because of Kerberos.
 	maxAuthFrame = frame.MaxUnreserved
-	// authTimeout is for all SASL messages, and their responses.
+	// authTimeout is the time that a new Kafka client has for all SASL messages and their responses.
 	authTimeout = 10 * time.Second
 	// refusalDelay slows down clients that repeat a wrong password, as in Kafka
 	// (connection.failed.authentication.delay.ms). See also sasl.Server.Delay.
 	refusalDelay = 100 * time.Millisecond
+	// userTag is the tagged field in which the last SaslAuthenticate response tells MuxConfig.User. Only
+	// exchanges after LoginMagic get it.
+	userTag = 10_000
 )
 
-// userTag is the tagged field of SaslAuthenticate that has MuxConfig.User. Only exchanges after
-// LoginMagic get it.
-const userTag = 10_000
-
-// errAuthFailed is the reason to close a connection after a failed authentication.
-var errAuthFailed = errors.New("authentication failed")
-
-// authFailedMessage is the message of a warning. Operators see by it that somewhere passwords are
-// tried.
+// authFailedMessage is the warning for a failed authentication. It shows operators that somebody may be
+// guessing passwords.
 const authFailedMessage = "connection closed: authentication failed"
+
+var (
+	// errAuthFailed is the reason to close a connection whose client has not followed the steps of SASL.
+	errAuthFailed = errors.New("authentication failed")
+	// errRevoked is the reason to close a connection whose credential has turned out to be outdated.
+	errRevoked = fmt.Errorf("%w: the credential has been deleted or changed", sasl.ErrRefused)
+)
 
 // isAuthFailure reports whether a connection ended because authentication failed.
 func isAuthFailure(err error) bool {
 	return errors.Is(err, errAuthFailed) || errors.Is(err, sasl.ErrRefused) || errors.Is(err, sasl.ErrUnconfirmed)
 }
 
-var errRevoked = fmt.Errorf("%w: the credential has been deleted or changed", sasl.ErrRefused)
-
-// session is the SASL state of one connection. The client sends SaslHandshake with a mechanism
-// (KIP-43), and then its messages in SaslAuthenticate (KIP-152). It may do so again before its
-// session ends (KIP-368).
-type session struct {
-	server    *sasl.Server
-	network   string // of the client, see NetworkOf
-	cleartext bool   // others could read a password on the network
-
-	exchangeMechanism string
-	exchange          *sasl.Exchange // nil: SaslHandshake has to come next
-	identity          *sasl.Identity // nil: the client has not authenticated yet
-	identityMechanism string
-}
-
-// newSession returns nil if the listener has no SASL.
-func newSession(peer Peer) *session {
-	if peer.saslServer == nil {
-		return nil
-	}
-	return &session{
-		server: peer.saslServer, network: peer.network, cleartext: peer.Cleartext() && !peer.allowPlain,
-		identity: peer.Login, identityMechanism: peer.Mechanism,
-	}
-}
-
-// valid reports whether the client has authenticated, and its session has not ended.
-func (s *session) valid() bool {
-	return s.identity != nil && (s.identity.Expires.IsZero() || time.Now().Before(s.identity.Expires))
+// isSASL reports whether an API key is that of SaslHandshake or SaslAuthenticate.
+func isSASL(key int16) bool {
+	return key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate)
 }
 
 // allowedBeforeAuth reports whether a client may send a request while it is unauthenticated.
@@ -79,8 +64,47 @@ func allowedBeforeAuth(key int16) bool {
 	return key == keyAPIVersions || isSASL(key)
 }
 
-func isSASL(key int16) bool {
-	return key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate)
+// session is the SASL state of one connection.
+type session struct {
+	server *sasl.Server
+	// network is the client's host, see NetworkOf. Failed logins delay the next ones from there.
+	network string
+	// refusePlain is set if the mechanism PLAIN would show the password to others on the network.
+	refusePlain bool
+
+	// exchange is the authentication in progress. While it is nil, SaslHandshake has to come next.
+	exchange *sasl.Exchange
+	// exchangeMechanism is the mechanism of the latest exchange.
+	exchangeMechanism string
+
+	// identity is who the client has proved to be. It is nil until the first exchange has succeeded.
+	identity *sasl.Identity
+	// identityMechanism is the mechanism with which the client has proved that.
+	identityMechanism string
+}
+
+// newSession returns the session for a connection, or nil if the connection has no SASL. It continues a
+// login that the peer has made after LoginMagic.
+func newSession(peer Peer) *session {
+	if peer.saslServer == nil {
+		return nil
+	}
+	return &session{
+		server:            peer.saslServer,
+		network:           peer.network,
+		refusePlain:       peer.Cleartext() && !peer.allowPlain,
+		identity:          peer.Login,
+		identityMechanism: peer.Mechanism,
+	}
+}
+
+// valid reports whether the client has authenticated, and its session has not ended.
+func (s *session) valid() bool {
+	if s.identity == nil {
+		return false
+	}
+	neverExpires := s.identity.Expires.IsZero()
+	return neverExpires || time.Now().Before(s.identity.Expires)
 }
 
 // answer handles one SASL request. An error closes the connection after the response, if
@@ -95,32 +119,46 @@ func (s *session) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	return nil, fmt.Errorf("%s before authentication", kmsg.NameForKey(req.Key()))
 }
 
+// handshake answers SaslHandshake, and begins an exchange if the client's mechanism is accepted.
 func (s *session) handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	resp.SupportedMechanisms = s.mechanisms()
-	if req.GetVersion() == 0 { // messages without headers would follow
+
+	// After version 0, the client would send its messages without headers, instead of in SaslAuthenticate.
+	if req.GetVersion() == 0 {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return resp, fmt.Errorf("%w: SaslHandshake version 0 is not supported; use a newer client", errAuthFailed)
 	}
+
+	// Failed logins from the client's network delay this one, which slows down the guessing of passwords. A
+	// client that only renews its session does not wait.
 	if s.identity == nil {
 		if err := s.server.Delay(ctx, s.network); err != nil {
 			return nil, err
 		}
 	}
+
 	if !slices.Contains(resp.SupportedMechanisms, req.Mechanism) {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return resp, fmt.Errorf("%w: the mechanism %.20q is not enabled", errAuthFailed, req.Mechanism)
 	}
+
 	s.exchangeMechanism = req.Mechanism
-	s.exchange, _ = s.server.Begin(req.Mechanism)
+	s.exchange, _ = s.server.Begin(req.Mechanism) // This only fails for a mechanism that is not enabled.
 	return resp, nil
 }
 
-// mechanisms returns the accepted ones. PLAIN would show the password to the network.
+// mechanisms returns the mechanisms that this client may use.
 func (s *session) mechanisms() []string {
-	return slices.DeleteFunc(s.server.Mechanisms(), func(name string) bool { return name == sasl.Plain && s.cleartext })
+	enabled := s.server.Mechanisms() // This is a copy, so it may be changed.
+	if !s.refusePlain {
+		return enabled
+	}
+	return slices.DeleteFunc(enabled, func(name string) bool { return name == sasl.Plain })
 }
 
+// authenticate answers SaslAuthenticate, which has the next message of the exchange. After the last one,
+// the session has the client's identity.
 func (s *session) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	if s.exchange == nil {
@@ -128,119 +166,239 @@ func (s *session) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRe
 		resp.ErrorMessage = kmsg.StringPtr("Send SaslHandshake first.")
 		return resp, fmt.Errorf("%w: SaslAuthenticate before SaslHandshake", errAuthFailed)
 	}
-	reply, id, err := s.exchange.Next(ctx, req.SASLAuthBytes)
-	if err == nil && id != nil {
-		err = s.accept(id)
+
+	reply, identity, err := s.exchange.Next(ctx, req.SASLAuthBytes)
+	if err != nil {
+		return s.refuse(ctx, resp, err)
 	}
-	if err == nil {
+	if identity == nil { // The mechanism needs another message.
 		resp.SASLAuthBytes = reply
-		if id != nil && !id.Expires.IsZero() {
-			resp.SessionLifetimeMillis = max(time.Until(id.Expires).Milliseconds(), 1)
-		}
 		return resp, nil
 	}
+	if err := s.accept(identity); err != nil {
+		return s.refuse(ctx, resp, err)
+	}
+
+	resp.SASLAuthBytes = reply
+	if !identity.Expires.IsZero() {
+		// The lifetime is at least 1, because 0 would tell the client that its session never ends.
+		lifetime := time.Until(identity.Expires)
+		resp.SessionLifetimeMillis = max(lifetime.Milliseconds(), 1)
+	}
+	return resp, nil
+}
+
+// accept ends a successful exchange, and stores its identity. As in Kafka, a client that authenticates again
+// must keep its principal and its mechanism.
+func (s *session) accept(identity *sasl.Identity) error {
+	s.exchange = nil
+
+	if s.identity != nil {
+		unchanged := s.identity.Principal == identity.Principal && s.identityMechanism == s.exchangeMechanism
+		if !unchanged {
+			return fmt.Errorf("%w: re-authentication cannot change the principal or the mechanism", sasl.ErrRefused)
+		}
+	}
+
+	s.identity = identity
+	s.identityMechanism = s.exchangeMechanism
+	return nil
+}
+
+// refuse ends an exchange that has failed with err. If the credential was the reason, it counts the failure
+// and waits for refusalDelay. It returns resp with the refusal, or nil if the client is to get no response.
+func (s *session) refuse(ctx context.Context, resp *kmsg.SASLAuthenticateResponse, err error) (kmsg.Response, error) {
 	unconfirmed := errors.Is(err, sasl.ErrUnconfirmed)
-	if !unconfirmed && !errors.Is(err, sasl.ErrRefused) {
+	wrongCredential := unconfirmed || errors.Is(err, sasl.ErrRefused)
+	if !wrongCredential {
 		return nil, err
 	}
+
 	s.server.Failed(s.network)
 	select {
 	case <-time.After(refusalDelay):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
+	// A node that has not replayed its log may not know a new user yet. It only disconnects, because a
+	// client gives up after a refusal. See docs/decisions/0026.
 	if unconfirmed {
 		return nil, err
 	}
+
 	resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
 	resp.ErrorMessage = kmsg.StringPtr(err.Error())
 	return resp, err
 }
 
-// accept completes an exchange. Kafka allows neither another principal nor another mechanism on
-// the same connection.
-func (s *session) accept(id *sasl.Identity) error {
-	s.exchange = nil
-	if s.identity != nil && (s.identity.Principal != id.Principal || s.identityMechanism != s.exchangeMechanism) {
-		return fmt.Errorf("%w: re-authentication cannot change the principal or the mechanism", sasl.ErrRefused)
-	}
-	s.identity, s.identityMechanism = id, s.exchangeMechanism
-	return nil
+// mustAuthenticate reports whether a Kafka client has to authenticate before its next request, for the first
+// time or because its session has ended. A peer that has proved to be a controller does not.
+func (c *conn) mustAuthenticate() bool {
+	return c.session != nil && !c.caller.Controller && !c.session.valid()
 }
 
-// begin passes a request to the Handler. It checks a provisional identity before and after
-// each part of the work, because the node may catch up while the request waits.
-func (c *conn) begin(req kmsg.Request) (_ func() (kmsg.Response, error), ready bool) {
-	handler := c.server.config.Handler
-	if c.session == nil || c.session.identity == nil || !c.session.identity.Provisional() {
-		return handler.Begin(c.ctx, c.caller, req)
+// awaitsFirstLogin reports whether a Kafka client has to authenticate, and has not done so on this conn yet.
+func (c *conn) awaitsFirstLogin() bool { return c.authTimer != nil }
+
+// answerSASL answers a SASL request of a Kafka client. Once the client has authenticated, its later requests
+// have the new principal. Only the reader calls it.
+func (c *conn) answerSASL(next call, req kmsg.Request) {
+	// A first login can take long, and must not hold memory that other clients wait for. maxAuthFrame limits
+	// its request instead.
+	if c.awaitsFirstLogin() {
+		next.memory.release()
+		next.memory = pendingClaim{}
 	}
-	id := c.session.identity
+
+	// With no earlier request in progress, the reader answers this one itself. So the session is up to date
+	// when answerOrQueue returns.
+	c.finishCalls()
+	next.finish = func() (kmsg.Response, error) {
+		resp, err := c.session.answer(c.ctx, req)
+		if isAuthFailure(err) {
+			c.setCloseReason(err) // The client still gets its response, and the log tells of the failure.
+		}
+		return resp, err
+	}
+	c.answerOrQueue(next, true)
+
+	identity := c.session.identity
+	if identity == nil {
+		return
+	}
+	c.caller.Principal = identity.Principal
+	c.caller.Token = identity.Token
+	c.caller.Controller = false // A login within Kafka's protocol never counts as that of a controller.
+
+	// After its first login, the client moves from the new connections of the Mux to those of the Server. If
+	// the Mux has just evicted it, the next read fails.
+	if c.awaitsFirstLogin() {
+		c.authTimer.Stop()
+		c.authTimer = nil
+		c.slot.Leave()
+		c.takeSlot()
+	}
+}
+
+// begin passes a request to the Handler, and returns what Handler.Begin returns. It refuses the request if
+// the client's credential has been revoked.
+func (c *conn) begin(req kmsg.Request) (finish func() (kmsg.Response, error), ready bool) {
+	loggedIn := c.session != nil && c.session.identity != nil
+	if loggedIn && c.session.identity.Provisional() {
+		return c.beginProvisional(req, c.session.identity)
+	}
+	return c.server.config.Handler.Begin(c.ctx, c.caller, req)
+}
+
+// beginProvisional is begin for a client that has authenticated before this node had replayed its log. The
+// node then only knew the users of its last snapshot, so a deleted user could otherwise keep its session.
+// See docs/decisions/0026.
+//
+// The node may catch up while the request waits. So the credential is checked before the request begins,
+// before its finish function runs, and before its response is sent.
+func (c *conn) beginProvisional(req kmsg.Request, identity *sasl.Identity) (func() (kmsg.Response, error), bool) {
 	refuse := func() (kmsg.Response, error) {
 		c.setCloseReason(errRevoked)
 		return nil, errRevoked
 	}
-	if id.Revoked(c.ctx) {
+	if identity.Revoked(c.ctx) {
 		return refuse, true
 	}
-	finish, ready := handler.Begin(c.ctx, c.caller, req)
-	return func() (kmsg.Response, error) {
-		if id.Revoked(c.ctx) {
+
+	finish, ready := c.server.config.Handler.Begin(c.ctx, c.caller, req)
+	checkedFinish := func() (kmsg.Response, error) {
+		if identity.Revoked(c.ctx) {
 			return refuse()
 		}
 		resp, err := finish()
-		if id.Revoked(c.ctx) {
+		if identity.Revoked(c.ctx) {
 			return refuse()
 		}
 		return resp, err
-	}, ready
+	}
+	return checkedFinish, ready
 }
 
-// authenticate answers the SASL requests that come before another protocol.
+// authenticate answers the SASL requests that follow LoginMagic, and stores the client's identity in the
+// Peer. A connection may do that only once.
 func (c *muxConn) authenticate(ctx context.Context) error {
 	s := newSession(c.peer)
 	if s == nil || s.identity != nil {
 		return frame.Malformed("SASL authentication, which this listener does not expect")
 	}
+
 	for s.identity == nil {
-		h, req, err := c.readSASLRequest()
+		header, req, err := c.readSASLRequest()
 		if err != nil {
 			return err
 		}
-		resp, refused := s.answer(ctx, req)
-		if last, ok := resp.(*kmsg.SASLAuthenticateResponse); ok && s.identity != nil && c.peer.nodeUser != "" {
-			last.UnknownTags.Set(userTag, []byte(c.peer.nodeUser))
+
+		resp, refusal := s.answer(ctx, req)
+		if s.identity != nil {
+			c.addNodeUser(resp)
 		}
+
+		// A refusal can have a response too, which tells the client the reason.
 		if resp != nil {
-			out, err := frame.EncodeResponse(nil, h, resp)
-			if err == nil {
-				_, err = c.Conn.Write(out.Head) // these responses have no long field
-			}
-			if err != nil {
+			if err := c.writeSASLResponse(header, resp); err != nil {
 				return err
 			}
 		}
-		if refused != nil {
-			return refused
+		if refusal != nil {
+			return refusal
 		}
 	}
-	c.peer.Login, c.peer.Mechanism = s.identity, s.identityMechanism
+
+	c.peer.Login = s.identity
+	c.peer.Mechanism = s.identityMechanism
 	return nil
 }
 
-// readSASLRequest reads one SASL request, and no byte after it.
+// addNodeUser puts MuxConfig.User into the last response of an exchange. Another controller learns from it
+// which user answers at this address. See docs/decisions/0021.
+func (c *muxConn) addNodeUser(resp kmsg.Response) {
+	last, ok := resp.(*kmsg.SASLAuthenticateResponse)
+	if ok && c.peer.nodeUser != "" {
+		last.UnknownTags.Set(userTag, []byte(c.peer.nodeUser))
+	}
+}
+
+// readSASLRequest reads one SASL request. It reads no byte after it, since that may belong to the next protocol.
 func (c *muxConn) readSASLRequest() (frame.Header, kmsg.Request, error) {
-	b, err := frame.Read(c.Conn, frame.MinRequestSize, maxAuthFrame, nil)
+	request, err := frame.Read(c.Conn, frame.MinRequestSize, maxAuthFrame, nil)
 	if err != nil {
 		return frame.Header{}, nil, err
 	}
-	h, rest := frame.ParseHeader(b)
-	if !isSASL(h.Key) || h.Version < 0 || h.Version > kmsg.RequestForKey(h.Key).MaxVersion() {
-		return h, nil, frame.Malformed(fmt.Sprintf("%s version %d during SASL authentication", apiName(h.Key), h.Version))
+
+	header, rest := frame.ParseHeader(request)
+	if !isKnownSASLRequest(header) {
+		problem := fmt.Sprintf("%s version %d during SASL authentication", apiName(header.Key), header.Version)
+		return header, nil, frame.Malformed(problem)
 	}
-	req, body, err := h.NewRequest(rest)
-	if err == nil {
-		err = frame.DecodeRequest(req, body)
+
+	req, body, err := header.NewRequest(rest)
+	if err != nil {
+		return header, req, err
 	}
-	return h, req, err
+	return header, req, frame.DecodeRequest(req, body)
+}
+
+// isKnownSASLRequest reports whether a header is that of a SASL request, in a version that kmsg can decode.
+func isKnownSASLRequest(header frame.Header) bool {
+	if !isSASL(header.Key) {
+		return false
+	}
+	maxVersion := kmsg.RequestForKey(header.Key).MaxVersion()
+	return 0 <= header.Version && header.Version <= maxVersion
+}
+
+// writeSASLResponse sends the response to the SASL request with this header.
+func (c *muxConn) writeSASLResponse(header frame.Header, resp kmsg.Response) error {
+	out, err := frame.EncodeResponse(nil, header, resp)
+	if err != nil {
+		return err
+	}
+	_, err = c.Conn.Write(out.Head) // These responses have no long field, so Head is all of the frame.
+	return err
 }

@@ -1,5 +1,9 @@
 package wire
 
+// This file decodes requests within Config.MaxPendingBytes. A decoded request takes many times its length
+// in memory. So a request claims its length from that limit before its body is decoded, and holds it until
+// its response is encoded. Package shares keeps one host from taking all of it.
+
 import (
 	"context"
 	"runtime"
@@ -11,60 +15,91 @@ import (
 )
 
 const (
-	// maxSmallRequest is the size up to which a request uses the separate part of pendingBytes.
+	// maxSmallRequest is the length up to which a request uses the pool for small requests.
 	maxSmallRequest = 4 << 10
-	// collectAfterBytes is the size from which a request is worth a garbage collection.
+	// collectAfterBytes is the claim from which a request leaves enough garbage to be worth a collection.
 	collectAfterBytes = 1 << 20
 )
 
-// pendingPools limits the bytes of the requests that have no response yet. Small requests have a
-// separate part, so that heartbeats do not wait for bulk requests. A single long request can take a
-// whole part. So the longest ones have a part of their own, too.
-type pendingPools struct{ small, medium, long *shares.Shares }
+// pendingPools limits the bytes of the requests that have no response yet. A request uses one of three
+// pools, by its length.
+type pendingPools struct {
+	// small is for requests up to maxSmallRequest, so that heartbeats do not wait for bulk requests.
+	small *shares.Shares
+	// medium is for requests that take at most an eighth of it.
+	medium *shares.Shares
+	// long is for all longer requests. A single one may take this whole pool, which is why they must not
+	// share it with the others.
+	long *shares.Shares
+}
 
+// newPendingPools gives half of the limit to medium requests, and half to long ones. Small requests get
+// an eighth on top of that, but at least enough for one of them.
 func newPendingPools(limit int64) pendingPools {
-	return pendingPools{shares.New(max(limit/8, maxSmallRequest)), shares.New(limit / 2), shares.New(limit / 2)}
-}
-
-// poolFor returns the part that a request of n bytes uses.
-func (p pendingPools) poolFor(n int64) *shares.Shares {
-	switch {
-	case n <= maxSmallRequest:
-		return p.small
-	case n <= p.medium.Limit()/8:
-		return p.medium
+	smallLimit := max(limit/8, maxSmallRequest)
+	return pendingPools{
+		small:  shares.New(smallLimit),
+		medium: shares.New(limit / 2),
+		long:   shares.New(limit / 2),
 	}
-	return p.long
 }
 
-// pendingClaim is the part of pendingBytes that one request uses. The zero value is none.
+// poolFor returns the pool that a request of this length uses.
+func (p pendingPools) poolFor(length int64) *shares.Shares {
+	switch {
+	case length <= maxSmallRequest:
+		return p.small
+	case length <= p.medium.Limit()/8:
+		return p.medium
+	default:
+		return p.long
+	}
+}
+
+// isLong reports whether a request of this length uses the pool for long requests.
+func (p pendingPools) isLong(length int64) bool { return p.poolFor(length) == p.long }
+
+// pendingClaim is the part of a pool that one request holds. The zero value holds nothing.
 type pendingClaim struct {
 	pool  *shares.Shares
 	host  string
 	bytes int64
 }
 
+// release returns the bytes to their pool. It must be called only once.
 func (p pendingClaim) release() {
 	if p.pool == nil {
 		return
 	}
-	if p.bytes >= collectAfterBytes { // its garbage may be many times larger; see Config.MaxPendingBytes
+
+	// The garbage of a request may be many times larger than its length, see Config.MaxPendingBytes. It is
+	// collected before the next long request may add its own.
+	if p.bytes >= collectAfterBytes {
 		runtime.GC()
 	}
 	p.pool.Release(p.host, p.bytes)
 }
 
-// decode returns the request in a frame that starts with h, once the memory limit has room for it.
-func (s *Server) decode(ctx context.Context, host string, h *frame.Header, rest []byte) (kmsg.Request, pendingClaim, error) {
-	req, body, err := h.NewRequest(rest)
+// decode waits until the limit has room for a request of the host, and decodes it. header and rest are what
+// frame.ParseHeader has returned; decode adds the client id to the header. Unless there is an error, the
+// caller must release the claim.
+func (s *Server) decode(
+	ctx context.Context, host string, header *frame.Header, rest []byte,
+) (kmsg.Request, pendingClaim, error) {
+	req, body, err := header.NewRequest(rest)
 	if err != nil {
 		return nil, pendingClaim{}, err
 	}
-	n := int64(frame.MinRequestSize + len(rest))
-	memory := pendingClaim{pool: s.pending.poolFor(n), host: host}
-	if memory.bytes, err = memory.pool.Claim(ctx, host, n); err != nil { // the whole part for a longer request
+
+	// A request that is longer than its pool gets the whole pool.
+	length := int64(frame.MinRequestSize + len(rest))
+	pool := s.pending.poolFor(length)
+	claimed, err := pool.Claim(ctx, host, length)
+	if err != nil {
 		return nil, pendingClaim{}, err
 	}
+	memory := pendingClaim{pool: pool, host: host, bytes: claimed}
+
 	if err := frame.DecodeRequest(req, body); err != nil {
 		memory.release()
 		return nil, pendingClaim{}, err

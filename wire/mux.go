@@ -1,5 +1,8 @@
 package wire
 
+// This file accepts the connections of a port, and finds out which protocol each of them speaks. muxconn.go
+// has the listeners at which the servers of these protocols then get them.
+
 import (
 	"bytes"
 	"cmp"
@@ -29,12 +32,21 @@ const RaftMagic = "YAKtraft"
 // protocol.
 const LoginMagic = "YAKtsasl"
 
+// These are the defaults of Deadline, MaxWaiting and Name in MuxConfig.
 const (
 	defaultDeadline   = 10 * time.Second
 	defaultMaxWaiting = 1024
 	defaultListener   = "CONTROLLER"
-	// acceptBackoff is the time between two attempts while the process has no file descriptor left.
-	acceptBackoff = 250 * time.Millisecond
+)
+
+// acceptBackoff is the time between two attempts to accept while the process has no file descriptor left.
+const acceptBackoff = 250 * time.Millisecond
+
+const (
+	// errFirstPort closes a connection of raft that has arrived at a port from Mux.Add.
+	errFirstPort = frame.Malformed("raft connection on another listener; controllers must use the first one")
+	// errHTTPAfterSASL closes a connection of HTTP that could outlive its SASL session.
+	errHTTPAfterSASL = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
 )
 
 // Mux shares one port between three protocols. It reads the first bytes of each connection:
@@ -44,51 +56,69 @@ const (
 //	"YAKtsasl"      SASL, and then another protocol, see authentication.go
 //	'A' to 'Z'      HTTP: a method
 //
-// With TLS, the handshake comes first, see peer.go.
+// With TLS, the handshake comes first, see handshake.go.
 //
 // The connection then appears at the listener of its protocol, where these bytes can be read again.
 // The Mux closes a connection that starts with other bytes, or with too few before the deadline.
 // Any goroutine may call the methods.
 type Mux struct {
-	listener          net.Listener
-	config            MuxConfig
-	waiting           *connlimit.Limit // the connections that no Accept has returned, or that must authenticate
-	handshakes        *shares.Shares   // the processors for them
-	log               *slog.Logger
-	kafka, raft, http *protocolListener
-	ctx               context.Context
-	cancel            context.CancelFunc
-	goroutines        sync.WaitGroup
-	otherPorts        []*Mux // see Add
+	// listener is the port itself.
+	listener net.Listener
+	config   MuxConfig
+	log      *slog.Logger
 
+	// waiting applies MuxConfig.MaxWaiting. It counts the connections that no Accept has returned yet, and
+	// the Kafka clients that still have to authenticate.
+	waiting *connlimit.Limit
+	// handshakes is the queue in which the TLS handshakes of new connections wait for a processor.
+	handshakes *shares.Shares
+
+	// kafka, raft and http are the listeners of the three protocols.
+	kafka, raft, http *protocolListener
+	// otherPorts has a Mux for each port from Add. They share the limits and the listeners of this one,
+	// except that for raft.
+	otherPorts []*Mux
+
+	// ctx ends with Close.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// goroutines counts the accept loop, and one goroutine for each connection that is not delivered yet.
+	goroutines sync.WaitGroup
+
+	// mu guards closed. It is held while a connection is added to waiting, so that Close misses none.
 	mu     sync.Mutex
 	closed bool
 }
 
 // MuxConfig configures a Mux. A zero value means plain text without authentication.
 type MuxConfig struct {
-	Name string       // of the listener; default CONTROLLER
-	TLS  *ssl.TLS     // nil: plain text
-	SASL *sasl.Server // nil: connections need no authentication
-	// Cleartext accepts passwords without encryption from other machines too.
+	// Name is the name of the listener. The default is CONTROLLER.
+	Name string
+	// TLS encrypts the connections. With nil, they are plain text.
+	TLS *ssl.TLS
+	// SASL authenticates the clients. With nil, connections need no login.
+	SASL *sasl.Server
+	// Cleartext accepts passwords without encryption from other machines, and not only from this one.
 	Cleartext bool
-	// CleartextPlain does so only for the mechanism PLAIN, and not for HTTP.
+	// CleartextPlain accepts such passwords only in the SASL mechanism PLAIN, and not in HTTP.
 	CleartextPlain bool
-	// User is the name with which this node authenticates to other controllers. See
-	// LogInAtController.
+	// User is the name with which this node authenticates to other controllers. The Mux tells it to
+	// clients that call LogInAtController.
 	User string
-	// AcceptPlaintext also accepts connections without TLS. They need no authentication, see
-	// plaintext.go.
+	// AcceptPlaintext lets a port with TLS also accept connections without it. They need no authentication,
+	// see plaintext.go.
 	AcceptPlaintext bool
-	// Controller reports whether another controller has proved to be one. Nil: none has.
+	// Controller reports whether a peer has proved to be another controller. With nil, no peer is one.
 	Controller func(Peer) bool
 
-	Deadline time.Duration // for the handshake and the first bytes together; default 10 s
+	// Deadline limits the time for the handshake and the first bytes together. The default is 10 seconds.
+	Deadline time.Duration
 	// MaxWaiting limits the connections that wait for their first bytes, authentication or an
 	// Accept. One more closes an older one, so that silent connections cannot block others. The
 	// default is 1024.
 	MaxWaiting int
-	Logger     *slog.Logger // discards by default
+	// Logger gets the reasons why connections were closed. The default discards everything.
+	Logger *slog.Logger
 }
 
 // NewMux starts to accept connections from l, and owns l from now on.
@@ -97,39 +127,47 @@ func NewMux(l net.Listener, config MuxConfig) *Mux {
 	config.MaxWaiting = cmp.Or(config.MaxWaiting, defaultMaxWaiting)
 	config.Name = cmp.Or(config.Name, defaultListener)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	m := &Mux{listener: l, config: config, log: config.Logger}
-	m.waiting, m.handshakes = connlimit.New("new", config.MaxWaiting, m.log), newHandshakeQueue()
+
+	m := &Mux{
+		listener:   l,
+		config:     config,
+		log:        config.Logger,
+		waiting:    connlimit.New("new", config.MaxWaiting, config.Logger),
+		handshakes: newHandshakeQueue(),
+	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.kafka, m.raft, m.http = newProtocolListener(m), newProtocolListener(m), newProtocolListener(m)
+	m.kafka = newProtocolListener(m)
+	m.raft = newProtocolListener(m)
+	m.http = newProtocolListener(m)
+
 	m.startAccepting()
 	return m
 }
 
 // Add accepts connections from another port too, and owns l from now on. config has the name and
 // the security of that port. The connections appear at the listeners of m and count towards the
-// same limits. Those of raft close. Call Add before any other method.
+// same limits. Connections of raft are closed there. Call Add before any other method.
 func (m *Mux) Add(l net.Listener, config MuxConfig) {
-	config.Deadline, config.Logger = m.config.Deadline, m.log
+	config.Deadline = m.config.Deadline
+	config.Logger = m.log
+
 	other := &Mux{
-		listener: l, config: config, log: m.log, waiting: m.waiting, handshakes: m.handshakes,
-		kafka: m.kafka, http: m.http,
+		listener:   l,
+		config:     config,
+		log:        m.log,
+		waiting:    m.waiting,
+		handshakes: m.handshakes,
+		kafka:      m.kafka,
+		http:       m.http,
 	}
 	other.ctx, other.cancel = context.WithCancel(m.ctx)
+
+	// Controllers reach each other only by the first port. A listener that has ended refuses each connection.
 	other.raft = newProtocolListener(other)
 	other.raft.end(errFirstPort)
+
 	m.otherPorts = append(m.otherPorts, other)
 	other.startAccepting()
-}
-
-// errFirstPort closes the connections of raft on other ports.
-const errFirstPort = frame.Malformed("raft connection on another listener; controllers must use the first one")
-
-// startAccepting accepts connections until Close.
-func (m *Mux) startAccepting() {
-	m.goroutines.Go(func() {
-		err := m.acceptLoop()
-		m.endAll(fmt.Errorf("wire: accept on %s: %w", m.listener.Addr(), err))
-	})
 }
 
 // Kafka returns the listener for connections of the Kafka protocol.
@@ -144,7 +182,8 @@ func (m *Mux) HTTP() net.Listener { return m.http }
 // Close closes the ports, the three listeners, and the connections that no Accept has returned. To
 // refuse the new connections of one protocol only, close its listener instead.
 func (m *Mux) Close() error {
-	m.endAll(net.ErrClosed)
+	m.endListeners(net.ErrClosed)
+
 	m.mu.Lock()
 	m.closed = true
 	m.cancel()
@@ -152,32 +191,46 @@ func (m *Mux) Close() error {
 	m.waiting.CloseAll()
 	m.mu.Unlock()
 	m.goroutines.Wait()
+
 	for _, other := range m.otherPorts {
-		err = errors.Join(err, other.Close())
+		otherErr := other.Close()
+		err = errors.Join(err, otherErr)
 	}
 	return err
 }
 
-func (m *Mux) endAll(err error) {
-	for _, sub := range []*protocolListener{m.kafka, m.raft, m.http} {
-		sub.end(err)
-	}
+// endListeners makes the Accept of all three protocols return err, unless they have ended before.
+func (m *Mux) endListeners(err error) {
+	m.kafka.end(err)
+	m.raft.end(err)
+	m.http.end(err)
 }
 
-// acceptLoop returns the error that ends the port. While the process has no file descriptor left,
-// it tries again.
+// startAccepting accepts connections in a goroutine, until Close or until the port fails. The servers learn
+// of a failure from the Accept of their listeners.
+func (m *Mux) startAccepting() {
+	m.goroutines.Go(func() {
+		err := m.acceptLoop()
+		m.endListeners(fmt.Errorf("wire: accept on %s: %w", m.listener.Addr(), err))
+	})
+}
+
+// acceptLoop accepts connections, and returns the error that ends the port. After a temporary error, such as
+// a lack of file descriptors, it backs off and tries again.
 func (m *Mux) acceptLoop() error {
 	for {
-		nc, err := m.listener.Accept()
+		netConn, err := m.listener.Accept()
 		if err == nil {
-			m.start(nc)
-			runtime.Gosched() // a burst waits in the kernel, not before other goroutines
+			m.start(netConn)
+			// The rest of a burst waits in the kernel. Otherwise the goroutines of hundreds of new
+			// connections would run before those of the other clients.
+			runtime.Gosched()
 			continue
 		}
-		var temporary interface{ Temporary() bool }
-		if !errors.As(err, &temporary) || !temporary.Temporary() {
+		if !isTemporary(err) {
 			return err
 		}
+
 		m.log.Warn("cannot accept connections; retrying", "err", err)
 		select {
 		case <-time.After(acceptBackoff):
@@ -187,20 +240,34 @@ func (m *Mux) acceptLoop() error {
 	}
 }
 
-// start reads the first bytes of a connection in a new goroutine.
-func (m *Mux) start(nc net.Conn) {
+// isTemporary reports whether Accept may succeed later, after this error.
+func isTemporary(err error) bool {
+	var temporary interface{ Temporary() bool }
+	return errors.As(err, &temporary) && temporary.Temporary()
+}
+
+// start counts a new connection towards MuxConfig.MaxWaiting, and delivers it in a goroutine of its own.
+func (m *Mux) start(netConn net.Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.closed {
-		nc.Close()
+		netConn.Close()
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(m.ctx, m.config.Deadline)
 	evict := func() {
 		cancel()
-		nc.Close()
+		netConn.Close()
 	}
-	c := &muxConn{Conn: nc, raw: nc, waiting: m.waiting.Add(nc, evict), peer: m.newPeer(nc.RemoteAddr())}
+	c := &muxConn{
+		Conn:    netConn,
+		raw:     netConn,
+		waiting: m.waiting.Add(netConn, evict),
+		peer:    m.newPeer(netConn.RemoteAddr()),
+	}
+
 	m.goroutines.Go(func() {
 		defer cancel()
 		m.deliver(ctx, c)
@@ -209,50 +276,62 @@ func (m *Mux) start(nc net.Conn) {
 
 // deliver passes a connection to the listener of its protocol, or closes it.
 func (m *Mux) deliver(ctx context.Context, c *muxConn) {
+	listener, err := m.route(ctx, c)
+	if err != nil {
+		m.drop(c, err)
+		return
+	}
+	if err := listener.offer(ctx, c); err != nil {
+		m.drop(c, err)
+	}
+}
+
+// route takes a new connection through TLS and its first bytes, within MuxConfig.Deadline. It returns the
+// listener of the connection's protocol.
+func (m *Mux) route(ctx context.Context, c *muxConn) (*protocolListener, error) {
 	err := c.SetDeadline(time.Now().Add(m.config.Deadline))
 	if err == nil && m.config.TLS != nil {
 		err = m.secure(ctx, c)
 	}
-	m.checkController(c)
-	var sub *protocolListener
-	if err == nil {
-		sub, err = m.detectProtocol(ctx, c)
+	m.updateController(c)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		select {
-		case sub.conns <- c:
-			return
-		case <-sub.done:
-			err = sub.err
-		case <-ctx.Done(): // a node that is starting does not accept all protocols yet
-			err = ctx.Err()
-		}
-	}
-	if !c.waiting.Leave() {
-		return
+
+	return m.detectProtocol(ctx, c)
+}
+
+// drop closes a connection that could not be delivered, and logs the reason.
+func (m *Mux) drop(c *muxConn, reason error) {
+	stillCounted := c.waiting.Leave()
+	if !stillCounted {
+		return // An eviction or Mux.Close has closed the connection, and the error only follows from that.
 	}
 	c.Close()
+
+	peer := c.RemoteAddr()
 	switch {
-	case errors.As(err, new(frame.Malformed)):
-		m.log.Warn("connection closed: unknown protocol", "peer", c.RemoteAddr(), "err", err)
-	case isAuthFailure(err):
-		m.log.Warn(authFailedMessage, "peer", c.RemoteAddr(), "err", err)
-	case errors.As(err, new(handshakeError)):
-		m.log.Warn("connection closed: TLS handshake failed", "peer", c.RemoteAddr(), "err", err)
+	case isMalformed(reason):
+		m.log.Warn("connection closed: unknown protocol", "peer", peer, "err", reason)
+	case isAuthFailure(reason):
+		m.log.Warn(authFailedMessage, "peer", peer, "err", reason)
+	case errors.As(reason, new(handshakeError)):
+		m.log.Warn("connection closed: TLS handshake failed", "peer", peer, "err", reason)
 	default:
-		m.log.Debug("connection closed before its first request", "peer", c.RemoteAddr(), "err", err)
+		m.log.Debug("connection closed before its first request", "peer", peer, "err", reason)
 	}
 }
 
-// secure does the handshake, unless the port still accepts plain text and the connection has no
+// secure does the TLS handshake, unless the port still accepts plain text and the connection has no
 // TLS.
 func (m *Mux) secure(ctx context.Context, c *muxConn) error {
 	if m.config.AcceptPlaintext {
-		encrypted, err := c.peekForTLS()
+		usesTLS, err := c.peekForTLS()
 		if err != nil {
 			return err
 		}
-		if !encrypted {
+		if !usesTLS {
+			// Such a client is treated as on a port without any security, so it needs no SASL either.
 			c.peer.saslServer = nil
 			return nil
 		}
@@ -260,139 +339,93 @@ func (m *Mux) secure(ctx context.Context, c *muxConn) error {
 	return c.handshake(ctx, m.config.TLS, m.handshakes)
 }
 
-// checkController sets whether the other end is a controller.
-func (m *Mux) checkController(c *muxConn) {
+// updateController sets Peer.Controller from what the peer has proved so far, by a certificate or a login.
+func (m *Mux) updateController(c *muxConn) {
 	c.peer.Controller = m.config.Controller != nil && m.config.Controller(c.peer)
 }
 
-// detectProtocol reads as many bytes as it needs to tell the protocol. Then it removes the deadline.
+// detectProtocol reads as many bytes as it needs to tell the protocol, and returns its listener. After
+// LoginMagic it authenticates the client, and starts again with the bytes that follow.
 func (m *Mux) detectProtocol(ctx context.Context, c *muxConn) (*protocolListener, error) {
-	buf := make([]byte, 0, len(RaftMagic))
+	// Both magic strings have this length, so no byte of a SASL request is read too early.
+	first := make([]byte, 0, len(RaftMagic))
 	for {
-		n, err := c.Conn.Read(buf[len(buf):cap(buf)])
-		buf = buf[:len(buf)+n]
-		sub, invalid := m.listenerFor(buf)
-		switch {
-		case invalid != nil:
-			return nil, invalid
-		case string(buf) == LoginMagic:
+		n, readErr := c.Conn.Read(first[len(first):cap(first)])
+		first = first[:len(first)+n]
+
+		// The bytes come before the error of the read, since they may already decide.
+		listener, err := m.listenerFor(first)
+		if err != nil {
+			return nil, err
+		}
+
+		if string(first) == LoginMagic {
 			if err := c.authenticate(ctx); err != nil {
 				return nil, err
 			}
-			m.checkController(c)
-			buf = buf[:0]
+			m.updateController(c)
+			first = first[:0]
 			continue
-		case sub == m.http && c.peer.Login != nil && !c.peer.Controller:
-			return nil, errHTTPAfterSASL
-		case sub != nil:
-			c.SetDeadline(time.Time{}) // an error here appears again in the next Read
-			c.unconsumed = buf
-			return sub, nil
-		case err == nil:
-		case errors.Is(err, os.ErrDeadlineExceeded) && len(buf) > 0:
-			return nil, frame.Malformed(fmt.Sprintf("only %q within %v", buf, m.config.Deadline))
-		case errors.Is(err, io.EOF) && len(buf) > 0:
-			return nil, io.ErrUnexpectedEOF
-		default:
-			return nil, err
 		}
-	}
-}
 
-// errHTTPAfterSASL closes connections that could outlive their session. The credentials of each
-// request are checked again.
-const errHTTPAfterSASL = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
-
-// listenerFor returns the listener for a connection that starts with b, or nil if more bytes have to
-// decide.
-func (m *Mux) listenerFor(b []byte) (*protocolListener, error) {
-	switch {
-	case len(b) == 0:
-		return nil, nil
-	case b[0] == 0:
-		return m.kafka, nil
-	case string(b) == RaftMagic:
-		return m.raft, nil
-	case bytes.HasPrefix([]byte(RaftMagic), b), bytes.HasPrefix([]byte(LoginMagic), b):
-		return nil, nil
-	case b[0] >= 'A' && b[0] <= 'Z' && b[0] != RaftMagic[0]: // no HTTP method starts with a Y
-		return m.http, nil
-	case b[0] == tlsHandshake:
-		return nil, frame.Malformed("first byte 0x16 starts a TLS handshake, and this port has no TLS")
-	}
-	return nil, frame.Malformed(fmt.Sprintf("first bytes %q", b))
-}
-
-// protocolListener is the net.Listener of one protocol.
-type protocolListener struct {
-	mux   *Mux
-	conns chan *muxConn
-	done  chan struct{}
-	once  sync.Once
-	err   error // returned by Accept after done is closed
-}
-
-func newProtocolListener(m *Mux) *protocolListener {
-	return &protocolListener{mux: m, conns: make(chan *muxConn), done: make(chan struct{})}
-}
-
-func (l *protocolListener) end(err error) {
-	l.once.Do(func() {
-		l.err = err
-		close(l.done)
-	})
-}
-
-// Accept returns the next connection of this protocol, or net.ErrClosed after Close.
-func (l *protocolListener) Accept() (net.Conn, error) {
-	for {
-		select {
-		case <-l.done:
-			return nil, l.err
-		default:
-		}
-		select {
-		case c := <-l.conns:
-			// A Kafka client waits until it has authenticated, see conn.answerSASL.
-			if l == l.mux.kafka && c.peer.Principal() == "" || c.waiting.Leave() {
-				return c, nil
+		if listener != nil {
+			// Nothing would end the SASL session of an HTTP connection, not even the removal of its user. So
+			// only controllers may have one. Others send credentials with each request, which are checked again.
+			userLoggedIn := c.peer.Login != nil && !c.peer.Controller
+			if listener == m.http && userLoggedIn {
+				return nil, errHTTPAfterSASL
 			}
-		case <-l.done:
-			return nil, l.err
+
+			c.SetDeadline(time.Time{}) // An error here appears again in the next Read.
+			c.unconsumed = first
+			return listener, nil
+		}
+
+		if readErr != nil {
+			return nil, m.explainShortStart(first, readErr)
 		}
 	}
 }
 
-// Close ends Accept. The port stays open for the other protocols.
-func (l *protocolListener) Close() error {
-	l.end(net.ErrClosed)
-	return nil
-}
-
-// Addr returns the address of the shared port.
-func (l *protocolListener) Addr() net.Addr { return l.mux.listener.Addr() }
-
-// muxConn is a connection whose first bytes can be read again.
-type muxConn struct {
-	net.Conn
-	raw        net.Conn        // below TLS
-	waiting    *connlimit.Conn // until Accept returns the connection, or until authentication
-	unconsumed []byte
-	peer       Peer
-}
-
-// Read returns the first bytes before it reads from the network.
-func (c *muxConn) Read(p []byte) (int, error) {
-	if len(c.unconsumed) == 0 {
-		return c.Conn.Read(p)
+// explainShortStart returns the reason to close a connection on which a read has failed before the first bytes
+// told its protocol.
+func (m *Mux) explainShortStart(first []byte, readErr error) error {
+	switch {
+	case len(first) == 0:
+		return readErr
+	case errors.Is(readErr, os.ErrDeadlineExceeded):
+		return frame.Malformed(fmt.Sprintf("only %q within %v", first, m.config.Deadline))
+	case errors.Is(readErr, io.EOF):
+		return io.ErrUnexpectedEOF
+	default:
+		return readErr
 	}
-	n := copy(p, c.unconsumed)
-	c.unconsumed = c.unconsumed[n:]
-	return n, nil
 }
 
-// SetWriteBuffer passes on the method of net.TCPConn. A server limits with it what the kernel holds
-// for a client that does not read.
-func (c *muxConn) SetWriteBuffer(bytes int) error {
-	return connlimit.SetWriteBuffer(cmp.Or(c.raw, c.Conn), bytes)
+// listenerFor returns the listener for a connection that starts with these bytes. It returns nil if more bytes
+// have to decide, as after LoginMagic, and an error if no protocol starts like this.
+func (m *Mux) listenerFor(first []byte) (*protocolListener, error) {
+	switch {
+	case len(first) == 0:
+		return nil, nil
+	case first[0] == 0:
+		return m.kafka, nil
+	case string(first) == RaftMagic:
+		return m.raft, nil
+	case bytes.HasPrefix([]byte(RaftMagic), first), bytes.HasPrefix([]byte(LoginMagic), first):
+		return nil, nil
+	case startsHTTPMethod(first[0]):
+		return m.http, nil
+	case first[0] == tlsHandshake:
+		return nil, frame.Malformed("first byte 0x16 starts a TLS handshake, and this port has no TLS")
+	default:
+		return nil, frame.Malformed(fmt.Sprintf("first bytes %q", first))
+	}
+}
+
+// startsHTTPMethod reports whether a byte may be the first one of an HTTP request. No method starts with the
+// Y of the magic strings.
+func startsHTTPMethod(b byte) bool {
+	upperCase := 'A' <= b && b <= 'Z'
+	return upperCase && b != RaftMagic[0]
 }

@@ -1,5 +1,14 @@
 package wire
 
+// This file is a client that follows the metadata log of a running quorum, as an observer in Kafka's Raft
+// protocol (KIP-595). Migrations and backups copy the log with it. It repeats two steps:
+//
+//  1. Find the leader, see observeleader.go.
+//  2. Fetch from the leader, and pass each response to a MetadataLog. If the leader names a snapshot
+//     instead of batches, observecheckpoint.go fetches that.
+//
+// A leaderLostError leads back to the first step. Any other error ends Follow.
+
 import (
 	"context"
 	"crypto/rand"
@@ -9,7 +18,6 @@ import (
 	"math"
 	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,20 +27,41 @@ import (
 )
 
 const (
-	observerClient   = "yakt-observer"
-	metadataTopic    = "__cluster_metadata"
-	fetchBytes       = 4 << 20                // asked for at once; a single batch may be longer
-	maxFetchResponse = 65 << 20               // above the longest batch that a node accepts
-	fetchWait        = 500 * time.Millisecond // at the end of the log, as brokers do
-	requestTimeout   = 10 * time.Second       // for one request
-	searchBackoff    = 100 * time.Millisecond // between two searches for the leader
+	// observerClient is the client id of the observer's requests.
+	observerClient = "yakt-observer"
+	// metadataTopic is Kafka's name for the metadata log. The topic has one partition.
+	metadataTopic = "__cluster_metadata"
+
+	// fetchBytes is how much the observer asks for at once. A single batch may be longer.
+	fetchBytes = 4 << 20
+	// maxFetchResponse limits the length of a response. It is above the longest batch that a node accepts.
+	maxFetchResponse = 65 << 20
+
+	// fetchWait is how long the leader may hold a Fetch at the end of the log. Brokers ask for the same.
+	fetchWait = 500 * time.Millisecond
+	// requestTimeout limits the time for one request, and for one dial.
+	requestTimeout = 10 * time.Second
+	// searchBackoff is the time between two searches for the leader.
+	searchBackoff = 100 * time.Millisecond
+
+	// fetchVersion is the first version of Fetch that has the directory id of the replica (KIP-853).
+	fetchVersion = 17
+	// describeQuorumVersion is the first version of DescribeQuorum with directory ids and addresses (KIP-853).
+	describeQuorumVersion = 2
+	// describeClusterVersion is the first version of DescribeCluster that controllers answer (KIP-919).
+	describeClusterVersion = 1
+	// controllerEndpoints is the endpoint type with which DescribeCluster asks for controllers, not for brokers.
+	controllerEndpoints = 2
 )
 
 // Quorum is a leader with its voters.
 type Quorum struct {
-	Leader int32            `json:"leader"`
-	Epoch  int32            `json:"epoch"`
-	Voters map[int32]string `json:"voters"` // HOST:PORT by id, on the listener that the observer uses
+	// Leader is the node id of the leader.
+	Leader int32 `json:"leader"`
+	// Epoch is its leader epoch.
+	Epoch int32 `json:"epoch"`
+	// Voters has HOST:PORT of each voter by node id, on the listener that the observer uses.
+	Voters map[int32]string `json:"voters"`
 }
 
 // MetadataLog receives the log that an Observer reads. All calls come from one goroutine. After an
@@ -45,12 +74,13 @@ type MetadataLog interface {
 	// End returns the offset after the last record, and the epoch of the last batch or checkpoint.
 	// Both are 0 if the log is empty.
 	End() (offset int64, epoch int32)
-	// Replace replaces the whole log by a checkpoint, which ends at this offset and epoch. An error
-	// of file must be in the chain of the returned one. The log then stays usable.
+	// Replace replaces the whole log by a checkpoint, which ends at this offset and epoch. If reading
+	// file fails, the returned error must wrap that error, and the log must stay usable. Follow may
+	// then go on with another leader.
 	Replace(offset int64, epoch int32, size int64, file io.Reader) error
 	// Append adds record batches. The last one can be incomplete; the next call then repeats it.
 	Append(batches []byte) error
-	// Truncate removes the batches behind this offset, and those of later epochs. The leader does
+	// Truncate removes the batches from this offset on, and those of later epochs. The leader does
 	// not have them.
 	Truncate(offset int64, epoch int32) error
 	// Committed gets the end of the committed log after each response, except after Truncate. It is
@@ -64,30 +94,43 @@ type MetadataLog interface {
 // It uses an id that no voter and no other observer has. Requests with the id of a voter could
 // count as that voter's progress.
 type Observer struct {
-	Servers  []string // addresses of one or more controllers
-	Dial     func(ctx context.Context, addr string) (net.Conn, error)
-	Patience time.Duration // Follow fails after this time without a leader
+	// Servers has the addresses of one or more controllers.
+	Servers []string
+	// Dial opens a connection on which requests can be sent, after any TLS handshake and login.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Patience is a timeout: Follow fails once no leader has answered for this long.
+	Patience time.Duration
 }
 
 // Follow passes the metadata log to log, until log is done, ctx ends, or an error occurs. It finds
-// the leader and follows it when it changes. An address that does not answer is an error at first,
-// and later a reason to wait.
+// the leader and follows it when it changes. If no controller answers at first, that is an error. Once
+// one has answered, Follow retries for Patience.
 func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
-	f := &observation{Observer: o, log: log, servers: slices.Clone(o.Servers), lastResponse: time.Now()}
-	_, _ = rand.Read(f.directoryID[:]) // never fails
+	state := &observation{
+		observer:     o,
+		log:          log,
+		servers:      slices.Clone(o.Servers),
+		lastResponse: time.Now(),
+	}
+	_, _ = rand.Read(state.directoryID[:]) // This never fails.
+
 	for {
-		at, err := f.findLeader(ctx)
+		current, err := state.findLeader(ctx)
 		if err == nil {
-			err = f.followLeader(ctx, at)
+			err = state.followLeader(ctx, current)
 		}
-		switch {
-		case !errors.As(err, new(leaderLostError)), !f.connected:
-			return err
-		case ctx.Err() != nil:
+
+		mayRetry := isLeaderLost(err) && state.connected
+		if !mayRetry {
+			return err // This is nil if the log is done.
+		}
+		if ctx.Err() != nil {
 			return ctx.Err()
-		case time.Since(f.lastResponse) > o.Patience:
+		}
+		if time.Since(state.lastResponse) > o.Patience {
 			return fmt.Errorf("no leader has answered for %v: %w", o.Patience, err)
 		}
+
 		select {
 		case <-time.After(searchBackoff):
 		case <-ctx.Done():
@@ -96,270 +139,236 @@ func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 	}
 }
 
-// leaderLostError is an error after which the observer looks for the leader again.
-type leaderLostError struct{ error }
-
-func (e leaderLostError) Unwrap() error { return e.error }
-
 // observation is the state of one call of Follow.
 type observation struct {
-	*Observer
-	log          MetadataLog
-	clusterID    string   // empty until a leader has answered
-	servers      []string // Servers and the voters, in turn
-	directoryID  [16]byte // tells this observer from others with the same id
-	replicaID    int32
-	epoch        int32     // the highest one that a controller has named
-	connected    bool      // a controller has answered
-	lastResponse time.Time // the last response of a leader
+	observer *Observer
+	log      MetadataLog
+
+	// servers has the addresses at which to ask for the leader: Observer.Servers, and the voters that a
+	// leader has named. The first one is asked next.
+	servers []string
+	// clusterID is empty until a leader has told it.
+	clusterID string
+	// epoch is the highest leader epoch for which a controller has named the leader.
+	epoch int32
+
+	// replicaID is the node id with which this observer fetches.
+	replicaID int32
+	// directoryID is random. It tells this observer from others with the same replica id.
+	directoryID [16]byte
+
+	// connected is set once any controller has answered.
+	connected bool
+	// lastResponse is when a leader last served a part of the log, or else when Follow began.
+	lastResponse time.Time
 }
 
-// leader is a controller that another one has named as the leader.
-type leader struct {
-	id, epoch int32
-	addr      string
-}
-
-// findLeader asks one controller after the other for the leader. The next search starts behind the
-// one that has answered, because its answer may be old.
-func (f *observation) findLeader(ctx context.Context) (leader, error) {
-	var failed []error
-	for range f.servers {
-		addr := f.servers[0]
-		f.servers = append(f.servers[1:], addr)
-		at, err := f.askForLeader(ctx, addr)
-		if !errors.As(err, new(leaderLostError)) {
-			return at, err
-		}
-		failed = append(failed, err)
-	}
-	return leader{}, errors.Join(failed...)
-}
-
-// askForLeader returns the leader that a controller names, unless a later one is known.
-func (f *observation) askForLeader(ctx context.Context, addr string) (leader, error) {
-	conn, err := f.dial(ctx, addr)
-	if err != nil {
-		return leader{}, err
-	}
-	defer conn.Close()
-	at, err := f.queryLeader(ctx, conn)
-	if err != nil {
-		return leader{}, err
-	}
-	if at.id < 0 || at.addr == "" || at.epoch < f.epoch {
-		return leader{}, leaderLostError{fmt.Errorf("the controller at %s knows no leader", addr)}
-	}
-	f.epoch = at.epoch
-	return at, nil
-}
-
-// AskLeader returns the epoch of a controller, and the leader that it knows there, or -1.
-func AskLeader(ctx context.Context, conn net.Conn) (id, epoch int32, err error) {
-	at, err := new(observation).queryLeader(ctx, conn)
-	return at.id, at.epoch, err
-}
-
-// queryLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
-// the id of a client, because the ids of the voters are not known yet.
-func (f *observation) queryLeader(ctx context.Context, conn net.Conn) (leader, error) {
-	resp, err := f.ask(ctx, conn, f.fetchRequest(-1, 0, 0, 0))
-	if err != nil {
-		return leader{}, err
-	}
-	f.connected = true
-	p, err := fetchedPartition(resp.(*kmsg.FetchResponse))
-	if err != nil {
-		return leader{}, err
-	}
-	at := leader{id: p.CurrentLeader.LeaderID, epoch: p.CurrentLeader.LeaderEpoch}
-	for _, node := range resp.(*kmsg.FetchResponse).Brokers {
-		if node.NodeID == at.id {
-			at.addr = net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
-		}
-	}
-	return at, nil
-}
-
-// dial connects to a controller. It waits no longer than for a response.
-func (f *observation) dial(ctx context.Context, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	conn, err := f.Dial(ctx, addr)
-	if err != nil {
-		return nil, leaderLostError{err}
-	}
-	return conn, nil
-}
-
-func (f *observation) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	resp, err := askWithLimit(ctx, conn, observerClient, req, maxFetchResponse)
-	if err != nil {
-		return nil, leaderLostError{err}
-	}
-	return resp, nil
-}
-
-// followLeader reads the log from the leader. It returns nil when the log is done.
-func (f *observation) followLeader(ctx context.Context, at leader) error {
-	conn, err := f.dial(ctx, at.addr)
+// followLeader connects to the leader and reads the log from it. It returns nil when the log is done.
+func (o *observation) followLeader(ctx context.Context, current leader) error {
+	conn, err := o.dial(ctx, current.addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if f.clusterID == "" {
-		if err := f.learnCluster(ctx, conn); err != nil {
+
+	if o.clusterID == "" {
+		if err := o.learnCluster(ctx, conn); err != nil {
 			return err
 		}
 	}
-	if err := f.chooseID(ctx, conn, at); err != nil {
+	if err := o.learnQuorum(ctx, conn, current); err != nil {
 		return err
 	}
+
 	for {
-		offset, epoch := f.log.End()
-		resp, err := f.ask(ctx, conn, f.fetchRequest(f.replicaID, at.epoch, offset, epoch))
-		if err != nil {
-			return err
-		}
-		p, err := fetchedPartition(resp.(*kmsg.FetchResponse))
-		if err == nil {
-			err = leaderError(p.ErrorCode)
-		}
-		if err != nil {
-			return err
-		}
-		f.lastResponse = time.Now()
-		switch {
-		case p.SnapshotID.Epoch >= 0:
-			err = f.fetchCheckpoint(ctx, conn, at, p.SnapshotID.EndOffset, p.SnapshotID.Epoch)
-		case p.DivergingEpoch.Epoch >= 0:
-			err = f.log.Truncate(p.DivergingEpoch.EndOffset, p.DivergingEpoch.Epoch)
-			if err == nil {
-				continue // the rest of the log may differ too
-			}
-		case len(p.RecordBatches) > 0:
-			err = f.log.Append(p.RecordBatches)
-		}
-		if err != nil {
-			return err
-		}
-		if done, err := f.log.Committed(p.HighWatermark); done || err != nil {
+		done, err := o.fetchOnce(ctx, conn, current)
+		if done || err != nil {
 			return err
 		}
 	}
 }
 
-// learnCluster asks for the id of the cluster. Later requests repeat it, so that controllers of
-// another cluster refuse them.
-func (f *observation) learnCluster(ctx context.Context, conn net.Conn) error {
+// fetchOnce fetches from the end of the log, and applies the response to it. done says that the log wants no more.
+func (o *observation) fetchOnce(ctx context.Context, conn net.Conn, current leader) (done bool, err error) {
+	endOffset, lastEpoch := o.log.End()
+	req := o.fetchRequest(o.replicaID, current.epoch, endOffset, lastEpoch)
+	answer, err := o.ask(ctx, conn, req)
+	if err != nil {
+		return false, err
+	}
+
+	partition, err := fetchedPartition(answer.(*kmsg.FetchResponse))
+	if err != nil {
+		return false, err
+	}
+	if err := leaderError(partition.ErrorCode); err != nil {
+		return false, err
+	}
+	o.lastResponse = time.Now()
+
+	// In both of these fields, a negative epoch means that the response does not have the field.
+	snapshot := partition.SnapshotID
+	diverging := partition.DivergingEpoch
+	switch {
+	case snapshot.Epoch >= 0:
+		err = o.fetchCheckpoint(ctx, conn, current, snapshot.EndOffset, snapshot.Epoch)
+	case diverging.Epoch >= 0:
+		// The rest of the log may differ from the leader's too. So none of it is reported as committed
+		// before the next Fetch has checked it.
+		return false, o.log.Truncate(diverging.EndOffset, diverging.Epoch)
+	case len(partition.RecordBatches) > 0:
+		err = o.log.Append(partition.RecordBatches)
+	}
+	if err != nil {
+		return false, err
+	}
+
+	return o.log.Committed(partition.HighWatermark)
+}
+
+// learnCluster asks for the id of the cluster, and passes it to the log. Later requests repeat it, so that
+// controllers of another cluster refuse them.
+func (o *observation) learnCluster(ctx context.Context, conn net.Conn) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.Version, req.EndpointType = 1, 2 // controllers
-	resp, err := f.ask(ctx, conn, req)
+	req.Version = describeClusterVersion
+	req.EndpointType = controllerEndpoints
+	answer, err := o.ask(ctx, conn, req)
 	if err != nil {
 		return err
 	}
-	id := resp.(*kmsg.DescribeClusterResponse).ClusterID
-	if id == "" {
-		refusal := kerr.ErrorForCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode)
+
+	resp := answer.(*kmsg.DescribeClusterResponse)
+	if resp.ClusterID == "" {
+		refusal := kerr.ErrorForCode(resp.ErrorCode)
 		err := fmt.Errorf("%s does not report its cluster id: %w", conn.RemoteAddr(), refusal)
-		if refusal == kerr.UnsupportedVersion { // Apache's leader may not have read its log yet
+		// Apache's leader also answers like this while it has not read its log yet, so a retry may help.
+		if refusal == kerr.UnsupportedVersion {
 			return leaderLostError{fmt.Errorf("%w; upgrade metadata.version to 3.7 or later", err)}
 		}
 		return err
 	}
-	f.clusterID = id
-	return f.log.Begin(id)
+
+	o.clusterID = resp.ClusterID
+	return o.log.Begin(resp.ClusterID)
 }
 
-// chooseID takes the highest id that no voter and no other observer uses, and learns the addresses
-// of the voters.
-func (f *observation) chooseID(ctx context.Context, conn net.Conn, at leader) error {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Version = 2
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = metadataTopic
-	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
-	answer, err := f.ask(ctx, conn, req)
+// learnQuorum asks the leader for the voters and observers. It chooses a replica id that none of them has,
+// remembers the voters for the next search of the leader, and passes them to the log.
+func (o *observation) learnQuorum(ctx context.Context, conn net.Conn, current leader) error {
+	resp, err := o.describeQuorum(ctx, conn)
 	if err != nil {
 		return err
 	}
+	o.replicaID = o.unusedReplicaID(&resp.Topics[0].Partitions[0])
+
+	voters := addressesLike(current.addr, resp.Nodes)
+	for _, addr := range voters {
+		if !slices.Contains(o.servers, addr) {
+			o.servers = append(o.servers, addr)
+		}
+	}
+	return o.log.Leader(Quorum{Leader: current.id, Epoch: current.epoch, Voters: voters})
+}
+
+// describeQuorum sends DescribeQuorum. The response that it returns has exactly one partition, and no error code.
+func (o *observation) describeQuorum(ctx context.Context, conn net.Conn) (*kmsg.DescribeQuorumResponse, error) {
+	topic := kmsg.NewDescribeQuorumRequestTopic()
+	topic.Topic = metadataTopic
+	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
+
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Version = describeQuorumVersion
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
+	answer, err := o.ask(ctx, conn, req)
+	if err != nil {
+		return nil, err
+	}
+
 	resp := answer.(*kmsg.DescribeQuorumResponse)
 	if err := leaderError(resp.ErrorCode); err != nil {
-		return err
+		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the response to DescribeQuorum does not describe the metadata log")
+		return nil, errors.New("the response to DescribeQuorum does not describe the metadata log")
 	}
-	p := &resp.Topics[0].Partitions[0]
-	if err := leaderError(p.ErrorCode); err != nil {
-		return err
+	if err := leaderError(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
+		return nil, err
 	}
+	return resp, nil
+}
+
+// unusedReplicaID returns the highest id that no voter and no other observer has. With the id of a voter, the
+// leader could count this observer's fetches as that voter's progress.
+func (o *observation) unusedReplicaID(quorum *kmsg.DescribeQuorumResponseTopicPartition) int32 {
 	used := map[int32]bool{}
-	for _, v := range p.CurrentVoters {
-		used[v.ReplicaID] = true
+	for _, voter := range quorum.CurrentVoters {
+		used[voter.ReplicaID] = true
 	}
-	for _, o := range p.Observers {
-		used[o.ReplicaID] = used[o.ReplicaID] || o.ReplicaDirectoryID != f.directoryID
-	}
-	for f.replicaID = math.MaxInt32; used[f.replicaID]; f.replicaID-- {
-	}
-	voters := addressesLike(at.addr, resp.Nodes)
-	for _, addr := range voters {
-		if !slices.Contains(f.servers, addr) {
-			f.servers = append(f.servers, addr)
+	for _, observer := range quorum.Observers {
+		// After a reconnect, the leader may list this observer itself.
+		if observer.ReplicaDirectoryID != o.directoryID {
+			used[observer.ReplicaID] = true
 		}
 	}
-	return f.log.Leader(Quorum{at.id, at.epoch, voters})
+
+	id := int32(math.MaxInt32)
+	for used[id] {
+		id--
+	}
+	return id
 }
 
-// addressesLike returns the address of each node on the same listener as a known address. A node
-// without that listener has its first one.
+// addressesLike returns the address of each node by its id, on the listener to which the known address belongs.
+// For a node without that listener, it returns the address of its first one.
 func addressesLike(known string, nodes []kmsg.DescribeQuorumResponseNode) map[int32]string {
-	address := func(l kmsg.DescribeQuorumResponseNodeListener) string {
-		return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
-	}
-	name := ""
+	knownListener := ""
 	for _, node := range nodes {
-		for _, l := range node.Listeners {
-			if address(l) == known {
-				name = l.Name
+		for _, listener := range node.Listeners {
+			if hostPort(listener.Host, int(listener.Port)) == known {
+				knownListener = listener.Name
 			}
 		}
 	}
-	all := map[int32]string{}
+
+	addresses := map[int32]string{}
 	for _, node := range nodes {
-		for i, l := range node.Listeners {
-			if i == 0 || l.Name == name {
-				all[node.NodeID] = address(l)
+		for i, listener := range node.Listeners {
+			if i == 0 || listener.Name == knownListener {
+				addresses[node.NodeID] = hostPort(listener.Host, int(listener.Port))
 			}
 		}
 	}
-	return all
+	return addresses
 }
 
-// fetchRequest returns a request for the batches from an offset on.
-func (f *observation) fetchRequest(replica, leaderEpoch int32, offset int64, lastEpoch int32) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.Version = 17
-	req.ReplicaState.ID = replica
-	req.MaxWaitMillis, req.MaxBytes = int32(fetchWait.Milliseconds()), fetchBytes
-	if f.clusterID != "" {
-		req.ClusterID = &f.clusterID
-	}
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = leaderEpoch, offset, lastEpoch
-	p.LogStartOffset, p.ReplicaDirectoryID = 0, f.directoryID
+// fetchRequest returns a Fetch for the batches from an offset on. lastEpoch is the epoch of the batch before
+// that offset, by which the leader notices if the two logs differ.
+func (o *observation) fetchRequest(replicaID, leaderEpoch int32, offset int64, lastEpoch int32) *kmsg.FetchRequest {
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.CurrentLeaderEpoch = leaderEpoch
+	partition.FetchOffset = offset
+	partition.LastFetchedEpoch = lastEpoch
+	partition.LogStartOffset = 0
+	partition.ReplicaDirectoryID = o.directoryID
+
 	topic := kmsg.NewFetchRequestTopic()
 	topic.TopicID = records.MetadataTopicID
-	topic.Partitions = []kmsg.FetchRequestTopicPartition{p}
+	topic.Partitions = []kmsg.FetchRequestTopicPartition{partition}
+
+	req := kmsg.NewPtrFetchRequest()
+	req.Version = fetchVersion
+	req.ReplicaState.ID = replicaID
+	req.MaxWaitMillis = int32(fetchWait.Milliseconds())
+	req.MaxBytes = fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{topic}
+	if o.clusterID != "" {
+		req.ClusterID = &o.clusterID
+	}
 	return req
 }
 
-// fetchedPartition returns the one partition of a response, which may have an error code.
+// fetchedPartition returns the one partition of a response to Fetch. It checks the error code of the response,
+// but not that of the partition.
 func fetchedPartition(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error) {
 	if err := leaderError(resp.ErrorCode); err != nil {
 		return nil, err
@@ -370,17 +379,27 @@ func fetchedPartition(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartiti
 	return &resp.Topics[0].Partitions[0], nil
 }
 
-// leaderError returns the error of a response. It is a lostLeader if another node may lead.
-func leaderError(code int16) error {
-	err := kerr.ErrorForCode(code)
-	switch err {
-	case kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.SnapshotNotFound,
-		kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.UnknownServerError:
-		return leaderLostError{err}
-	case kerr.ClusterAuthorizationFailed:
-		return fmt.Errorf("%w; authenticate as a broker or as a super user", err)
-	case kerr.InconsistentClusterID:
-		return fmt.Errorf("%w; the addresses belong to several clusters", err)
+// dial connects to a controller within requestTimeout. Each failure is a leaderLostError.
+func (o *observation) dial(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	conn, err := o.observer.Dial(ctx, addr)
+	if err != nil {
+		return nil, leaderLostError{err}
 	}
-	return err
+	return conn, nil
+}
+
+// ask sends a request, and waits for its response at most for requestTimeout. Each failure is a leaderLostError.
+// It does not look at the error codes in the response.
+func (o *observation) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	resp, err := askWithLimit(ctx, conn, observerClient, req, maxFetchResponse)
+	if err != nil {
+		return nil, leaderLostError{err}
+	}
+	return resp, nil
 }

@@ -1,5 +1,9 @@
 package wire
 
+// This file fetches a snapshot of the metadata for an Observer, with FetchSnapshot (KIP-630). Kafka stores a
+// snapshot as a checkpoint file. The leader names one instead of batches if the observer's log is empty, or if
+// the leader has deleted the next batches. The file is streamed in parts, and is never in memory as a whole.
+
 import (
 	"context"
 	"errors"
@@ -10,73 +14,118 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchCheckpoint passes a checkpoint to the log. The leader names it instead of batches if the log is
-// empty, or if the leader has deleted the next batches.
-func (f *observation) fetchCheckpoint(ctx context.Context, conn net.Conn, at leader, offset int64, epoch int32) error {
-	file := &checkpointFile{observation: f, ctx: ctx, conn: conn}
-	req := &file.request
-	req.Version, req.ReplicaID, req.MaxBytes = 1, f.replicaID, fetchBytes
-	req.ClusterID = &f.clusterID
-	p := kmsg.NewFetchSnapshotRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.ReplicaDirectoryID = at.epoch, f.directoryID
-	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = offset, epoch
-	topic := kmsg.NewFetchSnapshotRequestTopic()
-	topic.Topic = metadataTopic
-	topic.Partitions = []kmsg.FetchSnapshotRequestTopicPartition{p}
-	req.Topics = []kmsg.FetchSnapshotRequestTopic{topic}
-	if err := file.fetchPart(); err != nil { // learns the size
+// fetchSnapshotVersion is the first version of FetchSnapshot that has the directory id of the replica (KIP-853).
+const fetchSnapshotVersion = 1
+
+// fetchCheckpoint replaces the log by the leader's checkpoint that ends at this offset and epoch.
+func (o *observation) fetchCheckpoint(
+	ctx context.Context, conn net.Conn, current leader, offset int64, epoch int32,
+) error {
+	file := &checkpointFile{
+		observation: o,
+		ctx:         ctx,
+		conn:        conn,
+		request:     o.snapshotRequest(current.epoch, offset, epoch),
+	}
+
+	// The log needs the size of the file, which comes with the first part.
+	if err := file.fetchPart(); err != nil {
 		return err
 	}
-	return f.log.Replace(offset, epoch, file.size, file)
+	return o.log.Replace(offset, epoch, file.size, file)
 }
 
-// checkpointFile reads a checkpoint from the leader, one part after the other.
+// snapshotRequest returns a FetchSnapshot for the first part of the checkpoint that ends at this offset and epoch.
+func (o *observation) snapshotRequest(leaderEpoch int32, offset int64, epoch int32) *kmsg.FetchSnapshotRequest {
+	partition := kmsg.NewFetchSnapshotRequestTopicPartition()
+	partition.CurrentLeaderEpoch = leaderEpoch
+	partition.ReplicaDirectoryID = o.directoryID
+	partition.SnapshotID.EndOffset = offset
+	partition.SnapshotID.Epoch = epoch
+
+	topic := kmsg.NewFetchSnapshotRequestTopic()
+	topic.Topic = metadataTopic
+	topic.Partitions = []kmsg.FetchSnapshotRequestTopicPartition{partition}
+
+	return &kmsg.FetchSnapshotRequest{
+		Version:   fetchSnapshotVersion,
+		ClusterID: &o.clusterID,
+		ReplicaID: o.replicaID,
+		MaxBytes:  fetchBytes,
+		Topics:    []kmsg.FetchSnapshotRequestTopic{topic},
+	}
+}
+
+// checkpointFile is an io.Reader that fetches a checkpoint from the leader, one part after the other.
 type checkpointFile struct {
 	observation *observation
-	ctx         context.Context
-	conn        net.Conn
-	request     kmsg.FetchSnapshotRequest
-	size        int64
-	part        []byte // not read yet
+	// ctx is that of Follow. It is kept here because Read has no parameter for it.
+	ctx context.Context
+	// conn is the connection to the leader.
+	conn net.Conn
+	// request is sent again for each part, with the position of that part.
+	request *kmsg.FetchSnapshotRequest
+
+	// size is the length of the whole file, as the leader has told it.
+	size int64
+	// position is the number of bytes that have been fetched.
+	position int64
+	// part has the bytes that have been fetched, and that Read has yet to return.
+	part []byte
 }
 
-// Read implements io.Reader.
-func (c *checkpointFile) Read(b []byte) (int, error) {
+// Read implements io.Reader. It fetches the next part when the last one is used up.
+func (c *checkpointFile) Read(p []byte) (int, error) {
 	if len(c.part) == 0 {
-		if c.request.Topics[0].Partitions[0].Position == c.size {
+		if c.position == c.size {
 			return 0, io.EOF
 		}
 		if err := c.fetchPart(); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(b, c.part)
+
+	n := copy(p, c.part)
 	c.part = c.part[n:]
 	return n, nil
 }
 
-// fetchPart fetches the next part.
+// fetchPart fetches the next part of the file.
 func (c *checkpointFile) fetchPart() error {
-	answer, err := c.observation.ask(c.ctx, c.conn, &c.request)
+	c.request.Topics[0].Partitions[0].Position = c.position
+	answer, err := c.observation.ask(c.ctx, c.conn, c.request)
 	if err != nil {
 		return err
 	}
-	resp := answer.(*kmsg.FetchSnapshotResponse)
-	if err := leaderError(resp.ErrorCode); err != nil {
+	partition, err := snapshotPartition(answer.(*kmsg.FetchSnapshotResponse))
+	if err != nil {
 		return err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the response to FetchSnapshot does not have the metadata log")
-	}
-	p := &resp.Topics[0].Partitions[0]
-	if err := leaderError(p.ErrorCode); err != nil {
-		return err
-	}
-	if len(p.Bytes) == 0 {
+
+	// Without this check, the same position would be fetched for ever.
+	if len(partition.Bytes) == 0 {
 		return leaderLostError{errors.New("the leader sent an empty part of a checkpoint")}
 	}
+
 	c.observation.lastResponse = time.Now()
-	c.size, c.part = p.Size, p.Bytes
-	c.request.Topics[0].Partitions[0].Position += int64(len(p.Bytes))
+	c.size = partition.Size
+	c.part = partition.Bytes
+	c.position += int64(len(partition.Bytes))
 	return nil
+}
+
+// snapshotPartition returns the one partition of a response to FetchSnapshot, unless either has an error code.
+func snapshotPartition(resp *kmsg.FetchSnapshotResponse) (*kmsg.FetchSnapshotResponseTopicPartition, error) {
+	if err := leaderError(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, errors.New("the response to FetchSnapshot does not have the metadata log")
+	}
+
+	partition := &resp.Topics[0].Partitions[0]
+	if err := leaderError(partition.ErrorCode); err != nil {
+		return nil, err
+	}
+	return partition, nil
 }

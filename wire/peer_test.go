@@ -81,7 +81,7 @@ func TestInsecureConnectionsAreClosedWithAReason(t *testing.T) {
 	}{
 		{"plain Kafka", "only accepts TLS", func(nc net.Conn) {
 			send(t, nc, request(kmsg.NewPtrApiVersionsRequest(), 4, 3))
-			expectClosed(t, nc) // without an alert, see peer.go
+			expectClosed(t, nc) // without an alert, see handshake.go
 		}},
 		{"plain HTTP", "only accepts TLS", func(nc net.Conn) {
 			send(t, nc, []byte("GET / HTTP/1.1\r\n\r\n"))

@@ -1,20 +1,26 @@
 // Package wire serves the Kafka protocol. It reads requests from connections, calls a Handler and
-// writes the responses.
+// writes the responses. It also has the small clients with which a node calls other controllers.
 //
-//	mux.go             Mux: one port for Kafka, raft and HTTP
-//	peer.go            TLS on that port, and the identity of the other end
-//	handshake.go       limits the processor time and the bytes of TLS handshakes
-//	plaintext.go       connections without TLS on a port that has it
-//	authentication.go  SASL, before or within Kafka's protocol
-//	server.go          Server: its configuration, its APIs and versions, its connections, shutdown
-//	conn.go            one connection: requests in, responses out
-//	limits.go          the limits of connections, some of which change at run time
-//	decode.go          from a frame to a kmsg request, within a memory limit
-//	panics.go          a panic of the Handler fails only its request
-//	unread.go          the limit of unread responses
-//	ask.go             the client: one request to another controller, or SASL
-//	observe.go         the client that follows the metadata log of a quorum
-//	metrics.go         counters, also of the error codes in responses
+//	mux.go                Mux: one port for Kafka, raft and HTTP
+//	muxconn.go            the listeners and connections that a Mux hands out
+//	peer.go               the identity of the other end
+//	handshake.go          TLS handshakes, with limits on their processor time and bytes
+//	plaintext.go          connections without TLS on a port that has it
+//	authentication.go     SASL, before or within Kafka's protocol
+//	server.go             Server: its configuration, its APIs and versions, its connections, shutdown
+//	conn.go               one connection: its state, and how it ends
+//	read.go               receives its requests
+//	write.go              sends its responses, in order
+//	limits.go             the limits of connections, some of which change at run time
+//	decode.go             from a frame to a kmsg request, within a memory limit
+//	panics.go             a panic of the Handler fails only its request
+//	unread.go             the limit of unread responses
+//	metrics.go            counters and histograms of requests
+//	errorcodes.go         finds the error codes in responses, for the metrics
+//	ask.go                the client: one request to another controller, or SASL
+//	observe.go            the client that follows the metadata log of a quorum
+//	observeleader.go      how that client finds the leader
+//	observecheckpoint.go  how it fetches a snapshot
 //
 // internal/frame has the lengths and headers, and internal/connlimit decides which connection closes
 // when there are too many.
@@ -43,14 +49,12 @@ package wire
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/connlimit"
@@ -63,19 +67,28 @@ const Anonymous = "User:ANONYMOUS"
 // Caller describes the sender of one request: the Peer of its connection, after any SASL exchange,
 // and the client id. The controller gets it as an access.Caller.
 type Caller struct {
-	Principal  string // type, colon, name, as Kafka writes principals
-	Token      bool   // it authenticated with a delegation token
-	Controller bool   // it is another controller of the quorum
-	Listener   string // the name of this node's listener
-	ClientID   string // from the request header; may be empty
-	Host       string // the peer's IP address
-	Port       uint16 // the peer's port
+	// Principal is the sender as Kafka writes principals: a type, a colon and a name.
+	Principal string
+	// Token is set if the sender has authenticated with a delegation token.
+	Token bool
+	// Controller is set if the sender is another controller of the quorum.
+	Controller bool
+	// Listener is the name of this node's listener at which the request has arrived.
+	Listener string
+	// ClientID is the client id in the header of the request. It may be empty.
+	ClientID string
+	// Host is the IP address of the sender.
+	Host string
+	// Port is the port at the sender's end of the connection.
+	Port uint16
 
+	// slot counts the connection towards Config.MaxConnections. It is nil while the sender has yet to
+	// authenticate.
 	slot *connlimit.Conn
 }
 
-// Keep protects the connection of the request from the limit of connections, as that of a broker.
-// Each broker has one such connection, the latest. Call Keep only if the broker is registered.
+// Keep marks the connection of the request as that of a broker, so that it is not evicted when there are too
+// many. Each broker has one such connection, the latest. Call Keep only if the broker is registered.
 func (c Caller) Keep(brokerID int32) {
 	if c.slot != nil {
 		c.slot.Keep(brokerID)
@@ -106,17 +119,29 @@ type Handler interface {
 // The server continues to read meanwhile, so that it notices when the client leaves.
 type DeferredResponse interface {
 	kmsg.Response
+	// Deferred only marks the type. The server never calls it.
 	Deferred()
 }
+
+// APIVersions is a served API: its key, and the lowest and highest version that is served.
+type APIVersions struct{ Key, Min, Max int16 }
+
+const keyAPIVersions = int16(kmsg.ApiVersions)
 
 // Config configures a Server. Only Handler is required. A zero value means the default.
 type Config struct {
 	Handler Handler
-	Logger  *slog.Logger // discards by default; must limit the rate of warnings, which peers can cause
+	// Logger must limit the rate of warnings, because peers can cause them. The default discards everything.
+	Logger *slog.Logger
 
-	MaxConnections int // one more closes the one that has been idle longest; default 4096
-	MaxInFlight    int // requests of one connection without a response; default 64, at least 2
-	MaxFrameBytes  int // a longer request closes its connection; default 8 MiB
+	// MaxConnections limits the open connections. One more closes the one that has been idle longest, of
+	// the host with the most connections. The default is 4096.
+	MaxConnections int
+	// MaxInFlight limits the requests of one connection that have no response yet. The default is 64, and
+	// the minimum is 2.
+	MaxInFlight int
+	// MaxFrameBytes limits the length of a request. A longer one closes its connection. The default is 8 MiB.
+	MaxFrameBytes int
 
 	// MaxReceiveBytes limits the frames above 64 KiB that have not arrived completely, of all
 	// connections together. The default is 64 MiB.
@@ -133,71 +158,132 @@ type Config struct {
 	// may exceed it. The default is 128 MiB.
 	MaxUnreadBytes int64
 
-	FrameTimeout time.Duration // from the first byte of a frame to its last; default 30 s
-	WriteTimeout time.Duration // for the peer to accept the next part of a response; default 30 s
-	IdleTimeout  time.Duration // without a request in progress; default 10 min
+	// FrameTimeout limits the time from the first byte of a frame to its last. The default is 30 seconds.
+	FrameTimeout time.Duration
+	// WriteTimeout limits how long a peer may take to accept the next part of a response. The default is
+	// 30 seconds.
+	WriteTimeout time.Duration
+	// IdleTimeout limits how long a connection stays open without a request in progress. The default is
+	// 10 minutes.
+	IdleTimeout time.Duration
 }
 
+// These are the defaults of the fields of Config.
+const (
+	defaultMaxConnections  = 4096
+	defaultMaxInFlight     = 64
+	defaultMaxFrameBytes   = 8 << 20
+	defaultMaxReceiveBytes = 64 << 20
+	defaultMaxPendingBytes = 4 << 20
+	defaultMaxUnreadBytes  = 128 << 20
+	defaultFrameTimeout    = 30 * time.Second
+	defaultWriteTimeout    = 30 * time.Second
+	defaultIdleTimeout     = 10 * time.Minute
+)
+
+// withDefaults returns the config with a default for each zero value, and raises limits that are too low to work.
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	c.MaxConnections = cmp.Or(c.MaxConnections, 4096)
-	c.MaxInFlight = cmp.Or(c.MaxInFlight, 64)
-	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, 8<<20)
-	c.MaxReceiveBytes = cmp.Or(c.MaxReceiveBytes, 64<<20)
-	c.MaxPendingBytes = cmp.Or(c.MaxPendingBytes, 4<<20)
-	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, 128<<20)
-	c.FrameTimeout = cmp.Or(c.FrameTimeout, 30*time.Second)
-	c.WriteTimeout = cmp.Or(c.WriteTimeout, 30*time.Second)
-	c.IdleTimeout = cmp.Or(c.IdleTimeout, 10*time.Minute)
-	c.MaxInFlight = max(c.MaxInFlight, 2)
-	c.MaxReceiveBytes = max(c.MaxReceiveBytes, int64(c.MaxFrameBytes)) // so that each frame fits
+	c.MaxConnections = cmp.Or(c.MaxConnections, defaultMaxConnections)
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, defaultMaxInFlight)
+	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, defaultMaxFrameBytes)
+	c.MaxReceiveBytes = cmp.Or(c.MaxReceiveBytes, defaultMaxReceiveBytes)
+	c.MaxPendingBytes = cmp.Or(c.MaxPendingBytes, defaultMaxPendingBytes)
+	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, defaultMaxUnreadBytes)
+	c.FrameTimeout = cmp.Or(c.FrameTimeout, defaultFrameTimeout)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, defaultWriteTimeout)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, defaultIdleTimeout)
+
+	// The reader and the writer of a connection can each hold a request, even if nothing is queued.
+	c.MaxInFlight = max(c.MaxInFlight, callsOutsideQueue)
+	// The longest frame that is allowed must fit into the memory for arriving frames.
+	c.MaxReceiveBytes = max(c.MaxReceiveBytes, int64(c.MaxFrameBytes))
 	return c
 }
 
 // Server serves the connections of its listeners. Any goroutine may call its methods.
 type Server struct {
-	// onPanic is the function of CatchPanics, or nil.
-	onPanic func(request, principal, host string, value any)
+	config Config
+	// versions has the served APIs, by key.
+	versions map[int16]APIVersions
+	// onPanic is the function that CatchPanics has set. With nil, a panic ends the process.
+	onPanic  func(request, principal, host string, value any)
+	counters *counters
+	log      *slog.Logger
 
-	config      Config
-	versions    map[int16]APIVersions // by API key
-	receivePool *shares.Shares        // MaxReceiveBytes
-	pending     pendingPools          // MaxPendingBytes
-	connLimit   *connlimit.Limit      // MaxConnections
-	unread      *unreadResponses      // MaxUnreadBytes
-	counters    *counters
-	log         *slog.Logger
-
+	// receivePool applies Config.MaxReceiveBytes.
+	receivePool *shares.Shares
+	// pending applies Config.MaxPendingBytes.
+	pending pendingPools
+	// unread applies Config.MaxUnreadBytes.
+	unread *unreadResponses
+	// connLimit applies Config.MaxConnections, or Limits.Connections.
+	connLimit *connlimit.Limit
+	// admission applies the other Limits.
 	admission admission
 
-	ctx        context.Context // parent of each request's context; ends when Shutdown stops waiting
-	cancel     context.CancelFunc
-	goroutines sync.WaitGroup // connections
+	// ctx is the parent of each request's context. It ends when Shutdown stops waiting.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// goroutines counts the connections that are still being served.
+	goroutines sync.WaitGroup
 
-	mu        sync.Mutex
-	closed    bool
+	// mu guards the fields below.
+	mu sync.Mutex
+	// closed is set once Shutdown has been called.
+	closed bool
+	// listeners has each listener that was passed to Serve.
 	listeners []net.Listener
-	conns     map[*conn]struct{}
+	// conns has the open connections.
+	conns map[*conn]struct{}
 }
 
 // NewServer returns a server that has no listener yet. It panics if the Handler's versions are
 // invalid, because that is a bug.
 func NewServer(config Config) *Server {
 	config = config.withDefaults()
-	list := config.Handler.Versions()
+	served := config.Handler.Versions()
 	s := &Server{
 		config:      config,
-		versions:    checkVersions(list),
+		versions:    checkVersions(served),
+		counters:    newCounters(served),
+		log:         config.Logger,
 		receivePool: shares.New(config.MaxReceiveBytes),
 		pending:     newPendingPools(config.MaxPendingBytes),
-		connLimit:   connlimit.New("Kafka", config.MaxConnections, config.Logger),
 		unread:      newUnreadResponses(config.MaxUnreadBytes),
-		counters:    newCounters(list),
-		log:         config.Logger,
+		connLimit:   connlimit.New("Kafka", config.MaxConnections, config.Logger),
 		conns:       make(map[*conn]struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
+}
+
+// checkVersions returns the served APIs by key. It panics if kmsg does not know an API or a version, if an
+// API is listed twice, or if ApiVersions is missing.
+func checkVersions(served []APIVersions) map[int16]APIVersions {
+	byKey := make(map[int16]APIVersions, len(served))
+	for _, api := range served {
+		req := kmsg.RequestForKey(api.Key)
+		if req == nil {
+			panic(fmt.Sprintf("wire: no API has key %d", api.Key))
+		}
+
+		validRange := 0 <= api.Min && api.Min <= api.Max && api.Max <= req.MaxVersion()
+		if !validRange {
+			panic(fmt.Sprintf("wire: %s %d to %d is not within 0 to %d",
+				kmsg.NameForKey(api.Key), api.Min, api.Max, req.MaxVersion()))
+		}
+
+		if _, listed := byKey[api.Key]; listed {
+			panic(fmt.Sprintf("wire: %s is listed twice", kmsg.NameForKey(api.Key)))
+		}
+		byKey[api.Key] = api
+	}
+
+	if _, ok := byKey[keyAPIVersions]; !ok {
+		panic("wire: ApiVersions is not served, so no client could connect")
+	}
+	return byKey
 }
 
 // Serve accepts connections until Shutdown and then returns nil. It returns an error if the
@@ -205,6 +291,8 @@ func NewServer(config Config) *Server {
 // can, as those of a Mux do.
 func (s *Server) Serve(l net.Listener) error {
 	defer l.Close()
+
+	// Under one lock, either Shutdown finds the listener and closes it, or Serve finds the server closed.
 	s.mu.Lock()
 	closed := s.closed
 	s.listeners = append(s.listeners, l)
@@ -212,55 +300,97 @@ func (s *Server) Serve(l net.Listener) error {
 	if closed {
 		return nil
 	}
+
 	for {
-		nc, err := l.Accept()
+		netConn, err := l.Accept()
 		if err != nil {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if s.closed {
+			if s.isClosed() {
 				return nil
 			}
 			return fmt.Errorf("wire: accept on %s: %w", l.Addr(), err)
 		}
-		s.start(nc)
+		s.start(netConn)
 	}
 }
 
-// start serves an accepted connection in its own goroutines.
-func (s *Server) start(nc net.Conn) {
-	if !s.admit(nc) {
+// isClosed reports whether Shutdown has been called.
+func (s *Server) isClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
+// start serves an accepted connection in its own goroutine, unless a limit or Shutdown keeps it out. It may
+// first wait for Limits.Rate, which delays the next Accept too.
+func (s *Server) start(netConn net.Conn) {
+	if !s.admit(netConn) {
 		return
 	}
-	c := newConn(s, nc)
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
+
+	c := newConn(s, netConn)
+	if !s.register(c) {
 		c.closeWith(errShutdown)
 		c.releaseSlot()
 		return
 	}
-	s.conns[c] = struct{}{}
-	s.goroutines.Add(1)
-	s.mu.Unlock()
+
 	s.counters.accepted.Add(1)
 	s.counters.open.Add(1)
 	go func() {
 		defer s.goroutines.Done()
 		c.serve()
-		c.releaseSlot()
-		s.admission.leave(c.caller.Host)
-		s.counters.open.Add(-1)
-		s.mu.Lock()
-		delete(s.conns, c)
-		s.mu.Unlock()
+		s.unregister(c)
 	}()
+}
+
+// register adds a connection to those that Shutdown drains and waits for. It returns false if Shutdown has
+// already begun, and so would miss it.
+func (s *Server) register(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.closed {
+		return false
+	}
+	s.conns[c] = struct{}{}
+	s.goroutines.Add(1)
+	return true
+}
+
+// unregister removes a connection that has ended from the limits, the metrics and the server.
+func (s *Server) unregister(c *conn) {
+	c.releaseSlot()
+	s.admission.leave(c.caller.Host)
+	s.counters.open.Add(-1)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.conns, c)
 }
 
 // Shutdown accepts no more connections and requests, and waits for the responses in progress. If
 // ctx ends first, Shutdown closes the remaining connections and returns the error of ctx. No
 // function of the Handler runs after it has returned.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.drainAll()
+
+	// The wait does not end with ctx. That closes the connections, and their requests must then return.
+	cancelClosing := context.AfterFunc(ctx, s.closeAll)
+	defer s.cancel()
+	s.goroutines.Wait()
+
+	finishedInTime := cancelClosing()
+	if finishedInTime {
+		return nil
+	}
+	return ctx.Err()
+}
+
+// drainAll closes the listeners, and stops each connection before its next request.
+func (s *Server) drainAll() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	s.closed = true
 	for _, l := range s.listeners {
 		l.Close()
@@ -268,61 +398,14 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	for c := range s.conns {
 		c.drain()
 	}
-	s.mu.Unlock()
-
-	stop := context.AfterFunc(ctx, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for c := range s.conns {
-			c.closeWith(errShutdown)
-		}
-	})
-	defer s.cancel()
-	s.goroutines.Wait()
-	if stop() {
-		return nil
-	}
-	return ctx.Err()
 }
 
-var errShutdown = errors.New("shutting down")
+// closeAll closes each connection, without waiting for its responses.
+func (s *Server) closeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-// APIVersions is a served API with its range of versions.
-type APIVersions struct{ Key, Min, Max int16 }
-
-const keyAPIVersions = int16(kmsg.ApiVersions)
-
-// checkVersions returns the served APIs by key. It panics if one is unknown or listed twice, or if
-// ApiVersions is missing.
-func checkVersions(list []APIVersions) map[int16]APIVersions {
-	all := make(map[int16]APIVersions, len(list))
-	for _, v := range list {
-		req := kmsg.RequestForKey(v.Key)
-		_, twice := all[v.Key]
-		switch {
-		case req == nil:
-			panic(fmt.Sprintf("wire: no API has key %d", v.Key))
-		case v.Min < 0 || v.Max < v.Min || v.Max > req.MaxVersion():
-			panic(fmt.Sprintf("wire: %s %d to %d is not within 0 to %d",
-				kmsg.NameForKey(v.Key), v.Min, v.Max, req.MaxVersion()))
-		case twice:
-			panic(fmt.Sprintf("wire: %s is listed twice", kmsg.NameForKey(v.Key)))
-		}
-		all[v.Key] = v
+	for c := range s.conns {
+		c.closeWith(errShutdown)
 	}
-	if _, ok := all[keyAPIVersions]; !ok {
-		panic("wire: ApiVersions is not served, so no client could connect")
-	}
-	return all
-}
-
-// unsupportedVersion returns the response to an ApiVersions request of an unknown version. It lists
-// only ApiVersions, and the client chooses a version from it for a second request (KIP-511).
-func unsupportedVersion(served APIVersions) kmsg.Response {
-	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{
-		{ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max},
-	}
-	return resp
 }

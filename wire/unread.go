@@ -1,5 +1,11 @@
 package wire
 
+// This file applies Config.MaxUnreadBytes. A response stays in memory until its peer has read it. Each
+// connection holds only one, but thousands of clients that read nothing could still exhaust the memory.
+//
+// No response waits for that memory: clients that read nothing would hold it all, and brokers would queue
+// behind them. Slow connections are closed instead. See docs/decisions/0019.
+
 import (
 	"errors"
 	"sync"
@@ -10,17 +16,19 @@ import (
 // errUnread ends a connection whose peer does not read while others need the memory.
 var errUnread = errors.New("peer reads too slowly while memory is short")
 
-// unreadResponses limits the responses that peers have not read yet, of all connections together. If a
-// response exceeds the limit, others make room at once: the server closes the connection whose peer
-// has read nothing for longest, of the address with the most unread bytes.
-//
-// No response waits for memory. Otherwise clients that read nothing could stop all others.
+// unreadResponses limits the large responses that peers have not read yet, of all connections together.
+// Any goroutine may use it.
 type unreadResponses struct {
+	// limit is Config.MaxUnreadBytes.
 	limit int64
 
-	mu     sync.Mutex
-	total  int64
-	conns  map[*conn]int64
+	// mu guards the fields below.
+	mu sync.Mutex
+	// total is the number of unread bytes of all connections.
+	total int64
+	// conns has the size of the response that each connection is writing.
+	conns map[*conn]int64
+	// byHost has the sum of those sizes for each host.
 	byHost map[string]int64
 }
 
@@ -28,60 +36,83 @@ func newUnreadResponses(limit int64) *unreadResponses {
 	return &unreadResponses{limit: limit, conns: map[*conn]int64{}, byHost: map[string]int64{}}
 }
 
-// add counts the response that c begins to write, and makes room for it.
-func (u *unreadResponses) add(c *conn, n int) {
+// add counts the response that a connection begins to write. If that exceeds the limit, it closes other
+// connections until the rest fits. It never waits for a peer to read.
+func (u *unreadResponses) add(c *conn, size int) {
 	c.lastProgress.Store(int64(connlimit.Uptime()))
+
+	var victims []*conn
 	u.mu.Lock()
-	u.adjust(c, int64(n))
-	var slowest []*conn
+	u.adjust(c, int64(size))
 	for u.total > u.limit {
-		next := u.chooseVictim(c)
-		if next == nil {
-			break // a single response may exceed the limit
+		victim := u.chooseVictim(c)
+		if victim == nil {
+			break // A single response may exceed the limit.
 		}
-		u.adjust(next, -u.conns[next])
-		slowest = append(slowest, next)
+		u.adjust(victim, -u.conns[victim])
+		victims = append(victims, victim)
 	}
 	u.mu.Unlock()
-	for _, c := range slowest {
-		c.closeWith(errUnread)
+
+	for _, victim := range victims {
+		victim.closeWith(errUnread)
 	}
 }
 
-// remove forgets the response of c.
+// remove stops counting the response of a connection. It does nothing if add has already done so, when it
+// closed that connection.
 func (u *unreadResponses) remove(c *conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.adjust(c, -u.conns[c])
 }
 
-// adjust changes the unread bytes of a connection. The caller holds mu.
-func (u *unreadResponses) adjust(c *conn, n int64) {
-	u.total += n
-	if u.conns[c] += n; u.conns[c] == 0 {
+// totalBytes returns the number of unread bytes of all connections.
+func (u *unreadResponses) totalBytes() int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.total
+}
+
+// adjust adds delta to the unread bytes of a connection, of its host and of all. The caller holds u.mu.
+func (u *unreadResponses) adjust(c *conn, delta int64) {
+	u.total += delta
+
+	u.conns[c] += delta
+	if u.conns[c] == 0 {
 		delete(u.conns, c)
 	}
-	if u.byHost[c.slot.Host()] += n; u.byHost[c.slot.Host()] == 0 {
-		delete(u.byHost, c.slot.Host())
+
+	host := c.slot.Host()
+	u.byHost[host] += delta
+	if u.byHost[host] == 0 {
+		delete(u.byHost, host)
 	}
 }
 
-// chooseVictim returns the connection to close, never newest. It returns nil if there is no other. The
-// caller holds mu.
+// chooseVictim returns the connection to close so that the response of newest has room. It returns nil if
+// there is no other connection. The caller holds u.mu.
 func (u *unreadResponses) chooseVictim(newest *conn) *conn {
-	var found *conn
+	var victim *conn
 	for c := range u.conns {
 		if c == newest {
 			continue
 		}
-		if found == nil {
-			found = c
-			continue
-		}
-		bytes, most := u.byHost[c.slot.Host()], u.byHost[found.slot.Host()]
-		if bytes > most || bytes == most && c.lastProgress.Load() < found.lastProgress.Load() {
-			found = c
+		if victim == nil || u.closesBefore(c, victim) {
+			victim = c
 		}
 	}
-	return found
+	return victim
+}
+
+// closesBefore reports whether a is to be closed before b. The host with the most unread bytes loses a
+// connection, so that one client cannot displace the others. Among its connections, that is the one whose
+// peer has read nothing for longest. The caller holds u.mu.
+func (u *unreadResponses) closesBefore(a, b *conn) bool {
+	hostBytesA := u.byHost[a.slot.Host()]
+	hostBytesB := u.byHost[b.slot.Host()]
+	if hostBytesA != hostBytesB {
+		return hostBytesA > hostBytesB
+	}
+	return a.lastProgress.Load() < b.lastProgress.Load()
 }
