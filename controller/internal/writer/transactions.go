@@ -59,6 +59,7 @@ func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.
 	}
 
 	w.warnOfLosses(op, result, w.head)
+	w.cfg.Planned(op.Request, result.Records, w.head)
 	by := op.noteStep(result, w.head)
 	by.Begin = w.head.EndOffset()
 	w.head = w.queueTransaction(batches, recs, by)

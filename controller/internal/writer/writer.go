@@ -62,7 +62,8 @@ type Config struct {
 	ChangeSession func(change *plan.SessionChange, end int64)
 	// Refused is told of a plan that refuses its whole request.
 	Refused func(access.Caller, kmsg.Request, *plan.Refusal)
-	// Planned is told of the records of a plan that join a batch. req may be nil.
+	// Planned is told of the records of a plan that join a batch or become a metadata transaction. req may be nil.
+	// before is the head without those records.
 	Planned func(req kmsg.Request, recs []records.Record, before *image.Image)
 	// Hurry sends the committed records below end to all brokers at once, even under load.
 	Hurry func(end int64)
