@@ -92,7 +92,7 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	toController.refuse()
 	toController.drop()
 	await("the wait for a successor", func() bool {
-		return strings.Contains(y.Process().Output().String(), "its successors [102] have not yet shown")
+		return strings.Contains(y.Process().Output().String(), "the brokers [102] would take over its partitions")
 	})
 	toBroker.accept(t)
 	toController.accept(t)

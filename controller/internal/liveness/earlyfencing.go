@@ -168,7 +168,7 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
 	if t.wasFencedEarly(b) {
-		return "it was already fenced early in this epoch"
+		return "it was fenced early once before and has not registered anew since, so its session has to end first"
 	}
 
 	if !t.limit.allows(domainOf(b), now) {
@@ -179,7 +179,8 @@ func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 	view := t.writer.View(now)
 	unproven := plan.AwaitedSuccessors(&view, b.ID)
 	if unproven != nil {
-		return fmt.Sprint("its successors ", unproven, " have not yet shown that they are alive")
+		return fmt.Sprintf("the brokers %v would take over its partitions, but have not shown since the crash "+
+			"that they are alive", unproven)
 	}
 	return ""
 }
