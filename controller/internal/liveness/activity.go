@@ -159,7 +159,8 @@ func (a *activity) updateLag(progress logProgress, limit time.Duration, now time
 }
 
 // noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
-// broker that has lost power could make the old one look alive. The first Fetch after a heartbeat is the exception.
+// broker that has lost power could make the old one look alive. The exception is a Fetch that follows a heartbeat
+// while none has counted in this session yet.
 func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
 	fetch := lastFetch{at: now, conn: conn}
 	sameConnection := a.fetch.conn == conn
@@ -174,7 +175,7 @@ func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
 // hasFetched reports whether a Fetch has counted in this session.
 func (a *activity) hasFetched() bool { return !a.fetch.at.IsZero() }
 
-// stoppedFetching reports whether a broker has fetched in this session, but not for too long now.
+// stoppedFetching reports whether a broker has fetched in this session, and its latest Fetch is too long ago.
 func (t *Tracker) stoppedFetching(a *activity, now time.Time) bool {
 	if !a.hasFetched() {
 		return false

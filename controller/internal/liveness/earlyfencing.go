@@ -58,8 +58,8 @@ func (l *domainLimit) allows(domain failureDomain, now time.Time) bool {
 // resumeEarlyFencing carries the limits of early fencing over a failover. The caller holds mu.
 //
 // The log does not say why a broker was fenced, so the previous active controller may just have fenced any of them
-// early. Without that, such a broker would get a full session now. So each counts as fenced early now, unless it has
-// shut down in a controlled way or has no process.
+// early. Had it not, that broker would still be unfenced, and would get a full session now. So each fenced broker
+// counts as fenced early for one session timeout, unless it has shut down in a controlled way or has no process.
 func (t *Tracker) resumeEarlyFencing(now time.Time) {
 	for _, record := range t.brokers {
 		record.process = nil

@@ -58,8 +58,8 @@ type Config struct {
 	Ping func(ctx context.Context, b *image.Broker, answered func())
 }
 
-// Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick and
-// FenceDue. Any goroutine may call the other methods.
+// Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick, FenceDue and
+// ChangeSession. Any goroutine may call the other methods.
 type Tracker struct {
 	// Expired counts the fencings at the end of a session, since this process started.
 	Expired atomic.Uint64
@@ -114,7 +114,8 @@ type brokerRecord struct {
 	// It is nil without any.
 	deferred *deferredAssignments
 
-	// The remaining fields outlive a term, as operations and the harm of a wrong guess do.
+	// The remaining fields outlive a term. An operation may still be in the writer when the next term begins, and a
+	// process that was wrongly taken for crashed must not be fenced early again then.
 
 	// holds counts the operations in the writer that may change the state of the broker.
 	holds int
@@ -187,8 +188,8 @@ func (t *Tracker) Activate(now time.Time) (unfenced int) {
 }
 
 // Tick extends all sessions by the time in which brokers could not be heard, so that a fault of this node
-// fences no healthy broker. That is a stall of this process, and any time in which it sends the brokers away
-// because it lacks a majority.
+// fences no healthy broker. That is a stall of this process, and any time in which it refuses their requests
+// because it lacks a majority. sendsAway says that it does so now.
 func (t *Tracker) Tick(now time.Time, sendsAway bool) {
 	gap := now.Sub(t.lastTick)
 	if gap > Stall || sendsAway {

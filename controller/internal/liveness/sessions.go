@@ -90,8 +90,8 @@ func (t *Tracker) Heartbeat(
 		applied:      req.CurrentMetadataOffset,
 	}
 
-	// A broker that knows lost metadata cannot follow the log, so it will never see that another broker stops.
-	// It counts as having published everything, or the controlled shutdown of that broker would wait for it.
+	// A broker with committed records that this log lacks, as after a restore, cannot follow the log. So it will never
+	// see that another broker stops. It counts as having published everything, or that shutdown would wait for it.
 	published := req.CurrentMetadataOffset
 	if t.cfg.Observers.IsWaiting(b.ID, now) {
 		published = math.MaxInt64

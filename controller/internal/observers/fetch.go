@@ -85,13 +85,14 @@ func (s *Server) awaitResponse(
 ) []kmsg.FetchResponseTopicPartition {
 	asked := OnlyPartition(req)
 	replica := ReplicaID(req)
-	expired := FetchWait(req) == 0
+	expired := FetchWait(req) == 0 // Once this is true, the request may wait no longer.
 
 	for waited := false; ; waited = true {
 		partitions, sendNow := s.prepareResponse(replica, from, req.MaxWaitMillis, asked)
 		out := &partitions[0]
 
 		// The observer's offset shows its progress only if its log does not differ from this one.
+		// allowed says up to which offset it may have records now, which is less than all of them under load (pace.go).
 		var allowed turn
 		mustTruncate := out.DivergingEpoch.EndOffset >= 0
 		if isServed(out) && !mustTruncate {

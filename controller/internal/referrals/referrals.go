@@ -218,7 +218,7 @@ func (r *Referrals) missingTopics(
 }
 
 // refer sends relayed to a broker if it can; that request may be nil. It disconnects a client that has been asking
-// for too long. While no broker runs, the client may stay.
+// for too long. While no broker runs it does neither, because the client could turn to nobody else.
 func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Caller, relayed kmsg.Request) Referral {
 	endpoints, anyRunning := plaintextEndpoints(img)
 	if !anyRunning {

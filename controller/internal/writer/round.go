@@ -2,6 +2,9 @@ package writer
 
 // This file has the rounds. A round takes operations from the queue, plans each on top of the ones before it, and
 // collects their records in one batch. Its operations then wait together for the log, as a flight (flights.go).
+//
+// A plan is the pure function that turns an operation into records and a response. The head is the image of the
+// metadata with all proposed records, whether they are committed or not.
 
 import (
 	"errors"

@@ -2,6 +2,9 @@ package writer
 
 // This file begins and ends a term, the leader epoch in which this node is the active controller. Raft's election
 // alone is not enough for that: the writer plans operations only after its activation.
+//
+// The head is the image of the metadata with all proposed records. A flight is a group of operations that wait for
+// the log.
 
 import (
 	"fmt"

@@ -9,6 +9,8 @@ package writer
 //     transaction (records.Sequence).
 //   - If the log is far ahead of the clock, timestamps go back to the clock all the same. They do so only when the
 //     latest proposed batch is committed: no part of an earlier attempt can count after that.
+//
+// The head is the image of the metadata with all proposed batches. It has the timestamp of the last of them.
 
 import (
 	"time"
