@@ -1,31 +1,13 @@
 package controller
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/access"
 	"yakt/controller/image"
 )
-
-// testClock is a clock that a test moves.
-type testClock struct{ ms atomic.Int64 }
-
-func (c *testClock) now() time.Time { return time.UnixMilli(c.ms.Load()) }
-func (c *testClock) add(ms int64)   { c.ms.Add(ms) }
-
-// handle sends a request and returns its response.
-func handle[R kmsg.Response](t testing.TB, c *Controller, req kmsg.Request) R {
-	t.Helper()
-	resp, err := c.Handle(t.Context(), access.Caller{Internal: true}, req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.(R)
-}
 
 // TestLeadersAreBalancedAtIntervals makes broker 12 the preferred leader of a partition that 11
 // leads. An interval of 0 turns the balance off.

@@ -3,16 +3,13 @@ package controller
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/records"
 )
 
 var script = access.Caller{Principal: "User:script", Host: "192.0.2.1"}
@@ -29,16 +26,6 @@ func registerManually(t *testing.T, c *Controller, id int32, port uint16) plan.M
 		t.Fatalf("broker %d: %+v, %v", id, resp, err)
 	}
 	return resp
-}
-
-// onLoop runs f on the run loop and waits for it.
-func onLoop(c *Controller, f func()) {
-	done := make(chan struct{})
-	c.writer.Post(func() {
-		f()
-		close(done)
-	})
-	<-done
 }
 
 func TestManualChangesArePublishedWithTheResponse(t *testing.T) {
@@ -139,30 +126,6 @@ func TestLostManualChangeIsNotController(t *testing.T) {
 	if _, ok := c.Image().Broker(11); ok {
 		t.Error("the broker is registered")
 	}
-}
-
-func TestUnwritableRecordsAreRefused(t *testing.T) {
-	c, _ := start(t)
-	config := func(name, value string) records.Record {
-		return &records.Config{ResourceType: 4, ResourceName: name, Name: "a", Value: &value}
-	}
-	text := strings.Repeat("x", 32000)
-	var tooMany []records.Record
-	for range writer.MaxTransactionBytes / len(text) {
-		tooMany = append(tooMany, config(text, text))
-	}
-	for want, recs := range map[*kerr.Error][]records.Record{
-		kerr.InvalidRequest:  {config(strings.Repeat("x", 1<<16), text)},
-		kerr.PolicyViolation: tooMany,
-	} {
-		resp, err := c.runManual(t.Context(), script, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
-			return plan.ManualResponse{}, plan.Result{Records: recs}
-		})
-		if err != nil || resp.Refusal == nil || resp.Refusal.Err != want {
-			t.Errorf("%v: %+v, %v", want, resp, err)
-		}
-	}
-	registerManually(t, c, 11, 9092)
 }
 
 func TestManualChangeEndsWithItsContext(t *testing.T) {

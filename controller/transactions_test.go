@@ -1,19 +1,15 @@
 package controller
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/writer"
-	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -158,103 +154,6 @@ func TestTransactionsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// TestOperationThatFillsABatchIsNoTransaction has an operation that fits into an empty batch, but
-// not together with another one.
-func TestOperationThatFillsABatchIsNoTransaction(t *testing.T) {
-	c, l := start(t)
-	from := l.EndOffset()
-	outcomes := make(chan error, 2)
-	value := strings.Repeat("x", 32000)
-	writes := func(n int) *writer.Operation {
-		rs := make([]records.Record, n)
-		for i := range rs {
-			rs[i] = &records.Config{ResourceType: 4, Name: fmt.Sprint(i), Value: &value}
-		}
-		return &writer.Operation{
-			Name: "test", Done: func(o writer.Outcome) { outcomes <- o.Err },
-			Plan: func(*plan.View) plan.Result { return plan.Result{Records: rs} },
-		}
-	}
-	onLoop(c, func() {
-		c.writer.Schedule(writes(1))
-		c.writer.Schedule(writes(records.MaxBatchBytes / (32000 + 100)))
-	})
-	for range 2 {
-		if err := <-outcomes; err != nil {
-			t.Error(err)
-		}
-	}
-	if got := l.written(t, from); strings.Count(got, "[") != 2 || strings.Contains(got, "Transaction") {
-		t.Errorf("%.100s", got)
-	}
-}
-
-var errLost = errors.New("lost")
-
-// TestTransactionWithALostBatchLeavesNothing loses one batch after another. The next operation
-// takes the place of the transaction.
-func TestTransactionWithALostBatchLeavesNothing(t *testing.T) {
-	for lost := range 4 {
-		t.Run(fmt.Sprint(lost), func(t *testing.T) {
-			c, l := startSmall(t, 300)
-			from := l.EndOffset()
-			var seen atomic.Int32
-			l.hook(func(records.Batch) error {
-				if int(seen.Add(1)) == lost+1 {
-					return errLost
-				}
-				return nil
-			}, nil)
-			if code := create(t, c, "a", "b", "c", "d"); code != kerr.NotController.Code {
-				t.Fatal(kerr.ErrorForCode(code))
-			}
-			l.hook(nil, nil)
-			if resp := registerManually(t, c, 12, 9092); resp.BrokerEpoch != from {
-				t.Errorf("the next operation is at offset %d, want %d", resp.BrokerEpoch, from)
-			}
-			if got := l.written(t, from); got != "[RegisterBroker]" {
-				t.Errorf("%s", got)
-			}
-			if _, ok := c.Image().TopicByName("a"); ok || c.Image().EndOffset() != l.EndOffset() {
-				t.Errorf("the image ends at %d, the log at %d; topic: %v", c.Image().EndOffset(), l.EndOffset(), ok)
-			}
-			if code := create(t, c, "a", "b", "c", "d"); code != 0 {
-				t.Errorf("the second attempt: %v", kerr.ErrorForCode(code))
-			}
-		})
-	}
-}
-
-// TestPartsOfTwoAttemptsAreNoTransaction loses different batches in two attempts. The offsets of
-// the remaining parts would fit together.
-func TestPartsOfTwoAttemptsAreNoTransaction(t *testing.T) {
-	c, l := startSmall(t, 300)
-	from := l.EndOffset()
-	lose := func(which int32) {
-		var seen atomic.Int32
-		l.hook(func(records.Batch) error {
-			if seen.Add(1) == which {
-				return errLost
-			}
-			return nil
-		}, nil)
-	}
-	for _, which := range []int32{2, 1} {
-		lose(which)
-		if code := create(t, c, "a", "b", "c", "d"); code != kerr.NotController.Code {
-			t.Fatal(kerr.ErrorForCode(code))
-		}
-		if got := l.written(t, from); got != "" {
-			t.Fatalf("without batch %d, the log has %s", which, got)
-		}
-	}
-	l.hook(nil, nil)
-	code := create(t, c, "a", "b", "c", "d")
-	if got := l.written(t, from); code != 0 || !strings.HasPrefix(got, "[BeginTransaction Topic") {
-		t.Errorf("%v: %s", kerr.ErrorForCode(code), got)
-	}
-}
-
 func TestNextLeaderReplacesAnUnfinishedTransaction(t *testing.T) {
 	c, l := startSmall(t, 300)
 	from := l.EndOffset()
@@ -280,36 +179,5 @@ func TestNextLeaderReplacesAnUnfinishedTransaction(t *testing.T) {
 	}
 	if _, ok := c.Image().TopicByName("a"); ok {
 		t.Error("the unfinished transaction was applied")
-	}
-}
-
-// TestBrokerEpochIsTheStartOfItsTransaction has a registration that is too large for one batch. The
-// transaction begins with its BeginTransaction record.
-func TestBrokerEpochIsTheStartOfItsTransaction(t *testing.T) {
-	c, l := startWith(t, func(cfg *Config) { cfg.MaxBatch = 50 })
-	from := l.EndOffset()
-	resp := registerManually(t, c, 11, 9092)
-	b, _ := c.Image().Broker(11)
-	if got := l.written(t, from); !strings.HasPrefix(got, "[BeginTransaction] [RegisterBroker") {
-		t.Fatalf("no transaction: %s", got)
-	}
-	if resp.BrokerEpoch != from || b.Epoch != from || b.RegistrationOffset != from+1 {
-		t.Errorf("epochs %d and %d, registration at %d; the transaction begins at %d",
-			resp.BrokerEpoch, b.Epoch, b.RegistrationOffset, from)
-	}
-	if resp.Offset != l.EndOffset() || resp.Offset != c.Image().EndOffset() {
-		t.Errorf("%+v; the log ends at %d", resp, l.EndOffset())
-	}
-}
-
-func TestNoTransactionsBeforeMetadataVersion13(t *testing.T) {
-	c, l := startWith(t, func(cfg *Config) { cfg.MaxBatch, cfg.Settings.MetadataVersion = 300, 12 })
-	registerManually(t, c, 11, 9092)
-	from := l.EndOffset()
-	if code := create(t, c, "a", "b", "c", "d"); code != kerr.PolicyViolation.Code {
-		t.Errorf("%v", kerr.ErrorForCode(code))
-	}
-	if code := create(t, c, "e"); code != 0 || l.written(t, from) != "[Topic Partition Partition]" {
-		t.Errorf("%v: %s", kerr.ErrorForCode(code), l.written(t, from))
 	}
 }

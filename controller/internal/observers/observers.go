@@ -13,7 +13,7 @@
 //	waiting.go         remembers such brokers, which get empty responses so that they do not halt
 //	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
-// The tests need a running controller, so they are in package controller.
+// The tests here use a fixed log. Those that need commits or registered brokers are in package controller.
 package observers
 
 // This file has the Server, what it needs from its controller, and the check that this node leads.

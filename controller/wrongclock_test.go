@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -9,7 +8,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
-	"yakt/records"
 )
 
 const day = 24 * 60 * 60 * 1000
@@ -22,63 +20,6 @@ func startClocked(t *testing.T, change func(*Config)) (*Controller, *fakeLog, *t
 		change(cfg)
 	})
 	return c, l, clock
-}
-
-// ahead returns the milliseconds by which the log is ahead of the clock.
-func ahead(c *Controller) int64 { return c.Image().Timestamp() - c.clock().UnixMilli() }
-
-func TestTimestampsReturnToTheClock(t *testing.T) {
-	c, l, clock := startClocked(t, func(*Config) {})
-	port := uint16(9000)
-	write := func(jump int64) int64 {
-		clock.add(jump)
-		port++
-		registerManually(t, c, 11, port)
-		return ahead(c)
-	}
-	for i, step := range []struct{ jump, want int64 }{
-		{day, 0}, {-day, 0}, {0, 1},
-		{-6000, 6002}, // clocks differ a little, and timestamps still increase
-		{-6000, 0},    // the jumps add up
-		{day, 0},
-	} {
-		if got := write(step.jump); got != step.want {
-			t.Errorf("step %d: the log is %d ms ahead of the clock, want %d", i, got, step.want)
-		}
-	}
-	clock.add(-day)
-	before := c.Image().EndOffset()
-	l.lead(2)
-	if err := c.WaitFor(t.Context(), before+1); err != nil || ahead(c) != 0 {
-		t.Errorf("the next epoch begins %d ms ahead of the clock: %v", ahead(c), err)
-	}
-}
-
-// TestTimestampsGoBackOnlyAfterACommit loses a batch. Until another one is committed, the log may
-// hold back a part of a transaction, whose next timestamp must not be used again.
-func TestTimestampsGoBackOnlyAfterACommit(t *testing.T) {
-	for name, test := range map[string]struct{ before, after, want int64 }{
-		"the lost batch was ahead": {after: -day, want: day + 2},
-		"the lost batch went back": {before: -day, want: day + 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c, l, clock := startClocked(t, func(*Config) {})
-			clock.add(day)
-			registerManually(t, c, 11, 9000)
-			clock.add(test.before)
-			l.hook(func(records.Batch) error { return errors.New("lost") }, nil)
-			if code := create(t, c, "lost"); code == 0 {
-				t.Fatal("the batch was not lost")
-			}
-			l.hook(nil, nil)
-			clock.add(test.after)
-			for i, want := range []int64{test.want, 0} {
-				if registerManually(t, c, 11, uint16(9001+i)); ahead(c) != want {
-					t.Errorf("batch %d is %d ms ahead of the clock, want %d", i, ahead(c), want)
-				}
-			}
-		})
-	}
 }
 
 func TestNoOpsContinueAfterTheClockWentBack(t *testing.T) {

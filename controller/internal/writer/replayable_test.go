@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"testing"
@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -24,33 +23,24 @@ func TestRecordsThatBrokersCannotReplayAreRefused(t *testing.T) {
 
 	for name, defective := range defects {
 		t.Run(name, func(t *testing.T) {
-			c, _ := start(t)
-			write := func(recs ...records.Record) *plan.Refusal {
-				resp, err := c.runManual(t.Context(), alice, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
-					return plan.ManualResponse{}, plan.Result{Records: recs}
-				})
-				if err != nil {
-					t.Fatal(err)
-				}
-				return resp.Refusal
-			}
+			f := start(t, nil)
 			partition := &records.Partition{
 				TopicID: orders, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []records.UUID{{7}},
 			}
-			if refused := write(&records.Topic{Name: "orders", TopicID: orders}, partition); refused != nil {
+			if refused := f.write(&records.Topic{Name: "orders", TopicID: orders}, partition); refused != nil {
 				t.Fatal(refused)
 			}
 
 			stock := &records.Topic{Name: "stock", TopicID: records.UUID{2}}
-			refused := write(append([]records.Record{stock}, defective...)...)
+			refused := f.write(append([]records.Record{stock}, defective...)...)
 			if refused == nil || refused.Err != kerr.UnknownServerError {
 				t.Fatalf("the answer is %v, want UNKNOWN_SERVER_ERROR", refused)
 			}
 
-			if refused := write(stock); refused != nil {
+			if refused := f.write(stock); refused != nil {
 				t.Fatalf("the next request fails too: %v", refused)
 			}
-			checkUntouched(t, c.Image(), orders)
+			checkUntouched(t, f.writer.Image(), orders)
 		})
 	}
 }

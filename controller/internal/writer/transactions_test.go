@@ -1,0 +1,133 @@
+package writer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// startSmall starts a writer with small batches and a broker. Most operations are transactions.
+func startSmall(t *testing.T) *fixture {
+	t.Helper()
+	f := start(t, func(cfg *Config) { cfg.MaxBatch = 300 })
+	f.register(11, 9092)
+	return f
+}
+
+// TestOperationThatFillsABatchIsNoTransaction has an operation that fits into an empty batch, but
+// not together with another one.
+func TestOperationThatFillsABatchIsNoTransaction(t *testing.T) {
+	f := start(t, nil)
+	from := f.endOffset()
+	outcomes := make(chan error, 2)
+	value := strings.Repeat("x", 32000)
+	writes := func(n int) *Operation {
+		rs := make([]records.Record, n)
+		for i := range rs {
+			rs[i] = &records.Config{ResourceType: 4, Name: fmt.Sprint(i), Value: &value}
+		}
+		return &Operation{
+			Name: "test", Done: func(o Outcome) { outcomes <- o.Err },
+			Plan: func(*plan.View) plan.Result { return plan.Result{Records: rs} },
+		}
+	}
+	f.writer.Schedule(writes(1))
+	f.writer.Schedule(writes(records.MaxBatchBytes / (32000 + 100)))
+	f.settle()
+	if len(outcomes) != 2 {
+		t.Fatalf("%d operations have ended, want 2", len(outcomes))
+	}
+	for range 2 {
+		if err := <-outcomes; err != nil {
+			t.Error(err)
+		}
+	}
+	if got := f.written(from); strings.Count(got, "[") != 2 || strings.Contains(got, "Transaction") {
+		t.Errorf("%.100s", got)
+	}
+}
+
+// TestTransactionWithALostBatchLeavesNothing loses one batch after another. The next operation
+// takes the place of the transaction.
+func TestTransactionWithALostBatchLeavesNothing(t *testing.T) {
+	for lost := range 4 {
+		t.Run(fmt.Sprint(lost), func(t *testing.T) {
+			f := startSmall(t)
+			from := f.endOffset()
+			f.loseBatch(lost + 1)
+			if code := f.create("a", "b", "c", "d"); code != kerr.NotController.Code {
+				t.Fatal(kerr.ErrorForCode(code))
+			}
+			f.lose = nil
+			if epoch, _ := f.register(12, 9092); epoch != from {
+				t.Errorf("the next operation is at offset %d, want %d", epoch, from)
+			}
+			if got := f.written(from); got != "[RegisterBroker]" {
+				t.Errorf("%s", got)
+			}
+			if _, ok := f.writer.Image().TopicByName("a"); ok || f.writer.Image().EndOffset() != f.endOffset() {
+				t.Errorf("the image ends at %d, the log at %d; topic: %v", f.writer.Image().EndOffset(), f.endOffset(), ok)
+			}
+			if code := f.create("a", "b", "c", "d"); code != 0 {
+				t.Errorf("the second attempt: %v", kerr.ErrorForCode(code))
+			}
+		})
+	}
+}
+
+// TestPartsOfTwoAttemptsAreNoTransaction loses different batches in two attempts. The offsets of
+// the remaining parts would fit together.
+func TestPartsOfTwoAttemptsAreNoTransaction(t *testing.T) {
+	f := startSmall(t)
+	from := f.endOffset()
+	for _, which := range []int{2, 1} {
+		f.loseBatch(which)
+		if code := f.create("a", "b", "c", "d"); code != kerr.NotController.Code {
+			t.Fatal(kerr.ErrorForCode(code))
+		}
+		if got := f.written(from); got != "" {
+			t.Fatalf("without batch %d, the log has %s", which, got)
+		}
+	}
+	f.lose = nil
+	code := f.create("a", "b", "c", "d")
+	if got := f.written(from); code != 0 || !strings.HasPrefix(got, "[BeginTransaction Topic") {
+		t.Errorf("%v: %s", kerr.ErrorForCode(code), got)
+	}
+}
+
+// TestBrokerEpochIsTheStartOfItsTransaction has a registration that is too large for one batch. The
+// transaction begins with its BeginTransaction record.
+func TestBrokerEpochIsTheStartOfItsTransaction(t *testing.T) {
+	f := start(t, func(cfg *Config) { cfg.MaxBatch = 50 })
+	from := f.endOffset()
+	epoch, end := f.register(11, 9092)
+	b, _ := f.writer.Image().Broker(11)
+	if got := f.written(from); !strings.HasPrefix(got, "[BeginTransaction] [RegisterBroker") {
+		t.Fatalf("no transaction: %s", got)
+	}
+	if epoch != from || b.Epoch != from || b.RegistrationOffset != from+1 {
+		t.Errorf("epochs %d and %d, registration at %d; the transaction begins at %d",
+			epoch, b.Epoch, b.RegistrationOffset, from)
+	}
+	if end != f.endOffset() || end != f.writer.Image().EndOffset() {
+		t.Errorf("the operation ends at %d, the log at %d", end, f.endOffset())
+	}
+}
+
+func TestNoTransactionsBeforeMetadataVersion13(t *testing.T) {
+	f := start(t, func(cfg *Config) { cfg.MaxBatch, cfg.Settings.MetadataVersion = 300, 12 })
+	f.register(11, 9092)
+	from := f.endOffset()
+	if code := f.create("a", "b", "c", "d"); code != kerr.PolicyViolation.Code {
+		t.Errorf("%v", kerr.ErrorForCode(code))
+	}
+	if code := f.create("e"); code != 0 || f.written(from) != "[Topic Partition Partition]" {
+		t.Errorf("%v: %s", kerr.ErrorForCode(code), f.written(from))
+	}
+}
