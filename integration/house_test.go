@@ -6,6 +6,7 @@
 //	pure plans and queries     TestDecisionsArePureFunctions
 //	no sleep in real time      TestOnlyVirtualTimeIsSlept
 //	comments, length of files  TestPackagesAndExportedNamesAreExplained, TestFilesAreReadable
+//	numbers of the own RPCs    rpckinds_test.go
 //	links between documents    links_test.go
 //	licenses of dependencies   licenses_test.go
 package integration
@@ -136,12 +137,13 @@ var mayImport = map[string][]string{
 
 	"raftlog": {
 		"records/histogram", "records", "raftlog/link", "raftlog/quorum", "raftlog/snapshot", "raftlog/store",
-		"raftlog/internal/contact",
+		"raftlog/internal/contact", "raftlog/internal/rpckind",
 	},
 	"raftlog/internal/contact": {"records", "raftlog/link", "raftlog/quorum"},
+	"raftlog/internal/rpckind": {},
 
 	"raftlog/link":       {"records/histogram"},
-	"raftlog/quorum":     {"records"},
+	"raftlog/quorum":     {"records", "raftlog/internal/rpckind"},
 	"raftlog/migrate":    {"records", "raftlog/offline", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/offline":    {"records", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/snapshot":   {"records", "raftlog/store"},

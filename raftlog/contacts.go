@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/internal/contact"
+	"yakt/raftlog/internal/rpckind"
 	"yakt/raftlog/link"
 	"yakt/records"
 )
@@ -90,7 +91,7 @@ func (n contactNode) Open(ctx context.Context, address string) (net.Conn, link.H
 		return conn, peer, nil
 	}
 
-	err = BeginQuestion(conn, contact.RPCKind)
+	err = BeginQuestion(conn, rpckind.Contact)
 	if err != nil {
 		conn.Close()
 	}

@@ -23,15 +23,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/raftlog/internal/rpckind"
 	"yakt/records"
 )
 
-const (
-	// originQuestion is the kind of the RPC that asks a node for the origin of its log. The answer is a records.Origin.
-	originQuestion = 161
-	// originTimeout is how long the leader waits for that answer.
-	originTimeout = 2 * requestTimeout
-)
+// originTimeout is how long the leader waits for a node to tell the origin of its log.
+const originTimeout = 2 * requestTimeout
 
 // emptyItAdvice tells an operator what to do with a node that has another log.
 const emptyItAdvice = "start it with an empty data directory (with --take-over, remove the folder yakt in " +
@@ -88,7 +85,7 @@ func continuationIn(kind raft.LogType, data []byte) *records.Continuation {
 	return change.Continues
 }
 
-// answerOrigin answers originQuestion, if a controller asks it.
+// answerOrigin answers rpckind.Origin, if a controller asks it.
 func (l *Log) answerOrigin(ctx context.Context, conn net.Conn, from Sender) {
 	// A node accepts connections before its log is open.
 	select {
@@ -144,12 +141,12 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 	return nil
 }
 
-// askOrigin sends originQuestion after the handshake, and reads the answer. The error is io.EOF itself only if the
+// askOrigin sends rpckind.Origin after the handshake, and reads the answer. The error is io.EOF itself only if the
 // other node has hung up without any answer.
 func askOrigin(conn net.Conn) (records.Origin, error) {
 	var origin records.Origin
 	deadlineErr := conn.SetDeadline(time.Now().Add(originTimeout))
-	writeErr := BeginQuestion(conn, originQuestion)
+	writeErr := BeginQuestion(conn, rpckind.Origin)
 	if err := errors.Join(deadlineErr, writeErr); err != nil {
 		return origin, err
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"yakt/raftlog/internal/rpckind"
 	"yakt/records"
 )
 
@@ -54,7 +55,7 @@ func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
 // hideOrigin lets a node hang up on the question for its origin, as an older release does. The leader
 // then adds it.
 func hideOrigin(c *Config) {
-	c.Questions = map[byte]Answerer{originQuestion: func(context.Context, net.Conn, Sender) {}}
+	c.Questions = map[byte]Answerer{rpckind.Origin: func(context.Context, net.Conn, Sender) {}}
 	c.Peers = peersOf(2)
 }
 

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"yakt/raftlog/internal/contact"
+	"yakt/raftlog/internal/rpckind"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/records"
@@ -56,9 +56,9 @@ func (l *Log) serveRequest(ctx context.Context, conn net.Conn, from link.Hello) 
 	switch {
 	case answer != nil:
 		answer(ctx, conn, from.Sender)
-	case kind == originQuestion:
+	case kind == rpckind.Origin:
 		l.answerOrigin(ctx, conn, from.Sender)
-	case kind == contact.RPCKind:
+	case kind == rpckind.Contact:
 		l.contacts.ServeRPC(ctx, conn, from)
 	default:
 		l.serveQuorumRequest(ctx, conn, from, kind)

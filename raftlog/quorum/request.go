@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 
+	"yakt/raftlog/internal/rpckind"
 	"yakt/records"
 )
 
@@ -24,25 +25,25 @@ type Request struct {
 // RequestKind is the kind of a Request.
 type RequestKind byte
 
-// Kinds of requests. The numbers are sent between nodes.
+// Kinds of requests. The numbers are sent between nodes, and docs/formats.md lists them.
 const (
 	// MayJoin asks whether the quorum would admit the caller. It changes nothing.
-	MayJoin RequestKind = 1
+	MayJoin RequestKind = rpckind.MayJoin
 	// Join asks to make the caller a non-voter. The caller's log is empty.
-	Join RequestKind = 2
+	Join RequestKind = rpckind.Join
 	// Rejoin asks to make the caller a non-voter, unless it votes already. The caller has some of the log.
-	Rejoin RequestKind = 3
+	Rejoin RequestKind = rpckind.Rejoin
 	// Bootstrap asks a node with an empty directory whether the caller may start a new quorum.
-	Bootstrap RequestKind = 4
+	Bootstrap RequestKind = rpckind.Bootstrap
 	// Moved says that the caller is a member, and runs at the request's address now.
-	Moved RequestKind = 5
+	Moved RequestKind = rpckind.Moved
 	// Transfer asks the leader to let another voter lead. It comes from a tool.
-	Transfer RequestKind = 6
+	Transfer RequestKind = rpckind.Transfer
 	// AmIMember asks whether the caller is still a member. It comes from a node that has not heard a leader for long.
-	AmIMember RequestKind = 7
+	AmIMember RequestKind = rpckind.AmIMember
 	// Readmit asks a node that has set itself aside as a copy to take part again. It comes from a tool, and package
 	// raftlog answers it.
-	Readmit RequestKind = 8
+	Readmit RequestKind = rpckind.Readmit
 )
 
 // Reply answers a Request.

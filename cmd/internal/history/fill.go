@@ -24,7 +24,7 @@ import (
 )
 
 // Question identifies the request for the events of a gap, on a connection between controllers.
-const Question byte = 129
+const Question byte = peers.KindHistory
 
 // gapRequest is the body of Question. Its fields are sent in this order.
 type gapRequest struct {

@@ -3,6 +3,7 @@
 //
 //	peers.go  Kafka requests, calls to several peers, and addresses
 //	rpc.go    both ends of YAKt's own RPCs
+//	kinds.go  the numbers of those RPCs
 package peers
 
 import (

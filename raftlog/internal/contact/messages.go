@@ -5,9 +5,6 @@ package contact
 
 import "github.com/hashicorp/raft"
 
-// RPCKind is the number of this package's RPC among the requests between controllers, see raftlog.BeginQuestion.
-const RPCKind = 162
-
 // A request is what the caller sends.
 type request struct {
 	// NoCallback forbids the receiver to call the caller before it answers. The receiver may itself be waiting for

@@ -20,7 +20,7 @@ import (
 )
 
 // Kind identifies the questions to a waiting node, on a connection between controllers.
-const Kind peers.RPC[Question, Plan] = 162
+const Kind peers.RPC[Question, Plan] = peers.KindCombined
 
 // A Question is what the caller wants.
 type Question string

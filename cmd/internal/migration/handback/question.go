@@ -16,7 +16,7 @@ import (
 )
 
 // Kind is the RPC that carries all questions about a hand-back.
-const Kind peers.RPC[Question, Answer] = 160
+const Kind peers.RPC[Question, Answer] = peers.KindHandBack
 
 // A Question is what the caller wants.
 type Question string

@@ -15,7 +15,7 @@ import (
 )
 
 // Question asks a node for its Status. The request is true if the caller's own status has changed.
-const Question peers.RPC[bool, Status] = 200
+const Question peers.RPC[bool, Status] = peers.KindTakeOver
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
