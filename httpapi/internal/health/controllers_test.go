@@ -68,6 +68,25 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 	}
 }
 
+// TestEachMovedControllerGetsItsCommand has five voters, of which two have moved. Two others refuse both.
+func TestEachMovedControllerGetsItsCommand(t *testing.T) {
+	w := newWorld(true)
+	var movers []Stranger
+	for _, id := range []int32{4, 5} {
+		w.Members = append(w.Members, Member{Controller: Controller{ID: id, Role: "voter"}})
+		movers = append(movers, Stranger{ID: id, Address: fmt.Sprint("new:", id), Why: "unlisted", Edit: "list it"})
+	}
+	w.Members[0].Node.Strangers = movers
+	w.Members[1].Node.Strangers = movers
+
+	text := fmt.Sprint(Status(w.img, w.Facts, seesAll).Checks)
+	for _, command := range []string{"`yakt quorum add 4/new:4`", "`yakt quorum add 5/new:5`"} {
+		if n := strings.Count(text, command); n != 1 {
+			t.Errorf("%s is advised %d times, want once: %s", command, n, text)
+		}
+	}
+}
+
 // TestStopLeavesVotersThatCanCallEachOther has two followers that each work with the leader only.
 func TestStopLeavesVotersThatCanCallEachOther(t *testing.T) {
 	w := newWorld(true)

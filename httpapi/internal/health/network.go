@@ -9,6 +9,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // checkNotAdmitted warns of controllers that say themselves that they run at a new address, which no leader has
@@ -37,7 +38,7 @@ func (c *cluster) checkNotAdmitted(checks *checkList) {
 func (c *cluster) checkMoved(checks *checkList) {
 	var found finding
 	var fix remedy
-	var admitHint string
+	var admitCommands []string
 	for id, node := range c.reports() {
 		for _, stranger := range node.Strangers {
 			if c.isHarmlessCopy(id, stranger) {
@@ -50,16 +51,32 @@ func (c *cluster) checkMoved(checks *checkList) {
 			// A change of the settings needs a restart. With a member missing already, that would cost the
 			// majority. So it is only advised if there is no leader, which could admit the address instead.
 			if c.hasLeader() {
-				command := quorumCommand("quorum add", stranger.ID, stranger.Address)
-				admitHint = fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ", command)
+				admitCommands = append(admitCommands, quorumCommand("quorum add", stranger.ID, stranger.Address))
 			} else {
 				fix.add(AdmitAddress, kindController, id)
 			}
 		}
 	}
-	fix.hint = admitHint + "If it runs on a copy of the member's directory, stop it instead."
+	fix.hint = admitHint(admitCommands) + "If it runs on a copy of the member's directory, stop it instead."
 
 	checks.add("CONTROLLER_MOVED", Warning, found, "A controller runs at an address at which it is not admitted.", fix)
+}
+
+// admitHint advises the commands that admit strangers, in a sentence that ends with a space. Without commands it
+// returns "".
+func admitHint(commands []string) string {
+	// Several controllers may refuse the same stranger.
+	sorted := slices.Sorted(slices.Values(commands))
+	distinct := slices.Compact(sorted)
+
+	switch len(distinct) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ", distinct[0])
+	}
+	list := strings.Join(distinct, "`, `")
+	return fmt.Sprintf("For each node that has moved, run its command, which needs no restart: `%s`. ", list)
 }
 
 // checkCopies notes the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.
