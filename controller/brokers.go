@@ -176,8 +176,8 @@ func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest
 // RefusedBrokers returns the brokers that this node has refused lately, unless their id has registered since.
 func (c *Controller) RefusedBrokers() (all []query.RefusedBroker) { return c.brokers.RefusedBrokers() }
 
-// HasBrokers reports whether this process has had a heartbeat, or a broker has registered at the offset
-// since or later. An older registration shows nothing: a backup has unfenced brokers too.
+// HasBrokers reports whether any broker has used this cluster: this process has had a heartbeat, or a
+// registration is at or after the offset since. An older one shows nothing: a backup has unfenced brokers too.
 func (c *Controller) HasBrokers(since int64) bool {
 	for broker := range c.Image().Brokers() {
 		if broker.Epoch >= since { // A broker's epoch is the offset of its registration.
@@ -202,8 +202,8 @@ func (c *Controller) BrokerAccounts() map[int32]query.Account {
 	return accounts
 }
 
-// SilentBrokers maps each registered broker to whether it is silent. That means that the image takes it
-// for active, although it does not serve, or that is unknown. BrokerAccounts has the reasons.
+// SilentBrokers maps each registered broker to whether it is silent. A silent broker is neither fenced nor
+// shutting down, and yet is not known to serve. BrokerAccounts has the reasons.
 func (c *Controller) SilentBrokers() map[int32]bool {
 	now := c.clock()
 	silent := map[int32]bool{}

@@ -47,8 +47,8 @@ type Config struct {
 	// [Controller.Unused]. It gets a description of that node, and must not block. It may be nil.
 	OlderCluster func(node string)
 	// StoreWaiting gets the waiting brokers whenever they change, each with the end of its metadata log. A
-	// broker waits if that log is of another history than the controller's, as after a restore from an old
-	// backup. It may be nil.
+	// broker waits if that log has committed records that the controller's lacks, as after a restore from an
+	// old backup. It may be nil.
 	StoreWaiting func(map[int32]records.SnapshotID)
 	// Waiting is the last argument that StoreWaiting got before this process started. It may be nil.
 	Waiting map[int32]records.SnapshotID

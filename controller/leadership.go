@@ -166,5 +166,5 @@ func (c *Controller) leads(epoch int32) bool {
 	return leading && term == epoch && c.confirmed()
 }
 
-// Stuck reports whether the writer has not got on with its work for several seconds.
+// Stuck reports whether the writer has made no progress for several seconds.
 func (c *Controller) Stuck() bool { return c.writer.Stuck() }

@@ -106,8 +106,8 @@ type Log interface {
 	Voters() []records.Voter
 }
 
-// Apply implements the state machine of the log. It receives the committed batches that count, in
-// order.
+// Apply implements the state machine of the log. It receives the committed batches that the log has
+// accepted, in order.
 func (c *Controller) Apply(batches []records.Batch) { c.writer.Apply(batches) }
 
 // Checkpoint implements the state machine of the log. It captures the applied image. The returned

@@ -12,7 +12,8 @@ import (
 	"yakt/records"
 )
 
-// maintain does the periodic work of the active controller. On a standby it only notes the tick.
+// maintain does the periodic work of the active controller. On a standby it only tells the writer and the
+// tracker of brokers that time has passed.
 func (c *Controller) maintain() {
 	now := c.clock()
 	c.writer.Tick(now)

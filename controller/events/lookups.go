@@ -141,7 +141,8 @@ func lookUp[K comparable](
 		result.Since = page.Begins
 		result.Whole = page.Whole
 
-		// A full history drops its oldest changes of ISRs and leaders. For a query that needs those, it begins later.
+		// A history that runs out of room drops its oldest changes of ISRs and leaders. For a query that needs those,
+		// the history therefore only reaches back to Page.Thinned.
 		thinned := !page.Thinned.IsZero() && slices.Contains(q.Types, PartitionsChanged)
 		if thinned {
 			result.Since = page.Thinned

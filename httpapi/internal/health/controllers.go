@@ -1,6 +1,6 @@
 package health
 
-// This file checks each controller by itself: whether it answers, keeps up with the leader, gets on with its work
+// This file checks each controller by itself: whether it answers, keeps up with the leader, makes progress
 // and has room on its disk. Each check names the controllers that it finds, and adds nothing if there are none.
 
 import (

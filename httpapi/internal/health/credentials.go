@@ -14,7 +14,8 @@ import (
 // same limit.
 const expiryWarningPeriod = 7 * 24 * time.Hour
 
-// checkCredentialRefused finds controllers that call the others with a credential that their own settings refuse.
+// checkCredentialRefused finds controllers that call the others with a credential that their own settings refuse,
+// such as a certificate for servers only. If all were restarted with those settings, none could be elected.
 // It is only a note while all other voters accept the credential, since their settings may differ.
 func (c *cluster) checkCredentialRefused(checks *checkList) {
 	var found finding

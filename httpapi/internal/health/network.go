@@ -167,12 +167,12 @@ func (c *cluster) checkCutOff(checks *checkList) {
 
 // seemsToRun reports whether a failed call to a controller has another cause than that the controller is down.
 func (c *cluster) seemsToRun(id int32) bool {
-	// With Led, the quorum works although this node cannot ask it, so it means nothing if a member is unreachable.
+	// Facts.Led says that the quorum works although this node cannot ask its members. An unreachable one may then run.
 	if c.member(id).Reachable || c.facts.Led {
 		return true
 	}
 
-	// This node cannot ask the controller, but another node may just have called it.
+	// This node cannot ask the controller. But a node that lists it as Unheard has just called it with success.
 	for _, node := range c.reports() {
 		if _, answered := node.Unheard[id]; answered {
 			return true

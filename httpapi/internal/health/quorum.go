@@ -139,8 +139,8 @@ func (c *cluster) checkLogsDiffer(checks *checkList) {
 			continue
 		}
 		for other, difference := range byNode(node.Differing) {
-			// The difference is decided, and the node learns that with its next call. The remedy of this check
-			// would forbid the stop that the remedy of CONTROLLER_SET_ASIDE demands.
+			// The other node has already given way, which this one learns with its next call. The remedy of this
+			// check would forbid the stop that the remedy of CONTROLLER_SET_ASIDE demands.
 			if c.member(other).isSetAside() {
 				continue
 			}

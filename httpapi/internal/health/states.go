@@ -20,7 +20,8 @@ const (
 	// stuckAfter is how long the reassignment of one partition may take. Only its age can show that it is stuck,
 	// because controllers cannot see its progress.
 	stuckAfter = time.Hour
-	// maxAgeLookups limits the reassignments whose age one answer looks up in the history.
+	// maxAgeLookups limits the reassignments whose age an answer about all topics looks up in the history. The others
+	// never count as overdue there. Explain looks up all those of its topic.
 	maxAgeLookups = 1000
 )
 
@@ -145,7 +146,7 @@ func (c *cluster) canServe(p *partition, broker int32) bool {
 }
 
 // isOverdue reports whether a reassignment has taken too long. Without a history, none has. The first call looks up
-// the ages of all reassignments, and caches the result.
+// the ages of the scanned reassignments, and caches the result.
 func (c *cluster) isOverdue(p *partition) bool {
 	// With the brokers' sizes, the balancer sees the progress of its own moves, and reports a lack of it.
 	if c.isBalancerMove(p) && c.active.Goals.Sized {

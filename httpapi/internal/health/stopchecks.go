@@ -61,8 +61,9 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
 }
 
-// largestFollowing returns the most remaining voters that one of them could lead, itself included. Counting all of
-// them would be wrong: two followers may each work with the present leader, and yet be unable to call each other.
+// largestFollowing tries each remaining voter as the next leader, and counts the remaining voters that it could work
+// with, itself included. It returns the highest count. Counting all remaining voters would be wrong: two followers may
+// each work with the present leader, and yet be unable to call each other.
 func (c *cluster) largestFollowing(remains func(Member) bool) int {
 	largest := 0
 	for _, leader := range c.facts.Members {

@@ -50,7 +50,10 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	return why
 }
 
-// partitionsOf iterates over one partition of a topic, or over AllPartitions. It ignores the result of yield.
+// partitionsOf iterates over one partition of a topic, or over AllPartitions.
+//
+// It goes on even if yield returns false, so maxAgeLookups does not apply. With that limit, an explanation of a large
+// topic would take the overdue reassignments beyond it for healthy ones.
 func partitionsOf(topic *image.Topic, wanted int32) partitionIterator {
 	first := max(wanted, 0) // AllPartitions is negative.
 	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
