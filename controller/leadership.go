@@ -40,7 +40,7 @@ func (c *Controller) leadershipChanged() {
 
 // activate begins to make this node the active controller of the term for which it is elected.
 func (c *Controller) activate(term int32) {
-	c.logger.Info("elected; taking over", "epoch", term)
+	c.logger.Info("elected; preparing to become active", "epoch", term)
 	c.writer.Activate(term, c.openingRecords, func(err error) {
 		if err != nil {
 			c.activationFailed(term, err)
@@ -101,7 +101,7 @@ func (c *Controller) activationFailed(term int32, err error) {
 	}
 
 	c.failedActivation = failedActivation{term: term, at: c.clock(), backoff: backoff}
-	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", backoff, "err", err)
+	c.logger.Warn("elected, but could not become active; trying again", "epoch", term, "pause", backoff, "err", err)
 }
 
 // activated sets up the state of a new term, and then lets requests reach the writer.

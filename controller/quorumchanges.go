@@ -144,7 +144,7 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 	defer c.quorumChange.Unlock()
 
 	if !c.Active() {
-		return refuseVoter(kerr.RequestTimedOut, "This node has just been elected and is taking over; try again.")
+		return refuseVoter(kerr.RequestTimedOut, "This node has just been elected, and is not active yet; try again.")
 	}
 
 	recorded := c.Image().Voters()

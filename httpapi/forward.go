@@ -80,7 +80,7 @@ func (s *Server) forwardingTarget(r *http.Request) (leader int32, addr string, p
 	case leader < 0:
 		return 0, "", noLeader("No leader is known; an election is running or a majority of the voters is missing.")
 	case leader == s.config.NodeID:
-		return 0, "", noLeader("This node has won the election and is taking over.")
+		return 0, "", noLeader("This node has won the election, but is not active yet.")
 	}
 
 	addr, ok := s.config.Voters().Address(leader)

@@ -143,7 +143,7 @@ func TestChangesFailWithoutALeader(t *testing.T) {
 		message    string
 	}{
 		"no leader":               {fakeController{leader: -1}, "No leader is known"},
-		"this node takes over":    {fakeController{leader: 2}, "taking over"},
+		"this node is not active": {fakeController{leader: 2}, "is not active yet"},
 		"leader without address":  {fakeController{leader: 1}, "address of the leader is not known"},
 		"leader is no voter":      {fakeController{leader: 9, image: votersAt(t, "127.0.0.1:1")}, "is not known"},
 		"leader does not respond": {fakeController{leader: 1, image: votersAt(t, closedAddr(t))}, "cannot be reached"},

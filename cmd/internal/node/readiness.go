@@ -79,7 +79,7 @@ func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
 			n.otherVotersClause())
 
 	case leader == n.controller.NodeID() && !n.controller.Active():
-		return errors.New("this node has won the election and is taking over")
+		return errors.New("this node has won the election, but is not active yet")
 
 	case standing.Differing[leader] != "":
 		return fmt.Errorf("this node has another log than the active controller %d: %s; "+

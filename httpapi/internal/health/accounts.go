@@ -73,7 +73,7 @@ var controllerMeanings = map[query.Condition]meaning{
 	diskFull:       {"has a full disk", FreeDisk},
 	expired:        {"has an expired certificate", RenewCertificate},
 	setAside:       {"is set aside, and takes no part in the quorum", SetAside},
-	stuck:          {"does not get on with its work", CheckDisk},
+	stuck:          {"is stuck, and makes no progress", CheckDisk},
 	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
 }
 

@@ -50,7 +50,7 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		}
 		switch {
 		case c.isActivating(m):
-			found.addNode(kindController, m.ID, "it has won the election and is taking over")
+			found.addNode(kindController, m.ID, "it has won the election, but is not active yet")
 		case !m.CaughtUp && m.Lag > 0:
 			found.addNode(kindController, m.ID, "it lacks "+counted(int(m.Lag), "record"))
 		case !m.CaughtUp:
@@ -118,7 +118,8 @@ func (c *cluster) checkDiskFull(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("has", "have") + " a full disk. Such a leader refuses most changes."
+	summary := found.subjectWith("has", "have") +
+		" a full disk. While a controller with a full disk is active, it refuses most changes."
 	checks.add("DISK_FULL", Failure, found, summary, found.remedyForAll(FreeDisk))
 }
 

@@ -82,7 +82,8 @@ var sentences = []struct {
 		"Meanwhile run `yakt backup`. If all run and still differ, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a copy of a cluster, or if all have moved, list only the new addresses in the settings " +
 		"of each controller, and restart NODES."},
-	{AdmitAddress, "If the node has moved, make the change above, and restart NODES."},
+	{AdmitAddress, "If the node has moved, admit its address with the change of settings that this check names, " +
+		"and restart NODES."},
 	{StopCopy, "Stop a node that runs on a copy of a directory, or keep it away from these controllers. " +
 		"If it is to replace the member, start it with an empty directory."},
 	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},
