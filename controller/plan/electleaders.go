@@ -143,7 +143,7 @@ func appendElectionAnswer(
 func (v *View) withOtherTopics(answers []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeadersResponseTopic {
 	var merged []kmsg.ElectLeadersResponseTopic
 	for t := range v.Image.Topics() {
-		if len(merged) == maxRecords {
+		if len(merged) >= maxRecords {
 			break
 		}
 

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -335,5 +336,23 @@ func TestTopicCannotExceedTheMaximumOfPartitions(t *testing.T) {
 	recs, r := s.view().growTopic(&req, nil, nil)
 	if len(recs) > 0 || r == nil || r.Err != kerr.InvalidPartitions {
 		t.Errorf("the plan returns %d records and the refusal %v", len(recs), r)
+	}
+}
+
+// The answer for a deleted topic can take the response of ElectLeaders past its limit in one go.
+func TestElectLeadersLimitsOtherTopicsAfterADeletion(t *testing.T) {
+	s := newStory(t)
+	name := func(i int) string { return fmt.Sprintf("t%05d", i) }
+	edit := s.image.Edit()
+	for i := range maxRecords + 10 {
+		edit.Replay(&records.Topic{Name: name(i), TopicID: incarnation(name(i))}, s.image.EndOffset()+int64(i))
+	}
+	v := &View{Image: edit.Image()}
+
+	// This name comes just before that of the last topic that fits.
+	deleted := kmsg.ElectLeadersResponseTopic{Topic: name(maxRecords-2) + "-deleted"}
+	topics := v.withOtherTopics([]kmsg.ElectLeadersResponseTopic{deleted})
+	if len(topics) != maxRecords+1 {
+		t.Fatalf("the response has %d topics, want %d and the deleted one", len(topics), maxRecords)
 	}
 }
