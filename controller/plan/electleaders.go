@@ -24,11 +24,11 @@ const (
 // These refuse the election of one partition.
 var (
 	errElectionNotNeeded = refuse(kerr.ElectionNotNeeded,
-		"The partition already has such a leader; it needs no election.")
+		"The partition needs no election: its preferred leader leads or, for an unclean election, it has a leader.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
 		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
 	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
-		"What the brokers have said about its logs is out of date; try again.")
+		"The brokers' reports on the logs of this partition are out of date; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
 )

@@ -203,7 +203,7 @@ func (l *partitionLimits) checkBrokerSizes(partitions []*records.Partition) *Ref
 
 			tally.addReplicas(id)
 			if l.exceeds(id, tally.replicas[id]) {
-				return limitViolation(goals.MaxPerBroker, l.maxPerBroker, "broker %d would have more replicas; "+
+				return limitViolation(goals.MaxPerBroker, l.maxPerBroker, "broker %d would have more replicas than that; "+
 					"ask for fewer partitions, or add a broker.", id)
 			}
 		}
