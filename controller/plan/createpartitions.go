@@ -106,7 +106,8 @@ func (v *View) countAdditionalPartitions(topics []kmsg.CreatePartitionsRequestTo
 }
 
 // growTopic returns the records that add partitions to one topic. It counts them against the quota and the limits,
-// either of which may be nil. The quota is charged first, and stays charged if a later check refuses the topic.
+// either of which may be nil. As in Apache Kafka, the quota is charged before the replicas are chosen, and stays
+// charged if a later check refuses the topic.
 func (v *View) growTopic(
 	requested *kmsg.CreatePartitionsRequestTopic, quota *mutationQuota, limits *partitionLimits,
 ) ([]records.Record, *Refusal) {
@@ -199,6 +200,7 @@ func (v *View) additionalReplicas(
 // balancer's move has ended. Apache Kafka also counts the replicas that are leaving.
 func (v *View) factorOfAdditionalPartitions(topic *image.Topic) int {
 	first, _ := topic.Partition(0)
-	move, _ := goals.MoveOf(v.Image, goals.Partition{Topic: topic.ID}) // Without a move, the zero value works too.
+	// If the balancer has no move, the result is the zero Move, whose target is that of the reassignment alone.
+	move, _ := goals.MoveOf(v.Image, goals.Partition{Topic: topic.ID, ID: 0})
 	return len(move.Target(&first))
 }

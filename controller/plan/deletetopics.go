@@ -25,8 +25,9 @@ const (
 
 // DeleteTopics (v1–6) deletes topics by name or, from version 6 (KIP-516), by id.
 //
-// A repeated entry deletes nothing. Neither does a name together with the id of the same topic. The
-// answers never tell a caller whether a topic exists that it may not describe.
+// A repeated entry deletes nothing. Neither does a name together with the id of the same topic. As in
+// Apache Kafka, a repeated name does not count for that rule, so a single entry with the id still
+// deletes the topic. The answers never tell a caller whether a topic exists that it may not describe.
 func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 	entries := deleteTopicsEntries(req)
 	d := &topicDeletion{
@@ -199,6 +200,7 @@ func (d *topicDeletion) deleteByID(id records.UUID) {
 		return
 	}
 
+	// A repeated name is refused by itself, and does not affect this entry. Apache Kafka does the same.
 	alsoByName := d.nameCounts[topic.Name] == 1
 	if alsoByName {
 		return // deleteByName gives one answer for both entries.

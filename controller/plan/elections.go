@@ -222,7 +222,7 @@ const (
 	unprovenWeight = 4
 )
 
-// bestLeader returns the broker against which least speaks, among those that mayWin accepts. Of two equal ones it
+// bestLeader returns the broker with the lowest sum of weights, among those that mayWin accepts. Of two equal ones it
 // takes the first. It returns NoLeader if mayWin accepts none.
 func (v *View) bestLeader(brokers []int32, mayWin func(int32) bool) int32 {
 	best := records.NoLeader

@@ -286,7 +286,7 @@ func (e *elector) needsElection(p *image.Partition) bool {
 }
 
 // checkElectionChoice refuses the winner of an election unless the evidence about the logs allows it. holds says that
-// the partition has a choice, that it has not changed since, and that the evidence has not expired.
+// there is a choice for the partition, that the partition has not changed since, and that the evidence has not expired.
 func checkElectionChoice(choice *goals.Choice, holds bool, winner int32) *Refusal {
 	if choice.Objection != "" {
 		return refuse(kerr.PolicyViolation, "%s", choice.Objection)

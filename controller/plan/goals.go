@@ -4,8 +4,8 @@ package plan
 // as "broker 104 is empty". A move gives one partition one new replica on the way there. Both are stored as configs of
 // a broker that does not exist (package goals).
 //
-// The balancer plans beside the writer, on an image that may be seconds old. So each plan here first checks that what
-// the balancer has seen is still true, and drops the decision otherwise.
+// The balancer decides on a goroutine of its own, from metadata that may be seconds old. So each plan here first checks
+// that what the balancer has seen is still true, and drops the decision otherwise.
 
 import (
 	"maps"
@@ -122,7 +122,8 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 
 	r := c.buildRecord()
 	if r != nil && r.Leader == records.NoLeader {
-		// The partition would go offline. Its leader is leaving in steps, and has yet to reach this partition.
+		// The partition would go offline. Its leader is giving up its partitions in several steps, which have yet to
+		// reach this one.
 		return nil
 	}
 	return r

@@ -157,9 +157,9 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 	return nil
 }
 
-// newPartition returns the record of a new partition. All active replicas are in sync, and the
-// first of them that is not impaired leads. Without active replicas it has no leader, which callers
-// refuse. The record keeps the slice replicas.
+// newPartition returns the record of a new partition. All active replicas are in sync, and the first of them leads,
+// unless bestLeader prefers a later one because the first is demoted or impaired. Without active replicas the partition
+// has no leader, which callers refuse. The record keeps the slice replicas.
 func (v *View) newPartition(topicID records.UUID, partitionID int32, replicas []int32) *records.Partition {
 	partition := &records.Partition{PartitionID: partitionID, TopicID: topicID, Replicas: replicas}
 	for _, id := range replicas {

@@ -153,7 +153,8 @@ func (c *partitionChange) mayCompleteReassignment(isr, replicas []int32) bool {
 		if len(isr) == 0 || len(replicas) == 0 {
 			return false
 		}
-		// The last member of the ISR may be empty if its disk is gone, and the removed replicas would delete their logs.
+		// If the last member of the ISR has lost its disk, its log may be empty. The removed replicas may then have the
+		// only copies, and would delete them.
 		if !c.old.HasLeader() && c.lostDirectory(isr[0]) {
 			return false
 		}
@@ -204,8 +205,8 @@ func (c *partitionChange) settleNewReplicas(leader int32) {
 		c.acceptNewReplicas()
 	}
 
-	// A new replica stays eligible only among other new ones, in a partition that had no leader and gets none. Even a
-	// leader that goes with this record has the records, and an empty replica must not be elected in its place.
+	// A leader has the partition's data, even one that this change takes away. An empty replica must not be elected in
+	// its place, so it leaves the ELR. Without any leader, a new replica is accepted only if all are new, and it stays.
 	if hasLeader || hadLeader {
 		c.dropNewFromELR()
 	}

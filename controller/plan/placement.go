@@ -27,7 +27,9 @@ import (
 // So an empty broker fills up, but gets at most one replica of a topic more than another. Apache starts
 // at random, and balances leaders by rack instead of by broker.
 //
-// The view's pool counts the result, so that the next topic of the same request sees it.
+// The view's pool counts the result, so that the next topic of the same request sees it. It does so even if a policy or
+// the quota then refuses this topic. That only changes which brokers the request's later topics prefer: each of them is
+// still spread evenly, and the policies have counts of their own.
 func (v *View) place(topic *image.Topic, partitions, factor int) ([][]int32, *Refusal) {
 	if v.pool == nil || v.pool.imageOffset != v.Image.EndOffset() {
 		v.pool = newPlacementPool(v.Image)

@@ -38,9 +38,10 @@ const (
 
 // ChangePolicies changes some policies, all or nothing. A caller may repeat it.
 //
-// unknown is nil, unless some voter could not enforce a policy after a failover. Then it is the refusal for a change
-// that sets one. It is always possible to remove a policy, and to begin or end a hold.
-func ChangePolicies(v *View, c PolicyChange, unknown *Refusal) Result {
+// unenforceable is nil, unless some voter could not enforce a policy after a failover. Then it is the refusal for a
+// change that sets one. It is always possible to remove a policy, and to begin or end a hold, which keeps automatic
+// moves from starting.
+func ChangePolicies(v *View, c PolicyChange, unenforceable *Refusal) Result {
 	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
 		if denied := v.needs(op, access.Cluster); denied != nil {
 			return Result{Refusal: denied}
@@ -57,8 +58,8 @@ func ChangePolicies(v *View, c PolicyChange, unknown *Refusal) Result {
 	}
 	recs = append(recs, protectionRecs...)
 
-	if unknown != nil && slices.ContainsFunc(recs, setsPolicy) {
-		return Result{Refusal: unknown}
+	if unenforceable != nil && slices.ContainsFunc(recs, setsPolicy) {
+		return Result{Refusal: unenforceable}
 	}
 	return Result{Records: recs}
 }
@@ -82,7 +83,8 @@ func (v *View) policyRecords(change PolicyChange) ([]records.Record, *Refusal) {
 		}
 		state.Policies[policy] = value
 
-		// By setting this policy, an operator lets a relief of a full disk try again although it has gained nothing.
+		// The state remembers earlier attempts to free space on full disks. Setting this policy forgets them, so an
+		// operator can have an attempt repeated although it has gained nothing.
 		if policy == goals.RelieveAbove {
 			state.Relieved = nil
 		}
@@ -96,8 +98,8 @@ func (v *View) policyRecords(change PolicyChange) ([]records.Record, *Refusal) {
 		state.Policies[goals.HoldUntil] = holdUntil
 	}
 
-	// The policies that move replicas hold the leader epoch in which an operator confirmed them, so that a later restore
-	// or migration pauses them. Turning on the first one confirms them. Any other change leaves a pause in place.
+	// PolicyConfirmed is the quorum's leader epoch in which an operator confirmed the policies that move replicas. A later
+	// restore or migration pauses them. Turning on the first one confirms them. Any other change leaves a pause in place.
 	if !before.Automatic() {
 		state.PolicyConfirmed = v.Image.Epoch()
 	}

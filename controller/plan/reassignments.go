@@ -156,7 +156,8 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 			"Partition %d has no earlier replicas to return to; assign replicas instead.", c.partition)
 	}
 
-	// The last member of the ISR may be empty, and the added replicas would delete the only logs with its records.
+	// If the last in-sync replica has lost its disk, its log may be empty. The added replicas may then have the only
+	// copies of the records, and would delete them after a cancellation.
 	waitsForLostDisk := !c.old.HasLeader() && len(c.isr) > 0 && c.lostDirectory(c.isr[0])
 	if waitsForLostDisk && len(c.adding) > 0 {
 		return refuse(kerr.InvalidReplicaAssignment,
