@@ -4,6 +4,7 @@ package raftlog
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -63,7 +64,7 @@ type Metrics struct {
 	Learners int
 	// Available is the number of voters that answer. It is 0 unless this node leads.
 	Available int
-	// MembershipOpen says that a change of the members is not committed yet.
+	// MembershipOpen says that a change of the members is not committed yet. It is false until Log.Replayed.
 	MembershipOpen bool
 	// UpToDate is when this node last knew that it had applied everything that was committed.
 	UpToDate time.Time
@@ -166,8 +167,8 @@ func (l *Log) logEnd(highWatermark int64) (end int64, epoch int32) {
 
 // addQuorumMetrics fills in the members, and this node's role and vote.
 func (l *Log) addQuorumMetrics(m *Metrics) {
-	members, committedIndex := localNode{l}.Members()
-	m.MembershipOpen = l.raft.GetConfiguration().Index() > committedIndex
+	members, _ := localNode{l}.Members()
+	m.MembershipOpen = l.hasUncommittedMembers()
 
 	term, leads := l.Leading()
 	isVoter := l.countMembers(m, members, leads)
@@ -178,6 +179,22 @@ func (l *Log) addQuorumMetrics(m *Metrics) {
 	}
 
 	m.Vote = l.voteIn(m.Epoch)
+}
+
+// hasUncommittedMembers reports whether the newest configuration in the log differs from the committed one. It compares
+// their servers, because raft's GetConfiguration leaves the index of the newest one at 0.
+func (l *Log) hasUncommittedMembers() bool {
+	// A node that has not caught up after its start does not know which configuration is committed.
+	if !l.Replayed() {
+		return false
+	}
+
+	l.mu.Lock()
+	committed := l.members.Servers
+	l.mu.Unlock()
+
+	latest := localNode{l}.Servers()
+	return !slices.Equal(committed, latest)
 }
 
 // countMembers fills in the numbers of voters, learners and available voters. It reports whether this node is a voter.

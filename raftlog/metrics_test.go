@@ -30,6 +30,24 @@ func TestMetricsDescribeTheLeader(t *testing.T) {
 	}
 }
 
+// A leader without its majority can store a change of the members, but not commit it.
+func TestMetricsShowAnUncommittedChangeOfMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := three(t)
+		if l.Metrics().MembershipOpen {
+			t.Error("a change is open although all members are committed")
+		}
+
+		c.net.isolate(address(0), true)
+		l.raft.RemoveServer(serverID(c.nodes[2].self), 0, noEnqueueTimeout)
+		synctest.Wait()
+		if m := l.Metrics(); !m.MembershipOpen || m.Voters != 3 {
+			t.Errorf("the removal of a voter is not committed; open %v, %d voters", m.MembershipOpen, m.Voters)
+		}
+		c.net.isolate(address(0), false)
+	})
+}
+
 // A restarted follower applies its own log again. Its leader has not sent these records now.
 func TestReplayedRecordsAreNotReceived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
