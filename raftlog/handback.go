@@ -122,7 +122,8 @@ func (l *Log) applyHandBack(entry *raft.Log) {
 	l.handBack.epoch.Store(math.MaxInt32)
 	l.handBack.index.Store(entry.Index)
 
-	l.logger.Info("raftlog: the last entry is committed", "offset", l.fsm.sequence.End, "epoch", entry.Term)
+	l.logger.Info("raftlog: hand-back: the last entry is committed, and this quorum takes no more changes",
+		"offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
 		l.config.HandedBack(records.ParseHandBack(entry.Data))
 	}

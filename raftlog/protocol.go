@@ -74,7 +74,7 @@ func readHead(r io.Reader) (kind byte, err error) {
 
 	version := head[0]
 	if version != requestVersion {
-		return 0, fmt.Errorf("request of version %d; this program speaks version %d", version, requestVersion)
+		return 0, fmt.Errorf("request or reply of version %d; this program speaks version %d", version, requestVersion)
 	}
 	return head[1], nil
 }

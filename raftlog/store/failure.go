@@ -55,7 +55,7 @@ func (s *Store) exitOnError(err error) error {
 }
 
 // CatchPanic calls f and returns its panic as an error. raft and Pebble panic if a write fails
-// while they start.
+// while they start. A recovery and a migration, which run without raft, wrap their writes in it too.
 func CatchPanic(f func() error) (err error) {
 	defer func() {
 		recovered := recover()
@@ -63,9 +63,9 @@ func CatchPanic(f func() error) (err error) {
 		case nil:
 			// f has not panicked, so its result stands.
 		case error:
-			err = fmt.Errorf("raftlog: open: %w", cause)
+			err = fmt.Errorf("raftlog: aborted: %w", cause)
 		default:
-			err = fmt.Errorf("raftlog: open: %v", cause)
+			err = fmt.Errorf("raftlog: aborted: %v", cause)
 		}
 	}()
 	return f()

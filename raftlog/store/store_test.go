@@ -137,6 +137,8 @@ func TestLogHasNoHoles(t *testing.T) {
 	} {
 		if err := CatchPanic(f); err == nil {
 			t.Errorf("%s: no panic", name)
+		} else if !strings.HasPrefix(err.Error(), "raftlog: aborted: ") {
+			t.Errorf("%s: the error does not say that the call was aborted: %v", name, err)
 		}
 	}
 }
