@@ -17,7 +17,7 @@ const (
 	// majoritySilentAfter is the time without a confirmation after which that majority counts as silent.
 	majoritySilentAfter = stopTimeout / 2
 
-	// nextLeaderAckTimeout is how long a node that has resigned stays for an entry of the next leader.
+	// nextLeaderAckTimeout is how long a node that has resigned keeps running to get an entry of the next leader.
 	nextLeaderAckTimeout = leaderContactWindow / 2
 	// nextLeaderPollInterval is how often it looks whether it has acknowledged one.
 	nextLeaderPollInterval = time.Millisecond
@@ -42,7 +42,7 @@ func (l *Log) stopInOrder() error {
 	// are settled first.
 	l.proposals.close()
 
-	// The goroutines end, and the calls that they have made get their answers while raft still runs.
+	// The log's own goroutines are told to end. raft still runs, so the calls that they have made get their answers.
 	close(l.closing)
 	l.cancel(ErrClosed)
 	l.awaitPendingFutures()

@@ -51,7 +51,7 @@ type diskState struct {
 
 // Full reports whether the disk is nearly full: less than Config.MinFreeBytes are free. The caller
 // should keep that reserve for the changes that brokers need. Append refuses batches once the
-// reserve is used up.
+// reserve is used up. So Full reports the first of this file's two limits, the "low" disk.
 func (l *Log) Full() bool { return l.disk.low.Load() }
 
 // FreeBytes returns the free space of the disk at the last check, if it is known.

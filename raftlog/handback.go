@@ -2,9 +2,9 @@ package raftlog
 
 // This file is the log's part in a hand-back, the migration from YAKt back to Apache's controllers.
 //
-// A quorum hands its log back with one last entry. records.Sequence lets no batch after it into the metadata log,
-// and no node takes a snapshot that includes it. So every later leader finds the
-// entry when it applies its log, before it can commit a record. Otherwise YAKt and Apache's controllers could both
+// The leader appends a special raft entry, called the "last entry", which names Apache's voters. records.Sequence lets
+// no batch after it into the metadata log, and no node takes a snapshot that includes it. So every later leader finds
+// the entry when it applies its log, before it can commit a record. Otherwise YAKt and Apache's controllers could both
 // continue the log. See docs/decisions/0031-a-last-entry-hands-back.md.
 
 import (

@@ -49,8 +49,8 @@ type batchPosition struct {
 	offset int64
 	// index is the index of the batch's entry.
 	index uint64
-	// hashSum is a sum of hashes. From positionOf it comes with the hash of this one batch. In offsets.batches it has
-	// those of all batches before this one, so that the checksum of any range takes one subtraction.
+	// hashSum has two meanings. positionOf sets it to the hash of this one batch. offsets.add replaces that with the sum
+	// of the hashes of all earlier batches, so that the checksum of any range takes one subtraction.
 	hashSum uint64
 }
 

@@ -290,8 +290,8 @@ func (l *Log) prepareToJoin(snapshotDir string) error {
 	return l.makeSnapshotDir(snapshotDir)
 }
 
-// makeSnapshotDir makes the directory of the snapshots. The database must have a term by then: a later start takes
-// this directory beside a database without one for a lost log, and refuses to vote again under the same name.
+// makeSnapshotDir makes the directory of the snapshots. The database must have a term by then. If a later start finds
+// this directory but no term, it concludes that the log is lost, and refuses to run under the same name.
 func (l *Log) makeSnapshotDir(snapshotDir string) error {
 	if err := store.MakeDir(l.config.FS, snapshotDir); err != nil {
 		return fmt.Errorf("raftlog: %w", err)
@@ -402,7 +402,7 @@ func (l *Log) start() {
 
 // enterQuorum returns when this node may serve: as a member, or as a node that waits to be added.
 func (l *Log) enterQuorum() error {
-	// A node that is set aside takes no part in the quorum. It only runs to report that.
+	// A node that is set aside (see verdict.go) takes no part in the quorum. It only runs to report that.
 	if l.Verdict() != "" {
 		return nil
 	}

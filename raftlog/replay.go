@@ -5,7 +5,7 @@ package raftlog
 
 import "sync/atomic"
 
-// replay tracks how far a node is on that way.
+// replay tracks how far a node has got in catching up.
 type replay struct {
 	// goal is the first commit index that this node has learned since its start. It is 0 until then.
 	goal atomic.Uint64

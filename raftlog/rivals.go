@@ -59,7 +59,8 @@ func (l *Log) rankRestoredLog() (beforeFirstElection bool, err error) {
 	return origin.Epoch == l.termAtOpen, nil
 }
 
-// mayHaveRivals is false if it is certain, without a look into the log, that this node need not ask.
+// mayHaveRivals reports whether this node may have to ask other controllers. It rules out the cases that need no look
+// into the log.
 func (l *Log) mayHaveRivals() bool {
 	if len(l.config.Peers) == 0 {
 		return false

@@ -5,8 +5,8 @@ package raftlog
 // as it is, because the majority may be the damaged side, and this log the only one with some changes. An operator
 // decides. See docs/decisions/0034-voters-compare-their-logs.md.
 //
-// The verdict is stored behind the directory id, as one string. `yakt quorum recover` gives the directory a new id, and
-// so ends it.
+// The stored value is the directory id followed by the verdict. It counts only for that id, so it ends when
+// `yakt quorum recover` gives the directory a new one.
 
 import (
 	"errors"

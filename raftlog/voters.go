@@ -162,8 +162,9 @@ func (l *Log) MayNameOtherVoters() bool {
 		return l.contacts.AwaitsNewAddress()
 	}
 
-	// The node has not caught up. It is about to if it has a leader or needs none. Otherwise only a log that has this
-	// node at another address is a reason for doubt.
+	// The node has not caught up, so its metadata may be that of the other cluster. If it has a leader or needs none, it
+	// soon will have, and the answer is yes until then. Otherwise that may take long, and the answer is yes only if its
+	// log has this node at another address.
 	leader, _ := l.Leader()
 	aboutToCatchUp := leader >= 0 || l.quorum.OnlyVoter()
 	return aboutToCatchUp || l.contacts.Moving()

@@ -178,8 +178,8 @@ func (d *Directory) checkStore() error {
 	return err
 }
 
-// loadVerdict reads why the node is set aside, if it is. The reason is stored behind the directory id. One with another
-// directory id was ended by a recovery.
+// loadVerdict reads why the node is set aside, if it is. The stored value is a directory id followed by the
+// reason. It no longer counts once a recovery has given the directory another id.
 func (d *Directory) loadVerdict() error {
 	stored, err := d.store.Value(store.KeyVerdict)
 	if errors.Is(err, store.ErrNotFound) {

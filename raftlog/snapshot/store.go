@@ -128,7 +128,8 @@ func Open(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) (*Store,
 		return nil, err
 	}
 
-	// Files that were only moved away count as damaged. Without their rows, they would be of no use when they return.
+	// A missing file counts as damaged, but it may only have been moved away. If the log needs it, its row must stay,
+	// or the file would be of no use when the operator puts it back.
 	_, logHasBase := s.Base(anyIndex)
 	if !logHasBase {
 		return s, nil

@@ -67,20 +67,22 @@ func (s *Store) TakeOver(t Takeover) error {
 	return s.writeSynced(batch, "end the copy of the log")
 }
 
-// Recover makes this node the whole quorum by appending alone, and replaces its identity former with now. The new
-// identity keeps old members that return from using this node's vote or replacing its log (docs/decisions/0007).
+// Recover appends a Takeover that has this node as the only member, and gives the database a new identity. Old members
+// that return do not know that identity, so they can neither use this node's vote nor replace its log
+// (docs/decisions/0007).
+//
 // All of that is one write. The caller closes the store afterwards, because LastIndex and Term do not reflect it.
-func (s *Store) Recover(now, former Identity, alone Takeover) error {
+func (s *Store) Recover(newIdentity, formerIdentity Identity, takeover Takeover) error {
 	batch := s.db.NewBatch()
-	alone.addTo(batch)
+	takeover.addTo(batch)
 
 	// The caller replaces meta.properties after this write. If it crashes before that, Identity.Confirm recognizes
 	// the old file by the former identity.
-	must(batch.Set([]byte(keyFormerIdentity), []byte(former.databaseText()), nil))
-	must(batch.Set([]byte{keyIdentity}, []byte(now.databaseText()), nil))
+	must(batch.Set([]byte(keyFormerIdentity), []byte(formerIdentity.databaseText()), nil))
+	must(batch.Set([]byte{keyIdentity}, []byte(newIdentity.databaseText()), nil))
 
 	// A node that once joined a quorum is a member of this one without asking for admission.
-	if now.Joined {
+	if newIdentity.Joined {
 		setStable(batch, string(KeyAdmitted), []byte{admittedAsMember})
 	}
 	return s.writeSynced(batch, "make this node the whole quorum")
