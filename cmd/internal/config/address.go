@@ -1,5 +1,7 @@
 package config
 
+// This file parses and compares the addresses in flags and properties. It works on their text alone, and asks no DNS.
+
 import (
 	"cmp"
 	"fmt"
@@ -12,41 +14,66 @@ import (
 	"yakt/raftlog"
 )
 
-// SplitAddr splits the HOST:PORT of a server.
-func SplitAddr(addr string) (host string, port uint16, err error) { return splitHostPort(addr, false) }
-
-// SplitListener splits the HOST:PORT to listen on. Port 0 selects a free port.
-func SplitListener(addr string) (host string, port uint16, err error) {
-	return splitHostPort(addr, true)
+// SplitAddr splits the HOST:PORT of a server to connect to. It refuses port 0.
+func SplitAddr(addr string) (host string, port uint16, err error) {
+	const allowPortZero = false
+	return splitHostPort(addr, allowPortZero)
 }
 
-func splitHostPort(addr string, listener bool) (host string, port uint16, err error) {
-	host, text, err := net.SplitHostPort(addr)
+// SplitListener splits the HOST:PORT to listen on. It accepts port 0, which selects a free port.
+func SplitListener(addr string) (host string, port uint16, err error) {
+	const allowPortZero = true
+	return splitHostPort(addr, allowPortZero)
+}
+
+// splitHostPort is net.SplitHostPort with checks of both parts, and with errors that say how to correct the address.
+func splitHostPort(addr string, allowPortZero bool) (string, uint16, error) {
+	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", 0, fmt.Errorf("%q is not HOST:PORT; write it like 127.0.0.1:5010 or [::1]:5010", addr)
 	}
 	if strings.ContainsAny(host, " \t/") {
 		return "", 0, fmt.Errorf("%q has an invalid host; use a name or an IP address", addr)
 	}
-	n, err := strconv.ParseUint(text, 10, 16)
-	if err != nil || n == 0 && !listener {
+
+	port, err := strconv.ParseUint(portText, 10, 16)
+	if err != nil || (port == 0 && !allowPortZero) {
 		return "", 0, fmt.Errorf("%q has an invalid port; use 1 to 65535", addr)
 	}
-	return host, uint16(n), nil
+	return host, uint16(port), nil
 }
 
-// isWildcard reports whether a host means all interfaces.
+// hostOf returns the host of a HOST:PORT, or "" if the address has another form.
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
+
+// hasPort reports whether a HOST:PORT has this port.
+func hasPort(addr, port string) bool { return strings.HasSuffix(addr, ":"+port) }
+
+// isWildcard reports whether a host means all interfaces, as the empty host, 0.0.0.0 and :: do.
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// Reachable turns an address of all interfaces into one to connect to.
+// isLoopback reports whether a host is localhost or a loopback address.
+func isLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
+
+// OnLoopback reports whether only this machine can reach a HOST:PORT.
+func OnLoopback(addr string) bool { return isLoopback(hostOf(addr)) }
+
+// Reachable returns an address at which this machine can connect to its own listener. That is the listener's
+// address, with 127.0.0.1 in place of a wildcard.
 func Reachable(addr string) string {
-	if host, port, _ := net.SplitHostPort(addr); isWildcard(host) {
+	host, port, _ := net.SplitHostPort(addr)
+	if isWildcard(host) {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return addr
 }
 
-// withoutScheme removes the name of a listener, which Kafka allows before any address.
+// withoutScheme removes a prefix such as CONTROLLER://. Kafka allows the name of a listener before any address.
 func withoutScheme(addr string) string {
 	if _, rest, found := strings.Cut(addr, "://"); found {
 		return rest
@@ -58,34 +85,41 @@ func withoutScheme(addr string) string {
 // ::1, because a properties file may have the one where a flag has the other.
 func SameAddr(a, b string) bool { return normalizeAddr(a) == normalizeAddr(b) }
 
+// normalizeAddr returns one spelling for all ways to write an address. The result is only good for comparisons.
 func normalizeAddr(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr
 	}
+
 	if ip := net.ParseIP(host); ip != nil {
-		host = ip.String()
+		host = ip.String() // An IPv6 address has several spellings.
 	}
 	if host == "127.0.0.1" || host == "::1" {
 		host = "localhost"
 	}
-	return strings.TrimSuffix(strings.ToLower(host), ".") + ":" + strings.TrimLeft(port, "0")
+	host = strings.ToLower(host)
+	host = strings.TrimSuffix(host, ".") // A fully qualified name may end with a dot.
+
+	return host + ":" + strings.TrimLeft(port, "0")
 }
 
-// ownAddr returns the address at which other nodes reach this node. With port 0, the real port is
-// unknown until the port is open.
+// ownAddr returns the address at which other nodes reach this node: the advertised one, or else that of the first
+// listener. With port 0, the real port is unknown until the port is open.
 func (s *Settings) ownAddr() string { return cmp.Or(s.Advertise, s.Addr) }
 
-// ParsePeer reads one entry such as 2/127.0.0.1:5010. The separator is / or @.
+// ParsePeer reads the node id and the address of a controller from an entry such as 2/127.0.0.1:5010. The separator
+// is / in the flag -e, and @ in controller.quorum.voters.
 func ParsePeer(entry, separator string) (raftlog.Peer, error) {
 	entry = strings.TrimSpace(entry)
-	text, addr, found := strings.Cut(entry, separator)
-	addr = withoutScheme(addr)
-	id, err := strconv.ParseInt(text, 10, 32)
+	idText, addr, found := strings.Cut(entry, separator)
+	id, err := strconv.ParseInt(idText, 10, 32)
 	if !found || err != nil || id < 0 {
 		return raftlog.Peer{}, fmt.Errorf("%q is not ID%sHOST:PORT; write it like 2%s127.0.0.1:5010",
 			entry, separator, separator)
 	}
+
+	addr = withoutScheme(addr)
 	host, _, err := SplitAddr(addr)
 	if err != nil {
 		return raftlog.Peer{}, err
@@ -96,8 +130,10 @@ func ParsePeer(entry, separator string) (raftlog.Peer, error) {
 	return raftlog.Peer{NodeID: int32(id), Addr: addr}, nil
 }
 
+// hostNamePattern matches labels with dots between them, and an optional dot at the end.
 var hostNamePattern = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
 
+// parseHostName checks an entry of yakt.http.host.names, and returns it unchanged.
 func parseHostName(entry string) (string, error) {
 	if !hostNamePattern.MatchString(entry) {
 		return "", fmt.Errorf("%q is not a host name; write it like kafka.example, without scheme, port or *", entry)
@@ -105,11 +141,12 @@ func parseHostName(entry string) (string, error) {
 	return entry, nil
 }
 
-// HostNames returns the names of this node: those of its listeners, and those for browsers.
+// HostNames returns the names by which a browser may reach this node: those in yakt.http.host.names, and the hosts
+// of its listeners.
 func (s *Settings) HostNames() []string {
-	names := slices.Clone(s.hostNames)
-	for _, l := range s.AllListeners() {
-		for _, addr := range []string{l.Addr, l.Advertise} {
+	names := slices.Clone(s.inputs.hostNames)
+	for _, listener := range s.AllListeners() {
+		for _, addr := range []string{listener.Addr, listener.Advertise} {
 			if host, _, err := net.SplitHostPort(addr); err == nil {
 				names = append(names, host)
 			}

@@ -1,13 +1,22 @@
 package config
 
+// A node advertises an address for each listener, at which brokers and other controllers connect to it. A file for
+// Apache's controller often leaves its host open, as in listeners=CONTROLLER://:9093. This file then derives the
+// address. For the first listener, it takes the first of these that exists:
+//
+//  1. the node's address in advertised.listeners;
+//  2. its entry in controller.quorum.voters, which in some cases also wins over 1 (see voterAddrToAdvertise);
+//  3. the entry in controller.quorum.bootstrap.servers that leads to this machine;
+//  4. the name of the machine.
+//
+// The other listeners have only 1 and 4. Some steps ask DNS, so lastaddress.go keeps the result stable across restarts.
+
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,141 +24,218 @@ import (
 	"yakt/raftlog"
 )
 
-// lookupTimeout limits the questions to DNS. In Kubernetes, the names of pods may not exist yet.
+// lookupTimeout limits the queries to DNS. In Kubernetes, the names of pods may not exist yet.
 const lookupTimeout = 2 * time.Second
 
-// findAdvertised gives each listener of a file the address for other nodes, where the file leaves
-// that to Kafka: the node's entry in the list of controllers, or else the name of the machine. -a
-// needs --advertise instead, because there all interfaces are more often a mistake.
-func (s *Settings) findAdvertised() {
-	for _, l := range s.AllListeners() {
-		first := l == &s.Listener
-		host, port, err := net.SplitHostPort(cmp.Or(l.Advertise, l.Addr))
-		if err != nil || port == "0" || first && (s.givenFlags["advertise"] || s.givenFlags["addr"] && len(s.listedVoters) == 0) {
+// statedAddr is a listener's address as the settings state it: the advertised one, or else the one to listen on.
+type statedAddr struct {
+	host string
+	port string
+	// needsHost says that the settings leave open which host to advertise.
+	needsHost bool
+}
+
+// statedAddrOf returns what the settings say about the address of a listener. It returns false if nothing can be
+// derived from that, because the address is malformed or has port 0.
+func statedAddrOf(listener *Listener) (statedAddr, bool) {
+	host, port, err := net.SplitHostPort(cmp.Or(listener.Advertise, listener.Addr))
+	if err != nil || port == "0" {
+		return statedAddr{}, false
+	}
+
+	// An advertised address leaves the host open only by omitting it. Kafka does not advertise 0.0.0.0, so there that is
+	// a mistake.
+	listensOnWildcard := listener.Advertise == "" && isWildcard(host)
+	needsHost := host == "" || listensOnWildcard
+	return statedAddr{host: host, port: port, needsHost: needsHost}, true
+}
+
+// deriveAdvertised sets Advertise for each listener whose address for other nodes has to be derived.
+func (s *Settings) deriveAdvertised() {
+	s.deriveAdvertisedOfFirstListener()
+
+	for i := range s.OtherListeners {
+		listener := &s.OtherListeners[i]
+		if stated, ok := statedAddrOf(listener); ok {
+			listener.fallBackToMachineName(stated)
+		}
+	}
+}
+
+// deriveAdvertisedOfFirstListener sets Advertise for the listener by which controllers reach each other.
+func (s *Settings) deriveAdvertisedOfFirstListener() {
+	stated, ok := statedAddrOf(&s.Listener)
+	if !ok || s.flagsDecideAdvertised() {
+		return
+	}
+	s.inputs.addressInputs = s.describeAddressInputs()
+
+	switch {
+	case len(s.inputs.listedVoters) > 0:
+		if entry := s.voterAddrToAdvertise(stated); entry != "" {
+			s.Advertise = entry
+		}
+
+	// A new node looks for itself even if it knows its host, or it would take its own entry for a peer to join.
+	case stated.needsHost || s.hasNewDataDir():
+		server := s.findOwnBootstrapServer()
+		s.inputs.ownBootstrapServer = server
+		if stated.needsHost && hasPort(server, stated.port) {
+			s.Advertise = server
+		}
+	}
+
+	s.Listener.fallBackToMachineName(stated)
+	s.keepLastAddress()
+}
+
+// flagsDecideAdvertised reports whether the first listener's address is taken from the flags as it is. Without a list
+// of voters, a wildcard in -a needs --advertise, because in a flag all interfaces are more often a mistake than in a file.
+func (s *Settings) flagsDecideAdvertised() bool {
+	if s.inputs.givenFlags["advertise"] {
+		return true
+	}
+	return s.inputs.givenFlags["addr"] && len(s.inputs.listedVoters) == 0
+}
+
+// fallBackToMachineName advertises the name of this machine if the listener needs a host, and still has none.
+func (l *Listener) fallBackToMachineName(stated statedAddr) {
+	if stated.needsHost && hostOf(l.Advertise) == "" {
+		l.Advertise = net.JoinHostPort(machineName(), stated.port)
+	}
+}
+
+// voterAddrToAdvertise returns this node's entry in controller.quorum.voters if that should replace the stated
+// address, and otherwise "". The entry is preferred because brokers and controllers connect to it, whatever Apache's
+// controller advertises.
+func (s *Settings) voterAddrToAdvertise(stated statedAddr) string {
+	voters := s.inputs.listedVoters
+	entry, isListed := addrOfNode(voters, s.NodeID)
+	if !isListed {
+		return ""
+	}
+	if stated.needsHost {
+		return entry
+	}
+
+	// An address that is in the list is either the entry itself, or belongs to another voter. The latter, like another
+	// port, suggests that this is the file of another node. The address then stays, so that a first start is refused.
+	addr := net.JoinHostPort(stated.host, stated.port)
+	addrIsListed := slices.ContainsFunc(voters, func(voter raftlog.Peer) bool { return SameAddr(voter.Addr, addr) })
+	if addrIsListed || !hasPort(entry, stated.port) {
+		return ""
+	}
+
+	if s.hasMovedFrom(entry, stated) {
+		return ""
+	}
+	return entry
+}
+
+// hasMovedFrom reports whether this node is a member that has moved to the stated address since its entry among the
+// voters was written. It must then not advertise the entry, which no longer leads to it.
+func (s *Settings) hasMovedFrom(entry string, stated statedAddr) bool {
+	// A new node has had no earlier address, and a single voter always takes its entry.
+	if s.hasNewDataDir() || len(s.inputs.listedVoters) == 1 {
+		return false
+	}
+
+	// Kafka's sample file advertises localhost to other machines. If that counted as a move, a node would use its
+	// entry at the first start, and localhost at the second.
+	entryHost := hostOf(entry)
+	if isLoopback(stated.host) && !isLoopback(entryHost) {
+		return false
+	}
+
+	return !resolvesToListener(entryHost, hostOf(s.Addr))
+}
+
+// findOwnBootstrapServer returns the entry of controller.quorum.bootstrap.servers that is this node, or "". The
+// entries have no node ids, so it goes by their addresses.
+func (s *Settings) findOwnBootstrapServer() string {
+	for _, server := range s.inputs.bootstrapServers {
+		if SameAddr(server, s.ownAddr()) {
+			return server
+		}
+	}
+
+	// No entry is spelled like the node's address. One with the same port may still be another name for it.
+	listenerHost, port, _ := net.SplitHostPort(s.Addr)
+	machine, _ := os.Hostname()
+	for _, server := range s.inputs.bootstrapServers {
+		if !hasPort(server, port) {
 			continue
 		}
-		if first {
-			s.addressInputs = s.describeAddressInputs()
-		}
-		open := isWildcard(host) && (l.Advertise == "" || host == "") // Kafka does not advertise 0.0.0.0
-		switch {
-		case first && len(s.listedVoters) > 0:
-			l.Advertise = cmp.Or(s.voterAddr(host, port, open), l.Advertise)
-		case first && (open || s.hasNewDataDir()):
-			if s.ownBootstrapServer = s.findOwnServer(); open && hasPort(s.ownBootstrapServer, port) {
-				l.Advertise = s.ownBootstrapServer
-			}
-		}
-		if advertised, _, _ := net.SplitHostPort(l.Advertise); open && advertised == "" {
-			l.Advertise = net.JoinHostPort(machineName(), port)
-		}
-		if first {
-			s.keepLastAddress()
-		}
-	}
-}
 
-// hasNewDataDir reports whether no node has run on the data directory.
-func (s *Settings) hasNewDataDir() bool {
-	_, err := os.Stat(filepath.Join(s.DataDir, metaFile))
-	return errors.Is(err, os.ErrNotExist)
-}
-
-// voterAddr returns this node's entry among the voters, if that should replace its own address.
-// Brokers and controllers connect to the entry, whatever Apache's controller advertises.
-func (s *Settings) voterAddr(host, port string, open bool) string {
-	own := net.JoinHostPort(host, port)
-	i := slices.IndexFunc(s.listedVoters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID })
-	if i < 0 {
-		return ""
-	}
-	entry := s.listedVoters[i].Addr
-	if open {
-		return entry
-	}
-	// Another port, or the address of another voter, points to the file of another node.
-	listed := slices.ContainsFunc(s.listedVoters, func(v raftlog.Peer) bool { return SameAddr(v.Addr, own) })
-	if listed || !hasPort(entry, port) {
-		return ""
-	}
-	// A member may have moved since the list was written. It has not if the entry still leads to its
-	// listener, or if it advertises localhost to other machines, as Kafka's sample file does.
-	name, _, _ := net.SplitHostPort(entry)
-	listener, _, _ := net.SplitHostPort(s.Addr)
-	if s.hasNewDataDir() || len(s.listedVoters) == 1 || isLoopback(host) && !isLoopback(name) || resolvesToListener(name, listener) {
-		return entry
-	}
-	return ""
-}
-
-// findOwnServer returns the bootstrap server that is this node, or "".
-func (s *Settings) findOwnServer() string {
-	if i := slices.IndexFunc(s.bootstrapServers, func(addr string) bool { return SameAddr(addr, s.ownAddr()) }); i >= 0 {
-		return s.bootstrapServers[i]
-	}
-	host, port, _ := net.SplitHostPort(s.Addr)
-	machine, _ := os.Hostname()
-	for _, addr := range s.bootstrapServers {
-		name, _, _ := net.SplitHostPort(addr)
-		short, _, _ := strings.Cut(name, ".")
-		if hasPort(addr, port) && (isWildcard(host) && strings.EqualFold(short, machine) || resolvesToListener(name, host)) {
-			return addr
+		serverHost := hostOf(server)
+		firstLabel, _, _ := strings.Cut(serverHost, ".")
+		namesThisMachine := isWildcard(listenerHost) && strings.EqualFold(firstLabel, machine)
+		if namesThisMachine || resolvesToListener(serverHost, listenerHost) {
+			return server
 		}
 	}
 	return ""
 }
 
-// OnLoopback reports whether only this machine can reach a HOST:PORT.
-func OnLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	return isLoopback(host)
-}
-
-func isLoopback(host string) bool {
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
-}
-
-func hasPort(addr, port string) bool { return strings.HasSuffix(addr, ":"+port) }
-
-// resolvesToListener reports whether a host name leads to a listener of this machine.
-func resolvesToListener(name, listener string) bool {
+// resolvesToListener asks DNS whether a host name leads to a listener of this machine, and to no other machine.
+// A failed lookup counts as no.
+func resolvesToListener(name, listenerHost string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	var own []netip.Addr
-	if isWildcard(listener) {
-		interfaces, _ := net.InterfaceAddrs()
-		for _, a := range interfaces {
-			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-				own = append(own, prefix.Addr())
-			}
+	ownIPs := listenerIPs(ctx, listenerHost)
+	resolvedIPs, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+
+	leadsHere := false
+	for _, ip := range resolvedIPs {
+		isOwn := slices.ContainsFunc(ownIPs, func(own netip.Addr) bool { return own.Unmap() == ip.Unmap() })
+		switch {
+		case isOwn:
+			leadsHere = true
+		case !ip.IsLoopback():
+			// The name of a service leads to other controllers too, and is not the address of this one.
+			return false
 		}
-	} else {
-		own, _ = net.DefaultResolver.LookupNetIP(ctx, "ip", listener)
 	}
-	addrs, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-	isOwn := func(a netip.Addr) bool {
-		return slices.ContainsFunc(own, func(o netip.Addr) bool { return o.Unmap() == a.Unmap() })
-	}
-	// The name of a service leads to other controllers too, and is not the address of this one.
-	return slices.ContainsFunc(addrs, isOwn) &&
-		!slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !isOwn(a) && !a.IsLoopback() })
+	return leadsHere
 }
 
-// machineName returns the full name of this machine, like Java's getCanonicalHostName.
+// listenerIPs returns the IP addresses at which a listener with this host accepts connections.
+func listenerIPs(ctx context.Context, host string) []netip.Addr {
+	if !isWildcard(host) {
+		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		return ips
+	}
+
+	var ips []netip.Addr
+	interfaceAddrs, _ := net.InterfaceAddrs()
+	for _, addr := range interfaceAddrs {
+		if prefix, err := netip.ParsePrefix(addr.String()); err == nil {
+			ips = append(ips, prefix.Addr())
+		}
+	}
+	return ips
+}
+
+// machineName returns the fully qualified name of this machine, like Java's getCanonicalHostName. If DNS knows
+// none, it returns the plain host name.
 func machineName() string {
 	name, err := os.Hostname()
 	if err != nil {
 		return "localhost"
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	addrs, _ := net.DefaultResolver.LookupHost(ctx, name)
-	if len(addrs) > 0 {
-		names, _ := net.DefaultResolver.LookupAddr(ctx, addrs[0])
-		for _, full := range names {
-			if strings.HasPrefix(full, name+".") {
-				return strings.TrimSuffix(full, ".")
-			}
+	ips, _ := net.DefaultResolver.LookupHost(ctx, name)
+	if len(ips) == 0 {
+		return name
+	}
+
+	// The reverse lookup may return several names. Only one that extends the host name counts.
+	fullNames, _ := net.DefaultResolver.LookupAddr(ctx, ips[0])
+	for _, fullName := range fullNames {
+		if strings.HasPrefix(fullName, name+".") {
+			return strings.TrimSuffix(fullName, ".")
 		}
 	}
 	return name

@@ -1,5 +1,8 @@
 package config
 
+// This file reads the flag --feature NAME=LEVEL, which chooses the level of a feature (KIP-584) for a new cluster. YAKt
+// has no step that formats a directory, so the flag has the syntax of that of `kafka-storage.sh format`.
+
 import (
 	"errors"
 	"fmt"
@@ -8,9 +11,9 @@ import (
 	"yakt/records"
 )
 
-// useFeatures takes the levels from --feature. The syntax is that of `kafka-storage.sh format`.
+// useFeatures fills FirstFeatures from the flags, and returns an error for each entry that it refuses.
 func (s *Settings) useFeatures() (problems []error) {
-	for _, entry := range s.featureFlags {
+	for _, entry := range s.inputs.featureFlags {
 		if err := s.addFeature(entry); err != nil {
 			problems = append(problems, fmt.Errorf("--feature %q: %w", entry, err))
 		}
@@ -18,38 +21,54 @@ func (s *Settings) useFeatures() (problems []error) {
 	return problems
 }
 
+// addFeature checks one NAME=LEVEL, and adds it to FirstFeatures.
 func (s *Settings) addFeature(entry string) error {
-	name, text, ok := strings.Cut(entry, "=")
-	name, text = strings.TrimSpace(name), strings.TrimSpace(text)
-	switch _, twice := s.FirstFeatures[name]; {
-	case !ok:
+	name, levelText, hasLevel := strings.Cut(entry, "=")
+	if !hasLevel {
 		return errors.New("write NAME=LEVEL, such as group.version=0")
-	case twice:
+	}
+	name = strings.TrimSpace(name)
+	levelText = strings.TrimSpace(levelText)
+
+	if _, repeated := s.FirstFeatures[name]; repeated {
 		return errors.New("an earlier entry has the same feature; remove one of them")
-	case name == records.FeatureMetadataVersion:
+	}
+
+	switch name {
+	case records.FeatureMetadataVersion:
 		return errors.New("use --metadata-version for this feature")
-	case name == records.FeatureKRaftVersion && text == "1":
-		return nil
-	case name == records.FeatureKRaftVersion:
-		return errors.New("YAKt always has level 1; omit the flag")
-	}
-	var names []string
-	for _, f := range records.SupportedFeatures() {
-		if names = append(names, f.Name); f.Name != name {
-			continue
+	case records.FeatureKRaftVersion:
+		if levelText != "1" {
+			return errors.New("YAKt always has level 1; omit the flag")
 		}
-		level, err := ParseNumber(text, int64(f.Min), int64(f.Max))
-		if err != nil {
-			return err
-		}
-		if name == records.FeatureELRVersion && level > 0 && !s.MetadataVersion.HasELR() {
-			return errors.New("it needs a later metadata.version; set --metadata-version to 4.0-IV1 or later")
-		}
-		if s.FirstFeatures == nil {
-			s.FirstFeatures = map[string]int16{}
-		}
-		s.FirstFeatures[name] = int16(level)
 		return nil
 	}
-	return fmt.Errorf("the feature is unknown; Kafka has %s", strings.Join(names, ", "))
+
+	level, err := parseFeatureLevel(name, levelText)
+	if err != nil {
+		return err
+	}
+	turnsOnELR := name == records.FeatureELRVersion && level > 0
+	if turnsOnELR && !s.MetadataVersion.HasELR() {
+		return errors.New("it needs a later metadata.version; set --metadata-version to 4.0-IV1 or later")
+	}
+
+	if s.FirstFeatures == nil {
+		s.FirstFeatures = map[string]int16{}
+	}
+	s.FirstFeatures[name] = level
+	return nil
+}
+
+// parseFeatureLevel reads a level of a feature. It refuses an unknown feature, and a level that YAKt does not support.
+func parseFeatureLevel(name, levelText string) (int16, error) {
+	var knownNames []string
+	for _, feature := range records.SupportedFeatures() {
+		if feature.Name == name {
+			level, err := ParseNumber(levelText, int64(feature.Min), int64(feature.Max))
+			return int16(level), err
+		}
+		knownNames = append(knownNames, feature.Name)
+	}
+	return 0, fmt.Errorf("the feature is unknown; Kafka has %s", strings.Join(knownNames, ", "))
 }

@@ -1,5 +1,9 @@
 package config
 
+// This file applies the properties to the settings. Most keys set one field, through their row of the table in table.go.
+// The keys for the node id, the listeners, the authorizer and the data directory depend on each other, and have code of
+// their own. Keys that have no row are the subject of unused.go.
+
 import (
 	"errors"
 	"fmt"
@@ -10,79 +14,132 @@ import (
 	"yakt/raftlog/migrate"
 )
 
+// These are Kafka's keys for authorization.
 const (
-	authorizerKey      = "authorizer.class.name"
-	superUsersKey      = "super.users"
-	allowEveryoneKey   = "allow.everyone.if.no.acl.found"
-	standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	authorizerKey    = "authorizer.class.name"
+	superUsersKey    = "super.users"
+	allowEveryoneKey = "allow.everyone.if.no.acl.found"
 )
 
-// useProperties applies the keys of the table. It reports each one with an unusable value.
+// standardAuthorizer is the class of Kafka's own authorizer (KIP-801). YAKt follows its rules, and can run no other.
+const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// useProperties applies the keys of the table. It returns an error for each one with an unusable value, and each
+// error begins with its key.
 func (s *Settings) useProperties() (problems []error) {
 	for _, row := range rows(s) {
-		var err error
-		switch text, set := s.Properties[row.Key]; {
-		case !set, row.Key == "", text == "" && row.Value.optional: // Kafka's way to leave a key unset
-		case text == "":
-			err = errors.New("the key has no value; add one, or remove the key")
-		case !IsSecret(row.Key) && swallowedSecret.MatchString(text):
-			err = errors.New("the value contains the next key; remove the backslash at the end of the line")
-		default:
-			err = row.Value.set(text)
+		text, isSet := s.Properties[row.Key]
+		if !isSet || row.Key == "" {
+			continue
 		}
-		if err != nil && row.Value.lenient {
-			s.lenientProblems = append(s.lenientProblems, fmt.Errorf("%s: %w", row.Key, err))
-		} else if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", row.Key, err))
+		err := row.setFromProperty(text)
+		if err == nil {
+			continue
+		}
+
+		problem := fmt.Errorf("%s: %w", row.Key, err)
+		if row.Value.lenient { // Load decides whether this stops the start.
+			s.inputs.lenientProblems = append(s.inputs.lenientProblems, problem)
+		} else {
+			problems = append(problems, problem)
 		}
 	}
-	problems = append(problems, s.useBrokerID(), s.loadListeners(), s.loadAuthorizer())
+
+	problems = append(problems, s.useBrokerID())
+	problems = append(problems, s.loadListeners())
+	problems = append(problems, s.loadAuthorizer())
 	s.DataDir = s.listedDataDir()
+
 	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 }
 
-// useBrokerID lets the older key stand in for node.id.
+// setFromProperty parses the value of a row's key into the row's field.
+func (r row) setFromProperty(text string) error {
+	if text == "" {
+		if r.Value.optional { // An empty value is Kafka's way to leave a key unset.
+			return nil
+		}
+		return errors.New("the key has no value; add one, or remove the key")
+	}
+
+	// A stray backslash joins the next line to this value. If that line has a secret, the parser's error would quote it.
+	if !IsSecret(r.Key) && swallowedSecret.MatchString(text) {
+		return errors.New("the value contains the next key; remove the backslash at the end of the line")
+	}
+	return r.Value.set(text)
+}
+
+// hasBrokerID reports whether the properties set broker.id. Its default of -1 means that they do not.
+func (s *Settings) hasBrokerID() bool { return s.inputs.brokerID >= 0 }
+
+// useBrokerID lets the older key broker.id stand in for node.id. If both are set, they must agree.
 func (s *Settings) useBrokerID() error {
-	switch _, both := s.Properties["node.id"]; {
-	case s.brokerID < 0:
-	case !both:
-		s.NodeID = s.brokerID
-	case s.NodeID != s.brokerID:
-		return fmt.Errorf("broker.id: %d differs from node.id=%d; remove one of them", s.brokerID, s.NodeID)
+	if !s.hasBrokerID() {
+		return nil
+	}
+
+	brokerID := s.inputs.brokerID
+	if _, hasNodeID := s.Properties["node.id"]; !hasNodeID {
+		s.NodeID = brokerID
+		return nil
+	}
+	if s.NodeID != brokerID {
+		return fmt.Errorf("broker.id: %d differs from node.id=%d; remove one of them", brokerID, s.NodeID)
 	}
 	return nil
 }
 
-// loadAuthorizer turns on authorization.
-func (s *Settings) loadAuthorizer() (err error) {
-	switch class := s.Properties[authorizerKey]; class {
+// loadAuthorizer turns on authorization if the properties name Kafka's standard authorizer. Any other class is an error,
+// because the node would otherwise run without the rules that the operator relies on.
+func (s *Settings) loadAuthorizer() error {
+	class := s.Properties[authorizerKey]
+	switch class {
 	case "":
+		return nil
+
 	case standardAuthorizer:
-		if s.Authorizer, err = access.New(s.Properties[superUsersKey], s.Properties[allowEveryoneKey]); err != nil {
+		var err error
+		s.Authorizer, err = access.New(s.Properties[superUsersKey], s.Properties[allowEveryoneKey])
+		if err != nil {
 			return fmt.Errorf("%s: %w", superUsersKey, err)
 		}
+		return nil
+
 	case `"` + standardAuthorizer + `"`, "'" + standardAuthorizer + "'":
 		return fmt.Errorf("%s: quotes are part of a value; remove them", authorizerKey)
+
 	default:
 		return fmt.Errorf("%s: YAKt cannot load %s; use %s", authorizerKey, class, standardAuthorizer)
 	}
-	return nil
 }
 
-// listedDataDir returns the first directory in the properties, or "". Kafka also keeps the metadata
-// log in the first of log.dirs.
+// listedDataDir returns the data directory that the properties name, or "". Like Kafka, it takes metadata.log.dir, and
+// otherwise the first of log.dirs or log.dir.
 func (s *Settings) listedDataDir() string {
-	// A released YAKt reads this key as a list too, so its data may be at the part before a comma.
 	if dir := strings.TrimSpace(s.Properties["metadata.log.dir"]); dir != "" {
-		if cut := SplitList(dir); len(cut) > 0 && migrate.BelongsToYakt(cut[0]) && !migrate.BelongsToYakt(dir) {
-			return cut[0]
-		}
-		return dir
+		return resolveMetadataLogDir(dir)
 	}
+
 	for _, key := range []string{"log.dirs", "log.dir"} {
 		if dirs := SplitList(s.Properties[key]); len(dirs) > 0 {
 			return dirs[0]
 		}
 	}
 	return ""
+}
+
+// resolveMetadataLogDir returns the directory for a value of metadata.log.dir. That is one path, even with a comma. But a
+// release of YAKt reads it as a list, so the data may be at the part before the comma. A node that overlooked it there
+// would start with an empty directory after an upgrade.
+func resolveMetadataLogDir(path string) string {
+	parts := SplitList(path)
+	if len(parts) == 0 {
+		return path
+	}
+
+	beforeComma := parts[0]
+	if migrate.BelongsToYakt(beforeComma) && !migrate.BelongsToYakt(path) {
+		return beforeComma
+	}
+	return path
 }

@@ -1,57 +1,31 @@
 package config
 
+// This file has the order in which the settings are put together: the defaults, the properties, the flags, and then what
+// follows from them. A step goes on after a mistake, so that the operator sees all problems at once. The lists of
+// problems may have nil elements, which errors.Join drops.
+
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
-
-	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/config/source"
 	"yakt/raftlog/migrate"
 )
 
-// Sources are the flags that add properties to those of --config.
-type Sources struct {
-	Environment onOff    `env:"YAKT_ENVIRONMENT" help:"Read KAFKA_* and CLUSTER_ID as the apache/kafka image does."`
-	Override    []string `sep:"none" placeholder:"KEY=VALUE" help:"Set a property, over the file and the variables."`
-
-	Environ []string `kong:"-"` // nil: the variables of this process
-}
-
-// onOff is a boolean flag whose variable may be empty, which is how a container unsets it.
-type onOff bool
-
-// Decode implements kong.MapperValue.
-func (o *onOff) Decode(ctx *kong.DecodeContext) error {
-	text := "true"
-	if ctx.Scan.Peek().Type == kong.FlagValueToken {
-		text = cmp.Or(fmt.Sprint(ctx.Scan.Pop().Value), "false")
-	}
-	on, err := strconv.ParseBool(text)
-	if *o = onOff(on); err != nil {
-		return fmt.Errorf("%q is not a boolean; use true or false", text)
-	}
-	return nil
-}
-
-// HasProperties reports whether there is any place to read properties from.
-func (f Flags) HasProperties() bool {
-	return f.Config != "" || bool(f.Environment) || len(f.Override) > 0
-}
-
-// Load merges flags, properties and defaults. It reports all problems at once. It opens no key
-// store; package security does.
-func Load(f Flags) (Settings, error) {
-	s, err := LoadRunning(f)
+// Load returns the settings with which a node starts, from flags, properties and defaults. It reports all problems at
+// once, and returns what it could read even then. It opens no key store; package security does.
+func Load(flags Flags) (Settings, error) {
+	s, err := LoadRunning(flags)
 	if s.TakeOver && s.Beside != nil {
 		err = errors.Join(s.checkBeside(), err)
 	}
-	for _, problem := range s.lenientProblems {
-		if problem = s.Mask(s.withOrigin(problem, "")); migrate.BelongsToYakt(s.DataDir) {
+
+	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.
+	for _, problem := range s.inputs.lenientProblems {
+		problem = s.Mask(s.withOrigin(problem, ""))
+		if migrate.BelongsToYakt(s.DataDir) {
 			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
 		} else {
 			err = errors.Join(err, problem)
@@ -60,125 +34,164 @@ func Load(f Flags) (Settings, error) {
 	return s, err
 }
 
-// LoadRunning is Load for a command that only talks to the node with these settings.
-func LoadRunning(f Flags) (Settings, error) {
-	s, problems := read(f)
+// LoadRunning is Load for a command that only talks to the node with these settings. It leaves out the checks of a node
+// beside a broker, and the mistakes that stop only a new node.
+func LoadRunning(flags Flags) (Settings, error) {
+	s, problems := read(flags)
 	problems = append(problems, s.useFeatures()...)
 	problems = append(problems, s.useFirstUsers()...)
-	if !s.badListeners {
-		s.findAdvertised()
+
+	// After a mistake in the listeners, their addresses may be mere defaults, and errors about those would mislead.
+	if !s.inputs.badListeners {
+		s.deriveAdvertised()
 		problems = append(problems, s.checkListeners()...)
 		problems = append(problems, s.useQuorum()...)
 	}
 	return s, s.Mask(errors.Join(problems...))
 }
 
-// LoadListener is Load for a program that only takes the first listener of a file, at another
-// address.
-func LoadListener(f Flags, addr string) (Settings, error) {
-	s, problems := read(f)
-	s.Addr, s.OtherListeners = addr, nil
+// LoadListener is Load for a program that only takes the first listener of a file, and opens it at another address.
+func LoadListener(flags Flags, addr string) (Settings, error) {
+	s, problems := read(flags)
+	s.Addr = addr
+	s.OtherListeners = nil
 	return s, s.Mask(errors.Join(problems...))
 }
 
-// read applies the properties and then the flags.
-func read(f Flags) (s Settings, problems []error) {
-	s = defaults()
-	in := source.Input{File: f.Config, Environ: f.Environ, Variables: bool(f.Environment), Overrides: f.Override}
-	if in.Environ == nil {
-		in.Environ = os.Environ()
+// read applies the properties and then the flags to the defaults, and checks the keys. It asks no DNS.
+func read(flags Flags) (Settings, []error) {
+	s := defaults()
+	input, inImage := flags.sourceInput()
+	properties, readErr := source.Read(input)
+	s.Values = NewValues(properties)
+
+	// Each of these steps overrides the ones before it.
+	var problems []error
+	if flags.HasProperties() {
+		problems = s.useValues(flags, input.File)
 	}
-	image := bool(f.Environment) && InImage(in.Environ)
-	if image && in.File == "" {
-		in.File = mountedFile()
-	}
-	for row, text := range f.given(new(Settings)) {
-		if _, name, _ := row.flag(); name == "listener-name" {
-			in.Listener = text
-		}
-	}
-	list, unreadable := source.Read(in)
-	s.Values = NewValues(list)
-	if f.HasProperties() {
-		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secretKeys()
-		if bool(f.TakeOver) || f.BrokersToo {
-			s.leaveOutBroker()
-		}
-		for _, err := range s.useProperties() {
-			problems = append(problems, s.withOrigin(err, in.File))
-		}
-		s.moveQuorumToBeside()
-		if other := s.Values.InUTF8()[TokenKey]; other != string(s.TokenKey) {
-			s.OtherTokenKey = []byte(other)
-		}
-	}
-	if image {
+	if inImage {
 		s.useImageDefaults()
 	}
-	problems = append(problems, s.useApacheDir(f))
-	for row, text := range f.given(&s) {
-		_, name, _ := row.flag()
+	problems = append(problems, s.useApacheDir(flags))
+	problems = append(problems, s.useFlags(flags)...)
+	s.derive()
+
+	if inImage {
+		if err := checkImageProperties(s.Properties); err != nil {
+			// The properties are those of another program. All other errors follow from that, and would hide the advice.
+			s.inputs.badListeners = true
+			return s, []error{err}
+		}
+	}
+
+	if bool(flags.Environment) && s.ClusterID == "" {
+		problems = append(problems, s.useClusterIDVariable(properties.Variable("CLUSTER_ID")))
+	}
+
+	fileWasRead := input.File != "" && readErr == nil
+	if fileWasRead && len(s.Properties) == 0 {
+		problems = append(problems, s.refuseOrWarnOfEmptyFile(input.File))
+	}
+
+	// These steps come after the flags, which can change the name of the first listener, and so the keys that apply.
+	problems = append(problems, s.useProtocols())
+	for _, err := range s.classifyKeys() {
+		problems = append(problems, s.withOrigin(err, input.File))
+	}
+
+	// A reference to a config provider only has to resolve in a key with an effect, so this needs Ignored.
+	sourceProblems := []error{readErr, properties.Check(s.Ignored)}
+	return s, append(sourceProblems, problems...)
+}
+
+// sourceInput returns the places to read properties from, and whether the defaults of YAKt's container image apply.
+func (f Flags) sourceInput() (input source.Input, inImage bool) {
+	input = source.Input{
+		File:      f.Config,
+		Environ:   f.Environ,
+		Variables: bool(f.Environment),
+		Overrides: f.Override,
+	}
+	if input.Environ == nil {
+		input.Environ = os.Environ()
+	}
+
+	inImage = bool(f.Environment) && InImage(input.Environ)
+	if inImage && input.File == "" {
+		input.File = mountedFile()
+	}
+
+	// Package source needs this flag before the others are applied, to know which listeners the node has.
+	for row, text := range f.given(new(Settings)) {
+		if row.flagName() == "listener-name" {
+			input.Listener = text
+		}
+	}
+	return input, inImage
+}
+
+// useValues takes the properties from Values and applies them. file is the properties file to name in errors, or "".
+func (s *Settings) useValues(flags Flags, file string) (problems []error) {
+	s.Properties = s.Values.Properties()
+	s.SecretProperties = s.Values.secretKeys()
+	if bool(flags.TakeOver) || flags.BrokersToo {
+		s.leaveOutBroker()
+	}
+
+	for _, err := range s.useProperties() {
+		problems = append(problems, s.withOrigin(err, file))
+	}
+	s.moveQuorumToBeside()
+
+	// A secret with characters outside ASCII has two readings (see readings.go). Tokens may exist under either.
+	tokenKeyInUTF8 := s.Values.InUTF8()[TokenKey]
+	if tokenKeyInUTF8 != string(s.TokenKey) {
+		s.OtherTokenKey = []byte(tokenKeyInUTF8)
+	}
+	return problems
+}
+
+// useFlags applies the flags of the table, and notes which of them are given.
+func (s *Settings) useFlags(flags Flags) (problems []error) {
+	for row, text := range flags.given(s) {
+		name := row.flagName()
+		s.inputs.givenFlags[name] = true
 		if err := row.Value.set(text); err != nil {
 			problems = append(problems, fmt.Errorf("--%s: %w", name, err))
 		}
-		s.givenFlags[name] = true
 	}
-	s.MetadataVersionSet = s.givenFlags["metadata-version"]
-	s.derive()
-	if err := checkImageProperties(s.Properties); image && err != nil {
-		s.badListeners = true
-		return s, []error{err} // the other errors follow from this one
-	}
-	if bool(f.Environment) && s.ClusterID == "" {
-		problems = append(problems, s.useImageClusterID(cmp.Or(list.Variable("CLUSTER_ID"), s.Properties[bitnamiClusterID])))
-	}
-	if in.File != "" && unreadable == nil && len(s.Properties) == 0 {
-		problems = append(problems, s.checkEmptyFile(in.File))
-	}
-	// A flag can change the name of the first listener, and with it the keys that apply.
-	problems = append(problems, s.useProtocols())
-	for _, err := range s.checkKeys() {
-		problems = append(problems, s.withOrigin(err, in.File))
-	}
-	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
+
+	s.MetadataVersionSet = s.inputs.givenFlags["metadata-version"]
+	return problems
 }
 
-// checkEmptyFile refuses a file without properties if a new cluster would start from the defaults,
-// open to everybody. A template that has failed leaves such a file.
-func (s *Settings) checkEmptyFile(file string) error {
+// refuseOrWarnOfEmptyFile handles a file without properties, such as a failed template leaves. It returns an error if a
+// new cluster would then start from the defaults, open to everybody. Otherwise it adds a warning.
+func (s *Settings) refuseOrWarnOfEmptyFile(file string) error {
 	problem := file + " has no properties; write the controller's settings into it, or omit the file"
-	if s.hasNewDataDir() && s.peersFlag == nil && !s.givenFlags["addr"] {
+
+	configuredByFlags := s.inputs.peersFlag != nil || s.inputs.givenFlags["addr"]
+	if s.hasNewDataDir() && !configuredByFlags {
 		return errors.New(problem)
 	}
 	s.Values.Warnings = append(s.Values.Warnings, problem)
 	return nil
 }
 
-// withOrigin names the place of the key that an error begins with, or else the file.
+// withOrigin takes an error of the form "KEY: problem", and puts the place that sets the key before it, such as a line
+// of a file. If the key is set nowhere, it names the file instead, unless that is "".
 func (s *Settings) withOrigin(err error, file string) error {
+	place := file
 	key, _, _ := strings.Cut(err.Error(), ": ")
 	if origin, ok := s.Values.Origin(key); ok {
-		file = origin.String()
+		place = origin.String()
 	}
-	if file == "" {
+
+	if place == "" {
 		return err
 	}
-	return fmt.Errorf("%s: %w", file, err)
-}
-
-// imageClusterID is what the apache/kafka image takes without CLUSTER_ID, for brokers too.
-const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
-
-// useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
-// not for one that joins with -e or takes over.
-func (s *Settings) useImageClusterID(id string) (err error) {
-	if s.hasNewDataDir() && s.peersFlag == nil && !s.TakeOver {
-		id = cmp.Or(id, imageClusterID)
-	}
-	if s.ClusterID, err = parseClusterID(id); err != nil {
-		return fmt.Errorf("CLUSTER_ID: %w", err)
-	}
-	return nil
+	return fmt.Errorf("%s: %w", place, err)
 }
 
 // Mask replaces the secrets from config providers in an error about these settings.

@@ -1,5 +1,14 @@
 package config
 
+// This file finds the other controllers of a node. Three lists can name them, and the first one that is set counts:
+//
+//	the flag -e                           ids and addresses of members to join; it fills Peers
+//	controller.quorum.voters              ids and addresses of all members (KIP-595); it fills Voters
+//	controller.quorum.bootstrap.servers   addresses of members to join (KIP-853); it fills Peers
+//
+// A node with an empty data directory starts or joins a cluster by them, after the checks in firststart.go. A node with
+// data finds the others through its log.
+
 import (
 	"errors"
 	"fmt"
@@ -7,195 +16,168 @@ import (
 	"strings"
 
 	"yakt/raftlog"
-	"yakt/raftlog/migrate"
 )
 
-// usePeers takes Peers from -e. The entry of this node is skipped, so all nodes can use the same
-// list.
-func (s *Settings) usePeers(flag string) error {
-	seen := map[int32]bool{}
-	for entry := range strings.SplitSeq(flag, ",") {
-		p, err := ParsePeer(entry, "/")
-		if err != nil {
-			return fmt.Errorf("-e: %w", err)
-		}
-		if seen[p.NodeID] {
-			return fmt.Errorf("-e lists node %d twice; remove one entry", p.NodeID)
-		}
-		seen[p.NodeID] = true
-		if p.NodeID == s.NodeID {
-			s.ownAddrInPeers = p.Addr
-			continue
-		}
-		s.Peers = append(s.Peers, p)
+// useQuorum fills Peers or Voters, and decides whether a new node waits to be added. It runs after the flags have been
+// applied, because they can change the address of this node.
+func (s *Settings) useQuorum() (problems []error) {
+	switch {
+	case s.inputs.peersFlag != nil:
+		return []error{s.usePeersFlag(*s.inputs.peersFlag)}
+	case len(s.inputs.listedVoters) > 0:
+		problems = s.useListedVoters()
+	default:
+		s.useBootstrapServers()
 	}
-	return nil
-}
 
-// useQuorumProperties takes Voters or Peers from the properties file. It runs after the flags have
-// been applied, because they can change the address of this node. If the file lists only this node,
-// both stay empty and the node is a quorum of its own.
-func (s *Settings) useQuorumProperties() []error {
-	voters := s.listedVoters
-	if len(voters) == 0 {
-		for _, addr := range s.bootstrapServers {
-			if !SameAddr(addr, s.ownAddr()) && addr != s.ownBootstrapServer {
-				s.Peers = append(s.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
-			}
-		}
-		return nil
+	// With controller.quorum.auto.join.enable=false, a spare controller must not make itself a voter. That does not
+	// concern a node that starts a cluster or takes over, which is a voter already.
+	isVoterAlready := s.Standalone || s.TakeOver
+	hasPeers := len(s.Peers) > 0
+	if hasPeers && !s.inputs.autoJoin && !isVoterAlready {
+		s.Wait = true
 	}
-	if len(voters) == 1 && voters[0].NodeID == s.NodeID {
-		if !SameAddr(voters[0].Addr, s.ownAddr()) {
-			return []error{s.addressMismatch("controller.quorum.voters", voters[0].Addr)}
-		}
-		return nil
-	}
-	s.Voters = voters
-	return repeatedVoters(voters)
-}
 
-// repeatedVoters returns an error for each node id or address that is listed twice.
-func repeatedVoters(voters []raftlog.Peer) []error {
-	var problems []error
-	ids := map[int32]bool{}
-	addrs := map[string]bool{}
-	for _, v := range voters {
-		switch {
-		case ids[v.NodeID]:
-			problems = append(problems,
-				fmt.Errorf("controller.quorum.voters lists node %d twice; remove one entry", v.NodeID))
-		case addrs[v.Addr]:
-			problems = append(problems,
-				fmt.Errorf("controller.quorum.voters lists the address %s twice; correct one entry", v.Addr))
-		}
-		ids[v.NodeID] = true
-		addrs[v.Addr] = true
-	}
-	return problems
-}
-
-// CheckFirstStart checks the lists that a node with an empty data directory needs. They must have
-// the address of this node if they list it, and -e must also list another node. The file of
-// --add-scram must exist.
-func (s *Settings) CheckFirstStart() error {
-	if s.TakeOver { // Apache's log names the voters
-		return nil
-	}
-	if s.MissingUsers != nil {
-		return s.MissingUsers
-	}
-	if err := s.checkNotMoved(); err != nil {
-		return err
-	}
-	if s.Standalone && (len(s.Voters) > 0 || s.Wait) {
-		return errors.New("--standalone does not go with --wait, or with controller.quorum.voters, " +
-			"whose nodes start a cluster together; remove one of them")
-	}
-	if err := s.CheckOwnEntry(); err != nil {
-		return err
-	}
-	if s.ownAddrInPeers != "" && len(s.Peers) == 0 && !s.Standalone {
-		return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
-	}
-	switch own := slices.IndexFunc(s.Voters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID }); {
-	case own >= 0 && !SameAddr(s.Voters[own].Addr, s.ownAddr()):
-		return s.addressMismatch("controller.quorum.voters", s.Voters[own].Addr)
-	case own < 0 && len(s.Voters) > 0:
-		return fmt.Errorf("controller.quorum.voters does not list this node; add %d@%s in the files of all nodes",
-			s.NodeID, s.ownAddr())
-	}
-	return nil
-}
-
-// CheckOwnEntry returns an error if -e lists this node at another address.
-func (s *Settings) CheckOwnEntry() error {
-	if s.ownAddrInPeers != "" && !SameAddr(s.ownAddrInPeers, s.ownAddr()) {
-		return s.addressMismatch("-e", s.ownAddrInPeers)
-	}
-	return nil
-}
-
-// checkNotMoved refuses to start a new cluster with the properties file of one that has moved. A
-// typing error in -d would otherwise put an empty cluster at the address that brokers know.
-func (s *Settings) checkNotMoved() error {
-	old := s.listedDataDir()
-	if old == "" || len(s.Peers) > 0 && !s.Standalone {
-		return nil
-	}
-	if to := migrate.MovedTo(old); to != "" {
-		return fmt.Errorf("%s has no log, and `yakt migrate` has moved that of %s to %s; "+
-			"correct -d, or join the other controllers with -e and without --standalone", s.DataDir, old, to)
-	}
-	return nil
-}
-
-// addressMismatch returns the error for a list with another address for this node's id.
-func (s *Settings) addressMismatch(list, listed string) error {
-	return fmt.Errorf("%s lists node %d at %s, but this node %d uses %s; "+
-		"correct the list, or choose another id with -i", list, s.NodeID, listed, s.NodeID, s.ownAddr())
-}
-
-// useQuorum takes Peers or Voters from -e or the properties file.
-func (s *Settings) useQuorum() []error {
-	if s.peersFlag != nil {
-		return []error{s.usePeers(*s.peersFlag)}
-	}
-	problems := s.useQuorumProperties()
-	// A node that starts a cluster or takes over is a voter already.
-	if !s.autoJoin && !s.Standalone && !s.TakeOver {
-		s.Wait = s.Wait || len(s.Peers) > 0
-	}
-	if s.Wait && len(s.Peers) == 0 {
+	if s.Wait && !hasPeers {
 		problems = append(problems, errors.New("--wait needs -e; add the members of the quorum to join"))
 	}
 	return problems
 }
 
-// NamedVoters returns how many controllers the settings name. A single peer tells nothing: this
-// node may have replaced it.
+// usePeersFlag fills Peers from the text of -e. It skips the entry of this node, so all nodes can use the same list.
+func (s *Settings) usePeersFlag(text string) error {
+	seen := map[int32]bool{}
+	for entry := range strings.SplitSeq(text, ",") {
+		peer, err := ParsePeer(entry, "/")
+		if err != nil {
+			return fmt.Errorf("-e: %w", err)
+		}
+		if seen[peer.NodeID] {
+			return fmt.Errorf("-e lists node %d twice; remove one entry", peer.NodeID)
+		}
+		seen[peer.NodeID] = true
+
+		if peer.NodeID == s.NodeID {
+			s.inputs.ownAddrInPeers = peer.Addr
+		} else {
+			s.Peers = append(s.Peers, peer)
+		}
+	}
+	return nil
+}
+
+// useListedVoters fills Voters from controller.quorum.voters. If that lists only this node, Voters stays empty, and the
+// node is a quorum of its own.
+func (s *Settings) useListedVoters() []error {
+	voters := s.inputs.listedVoters
+
+	listsOnlyThisNode := len(voters) == 1 && voters[0].NodeID == s.NodeID
+	if listsOnlyThisNode {
+		if !s.isOwnAddr(voters[0].Addr) {
+			return []error{s.addressMismatch("controller.quorum.voters", voters[0].Addr)}
+		}
+		return nil
+	}
+
+	s.Voters = voters
+	return repeatedVoters(voters)
+}
+
+// useBootstrapServers fills Peers with the bootstrap servers other than this node. If there are none, the node is a
+// quorum of its own.
+func (s *Settings) useBootstrapServers() {
+	for _, addr := range s.inputs.bootstrapServers {
+		isThisNode := s.isOwnAddr(addr) || addr == s.inputs.ownBootstrapServer
+		if !isThisNode {
+			s.Peers = append(s.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
+		}
+	}
+}
+
+// repeatedVoters returns an error for each node id or address that is listed twice.
+func repeatedVoters(voters []raftlog.Peer) []error {
+	var problems []error
+	seenIDs := map[int32]bool{}
+	seenAddrs := map[string]bool{}
+	for _, voter := range voters {
+		switch {
+		case seenIDs[voter.NodeID]:
+			problems = append(problems,
+				fmt.Errorf("controller.quorum.voters lists node %d twice; remove one entry", voter.NodeID))
+		case seenAddrs[voter.Addr]:
+			problems = append(problems,
+				fmt.Errorf("controller.quorum.voters lists the address %s twice; correct one entry", voter.Addr))
+		}
+		seenIDs[voter.NodeID] = true
+		seenAddrs[voter.Addr] = true
+	}
+	return problems
+}
+
+// addrOfNode returns the address that a list of controllers has for a node id.
+func addrOfNode(controllers []raftlog.Peer, id int32) (addr string, isListed bool) {
+	for _, controller := range controllers {
+		if controller.NodeID == id {
+			return controller.Addr, true
+		}
+	}
+	return "", false
+}
+
+// isOwnAddr reports whether an address is the one at which other nodes reach this node.
+func (s *Settings) isOwnAddr(addr string) bool { return SameAddr(addr, s.ownAddr()) }
+
+// addressMismatch returns the error for a list that has this node's id with another address.
+func (s *Settings) addressMismatch(listName, listedAddr string) error {
+	return fmt.Errorf("%s lists node %d at %s, but this node %d uses %s; "+
+		"correct the list, or choose another id with -i", listName, s.NodeID, listedAddr, s.NodeID, s.ownAddr())
+}
+
+// NamedVoters returns how many controllers the settings name, which shows whether the quorum lacks some.
 func (s *Settings) NamedVoters() int {
-	if s.ownAddrInPeers != "" {
+	if s.inputs.ownAddrInPeers != "" {
 		return len(s.Peers) + 1
 	}
+
+	// Only one of the two lists is filled. This node is not added to peers that do not list it: a single peer is no
+	// sign of a quorum of two, since this node may have replaced it.
 	return max(len(s.Voters), len(s.Peers))
 }
 
-// HowToList says where to name a controller's address in these settings.
+// HowToList returns the advice on where to add the address of a controller to these settings, and in which form.
 func (s *Settings) HowToList(node int32, addr string) string {
 	place, separator := s.ControllerListOrigin()
+	entry := addr
 	if separator != "" {
-		addr = fmt.Sprint(node, separator, addr)
+		entry = fmt.Sprint(node, separator, addr)
 	}
-	return fmt.Sprintf("put %s into %s", addr, place)
+	return fmt.Sprintf("put %s into %s", entry, place)
 }
 
-// ControllerListOrigin says where the settings list the controllers, and what stands there between an id and an address.
+// ControllerListOrigin describes the place where the settings list the controllers, for a message. If they have no list,
+// it names the flag -e. The separator stands there between an id and an address, and is "" for a list without ids.
 func (s *Settings) ControllerListOrigin() (place, separator string) {
-	key, separator := "controller.quorum.voters", "@"
-	if len(s.listedVoters) == 0 {
-		key, separator = "controller.quorum.bootstrap.servers", ""
+	key := "controller.quorum.bootstrap.servers"
+	if len(s.inputs.listedVoters) > 0 {
+		key = "controller.quorum.voters"
+		separator = "@"
 	}
-	if origin, set := s.Values.Origin(key); set && s.peersFlag == nil {
-		return fmt.Sprintf("%s (%v)", key, origin), separator
+
+	origin, keyIsSet := s.Values.Origin(key)
+	if !keyIsSet || s.inputs.peersFlag != nil {
+		return "the flag -e", "/"
 	}
-	return "the flag -e", "/"
+	return fmt.Sprintf("%s (%v)", key, origin), separator
 }
 
-// ControllerAddrs returns the addresses of the other controllers that the file and -e name.
+// ControllerAddrs returns the addresses of the other controllers from all three lists, sorted and each once.
 func (s *Settings) ControllerAddrs() []string {
-	all := slices.Clone(s.bootstrapServers)
-	for _, p := range slices.Concat(s.Peers, s.listedVoters) {
-		all = append(all, p.Addr)
+	addrs := slices.Clone(s.inputs.bootstrapServers)
+	for _, controller := range slices.Concat(s.Peers, s.inputs.listedVoters) {
+		addrs = append(addrs, controller.Addr)
 	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(addr string) bool { return SameAddr(addr, s.ownAddr()) })
-}
 
-// CleartextKey decides about passwords from other machines without TLS.
-const CleartextKey = "yakt.allow.cleartext.passwords"
-
-// CleartextPlain reports whether the mechanism PLAIN works without TLS, as it does in Kafka.
-func (s *Settings) CleartextPlain() bool {
-	return s.CleartextPasswords || s.Properties[CleartextKey] == ""
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	return slices.DeleteFunc(addrs, s.isOwnAddr)
 }

@@ -1,5 +1,8 @@
 package config
 
+// This file has the parsers for settings with a syntax of their own. The rows in table.go name them. The common types,
+// such as numbers and lists, are in values.go.
+
 import (
 	"fmt"
 	"slices"
@@ -11,20 +14,23 @@ import (
 	"yakt/wire"
 )
 
-// This file has the parsers of values that only one row has.
-
+// pointer keeps a text for later parsing. The pointer tells an empty text from a flag that is not given.
 func pointer(text string) (*string, error) { return &text, nil }
 
+// verbatim accepts any text as it is.
 func verbatim(text string) (string, error) { return text, nil }
 
+// checkRoles accepts a value of process.roles only if it has the role controller and no other.
 func checkRoles(text string) error {
-	if roles := SplitList(text); len(roles) != 1 || roles[0] != "controller" {
+	roles := SplitList(text)
+	if len(roles) != 1 || roles[0] != "controller" {
 		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process. "+
 			"To take over from combined nodes, see docs/migration-combined.md", text)
 	}
 	return nil
 }
 
+// parseHealth checks the address for health checks. It may also be HealthOff, or empty to let the node choose.
 func parseHealth(text string) (string, error) {
 	if text == "" || text == HealthOff {
 		return text, nil
@@ -33,17 +39,24 @@ func parseHealth(text string) (string, error) {
 	return text, err
 }
 
+// parseVoter reads an entry of controller.quorum.voters, which is ID@HOST:PORT.
 func parseVoter(entry string) (raftlog.Peer, error) { return ParsePeer(entry, "@") }
 
+// parseServer returns the HOST:PORT in an entry of controller.quorum.bootstrap.servers.
 func parseServer(entry string) (string, error) {
-	entry = withoutScheme(entry)
-	_, _, err := SplitAddr(entry)
-	return entry, err
+	addr := withoutScheme(entry)
+	_, _, err := SplitAddr(addr)
+	return addr, err
 }
 
+// parseConnectionOverride checks an entry of max.connections.per.ip.overrides, and returns it unchanged.
 func parseConnectionOverride(entry string) (string, error) {
-	colon := strings.LastIndexByte(entry, ':')
-	if _, err := ParseNumber(strings.TrimSpace(entry[colon+1:]), 0, maxInt); colon < 1 || err != nil {
+	colon := strings.LastIndexByte(entry, ':') // An IPv6 address has colons of its own.
+	hasHost := colon > 0
+	count := strings.TrimSpace(entry[colon+1:])
+
+	_, err := ParseNumber(count, 0, maxInt)
+	if !hasHost || err != nil {
 		return "", fmt.Errorf("%q is not HOST:COUNT; write it like 10.0.0.1:200", entry)
 	}
 	return entry, nil
@@ -52,13 +65,15 @@ func parseConnectionOverride(entry string) (string, error) {
 // MaxClusterIDBytes is the longest cluster id that controllers can tell each other.
 const MaxClusterIDBytes = 255
 
-// parseClusterID accepts any text, like Kafka's format tool, and returns the id that a broker has
-// after that tool. The tool writes UTF-8, and the broker takes each byte for a character.
+// parseClusterID accepts any text, like Kafka's format tool, and returns the id that a broker has after that tool.
+// The tool writes UTF-8, and the broker reads it as ISO 8859-1, where each byte is a character. Without the same
+// conversion here, an id with characters outside ASCII would differ from that of the brokers.
 func parseClusterID(text string) (string, error) {
 	var id strings.Builder
 	for _, b := range []byte(text) {
 		id.WriteRune(rune(b))
 	}
+
 	if id.Len() > MaxClusterIDBytes {
 		return "", fmt.Errorf("the id takes %d bytes, and the limit is %d; choose a shorter one",
 			id.Len(), MaxClusterIDBytes)
@@ -66,31 +81,40 @@ func parseClusterID(text string) (string, error) {
 	return id.String(), nil
 }
 
-// ClusterIDArgument returns the text for Kafka's format tool that gives a broker this cluster id.
+// ClusterIDArgument returns the text for Kafka's format tool that gives a broker this cluster id. It undoes
+// parseClusterID. An id that cannot have come from there is returned as it is.
 func ClusterIDArgument(id string) string {
+	const maxLatin1 = 0xff // ISO 8859-1 ends with this character.
+
 	var text []byte
-	for _, c := range id {
-		if c > 0xff {
+	for _, char := range id {
+		if char > maxLatin1 {
 			return id
 		}
-		text = append(text, byte(c))
+		text = append(text, byte(char))
 	}
 	return string(text)
 }
 
+// parseMetadataVersion reads a metadata.version such as 4.0-IV3. It refuses one that Kafka has not released yet.
 func parseMetadataVersion(text string) (records.MetadataVersion, error) {
 	version, err := records.ParseMetadataVersion(text)
-	if err != nil || version > records.LatestMetadataVersion { // a later one is not released yet
+	if err != nil || version > records.LatestMetadataVersion {
 		return 0, fmt.Errorf("%q is not supported; use %v to %v",
 			text, records.MinMetadataVersion, records.LatestMetadataVersion)
 	}
 	return version, nil
 }
 
+// parseControllerPrincipals reads the principals that count as controllers. It refuses the anonymous one, which any
+// client without credentials has, and with which that client could vote.
 func parseControllerPrincipals(text string) ([]string, error) {
 	principals, err := access.Principals(text)
-	if err == nil && slices.Contains(principals, wire.Anonymous) {
-		err = fmt.Errorf("%s would let any client vote; name the certificates of the controllers", wire.Anonymous)
+	if err != nil {
+		return nil, err
 	}
-	return principals, err
+	if slices.Contains(principals, wire.Anonymous) {
+		return nil, fmt.Errorf("%s would let any client vote; name the certificates of the controllers", wire.Anonymous)
+	}
+	return principals, nil
 }

@@ -1,5 +1,15 @@
 package config
 
+// Kafka reads properties as ISO 8859-1, so an ä in a UTF-8 file is Ã¤ to it. Nodes of YAKt may also have been set up
+// when it read them as UTF-8. So a value with characters outside ASCII has two readings, and the wrong one would cost a
+// node its data directory, or a user the login. This file chooses between them:
+//
+//	paths              the one that exists, or else UTF-8
+//	principals         both
+//	names and rules    UTF-8, because certificates and tokens have the real characters
+//	secrets            Kafka's; package security accepts and tries the other one too
+//	all others         Kafka's
+
 import (
 	"fmt"
 	"os"
@@ -10,124 +20,154 @@ import (
 	"yakt/cmd/internal/config/source"
 )
 
-// Kafka reads properties as ISO 8859-1, so an ä in a UTF-8 file is Ã¤ to it. Nodes may also have
-// been set up under the reading as UTF-8. Where the two differ:
-//
-//	paths              the one that exists, or else UTF-8
-//	principals         both
-//	names and rules    UTF-8, because certificates and tokens have the real characters
-//	secrets            Kafka's; package security accepts and tries the other one too
-//	all others         Kafka's
-
-const metaFile = "meta.properties"
+var (
+	// secretEndings has the endings of the keys whose values are secrets. Such a key may have any prefix.
+	secretEndings = []string{"password", "secret", TokenKey, "sasl.jaas.config"}
+	// pathEndings has the endings of the keys whose values are paths.
+	pathEndings = []string{"log.dir", "log.dirs", ".location"}
+)
 
 // Values are the properties with their origins and both readings. The zero value has none.
 type Values struct {
-	All      []source.Value // by key; Text is the reading in effect
-	Warnings []string       // each is a whole message, with its remedy
+	// All has the properties in the order of their keys. The Text of each is the reading in effect.
+	All []source.Value
+	// Warnings has what is doubtful about the properties. Each is a whole message, with its remedy.
+	Warnings []string
 
+	// list is where the properties come from. It knows the secrets that Mask has to replace.
 	list *source.List
 }
 
-// NewValues chooses the reading of each value.
+// NewValues chooses the reading of each value, and adds a warning for each whose readings differ.
 func NewValues(list *source.List) Values {
-	all := Values{All: list.Values(), Warnings: slices.Clone(list.Warnings), list: list}
-	for i, v := range all.All {
-		if v.Text == v.UTF8 {
+	values := Values{All: list.Values(), Warnings: slices.Clone(list.Warnings), list: list}
+	for i, property := range values.All {
+		if property.Text == property.UTF8 {
 			continue
 		}
-		var effect string
-		all.All[i].Text, effect = chooseReading(v)
-		all.Warnings = append(all.Warnings, fmt.Sprintf("%v: %s has characters outside ASCII, which Kafka reads "+
-			`as ISO 8859-1 and not as UTF-8; %s. Write them as \uXXXX to leave no doubt`, v.Origin, v.Key, effect))
+
+		text, effect := chooseReading(property)
+		values.All[i].Text = text
+
+		warning := fmt.Sprintf("%v: %s has characters outside ASCII, which Kafka reads "+
+			`as ISO 8859-1 and not as UTF-8; %s. Write them as \uXXXX to leave no doubt`,
+			property.Origin, property.Key, effect)
+		values.Warnings = append(values.Warnings, warning)
 	}
-	return all
+	return values
 }
 
-// chooseReading returns the text of a value whose readings differ, and what that means.
-func chooseReading(v source.Value) (text, effect string) {
-	ends := func(endings ...string) bool {
-		return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(v.Key, ending) })
-	}
-	isUTF8 := !strings.ContainsRune(v.UTF8, '\uFFFD')
-	useUTF8 := false
+// chooseReading returns the text to use for a property whose readings differ, and the words for that in the warning.
+func chooseReading(property source.Value) (text, effect string) {
 	switch {
-	case v.Key == superUsersKey, v.Key == ControllersKey:
-		return v.Text + ";" + v.UTF8, "both readings count"
-	case ends(secretEndings...):
-		return v.Text, "both readings work"
-	case ends("log.dir", "log.dirs", ".location"):
-		kafka, other := existenceRank(v.Text), existenceRank(v.UTF8)
-		useUTF8 = other > kafka || other == kafka && isUTF8
-	case ends("ssl.principal.mapping.rules"), strings.Contains(v.Key, "sasl.oauthbearer."):
-		useUTF8 = isUTF8
+	case property.Key == superUsersKey, property.Key == ControllersKey:
+		return property.Text + ";" + property.UTF8, "both readings count" // A semicolon separates principals.
+	case hasAnySuffix(property.Key, secretEndings):
+		return property.Text, "both readings work"
+	case prefersUTF8(property):
+		return property.UTF8, "the reading as UTF-8 applies"
+	default:
+		return property.Text, "Kafka's reading applies"
 	}
-	if useUTF8 {
-		return v.UTF8, "the reading as UTF-8 applies"
-	}
-	return v.Text, "Kafka's reading applies"
 }
 
-// existenceRank ranks the first path of a list by how much of it exists. A directory in which a node has
-// run ranks highest, and above one that Apache's controller has left behind.
-func existenceRank(list string) int {
-	first, _, _ := strings.Cut(list, ",")
-	path := strings.Trim(first, " \t")
-	exists := func(path string) bool {
-		_, err := os.Stat(path)
-		return !os.IsNotExist(err) // without permission, the start fails with that cause
-	}
-	for i, sign := range []string{"raft", metaFile} {
-		if _, err := os.Stat(filepath.Join(path, sign)); err == nil {
-			return 2 - i
+// prefersUTF8 reports whether a property is a path, a name or a rule for which the reading as UTF-8 is the better one.
+func prefersUTF8(property source.Value) bool {
+	// Bytes that are no UTF-8 have been read as the replacement character.
+	isValidUTF8 := !strings.ContainsRune(property.UTF8, '\uFFFD')
+
+	if hasAnySuffix(property.Key, pathEndings) {
+		kafkaRank := existenceRank(property.Text)
+		utf8Rank := existenceRank(property.UTF8)
+		if utf8Rank == kafkaRank {
+			return isValidUTF8
 		}
+		return utf8Rank > kafkaRank
 	}
-	missing := 0
-	for ; !exists(path) && path != filepath.Dir(path); path = filepath.Dir(path) {
-		missing++
+
+	isForCertificates := strings.HasSuffix(property.Key, "ssl.principal.mapping.rules")
+	isForTokens := strings.Contains(property.Key, "sasl.oauthbearer.")
+	return (isForCertificates || isForTokens) && isValidUTF8
+}
+
+func hasAnySuffix(key string, endings []string) bool {
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(key, ending) })
+}
+
+// These are the highest results of existenceRank. Any other path that exists has rank 0.
+const (
+	// rankYaktDir is for a directory in which a node of YAKt has run.
+	rankYaktDir = 2
+	// rankApacheDir is for a directory that Apache's controller has left behind.
+	rankApacheDir = 1
+)
+
+// existenceRank ranks the first path of a list by how much of it exists. A data directory ranks highest. A path that does
+// not exist has a negative rank, which is lower the more of its elements are missing.
+func existenceRank(paths string) int {
+	first, _, _ := strings.Cut(paths, ",")
+	path := strings.Trim(first, " \t")
+
+	if _, err := os.Stat(filepath.Join(path, databaseDir)); err == nil {
+		return rankYaktDir
 	}
-	return -missing
+	if _, err := os.Stat(filepath.Join(path, metaFile)); err == nil {
+		return rankApacheDir
+	}
+
+	missingElements := 0
+	for isMissing(path) && path != filepath.Dir(path) {
+		missingElements++
+		path = filepath.Dir(path)
+	}
+	return -missingElements
+}
+
+// isMissing reports whether a path is known not to exist. One that the node has no permission for counts as existing, so
+// that the start fails with that cause.
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return os.IsNotExist(err)
 }
 
 // Properties returns the values in effect, by key.
 func (v Values) Properties() map[string]string {
-	all := map[string]string{}
-	for _, value := range v.All {
-		all[value.Key] = value.Text
+	properties := map[string]string{}
+	for _, property := range v.All {
+		properties[property.Key] = property.Text
 	}
-	return all
+	return properties
 }
 
-// InUTF8 returns Properties with the other reading of each secret.
+// InUTF8 returns the same as Properties, but with each secret in its reading as UTF-8.
 func (v Values) InUTF8() map[string]string {
-	all := v.Properties()
-	for _, value := range v.All {
-		for _, ending := range secretEndings {
-			if strings.HasSuffix(value.Key, ending) {
-				all[value.Key] = value.UTF8
-			}
+	properties := v.Properties()
+	for _, property := range v.All {
+		if hasAnySuffix(property.Key, secretEndings) {
+			properties[property.Key] = property.UTF8
 		}
 	}
-	return all
+	return properties
 }
 
-var secretEndings = []string{"password", "secret", TokenKey, "sasl.jaas.config"}
-
-// secretKeys returns the keys whose values must not be shown, whatever their names.
+// secretKeys returns the keys whose values came through a config provider or from a JAAS file. Those must not be shown,
+// whatever the names of the keys are.
 func (v Values) secretKeys() map[string]bool {
 	keys := map[string]bool{}
-	for _, value := range v.All {
-		if value.Secret {
-			keys[value.Key] = true
+	for _, property := range v.All {
+		if property.Secret {
+			keys[property.Key] = true
 		}
 	}
 	return keys
 }
 
-// Origin returns the place that sets a key.
+// Origin returns the place that sets a key, or false if the key is not set.
 func (v Values) Origin(key string) (source.Origin, bool) {
-	if i := slices.IndexFunc(v.All, func(value source.Value) bool { return value.Key == key }); i >= 0 {
-		return v.All[i].Origin, true
+	for _, property := range v.All {
+		if property.Key == key {
+			return property.Origin, true
+		}
 	}
 	return source.Origin{}, false
 }

@@ -1,5 +1,16 @@
 package config
 
+// This file has the table of all settings, with one row for each. The parser, the flags with their help and the
+// reference page docs/settings.md come from it. A row reads like this:
+//
+//	{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1", Meaning: "..."}
+//
+// The key num.partitions takes a number from 1 to maxInt, which is stored in the field NumPartitions. values.go has
+// number and the other types. Two forms store nothing, because other code reads the key from Settings.Properties:
+// passedThrough accepts any text, and a field such as new(int) only has the text checked.
+//
+// The defaults are Apache Kafka's, unless the row or a comment says otherwise.
+
 import (
 	"math"
 	"slices"
@@ -11,42 +22,85 @@ import (
 
 // A row describes one setting. It has a key, a flag, or both.
 type row struct {
-	Key   string // in the properties file
-	Flag  string // such as "-i, --node-id=ID"
+	// Key is the name of the setting in the properties file.
+	Key string
+	// Flag is the flag as the help shows it, such as "-i, --node-id=ID".
+	Flag string
+	// Value parses a text for the setting, and stores the result.
 	Value value
-	// Default is parsed like any other value. Otherwise describes a default that depends on other
-	// settings, or that the package which reads the key applies.
-	Default, Otherwise string
-	Meaning            string
+	// Default is the text that applies unless the key or the flag is set. It is parsed like any other.
+	Default string
+	// DefaultNote describes a default that depends on other settings, or that the package which reads the key applies.
+	// It is only shown, and never parsed.
+	DefaultNote string
+	// Meaning explains the setting in Markdown, for the reference page and the help.
+	Meaning string
 }
 
 // A section is a part of the table, and of the reference page.
 type section struct {
-	title, intro string
-	guarded      bool // a typing error in one of its keys prevents the start
-	rows         []row
+	title string
+	// intro is the paragraph before the rows on the reference page.
+	intro string
+	// guarded says that a typing error in one of the keys prevents the start, because security depends on them.
+	guarded bool
+	rows    []row
 }
 
-// Keys that messages outside the table name. Kafka does not have those that begin with yakt.
+// These keys are also named outside the table. Kafka does not have those that begin with yakt.
 const (
+	// ControllersKey lists the principals of the other controllers.
 	ControllersKey = "yakt.controller.principals"
-	PlaintextKey   = "yakt.accept.plaintext"
-	HealthKey      = "yakt.health.address"
-	TokenKey       = "delegation.token.secret.key"
-	MaxSessionKey  = "connections.max.reauth.ms"
+	// PlaintextKey lets a listener with TLS accept plain text too.
+	PlaintextKey = "yakt.accept.plaintext"
+	// CleartextKey decides about passwords from other machines without TLS.
+	CleartextKey = "yakt.allow.cleartext.passwords"
+	// HealthKey sets a separate address for health checks.
+	HealthKey = "yakt.health.address"
+	// TokenKey sets the secret of delegation tokens.
+	TokenKey = "delegation.token.secret.key"
+	// MaxSessionKey sets the time after which a client has to authenticate again.
+	MaxSessionKey = "connections.max.reauth.ms"
 
-	SizesListenerKey   = "yakt.sizes.listener.name"
-	SizesConfigKey     = "yakt.sizes.client.config"
+	// SizesListenerKey names the brokers' listener at which the balancer asks for the sizes of replicas.
+	SizesListenerKey = "yakt.sizes.listener.name"
+	// SizesConfigKey names the file with the settings of TLS and SASL for that listener.
+	SizesConfigKey = "yakt.sizes.client.config"
+	// SizesUnverifiedKey allows sending the credentials in that file to a broker that is not verified.
 	SizesUnverifiedKey = "yakt.sizes.allow.unverified"
 )
 
+// LessSecurityFlag is the flag of Settings.AllowLessSecurity.
+const LessSecurityFlag = "--allow-less-security"
+
 const (
-	maxInt  = math.MaxInt32
+	// maxInt is the largest value of a Kafka config of the type int.
+	maxInt = math.MaxInt32
+	// maxLong is the largest value of a Kafka config of the type long.
 	maxLong = math.MaxInt64
-	ms      = time.Millisecond
+	// ms is the unit of the keys that end with .ms.
+	ms = time.Millisecond
 )
 
-// rows returns all rows, bound to the fields of s.
+// table returns all sections in the order of the reference page. Their rows are bound to the fields of s, so a caller
+// that only reads the table passes new(Settings).
+func table(s *Settings) []section {
+	return []section{
+		nodeSection(s),
+		listenerSection(s),
+		quorumSection(s),
+		newClusterSection(s),
+		brokerSection(s),
+		metadataLogSection(s),
+		securitySection(s),
+		tlsSection,
+		saslSection,
+		topicSection(),
+		groupSection(),
+	}
+}
+
+// rows returns the rows of all sections, bound to the fields of s.
 func rows(s *Settings) (all []row) {
 	for _, section := range table(s) {
 		all = append(all, section.rows...)
@@ -54,16 +108,16 @@ func rows(s *Settings) (all []row) {
 	return all
 }
 
-// table returns all settings. The defaults are Apache Kafka's, unless a comment gives a reason.
-func table(s *Settings) []section {
-	return []section{{title: "Node", rows: []row{
+// nodeSection has the id, the data directory and the logging of a node.
+func nodeSection(s *Settings) section {
+	return section{title: "Node", rows: []row{
 		{Key: "node.id", Flag: "-i, --node-id=ID", Value: number(&s.NodeID, 0, maxInt), Default: "1",
 			Meaning: "Id of this node. No other controller or broker may have it."},
-		{Key: "broker.id", Value: number(&s.brokerID, -1, maxInt), Default: "-1",
+		{Key: "broker.id", Value: number(&s.inputs.brokerID, -1, maxInt), Default: "-1",
 			Meaning: "Stands in for `node.id`."},
 		{Key: "process.roles", Value: value{kind: "controller", set: checkRoles}, Default: "controller",
 			Meaning: "YAKt is only a controller."},
-		{Flag: "-d, --data-dir=DIR", Value: text(&s.DataDir), Otherwise: "yakt-data/ID",
+		{Flag: "-d, --data-dir=DIR", Value: text(&s.DataDir), DefaultNote: "yakt-data/ID",
 			Meaning: "Data directory. An empty one starts a new cluster, unless other controllers are listed."},
 		{Key: "metadata.log.dir", Value: passedThrough("directory"), Meaning: "Data directory."},
 		{Key: "log.dirs", Value: passedThrough("list of directories"),
@@ -73,27 +127,32 @@ func table(s *Settings) []section {
 			Meaning: "Lowest level to log: debug, info, warn or error."},
 		{Key: "yakt.log.format", Flag: "--log-format=text|json", Value: choice(&s.LogFormat, "text", "json"),
 			Default: "text", Meaning: "With json, the node prints only its log, as one object on each line."},
-	}}, {title: "Listeners", rows: []row{
+	}}
+}
+
+// listenerSection has the addresses of a node, and its limits on connections. listeners.go reads the lists of listeners.
+func listenerSection(s *Settings) section {
+	return section{title: "Listeners", rows: []row{
 		{Flag: "-a, --addr=HOST:PORT", Value: text(&s.Addr), Default: "127.0.0.1:5010",
 			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},
-		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), Otherwise: "-a, or its entry among the voters",
+		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), DefaultNote: "-a, or its entry among the voters",
 			Meaning: "Address for brokers, clients and other controllers."},
 		{Flag: "--listener-name=NAME", Value: text(&s.ListenerName), Default: "CONTROLLER",
 			Meaning: "Name of the listener, the first in the brokers' `controller.listener.names`."},
-		{Key: "controller.listener.names", Value: passedThrough("list of names"), Otherwise: "CONTROLLER",
+		{Key: "controller.listener.names", Value: passedThrough("list of names"), DefaultNote: "CONTROLLER",
 			Meaning: "The listeners of this node. Controllers reach each other by the first one."},
 		{Key: "listeners", Value: passedThrough("list of NAME://HOST:PORT"), Meaning: "Addresses to listen on."},
 		{Key: "advertised.listeners", Value: passedThrough("list of NAME://HOST:PORT"),
-			Otherwise: "see [Configuration](configuration.md#listeners)", Meaning: "Addresses for other nodes."},
-		{Key: "listener.security.protocol.map", Value: passedThrough("list of NAME:PROTOCOL"),
+			DefaultNote: "see [Configuration](configuration.md#listeners)", Meaning: "Addresses for other nodes."},
+		{Key: protocolMapKey, Value: passedThrough("list of NAME:PROTOCOL"),
 			Meaning: "Maps each listener to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
 		{Flag: "--http=off|read|full", Value: choice(&s.HTTP, HTTPOff, HTTPRead, HTTPFull), Default: HTTPFull,
 			Meaning: "Allowed HTTP requests: none, only reads, or all."},
-		{Key: "yakt.http.host.names", Value: optional(list(&s.hostNames, "host names", parseHostName)),
+		{Key: "yakt.http.host.names", Value: optional(list(&s.inputs.hostNames, "host names", parseHostName)),
 			Meaning: "Further names by which browsers may reach this node, such as that of a proxy or an Ingress."},
 		{Key: HealthKey, Flag: "--health=HOST:PORT|off", Value: parsed(&s.Health, "HOST:PORT or off", parseHealth),
-			Otherwise: "on 127.0.0.1 if clients need certificates",
-			Meaning:   "Separate address for /livez, /readyz and /metrics, without authentication."},
+			DefaultNote: "on 127.0.0.1 if clients need certificates",
+			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: boolean(&s.ListController), Default: "true",
 			Meaning: "Include the active controller in the metadata for clients."},
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
@@ -111,36 +170,52 @@ func table(s *Settings) []section {
 			Meaning: "New Kafka connections per second."},
 		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, math.MinInt64, maxLong),
 			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. For HTTP it is a minute."},
-	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
-		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peersFlag, "list", pointer),
+	}}
+}
+
+// quorumSection has the lists of controllers, from which members.go derives Peers and Voters, and the leader's timeout.
+func quorumSection(s *Settings) section {
+	return section{title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
+		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.inputs.peersFlag, "list", pointer),
 			Meaning: "Other controllers. An empty node joins them. A member admits a move to these addresses."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
-		{Key: "controller.quorum.voters", Value: optional(list(&s.listedVoters, "ID@HOST:PORT", parseVoter)),
+		{Key: "controller.quorum.voters", Value: optional(list(&s.inputs.listedVoters, "ID@HOST:PORT", parseVoter)),
 			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
-		{Key: "controller.quorum.bootstrap.servers", Value: optional(list(&s.bootstrapServers, "HOST:PORT", parseServer)),
+		{Key: "controller.quorum.bootstrap.servers",
+			Value:   optional(list(&s.inputs.bootstrapServers, "HOST:PORT", parseServer)),
 			Meaning: "Members of the quorum to join."},
-		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.autoJoin)), Default: "true",
+		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.inputs.autoJoin)), Default: "true",
 			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
-			Otherwise: "1000 for silence, otherwise 2000",
-			Meaning:   "A leader is replaced if it is silent, or lacks its majority or its disk, for longer."},
-	}}, {title: "New cluster", rows: []row{
+			DefaultNote: "1000 for silence, otherwise 2000",
+			Meaning:     "A leader is replaced if it is silent, or lacks its majority or its disk, for longer."},
+	}}
+}
+
+// newClusterSection has what a new cluster starts with. Its flags take the place of `kafka-storage.sh format`.
+func newClusterSection(s *Settings) section {
+	return section{title: "New cluster", rows: []row{
 		{Flag: "--standalone", Value: boolean(&s.Standalone),
 			Meaning: "Start a new cluster as its only voter, unless a bootstrap server or peer belongs to one."},
-		{Flag: "--cluster-id=ID", Value: parsed(&s.ClusterID, "text", parseClusterID), Otherwise: "random",
+		{Flag: "--cluster-id=ID", Value: parsed(&s.ClusterID, "text", parseClusterID), DefaultNote: "random",
 			Meaning: "Id for a new cluster: any text of up to 255 bytes. A directory of another cluster is refused."},
 		{Flag: "--metadata-version=VERSION", Value: parsed(&s.MetadataVersion, "version", parseMetadataVersion),
 			Default: records.DefaultMetadataVersion.String(),
 			Meaning: "Kafka's metadata.version for a new cluster, up to " + records.LatestMetadataVersion.String() +
 				". Kafka 4.0 brokers need 4.0-IV3 or lower."},
-		{Flag: "--feature=NAME=LEVEL", Value: repeated(&s.featureFlags),
+		{Flag: "--feature=NAME=LEVEL", Value: repeated(&s.inputs.featureFlags),
 			Meaning: "Level of a feature for a new cluster, such as group.version=0, as for Kafka's format tool."},
-		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.addScramFlags),
+		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.inputs.addScramFlags),
 			Meaning: "User for a new cluster, as for Kafka's format tool, or a file with one on each line."},
 		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
 			Meaning: "A new cluster stores it as the default of all brokers, which overrides their files."},
-	}}, {title: "Brokers and topics", rows: []row{
+	}}
+}
+
+// brokerSection has the settings by which the active controller fences brokers, creates topics and balances replicas.
+func brokerSection(s *Settings) section {
+	return section{title: "Brokers and topics", rows: []row{
 		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
 			Meaning: "A broker that is silent for longer is fenced."},
 		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
@@ -158,26 +233,32 @@ func table(s *Settings) []section {
 		{Key: configs.PropertyExtraTopicConfigs, Value: extraConfigs,
 			Meaning: "[Topic configs of newer brokers](configuration.md#configs-of-newer-brokers) to accept."},
 		{Key: configs.PropertyExtraGroupConfigs, Value: extraConfigs, Meaning: "The same for group configs."},
-		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.autoLeaderRebalance), Default: "true",
+		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.inputs.autoLeaderRebalance), Default: "true",
 			Meaning: "Move leadership back to preferred leaders."},
 		{Key: "leader.imbalance.check.interval.seconds",
 			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
 			Meaning: "How often leadership moves back, for at most 1000 partitions at a time."},
-		{Key: "controller.quota.window.num", Value: number(&s.quotaWindowCount, 1, 1000), Default: "11",
+		{Key: "controller.quota.window.num", Value: number(&s.inputs.quotaWindowCount, 1, 1000), Default: "11",
 			Meaning: "An unused quota on metadata changes adds up for this many windows."},
-		{Key: "controller.quota.window.size.seconds", Value: duration(&s.quotaWindow, time.Second, 1, 1_000_000),
+		{Key: "controller.quota.window.size.seconds", Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of such a window."},
 		{Key: "replica.lag.time.max.ms", Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "The brokers' value. Where they cannot be asked, the balancer [waits](balancing.md#no-leader-loses-records) " +
 				"1.5 times as long."},
-		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), Otherwise: "any with PLAINTEXT",
+		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
 			Meaning: "The listener at which the balancer [asks brokers for sizes](security.md#sizes-for-the-balancer)."},
 		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
 			Meaning: "TLS and SASL for that listener, as for `--command-config` of Kafka's tools."},
 		{Key: SizesUnverifiedKey, Value: boolean(&s.SizesUnverified), Default: "false",
 			Meaning: "Send the credentials in that file without TLS, a trust store or a check of the host name."},
-	}}, {title: "Metadata log", rows: []row{
-		// Kafka writes one every 500 ms; see decision 22.
+	}}
+}
+
+// metadataLogSection has the settings of the metadata log, its snapshots, and the history that is derived from it.
+func metadataLogSection(s *Settings) section {
+	return section{title: "Metadata log", rows: []row{
+		// Kafka writes one every 500 ms. Brokers report the age of the last record as their lag (KIP-835), but alerts
+		// on that use minutes, and each record costs an fsync on every controller. See decision 22.
 		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",
 			Meaning: "Write a NoOp record after this time without a change. 0: never."},
 		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),
@@ -188,11 +269,16 @@ func table(s *Settings) []section {
 			Meaning: "Keep the events of the [history](operations.md#history) for this time."},
 		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
 			Meaning: "Largest size of the history. 0: no history."},
-	}}, {title: "Security", guarded: true, rows: []row{
+	}}
+}
+
+// securitySection has the settings of authorization, of connections without TLS, and of delegation tokens.
+func securitySection(s *Settings) section {
+	return section{title: "Security", guarded: true, rows: []row{
 		{Key: authorizerKey, Value: passedThrough("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
 		{Key: superUsersKey, Value: passedThrough("principals, separated by `;`"), Meaning: "Principals that need no ACL."},
-		{Key: allowEveryoneKey, Value: passedThrough(booleanKind), Otherwise: "false",
+		{Key: allowEveryoneKey, Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value:   optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
@@ -210,112 +296,130 @@ func table(s *Settings) []section {
 			Default: "86400000", Meaning: "How long a token works without renewal."},
 		{Key: "delegation.token.expiry.check.interval.ms", Value: duration(&s.TokenCheckInterval, ms, 1, maxLong),
 			Default: "3600000", Meaning: "How often expired tokens are removed."},
-	}}, tlsSection, saslSection, topicSection(), groupSection()}
+	}}
 }
 
-// LessSecurityFlag is the flag of Settings.AllowLessSecurity.
-const LessSecurityFlag = "--allow-less-security"
-
+// tlsSection only describes its keys. Package wire/ssl reads and checks them.
 var tlsSection = section{
-	title: "TLS", guarded: true,
-	intro: "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
+	title:   "TLS",
+	guarded: true,
+	intro:   "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
 	rows: []row{
-		{Key: "ssl.keystore.type", Value: passedThrough("JKS, PKCS12 or PEM"), Otherwise: "JKS"},
+		{Key: "ssl.keystore.type", Value: passedThrough("JKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.keystore.location", Value: passedThrough("file"), Meaning: "This node's key and certificate."},
-		{Key: "ssl.keystore.password", Value: passedThrough("secret")},
-		{Key: "ssl.key.password", Value: passedThrough("secret"), Meaning: "For an encrypted key."},
-		{Key: "ssl.keystore.key", Value: passedThrough("PEM text"), Meaning: "The key, instead of a file."},
-		{Key: "ssl.keystore.certificate.chain", Value: passedThrough("PEM text"), Meaning: "Its certificates."},
-		{Key: "ssl.truststore.type", Value: passedThrough("JKS, PKCS12 or PEM"), Otherwise: "JKS"},
+		{Key: "ssl.keystore.password", Value: passedThrough(secretKind)},
+		{Key: "ssl.key.password", Value: passedThrough(secretKind), Meaning: "For an encrypted key."},
+		{Key: "ssl.keystore.key", Value: passedThrough(pemKind), Meaning: "The key, instead of a file."},
+		{Key: "ssl.keystore.certificate.chain", Value: passedThrough(pemKind), Meaning: "Its certificates."},
+		{Key: "ssl.truststore.type", Value: passedThrough("JKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.truststore.location", Value: passedThrough("file"), Meaning: "The CAs of clients and controllers."},
-		{Key: "ssl.truststore.password", Value: passedThrough("secret")},
-		{Key: "ssl.truststore.certificates", Value: passedThrough("PEM text"), Meaning: "The CAs, instead of a file."},
-		{Key: "ssl.client.auth", Value: passedThrough("none, requested or required"), Otherwise: "none",
+		{Key: "ssl.truststore.password", Value: passedThrough(secretKind)},
+		{Key: "ssl.truststore.certificates", Value: passedThrough(pemKind), Meaning: "The CAs, instead of a file."},
+		{Key: "ssl.client.auth", Value: passedThrough("none, requested or required"), DefaultNote: "none",
 			Meaning: "Whether clients need a certificate. With SASL it only counts with a listener's prefix."},
-		{Key: "ssl.principal.mapping.rules", Value: passedThrough("rules"), Otherwise: "DEFAULT",
+		{Key: "ssl.principal.mapping.rules", Value: passedThrough("rules"), DefaultNote: "DEFAULT",
 			Meaning: "From the subject of a certificate to a principal."},
-		{Key: "ssl.enabled.protocols", Value: passedThrough("list"), Otherwise: "TLSv1.2,TLSv1.3"},
-		{Key: "ssl.cipher.suites", Value: passedThrough("list"), Otherwise: "Go's"},
-		{Key: "ssl.endpoint.identification.algorithm", Value: passedThrough("https or empty"), Otherwise: "https",
+		{Key: "ssl.enabled.protocols", Value: passedThrough("list"), DefaultNote: "TLSv1.2,TLSv1.3"},
+		{Key: "ssl.cipher.suites", Value: passedThrough("list"), DefaultNote: "Go's"},
+		{Key: "ssl.endpoint.identification.algorithm", Value: passedThrough("https or empty"), DefaultNote: "https",
 			Meaning: "Empty: the certificates of other controllers may have any host name."},
-		{Key: "ssl.allow.dn.changes", Value: passedThrough(booleanKind), Otherwise: "false",
+		{Key: "ssl.allow.dn.changes", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Load a replaced certificate that has another subject."},
-		{Key: "ssl.allow.san.changes", Value: passedThrough(booleanKind), Otherwise: "false",
+		{Key: "ssl.allow.san.changes", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Load a replaced certificate that lacks a host name."},
 	},
 }
 
+// saslSection only describes its keys. Package security and package wire/sasl read and check them.
 var saslSection = section{
-	title: "SASL", guarded: true,
-	intro: "These keys take the same prefix, or that of one mechanism: `listener.name.NAME.MECHANISM.`",
+	title:   "SASL",
+	guarded: true,
+	intro:   "These keys take the same prefix, or that of one mechanism: `listener.name.NAME.MECHANISM.`",
 	rows: []row{
 		{Key: "sasl.enabled.mechanisms", Value: passedThrough("list"),
 			Meaning: "Any of SCRAM-SHA-512, SCRAM-SHA-256, PLAIN and OAUTHBEARER."},
-		{Key: "sasl.jaas.config", Value: passedThrough("secret"), Meaning: "The login module of a mechanism."},
+		{Key: "sasl.jaas.config", Value: passedThrough(secretKind), Meaning: "The login module of a mechanism."},
 		{Key: "sasl.mechanism.controller.protocol", Value: passedThrough("mechanism"),
 			Meaning: "PLAIN: controllers authenticate to each other with a password."},
-		{Key: MaxSessionKey, Value: passedThrough("0 or more"), Otherwise: "0",
+		{Key: MaxSessionKey, Value: passedThrough("0 or more"), DefaultNote: "0",
 			Meaning: "Clients authenticate again after this time. 0: never."},
 		{Key: "sasl.oauthbearer.jwks.endpoint.url", Value: passedThrough("URL"),
 			Meaning: "The public keys (JWKS) of the issuer of tokens: a URL, or a file."},
 		{Key: "sasl.oauthbearer.expected.issuer", Value: passedThrough("text"), Meaning: "The claim `iss` of each token."},
 		{Key: "sasl.oauthbearer.expected.audience", Value: passedThrough("list"),
 			Meaning: "One of these must be in the claim `aud`."},
-		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passedThrough(booleanKind), Otherwise: "false",
+		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept any issuer."},
-		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passedThrough(booleanKind), Otherwise: "false",
+		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept tokens for other services too."},
-		{Key: "sasl.oauthbearer.sub.claim.name", Value: passedThrough("text"), Otherwise: "sub",
+		{Key: "sasl.oauthbearer.sub.claim.name", Value: passedThrough("text"), DefaultNote: "sub",
 			Meaning: "The claim that names the user."},
-		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passedThrough("0 or more"), Otherwise: "30",
+		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passedThrough("0 or more"), DefaultNote: "30",
 			Meaning: "How long a token still works after it has expired."},
-		{Key: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Value: passedThrough("1 or more"), Otherwise: "3600000",
+		{Key: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Value: passedThrough("1 or more"), DefaultNote: "3600000",
 			Meaning: "How often the keys are fetched."},
-		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passedThrough("1 or more"), Otherwise: "10000",
+		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passedThrough("1 or more"), DefaultNote: "10000",
 			Meaning: "The pause after a failed fetch."},
 		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passedThrough("list"),
 			Meaning: "Must list a file of keys or an `http:` URL. If it is set, it limits `https:` URLs too."},
 	},
 }
 
-// topicSection has the keys that a topic inherits if its own config has no value.
+// topicSection has the keys that a topic inherits if its own config has no value. Package configs knows their types.
 func topicSection() section {
 	topics := section{title: "Defaults of topics", intro: "Topics inherit these keys, with Kafka's types and defaults:"}
 	for _, key := range topicDefaults {
-		v := checked(key, func(text string) string { return configs.CheckProperty(key, text) })
-		v.optional = key == "log.cleanup.policy" // no policy at all
-		topics.rows = append(topics.rows, row{Key: key, Value: v})
+		keyValue := checked(key, func(text string) string { return configs.CheckProperty(key, text) })
+		if key == "log.cleanup.policy" { // An empty list means no policy at all.
+			keyValue = optional(keyValue)
+		}
+		topics.rows = append(topics.rows, row{Key: key, Value: keyValue})
 	}
 	return topics
 }
 
-var topicDefaults = func() (keys []string) {
-	for _, e := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
-		for _, s := range e.Def.Synonyms {
-			if !configs.ControllerApplies(s.Name) { // those have rows of their own
-				keys = append(keys, s.Name)
+// topicDefaults has the keys of topicSection, sorted.
+var topicDefaults = topicDefaultKeys()
+
+// topicDefaultKeys returns the synonyms of all topic configs. Those are the keys of a node that give a topic config its
+// default, as log.retention.ms does for retention.ms.
+func topicDefaultKeys() (keys []string) {
+	for _, topicConfig := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
+		for _, synonym := range topicConfig.Def.Synonyms {
+			hasOwnRow := configs.ControllerApplies(synonym.Name)
+			if !hasOwnRow {
+				keys = append(keys, synonym.Name)
 			}
 		}
 	}
-	return slices.Sorted(slices.Values(keys))
-}()
 
-// groupSection has the keys that give the configs of groups their defaults and limits.
-func groupSection() section {
-	keys := []string{configs.PropertyStreamsAssignors}
-	for d := range configs.Groups() {
-		for _, s := range d.Synonyms {
-			keys = append(keys, s.Name)
-		}
-		for _, b := range configs.GroupBounds(d.Name) {
-			keys = append(keys, b.Property)
-		}
-	}
 	slices.Sort(keys)
+	return keys
+}
+
+// groupSection has the keys that give the configs of groups their defaults and limits. Only their types are checked.
+func groupSection() section {
 	groups := section{title: "Defaults of groups", intro: "The configs of groups are checked against these keys:"}
-	for _, key := range slices.Compact(keys) {
-		d := configs.Def{Name: key, Type: configs.BrokerType(key)}
-		groups.rows = append(groups.rows, row{Key: key, Value: lenient(checked(key, d.Check))})
+	for _, key := range groupDefaultKeys() {
+		definition := configs.Def{Name: key, Type: configs.BrokerType(key)}
+		keyValue := lenient(checked(key, definition.Check))
+		groups.rows = append(groups.rows, row{Key: key, Value: keyValue})
 	}
 	return groups
+}
+
+// groupDefaultKeys returns the keys of groupSection, sorted and each once.
+func groupDefaultKeys() []string {
+	keys := []string{configs.PropertyStreamsAssignors}
+	for groupConfig := range configs.Groups() {
+		for _, synonym := range groupConfig.Synonyms {
+			keys = append(keys, synonym.Name)
+		}
+		for _, bound := range configs.GroupBounds(groupConfig.Name) {
+			keys = append(keys, bound.Property)
+		}
+	}
+
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

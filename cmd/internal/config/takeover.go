@@ -1,5 +1,13 @@
 package config
 
+// With --take-over, a node continues the log of Apache's controllers, and starts from the properties of one of them. This
+// file adapts the settings to the two cases:
+//
+//   - The properties are those of a controller, which the node replaces. The node takes its id and its ports, and keeps
+//     its own data in a folder inside that controller's directory.
+//   - They are those of a broker, usually a combined node, which keeps running. The node starts beside it, with an id, a
+//     port and a directory of its own. Settings.Beside is set only in this case.
+
 import (
 	"cmp"
 	"errors"
@@ -13,66 +21,85 @@ import (
 
 // Beside describes the broker whose properties a node runs with. That broker is usually a controller too.
 type Beside struct {
-	NodeID    int32
-	Servers   []string // the addresses of Apache's controllers
-	Listeners []string // the lines of the broker's listeners, without those of its controller
+	// NodeID is the id of the broker.
+	NodeID int32
+	// Servers has the addresses of Apache's controllers, sorted and each once.
+	Servers []string
+	// Listeners has the lines listeners and advertised.listeners as the broker needs them once it is no controller, which
+	// is without the controller listeners. A line that would not change is left out.
+	Listeners []string
 }
 
-// leaveOutBroker removes what belongs to the Kafka process if the properties are a broker's: its role, its
-// ports and its directories. This node shares only the security and the settings of the controller.
+// hasBrokerRole reports whether process.roles includes broker.
+func hasBrokerRole(properties map[string]string) bool {
+	return slices.Contains(SplitList(properties["process.roles"]), "broker")
+}
+
+// leaveOutBroker sets Beside if the properties are a broker's, and removes from them what belongs to the Kafka process:
+// its role, its ports and its directories. This node shares only the security and the settings of the controller.
 func (s *Settings) leaveOutBroker() {
-	p := s.Properties
-	if !slices.Contains(SplitList(p["process.roles"]), "broker") {
+	if !hasBrokerRole(s.Properties) {
 		return
 	}
-	s.Beside = new(Beside)
-	names := SplitList(strings.ToUpper(p["controller.listener.names"]))
-	for _, key := range []string{"listeners", "advertised.listeners"} {
-		all := SplitList(p[key])
-		own := slices.DeleteFunc(slices.Clone(all), func(listener string) bool {
-			name, _, _ := strings.Cut(listener, "://")
-			return slices.Contains(names, strings.ToUpper(name))
-		})
-		if len(own) < len(all) {
-			s.Beside.Listeners = append(s.Beside.Listeners, key+"="+strings.Join(own, ","))
-		}
-	}
+	controllerListeners := SplitList(strings.ToUpper(s.Properties["controller.listener.names"]))
+	s.Beside = &Beside{Listeners: brokerListenerLines(s.Properties, controllerListeners)}
+
 	for _, key := range []string{"listeners", "advertised.listeners", "metadata.log.dir", "log.dirs", "log.dir"} {
-		delete(p, key)
+		delete(s.Properties, key)
 	}
-	p["process.roles"] = "controller"
-	if len(names) > 1 {
-		p["controller.listener.names"] = names[0]
+	s.Properties["process.roles"] = "controller"
+
+	// Only the first listener can get an address from the flags.
+	if len(controllerListeners) > 1 {
+		s.Properties["controller.listener.names"] = controllerListeners[0]
 	}
 }
 
-// moveQuorumToBeside keeps Apache's controllers from counting as peers of a node beside them.
+// brokerListenerLines returns the lines for Beside.Listeners. The names of the controller listeners are in upper case.
+func brokerListenerLines(properties map[string]string, controllerListeners []string) (lines []string) {
+	for _, key := range []string{"listeners", "advertised.listeners"} {
+		entries := SplitList(properties[key])
+
+		var ofBroker []string
+		for _, entry := range entries {
+			name, _, _ := strings.Cut(entry, "://")
+			if !slices.Contains(controllerListeners, strings.ToUpper(name)) {
+				ofBroker = append(ofBroker, entry)
+			}
+		}
+
+		if len(ofBroker) < len(entries) {
+			lines = append(lines, key+"="+strings.Join(ofBroker, ","))
+		}
+	}
+	return lines
+}
+
+// moveQuorumToBeside moves the controllers that a broker's properties list into Beside. They are Apache's, and must not
+// count as peers of the node beside them. It runs before the flags, while NodeID is still the broker's.
 func (s *Settings) moveQuorumToBeside() {
 	if s.Beside == nil {
 		return
 	}
 	s.Beside.NodeID = s.NodeID
-	for _, v := range s.listedVoters {
-		s.Beside.Servers = append(s.Beside.Servers, v.Addr)
+
+	var servers []string
+	for _, voter := range s.inputs.listedVoters {
+		servers = append(servers, voter.Addr)
 	}
-	s.Beside.Servers = slices.Compact(slices.Sorted(slices.Values(append(s.Beside.Servers, s.bootstrapServers...))))
-	s.listedVoters, s.bootstrapServers = nil, nil
+	servers = append(servers, s.inputs.bootstrapServers...)
+	slices.Sort(servers)
+	s.Beside.Servers = slices.Compact(servers)
+
+	s.inputs.listedVoters = nil
+	s.inputs.bootstrapServers = nil
 }
 
-// checkBeside requires an id, a port and a directory that differ from the broker's.
+// checkBeside checks the settings of a node that takes over beside a broker.
 func (s *Settings) checkBeside() error {
-	var missing []string
-	if s.NodeID == s.Beside.NodeID {
-		missing = append(missing, "a new id (-i 11)")
-	}
-	if !s.givenFlags["addr"] && s.Addr != imageAddr {
-		missing = append(missing, "another port (-a HOST:9094)")
-	}
-	if !s.givenFlags["data-dir"] && s.DataDir != imageVolume {
-		missing = append(missing, "a directory of its own (-d /var/lib/yakt)")
-	}
+	missing := s.missingBesideBroker()
 	switch {
-	case missing != nil:
+	case len(missing) > 0:
 		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt starts beside it. Give YAKt %s; "+
 			"see docs/migration-combined.md", s.Beside.NodeID, strings.Join(missing, ", and "))
 	case len(s.Beside.Servers) == 0:
@@ -83,24 +110,64 @@ func (s *Settings) checkBeside() error {
 	return nil
 }
 
-// useApacheDir notes the directory that the properties name. It runs before -d can replace it.
-func (s *Settings) useApacheDir(f Flags) error {
-	s.TakeOver, s.AcceptLoss = bool(f.TakeOver), bool(f.AcceptLoss)
-	if f.HasProperties() && s.Beside == nil {
+// missingBesideBroker names what the operator still has to give this node: an id, a port and a directory that differ
+// from the broker's. In YAKt's container image, the defaults for the port and the directory will do.
+func (s *Settings) missingBesideBroker() (missing []string) {
+	if s.NodeID == s.Beside.NodeID {
+		missing = append(missing, "a new id (-i 11)")
+	}
+
+	hasOwnPort := s.inputs.givenFlags["addr"] || s.Addr == imageAddr
+	if !hasOwnPort {
+		missing = append(missing, "another port (-a HOST:9094)")
+	}
+
+	hasOwnDir := s.inputs.givenFlags["data-dir"] || s.DataDir == imageVolume
+	if !hasOwnDir {
+		missing = append(missing, "a directory of its own (-d /var/lib/yakt)")
+	}
+	return missing
+}
+
+// useApacheDir applies --take-over and --accept-loss, and notes the directory of Apache's controller. It must run before
+// the flags, while DataDir is still the directory that the properties name, and not that of -d.
+func (s *Settings) useApacheDir(flags Flags) error {
+	s.TakeOver = bool(flags.TakeOver)
+	s.AcceptLoss = bool(flags.AcceptLoss)
+	if flags.HasProperties() && s.Beside == nil {
 		s.ApacheDir = cmp.Or(s.DataDir, kafkaDataDir)
 	}
-	switch {
-	case !s.TakeOver && s.AcceptLoss:
-		return errors.New("--accept-loss only overrides a veto during a take-over; add --take-over, or remove it")
-	case s.Beside != nil && s.AcceptLoss:
-		return errors.New("--accept-loss has no effect beside combined nodes, whose votes prove the log; remove it")
-	case !s.TakeOver, s.Beside != nil:
-	case s.ApacheDir == "":
+
+	if err := s.checkAcceptLoss(); err != nil {
+		return err
+	}
+
+	replacesController := s.TakeOver && s.Beside == nil
+	if !replacesController {
+		return nil
+	}
+	if s.ApacheDir == "" {
 		return errors.New("--take-over needs the settings of Apache's controller; add --config with its file")
-	case migrate.BelongsToYakt(s.ApacheDir): // there is nothing to take over
-		s.DataDir = s.ApacheDir
-	default:
+	}
+
+	if migrate.BelongsToYakt(s.ApacheDir) {
+		s.DataDir = s.ApacheDir // There is nothing to take over, because the directory has YAKt's own data.
+	} else {
 		s.DataDir = filepath.Join(s.ApacheDir, migrate.InnerFolder)
+	}
+	return nil
+}
+
+// checkAcceptLoss refuses --accept-loss wherever it has no effect.
+func (s *Settings) checkAcceptLoss() error {
+	if !s.AcceptLoss {
+		return nil
+	}
+	if !s.TakeOver {
+		return errors.New("--accept-loss only overrides a veto during a take-over; add --take-over, or remove it")
+	}
+	if s.Beside != nil {
+		return errors.New("--accept-loss has no effect beside combined nodes, whose votes prove the log; remove it")
 	}
 	return nil
 }

@@ -1,151 +1,169 @@
 package config
 
+// Kafka ignores a key that it does not know. With authorizer.class.nam in its file, a controller thus starts without an
+// authorizer. This file finds such mistakes, which leave a node less secure than the file intends. They stop the start.
+
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/cmd/internal/config/source"
-	"yakt/controller/configs"
 	"yakt/wire/sasl"
 )
 
-// This file finds the mistakes that Kafka would ignore, and that leave a node less secure.
-
-// maxEdits is the distance up to which an unknown key counts as a typing error.
+// maxEdits is the edit distance up to which an unknown key counts as a typing error.
 const maxEdits = 2
 
-// typingError returns an error if an unknown key is close to one that would secure this node. The
-// keys of brokers' listeners are not this node's concern.
-func (s *Settings) typingError(key string, guarded []string) error {
-	listeners, name := s.listenersOf(key)
-	prefixes := []string{""}
-	for _, l := range s.AllListeners() {
-		prefixes = append(prefixes, PrefixOf(l.ListenerName))
-		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer} {
-			prefixes = append(prefixes, PrefixOf(l.ListenerName)+strings.ToLower(mechanism)+".")
-		}
-	}
-	if listener := strings.TrimPrefix(strings.TrimSuffix(key, "."+name), "listener.name."); len(listeners) == 0 &&
-		s.isBrokerListener(listener) {
+// checkForTypo returns an error if a key is close to one of guardedKeys, which are those that secure this node. The
+// mistake may also be in the prefix of a listener or a mechanism. The error names the closest key.
+func (s *Settings) checkForTypo(key string, guardedKeys []string) error {
+	// A listener of the brokers may have a name like that of this node's. Its keys are not this node's concern.
+	if s.isForBrokerListener(key) {
 		return nil
 	}
-	best, least := "", maxEdits+1
-	for _, prefix := range prefixes {
-		for _, meant := range guarded {
-			if n := editDistance(strings.ToLower(key), prefix+meant, least); n < least {
-				best, least = prefix+meant, n
+
+	lowerKey := strings.ToLower(key)
+	closest := ""
+	closestDistance := maxEdits + 1
+	for _, prefix := range s.ownKeyPrefixes() {
+		for _, guardedKey := range guardedKeys {
+			candidate := prefix + guardedKey
+			distance := editDistance(lowerKey, candidate, closestDistance)
+			if distance < closestDistance {
+				closest = candidate
+				closestDistance = distance
 			}
 		}
 	}
-	if best == "" {
+
+	if closest == "" {
 		return nil
 	}
-	return misspelling(best)
+	return misspelling(closest)
 }
 
-// isBrokerListener reports whether the protocol map has a listener that this node lacks.
-func (s *Settings) isBrokerListener(name string) bool {
+// ownKeyPrefixes returns each prefix that a key for this node can have: none, that of one of its listeners, and that of a
+// SASL mechanism on such a listener.
+func (s *Settings) ownKeyPrefixes() []string {
+	prefixes := []string{""}
+	for _, listener := range s.AllListeners() {
+		ofListener := PrefixOf(listener.ListenerName)
+		prefixes = append(prefixes, ofListener)
+		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer} {
+			prefixes = append(prefixes, ofListener+strings.ToLower(mechanism)+".")
+		}
+	}
+	return prefixes
+}
+
+// isForBrokerListener reports whether a key has the prefix of a listener that the protocol map has, and this node lacks.
+func (s *Settings) isForBrokerListener(key string) bool {
+	ownListeners, generalKey := s.listenersOf(key)
+	if len(ownListeners) > 0 {
+		return false
+	}
+
+	// The key is listener.name.NAME.GENERALKEY.
+	prefix := strings.TrimSuffix(key, "."+generalKey)
+	name := strings.TrimPrefix(prefix, listenerKeyPrefix)
+
+	// The name of an own listener gets here if it is not in lower case, which is a typing error too.
 	isOwn := slices.ContainsFunc(s.AllListeners(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
-	_, mapped := source.ProtocolOf(name, s.Properties["listener.security.protocol.map"])
-	return mapped && !isOwn
+	_, isMapped := source.ProtocolOf(name, s.Properties[protocolMapKey])
+	return isMapped && !isOwn
 }
 
-// Misspelt reports whether an unknown key of a client looks like a typing error in one for security.
+// Misspelt reports whether an unknown key in a client's file looks like a typing error in a key for TLS or SASL.
 func Misspelt(key string) bool {
-	near := func(r row) bool { return editDistance(strings.ToLower(key), r.Key, maxEdits+1) <= maxEdits }
-	return slices.ContainsFunc(slices.Concat(tlsSection.rows, saslSection.rows, []row{{Key: "sasl.mechanism"}}), near)
+	onlyForClients := []row{{Key: "sasl.mechanism"}}
+	securityRows := slices.Concat(tlsSection.rows, saslSection.rows, onlyForClients)
+
+	lowerKey := strings.ToLower(key)
+	return slices.ContainsFunc(securityRows, func(r row) bool { return isCloseTo(lowerKey, r.Key) })
 }
 
-// editDistance returns how many characters must be added, removed, replaced or swapped with their
-// neighbour to turn a into b. It stops counting at limit.
-func editDistance(a, b string, limit int) int {
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+// isCloseTo reports whether at most maxEdits edits turn a key into a known one.
+func isCloseTo(key, knownKey string) bool { return editDistance(key, knownKey, maxEdits+1) <= maxEdits }
+
+// editDistance returns how many characters must be added, removed, replaced or swapped with their neighbour to turn
+// typed into meant, which is ASCII. It stops counting at limit. That must be small, because each edit tries four ways.
+func editDistance(typed, meant string, limit int) int {
+	for len(typed) > 0 && len(meant) > 0 && typed[0] == meant[0] {
+		typed = typed[1:]
+		meant = meant[1:]
 	}
-	if len(a) == 0 || len(b) == 0 || limit == 0 {
-		return min(len(a)+len(b), limit)
+	if limit == 0 {
+		return 0
 	}
-	_, width := utf8.DecodeRuneInString(a)
-	least := min(editDistance(a[width:], b, limit-1), editDistance(a, b[1:], limit-1), editDistance(a[width:], b[1:], limit-1))
-	if len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] {
-		least = min(least, editDistance(a[2:], b[2:], limit-1))
+	if len(typed) == 0 || len(meant) == 0 {
+		return min(len(typed)+len(meant), limit) // What is left of the other text must be added or removed.
 	}
-	return 1 + least
+
+	// The first characters differ, which takes one edit. A character of several bytes, such as an invisible space that
+	// was pasted with the key, counts as one.
+	_, width := utf8.DecodeRuneInString(typed)
+	afterRemoving := editDistance(typed[width:], meant, limit-1)
+	afterAdding := editDistance(typed, meant[1:], limit-1)
+	afterReplacing := editDistance(typed[width:], meant[1:], limit-1)
+	remaining := min(afterRemoving, afterAdding, afterReplacing)
+
+	if beginsSwapped(typed, meant) {
+		afterSwapping := editDistance(typed[2:], meant[2:], limit-1)
+		remaining = min(remaining, afterSwapping)
+	}
+	return 1 + remaining
+}
+
+// beginsSwapped reports whether two texts begin with the same two bytes in opposite order.
+func beginsSwapped(a, b string) bool {
+	if len(a) < 2 || len(b) < 2 {
+		return false
+	}
+	return a[0] == b[1] && a[1] == b[0]
 }
 
 // securitySwitches are the keys that turn security on.
-var securitySwitches = []string{authorizerKey, "ssl.client.auth", "listener.security.protocol.map"}
+var securitySwitches = []string{authorizerKey, "ssl.client.auth", protocolMapKey}
 
 // pastedPrefix matches what comes along when a key is pasted from a variable, a list or a web page.
 var pastedPrefix = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
 
-// misplacedSwitch returns an error if a key without an effect holds a switch that is not set itself.
-func (s *Settings) misplacedSwitch(key string) error {
-	bare := pastedPrefix.ReplaceAllString(strings.ReplaceAll(strings.ToLower(key), "_", "."), "")
+// checkForMisplacedSwitch returns an error if a key without an effect holds one of securitySwitches that is not set
+// itself. That finds the mistakes that are too large for checkForTypo.
+func (s *Settings) checkForMisplacedSwitch(key string) error {
 	value := s.Properties[key]
-	for _, meant := range securitySwitches {
-		switch {
-		case s.Properties[meant] != "" || key == meant:
-		case strings.Contains(value, meant+"="):
+
+	// This turns KAFKA_CFG_SSL_CLIENT_AUTH into ssl.client.auth.
+	dottedKey := strings.ReplaceAll(strings.ToLower(key), "_", ".")
+	bareKey := pastedPrefix.ReplaceAllString(dottedKey, "")
+
+	for _, switchKey := range securitySwitches {
+		if key == switchKey || s.Properties[switchKey] != "" {
+			continue
+		}
+
+		// A stray backslash, or a word such as "export" before it, has made the switch a part of this value.
+		if strings.Contains(value, switchKey+"=") {
 			return fmt.Errorf("its value contains %s, which is therefore not set; give that key a line of its own, "+
-				"and remove a backslash before it", meant)
-		case bare == meant, meant == authorizerKey && value == standardAuthorizer:
-			return misspelling(meant)
+				"and remove a backslash before it", switchKey)
+		}
+
+		hasAuthorizerAsValue := switchKey == authorizerKey && value == standardAuthorizer
+		if bareKey == switchKey || hasAuthorizerAsValue {
+			return misspelling(switchKey)
 		}
 	}
 	return nil
 }
 
+// misspelling returns the error for a key in whose place the operator has probably meant another one.
 func misspelling(meant string) error {
 	return fmt.Errorf("no such key, and ignoring it could leave this node less secure; write %s, or remove it", meant)
 }
 
-// swallowedSecret matches a value that a stray backslash has joined with the line of a secret.
+// swallowedSecret matches a value that a stray backslash has joined with the line of a secret. Such a value must not
+// appear in an error, or in `yakt config`.
 var swallowedSecret = regexp.MustCompile(`\w\.(password|passphrase|secret|(secret|keystore)\.key|jaas\.config)\s*=`)
-
-// likelyMistakes returns warnings about keys that Kafka accepts, but probably not as they were meant.
-func (s *Settings) likelyMistakes() (all []string) {
-	for _, key := range s.Ignored {
-		for _, row := range rows(new(Settings)) {
-			if configs.BrokerType(key) == kmsg.ConfigTypeUnknown && row.Key != "" && row.Key != key &&
-				editDistance(key, row.Key, maxEdits+1) <= maxEdits {
-				all = append(all, fmt.Sprintf("%s is unknown; did you mean %s?", key, row.Key))
-				break
-			}
-		}
-	}
-	if s.Protocol == Plaintext && slices.Contains(s.Ignored, "ssl.client.auth") && s.Properties[securitySwitches[2]] == "" {
-		all = append(all, fmt.Sprintf("the listener %s uses PLAINTEXT in spite of the keys for TLS; add %s=%[1]s:SSL",
-			s.ListenerName, securitySwitches[2]))
-	}
-	if slices.Contains(s.Ignored, "cluster.id") {
-		all = append(all, "cluster.id has no effect, here as in Kafka; use --cluster-id, or the variable CLUSTER_ID")
-	}
-	if dir := s.listedDataDir(); strings.Contains(s.Properties["metadata.log.dir"], ",") && !strings.Contains(dir, ",") {
-		all = append(all, "metadata.log.dir is one path, but this node's data is at the part before its comma; set it to "+dir)
-	}
-	const heartbeatKey = "broker.heartbeat.interval.ms"
-	if ms, _ := strconv.ParseInt(cmp.Or(s.Properties[heartbeatKey], "2000"), 10, 32); 2*ms > s.SessionTimeout.Milliseconds() {
-		all = append(all, fmt.Sprintf("with %s=%d on the brokers, one late heartbeat fences a broker; "+
-			"set broker.session.timeout.ms to at least %d", heartbeatKey, ms, 2*ms))
-	}
-	if s.Authorizer == nil {
-		return all
-	}
-	if strings.Contains(s.Properties[superUsersKey], ",User:") {
-		all = append(all, superUsersKey+" has a comma between two principals; separate them with semicolons")
-	}
-	if value := s.Properties[allowEveryoneKey]; value != "" {
-		if _, ok := configs.ParseBool(value); !ok {
-			all = append(all, allowEveryoneKey+" is neither true nor false, and counts as false")
-		}
-	}
-	return all
-}
