@@ -29,3 +29,11 @@ func TestExampleInAnErrorCanBePasted(t *testing.T) {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
+
+func TestErrorIsEscapedAfterAnEmptyLine(t *testing.T) {
+	var out strings.Builder
+	printError(&out, "yakt", errors.New("refused\n\n\x1b[2J\nend"))
+	if want := "yakt: refused\n\n\\x1b[2J\nend\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}

@@ -195,7 +195,8 @@ func runSignpost(command *migration.Signpost) error {
 }
 
 // printError prints each line of an error after the name of the failed command. What follows an empty line is an
-// example. It is printed without the name, so that it can be pasted.
+// example. It is printed without the name, so that it can be pasted. Both parts are escaped, because an error may
+// quote another node, whose text can have an empty line too.
 func printError(w io.Writer, name string, err error) {
 	message, example, hasExample := strings.Cut(err.Error(), "\n\n")
 	for line := range strings.SplitSeq(message, "\n") {
@@ -204,7 +205,7 @@ func printError(w io.Writer, name string, err error) {
 		}
 	}
 	if hasExample {
-		fmt.Fprintf(w, "\n%s\n", example)
+		fmt.Fprintf(w, "\n%s\n", escape.Lines(example))
 	}
 }
 

@@ -6,10 +6,12 @@ package cli
 // fields of a Command, Execute runs it and prints its Result, and package main turns the error into an exit code.
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
+	"strings"
+
+	"yakt/cmd/internal/escape"
 )
 
 // A Command is a struct with the flags and arguments of a subcommand, in the tags of kong.
@@ -21,7 +23,7 @@ type Command interface {
 
 // A Result is what a command has found or done. Its JSON is that of encoding/json.
 type Result interface {
-	// Text writes the result for people. It need not check for errors, since the writer keeps its first one for Execute.
+	// Text writes the result for people. It need not check for errors, since Execute collects the text and then prints it.
 	Text(w io.Writer)
 }
 
@@ -82,7 +84,14 @@ func printResult(stdout io.Writer, result Result, asJSON bool) error {
 		return WriteJSON(stdout, result, "  ")
 	}
 
-	text := bufio.NewWriter(stdout)
-	result.Text(text)
-	return text.Flush()
+	var text strings.Builder
+	result.Text(&text)
+	if text.Len() == 0 {
+		return nil
+	}
+
+	// Most results quote other nodes. Escaping the whole text keeps their control characters from the terminal, even if
+	// a command prints a field as it is.
+	_, err := io.WriteString(stdout, escape.Lines(text.String()))
+	return err
 }

@@ -42,3 +42,18 @@ func TestJSONKeepsProgressOffStandardOutput(t *testing.T) {
 		}
 	}
 }
+
+// greetByName has a result that prints its name without escaping it.
+type greetByName string
+
+func (name greetByName) Run(context.Context, io.Writer) (Result, error) {
+	return greeting{string(name)}, nil
+}
+
+func TestResultCannotActOnTheTerminal(t *testing.T) {
+	var out strings.Builder
+	err := Execute(t.Context(), greetByName("a\x1b[2J\r\nZoë"), &out, io.Discard)
+	if want := "hello a\\x1b[2J\\r\nZoë\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v, want %q", out.String(), err, want)
+	}
+}

@@ -29,3 +29,13 @@ func Text(text string) string {
 	}
 	return safe.String()
 }
+
+// Lines is Text for a text of several lines. It keeps the line breaks, so a value that must not begin a line of its
+// own needs Text first. Escaping a text a second time does not change it.
+func Lines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = Text(line)
+	}
+	return strings.Join(lines, "\n")
+}

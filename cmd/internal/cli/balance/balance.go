@@ -232,7 +232,7 @@ type planFile struct {
 
 // Text writes JSON too, since that is the format of the file.
 func (f planFile) Text(w io.Writer) {
-	_ = json.NewEncoder(w).Encode(f) // The caller notices a failed write.
+	_ = json.NewEncoder(w).Encode(f) // w is a buffer, so the write cannot fail.
 }
 
 // Goals is `yakt goals`. It shows the stored goals, and changes what they have in common: the limits and the pause.

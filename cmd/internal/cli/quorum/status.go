@@ -54,7 +54,7 @@ func (q quorumState) Text(w io.Writer) {
 	for _, member := range q.Members {
 		fmt.Fprintln(table, tableRow(member))
 	}
-	_ = table.Flush() // w keeps the error for the caller.
+	_ = table.Flush() // Writes to w cannot fail; see cli.Result.
 
 	remarks := q.remarks()
 	if len(remarks) > 0 {

@@ -110,7 +110,7 @@ func (r report) Text(w io.Writer) {
 	for _, s := range r.Settings {
 		fmt.Fprintf(table, "%s\t%s=%s\n", printable(s.Source), printable(s.Name), printable(s.Value))
 	}
-	_ = table.Flush() // w keeps the error for the caller.
+	_ = table.Flush() // Writes to w cannot fail; see cli.Result.
 
 	printSection(w, "These keys have no effect on this node", r.Ignored)
 	printSection(w, "Warnings", r.Warnings)
