@@ -40,8 +40,12 @@ func (c *Export) Run(context.Context, io.Writer) (_ cli.Result, err error) {
 
 	// The command replaces nothing, so it only goes on if the name is known to be free.
 	dir := filepath.Join(c.To, datadir.MetadataDir)
-	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+	_, err = os.Lstat(dir)
+	if err == nil {
 		return nil, fmt.Errorf("%s already exists; choose another directory with --to", dir)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("--to: %w", err)
 	}
 
 	segmentBytes := c.segmentBytes

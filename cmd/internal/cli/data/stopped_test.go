@@ -159,3 +159,12 @@ func TestRecoverRefusesAFeatureOfALaterRelease(t *testing.T) {
 		t.Error("the directory has changed")
 	}
 }
+
+func TestExportSaysWhyItCannotUseTheTarget(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	export := &Export{Dir: cmdtest.StoppedWithSnapshots(t).Dir, To: file}
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, export, io.Discard), "not a directory")
+}
