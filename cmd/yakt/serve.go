@@ -34,7 +34,7 @@ func (c *server) run() error {
 			"file", c.Config, "keys", strings.Join(settings.Ignored, ","))
 	}
 	for _, warning := range settings.Values.Warnings {
-		out.logger.Warn("doubtful setting", "reason", warning)
+		out.logger.Warn("a setting may not work as intended", "reason", warning)
 	}
 
 	ctx, stop := untilSignal(out)

@@ -127,7 +127,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		awaitLog(t, q.Nodes[0], "this node listens nowhere")
+		awaitLog(t, q.Nodes[0], "this node no longer opens any port")
 		if _, err := q.Nodes[0].Get("/livez"); err == nil {
 			t.Error("the node keeps the address of Apache's controller")
 		}

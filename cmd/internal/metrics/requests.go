@@ -160,7 +160,7 @@ func (s *scrape) addThreads() {
 	const (
 		server    = "kafka_network_socketserver_"
 		pool      = "kafka_server_kafkarequesthandlerpool_"
-		shareHelp = "Share of the processors that this process left idle. YAKt has no such threads."
+		shareHelp = "Share of the processors that this process left idle. YAKt has no pools of network or request threads."
 		totalHelp = "Time that this process left its processors idle since its start, in ns for each processor."
 	)
 	idle := s.idleProcessors()

@@ -101,14 +101,17 @@ func (s *scrape) addGoals() {
 		query.GoalsReached, query.GoalsPlanning, query.GoalsMoving, query.GoalsBlocked, query.GoalsPaused,
 	}
 	for _, state := range states {
-		s.flag("yakt_balancer_state", "1 for the state of the balancer. Without goals, that is reached.",
+		s.flag("yakt_balancer_state", "1 for the current state of the balancer, and 0 for the others. "+
+			"Without goals, the state is reached.",
 			progress.State == state, "state", string(state))
 	}
 
 	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer has yet to copy.", float64(progress.MovesLeft))
 	bytesKnown := progress.Sized || progress.State == query.GoalsReached
 	if bytesKnown {
-		s.gauge("yakt_balancer_remaining_bytes", "Their size, if the brokers have told it.", float64(progress.BytesLeft))
+		s.gauge("yakt_balancer_remaining_bytes",
+			"Bytes that the balancer has yet to copy. It is absent while the sizes of the replicas are unknown.",
+			float64(progress.BytesLeft))
 	}
 	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(progress.Running)))
 	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.",
@@ -126,11 +129,13 @@ func (s *scrape) addDisksAndPolicies() {
 		labels := []string{"broker", strconv.Itoa(int(disk.Broker)), "dir", disk.Path}
 		s.gauge("yakt_broker_disk_total_bytes", "Size of the file system of a broker's log directory.",
 			float64(disk.TotalBytes), labels...)
-		s.gauge("yakt_broker_disk_free_bytes", "What the broker may still write there.",
+		s.gauge("yakt_broker_disk_free_bytes", "Free space that a broker can use in a log directory.",
 			float64(disk.FreeBytes), labels...)
-		s.flag("yakt_broker_disk_filling", "1 while the status warns of that disk.", disk.Filling, labels...)
+		s.flag("yakt_broker_disk_filling", "1 while yakt status warns that the disk of a broker's log directory is filling up.",
+			disk.Filling, labels...)
 		if disk.FullInSeconds > 0 {
-			s.gauge("yakt_broker_disk_full_in_seconds", "When that disk is full at its recent growth, if it grows.",
+			s.gauge("yakt_broker_disk_full_in_seconds",
+				"Time until the disk of a broker's log directory is full, at its recent growth. It is absent without growth.",
 				float64(disk.FullInSeconds), labels...)
 		}
 	}

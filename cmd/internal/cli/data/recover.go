@@ -155,8 +155,8 @@ func (r *recovery) printQuorum(w io.Writer) {
 	if r.SetAside != "" {
 		fmt.Fprintln(w)
 		cli.Line(w, "This directory is set aside, because %s.", r.SetAside)
-		fmt.Fprintln(w, "The recovery ends that. Stop all other controllers before you start this node, "+
-			"or it may give way to them.")
+		fmt.Fprintln(w, "The recovery lifts that verdict. Stop all other controllers before you start this node. "+
+			"If it meets them, it may be set aside again.")
 	}
 }
 

@@ -193,7 +193,8 @@ func (c continued) Text(w io.Writer) {
 	}
 
 	if slices.ContainsFunc(c.logs, endsWithRetirement) {
-		fmt.Fprintln(w, ".\nThis log has retired combined nodes. Start YAKt's nodes as before, with --take-over, and seal nothing else.")
+		fmt.Fprintln(w, ".\nThis log ends in an unfinished take-over, in which the combined nodes have lost their votes.\n"+
+			"Start YAKt's nodes as before, with --take-over, and seal nothing else.")
 		return
 	}
 	fmt.Fprintf(w, `.

@@ -39,7 +39,7 @@ func (c *Signpost) Serve(ctx context.Context, logger *slog.Logger, stdout io.Wri
 		return err
 	}
 	for _, warning := range settings.Values.Warnings {
-		logger.Warn("doubtful setting", "reason", warning)
+		logger.Warn("a setting may not work as intended", "reason", warning)
 	}
 
 	// --to and --server mean the same, and the client only reads the latter.
