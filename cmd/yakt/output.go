@@ -110,8 +110,8 @@ func (o *output) drain() {
 	o.drained = nil
 }
 
-// reportDrops logs how many lines were dropped. It waits until the queue is half empty, because the warning goes
-// through the same queue. For that reason it also releases o.mu meanwhile, which the caller holds.
+// reportDrops logs how many lines were dropped. The warning goes through the same queue, so it does nothing until that
+// is half empty. The caller holds o.mu, which reportDrops releases while it logs.
 func (o *output) reportDrops() {
 	lines := o.unreportedDrops
 	if lines == 0 || o.unwrittenBytes >= maxUnwritten/2 {

@@ -23,8 +23,10 @@ func (u UnfitError) Error() string { return string(u) }
 // CheckLog is the check that a log in Apache's layout passes before YAKt continues it. It returns the
 // image at the end of the log, also with an UnfitError.
 //
-// It may also move the start of the log, in memory only. YAKt's nodes drop each batch that records.Sequence does not
-// count. Apache's metadata transactions (KIP-868) may span batches and leaders in ways that break this rule, and the
+// It may also move the start of the log, in memory only. YAKt's nodes drop each batch that does not continue the log
+// by the rule of records.Sequence; such a batch "does not count".
+//
+// Apache's metadata transactions (KIP-868) may span batches and leaders in ways that break this rule, and the
 // rule cannot change, since all releases of YAKt must count alike. So CheckLog lets such a log start at a checkpoint
 // behind the last of these transactions. Otherwise the nodes would drop committed records.
 func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {

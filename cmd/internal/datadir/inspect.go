@@ -110,8 +110,9 @@ func (d dirListing) belongsToApache() bool {
 	hasFormatCheckpoint := slices.Contains(d.metadata, records.SnapshotID{}.FileName())
 	hasKafkaIdentity := d.identity != "" && !strings.HasPrefix(d.identity, ownIdentityPrefix)
 
-	// YAKt's database settles nothing, since a mistaken start may have left it in a directory of Kafka. But beside it, one
-	// sign is not enough: a migration copies that checkpoint, and a node may have begun on a formatted meta.properties.
+	// YAKt's database does not prove that the directory is YAKt's: a mistaken start may have left it in one of Kafka.
+	// With a database, both signs are needed, because each alone also occurs in a directory of YAKt. A migration copies
+	// that checkpoint, and a node may have begun on a formatted meta.properties.
 	if d.has(store.DatabaseDir) {
 		return hasFormatCheckpoint && hasKafkaIdentity
 	}

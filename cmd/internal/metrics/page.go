@@ -131,8 +131,8 @@ func (p *page) raft(attribute, help string, value float64) {
 	p.gauge("kafka_server_raft_metrics_"+attribute, help, value)
 }
 
-// meanAndMax adds the mean and the maximum of recent times as raft metrics, in milliseconds. help is a sentence
-// without its beginning, such as "The mean ".
+// meanAndMax adds the mean and the maximum of recent times as raft metrics, in milliseconds. help is the rest of a
+// sentence, which is put after "The mean " and after "The longest ".
 func (p *page) meanAndMax(attribute, help string, recent histogram.Values) {
 	longest := recent.Max() * millisPerMicro
 	p.raft(attribute+"-avg", "The mean "+help, recent.Mean()*millisPerMicro)

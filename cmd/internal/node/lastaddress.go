@@ -16,6 +16,7 @@ const admissionPollInterval = 200 * time.Millisecond
 // rememberAddress stores the advertised address once this node is ready there, and the quorum has accepted that
 // address. Until then a restart can still correct a bad choice.
 func (n *Node) rememberAddress(ctx context.Context) {
+	// Moving says that the quorum still knows this node under another address.
 	for n.Ready() != nil || n.log.Standing().Moving {
 		if !peers.Pause(ctx, admissionPollInterval) {
 			return

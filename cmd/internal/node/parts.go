@@ -71,8 +71,8 @@ func (n *Node) logConfig(
 ) raftlog.Config {
 	settings := n.settings
 
-	// Other nodes and commands send these RPCs during a migration. This node takes over no more once it opens
-	// its log, so it ignores that a caller has news about a take-over.
+	// Other nodes and commands send these RPCs during a migration. A caller may signal that its state in a
+	// take-over has changed. This node's own take-over is over once it opens its log, so it ignores that signal.
 	ignoreNews := func() {}
 	migrationHandlers := map[byte]raftlog.Answerer{
 		byte(handback.Kind):     n.handBack.Answerer(),

@@ -21,7 +21,7 @@ import (
 	"yakt/records"
 )
 
-// takingOver is the phase waiting of a node with --take-over.
+// takingOver takes the place of the phase "waiting" on a node with --take-over.
 type takingOver struct {
 	*waiting
 	node      *Node

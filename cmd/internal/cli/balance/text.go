@@ -151,7 +151,8 @@ type progress struct {
 
 	// uneven says what a rebalance that has ended could not change. Only --wait sets it.
 	uneven string
-	// waited says that --wait has seen some goals reached. Goals may lack them, since some goals end with their work.
+	// waited says that --wait has seen its goals reached. The field Goals may be empty all the same, because the
+	// controller removes some kinds of goals once their work is done.
 	waited bool
 }
 

@@ -135,7 +135,7 @@ func compareLogs(logs []*migrate.Apache) comparison {
 	result := comparison{others: "brokers"}
 	for _, old := range logs {
 		result.Logs = append(result.Logs, byhand.EndOf(old))
-		isOfBroker := old.Follows()
+		isOfBroker := old.Follows() // A broker only follows the log, and has no vote.
 		if !isOfBroker {
 			result.others = "controllers"
 		}

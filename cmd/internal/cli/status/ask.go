@@ -67,7 +67,8 @@ type attempt[Answer any] struct {
 }
 
 // ask sends GET to one node after the other. It returns the first answer that is up to date, or else the stale one with
-// the highest offset. The client keeps the addresses that the nodes name, and next begins with the one that has answered.
+// the highest offset. The client keeps the addresses that the nodes name. Its next call begins with the node whose
+// answer was up to date.
 func ask[Answer any](
 	ctx context.Context, cluster *client.Client, path string, freshness freshnessFunc[Answer],
 ) (*Answer, error) {
