@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
 )
 
@@ -75,7 +76,7 @@ func (c *Client) scheduleWaitNotice(lastErr *atomic.Pointer[error]) (stop func()
 		if err := lastErr.Load(); err != nil {
 			reason = (*err).Error()
 		}
-		fmt.Fprintf(c.Waiting, "waiting for up to %v: %s\n", c.Timeout, reason)
+		fmt.Fprintf(c.Waiting, "waiting for up to %v: %s\n", c.Timeout, escape.Lines(reason))
 	})
 
 	return func() {

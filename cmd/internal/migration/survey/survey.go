@@ -21,6 +21,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
@@ -87,7 +88,7 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 		waited := time.Since(start)
 		again = waited < limit
 		if again && !announced && waited >= requestTimeout {
-			fmt.Fprintf(screen, "waiting for up to %v: %v\n", limit, err)
+			fmt.Fprintf(screen, "waiting for up to %v: %s\n", limit, escape.Lines(fmt.Sprint(err)))
 			announced = true
 		}
 		return again, err
