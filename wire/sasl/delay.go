@@ -1,5 +1,11 @@
 package sasl
 
+// This file slows down clients that guess passwords. Each failed login from a network delays its next ones. The caller
+// decides which addresses form one network, and names it by a string.
+//
+// Brokers often share an address with other clients. Therefore the delay stays short, and no number of failures blocks
+// a network.
+
 import (
 	"context"
 	"math"
@@ -7,11 +13,11 @@ import (
 	"time"
 )
 
-// Each failed login of a network delays its next ones. Brokers often share an address with other
-// clients. Therefore the delay stays short, and no failure blocks a network.
 const (
+	// delayPerFailure is the delay for each recent failure of a network.
 	delayPerFailure = 20 * time.Millisecond
-	maxDelay        = time.Second
+	// maxDelay is the longest delay, however many logins have failed.
+	maxDelay = time.Second
 	// failureHalfLife is the time after which half of the failures no longer count.
 	failureHalfLife = 10 * time.Second
 	// maxNetworks limits the memory for networks with failures.
@@ -20,29 +26,34 @@ const (
 
 // failureCounter counts the recent failed logins of each network.
 type failureCounter struct {
+	// mu guards byNetwork.
 	mu        sync.Mutex
 	byNetwork map[string]decayingCount
 }
 
-// decayingCount is a count that halves with time.
+// decayingCount is a count that halves in each failureHalfLife. The zero value stays zero.
 type decayingCount struct {
+	// count is the value at the time at.
 	count float64
 	at    time.Time
 }
 
-func (r decayingCount) current() float64 {
-	return r.count * math.Exp2(-float64(time.Since(r.at))/float64(failureHalfLife))
+// current returns what is left of the count by now.
+func (c decayingCount) current() float64 {
+	halfLives := float64(time.Since(c.at)) / float64(failureHalfLife)
+	return c.count * math.Exp2(-halfLives)
 }
 
 // Delay waits before a login from a network, for at most a second. The delay comes before the check
-// of a password, or its length would tell a client the result early.
+// of a password. If it came only after a failure, its start would tell a client the result early.
 func (s *Server) Delay(ctx context.Context, network string) error {
-	d := s.failures.delay(network)
-	if d == 0 {
+	delay := s.failures.delay(network)
+	if delay == 0 {
 		return nil
 	}
+
 	select {
-	case <-time.After(d):
+	case <-time.After(delay):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -52,32 +63,40 @@ func (s *Server) Delay(ctx context.Context, network string) error {
 // Failed counts a failed login from a network.
 func (s *Server) Failed(network string) { s.failures.add(network) }
 
+// delay returns how long the next login from a network has to wait.
 func (f *failureCounter) delay(network string) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return min(time.Duration(f.byNetwork[network].current())*delayPerFailure, maxDelay)
+
+	// Only whole failures count, so the delay ends once less than one is left.
+	failures := int64(f.byNetwork[network].current())
+	return min(time.Duration(failures)*delayPerFailure, maxDelay)
 }
 
+// add counts one failure of a network.
 func (f *failureCounter) add(network string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r, known := f.byNetwork[network]
+
+	failures, known := f.byNetwork[network]
 	if !known && len(f.byNetwork) >= maxNetworks {
 		f.makeRoom()
 	}
-	f.byNetwork[network] = decayingCount{r.current() + 1, time.Now()}
+	f.byNetwork[network] = decayingCount{count: failures.current() + 1, at: time.Now()}
 }
 
-// makeRoom removes the networks without a delay, or else any one. The caller holds f.mu.
+// makeRoom forgets the networks that no longer have a delay. If there are none, it forgets an arbitrary one. The
+// caller holds f.mu.
 func (f *failureCounter) makeRoom() {
-	var any string
-	for network, r := range f.byNetwork {
-		any = network
-		if r.current() < 1 {
+	var arbitrary string
+	for network, failures := range f.byNetwork {
+		arbitrary = network
+		if failures.current() < 1 {
 			delete(f.byNetwork, network)
 		}
 	}
+
 	if len(f.byNetwork) >= maxNetworks {
-		delete(f.byNetwork, any)
+		delete(f.byNetwork, arbitrary)
 	}
 }

@@ -1,52 +1,52 @@
 package sasl
 
+// This file caches the public keys with which a server checks the tokens of OAUTHBEARER. They come from the issuer of
+// the tokens, or from a local file. An issuer replaces its keys from time to time, and each token names its key by
+// an id.
+
 import (
 	"context"
-	"crypto/tls"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"math/big"
-	"net"
-	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-
-	"yakt/wire/ssl"
-)
-
-const (
-	fetchTimeout    = 5 * time.Second
-	maxResponseSize = 1 << 20
 )
 
 // keySet has the public keys of an issuer (JWKS, RFC 7517). It loads them again when they are old,
-// or when a token names an unknown key. A login that notices this before KeepKeys waits for them.
+// or when a token names an unknown key. Usually Server.KeepKeys notices first that they are old. If a login does, it
+// loads them itself.
 type keySet struct {
-	url             string // empty: a local file
-	read            func(context.Context) ([]byte, error)
-	refreshInterval time.Duration // between two loads
-	retryBackoff    time.Duration // before the next load after a failure, or because of an unknown key
+	// url is where the issuer publishes the keys. It is empty if they are in a local file.
+	url string
+	// read returns the text of the keys, from the URL or the file.
+	read func(context.Context) ([]byte, error)
+	// refreshInterval is the time between two loads while all is well.
+	refreshInterval time.Duration
+	// retryBackoff is the time between two loads after a failure, or while tokens name an unknown key. Anyone can send
+	// such tokens, and they must not cause a request to the issuer each.
+	retryBackoff time.Duration
 
+	// loading is held by whoever decides on a load, and during that load.
 	loading sync.Mutex
-	latest  atomic.Pointer[loadedKeys]
+	// latest is the result of the last load, or nil before the first. Reading it needs no lock.
+	latest atomic.Pointer[loadedKeys]
 }
 
-// loadedKeys is the result of the last load. It is immutable.
+// loadedKeys is the result of a load. It is immutable.
 type loadedKeys struct {
-	keys    []jose.JSONWebKey
-	text    []byte    // of the keys
-	started time.Time // of the last attempt
-	err     error     // of the last attempt; the keys are then those before it
+	keys []jose.JSONWebKey
+	// text is the JWKS as it was read.
+	text []byte
+	// started is when the load began.
+	started time.Time
+	// err is set if the load has failed. keys and text are then those of the load before, if there was one.
+	err error
 }
 
-// matching returns the keys with an id. A token without one may belong to any key.
+// matching returns the keys with an id. A token without an id may belong to any key, so the empty id matches all.
+// k may be nil.
 func (k *loadedKeys) matching(id string) (keys []jose.JSONWebKey) {
 	if k == nil {
 		return nil
@@ -59,180 +59,68 @@ func (k *loadedKeys) matching(id string) (keys []jose.JSONWebKey) {
 	return keys
 }
 
-// findOrLoad returns the keys with an id. It returns an error if the last load failed and no key matches,
-// because the next one may bring the key.
+// findOrLoad returns the keys with an id, after a new load if one is due. If no key matches and the last load has
+// failed, it returns that error, because the next load may bring the key.
 func (s *keySet) findOrLoad(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
+	// A login whose key is known does not wait for somebody else's load. Any other does, as that may bring its key.
 	keys := s.latest.Load().matching(id)
-	if len(keys) > 0 && !s.loading.TryLock() {
-		return keys, nil // another login loads them
-	}
 	if len(keys) == 0 {
 		s.loading.Lock()
+	} else if !s.loading.TryLock() {
+		return keys, nil
 	}
 	defer s.loading.Unlock()
+
 	if s.loadIsDue(id) {
-		s.reload(context.WithoutCancel(ctx)) // one client that gives up must not fail the others
+		// All logins share the result, so one client that gives up must not cancel the load.
+		s.reload(context.WithoutCancel(ctx))
 	}
-	last := s.latest.Load()
-	keys = last.matching(id)
+
+	latest := s.latest.Load()
+	keys = latest.matching(id)
 	if len(keys) == 0 {
-		return nil, last.err
+		return nil, latest.err
 	}
 	return keys, nil
 }
 
-// loadIsDue reports whether a login with this key must load the keys.
+// loadIsDue reports whether the keys have to be loaded for a token with this key id.
 func (s *keySet) loadIsDue(id string) bool {
-	last := s.latest.Load()
-	if last == nil {
+	latest := s.latest.Load()
+	if latest == nil {
 		return true
 	}
+
 	interval := s.refreshInterval
-	if last.err != nil || len(last.matching(id)) == 0 {
+	if latest.err != nil || len(latest.matching(id)) == 0 {
 		interval = s.retryBackoff
 	}
-	return time.Since(last.started) >= interval
+	return time.Since(latest.started) >= interval
 }
 
-// reload loads the keys. The caller holds the lock.
+// reload loads the keys and stores the result. After a failure the previous keys stay in use, so that logins outlast an
+// outage of the issuer. The caller holds s.loading.
 func (s *keySet) reload(ctx context.Context) {
-	known := s.latest.Load()
+	previous := s.latest.Load()
+
 	next := &loadedKeys{started: time.Now()}
 	next.keys, next.text, next.err = s.load(ctx)
-	if next.err != nil && known != nil {
-		next.keys, next.text = known.keys, known.text
+	if next.err != nil && previous != nil {
+		next.keys = previous.keys
+		next.text = previous.text
 	}
 	s.latest.Store(next)
 }
 
+// load reads and parses the keys.
 func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
+
 	text, err = s.read(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("load the keys for tokens: %w", err)
 	}
 	keys, err = parseKeys(text)
 	return keys, text, err
-}
-
-// issuerClient returns a client for an issuer of tokens. secure is nil for the CAs of the system.
-func issuerClient(secure *ssl.TLS) *http.Client {
-	transport := &http.Transport{
-		Proxy:             http.ProxyFromEnvironment,
-		DisableKeepAlives: true, // a connection an hour
-		TLSClientConfig:   &tls.Config{MinVersion: tls.VersionTLS12},
-	}
-	if secure != nil {
-		transport.Proxy = nil
-		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return dialTLS(ctx, network, address, secure)
-		}
-	}
-	return &http.Client{Transport: transport, CheckRedirect: checkRedirect}
-}
-
-// urlReader returns a reader of a URL.
-func urlReader(url string, client *http.Client) func(context.Context) ([]byte, error) {
-	return func(ctx context.Context) ([]byte, error) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return nil, err
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			return nil, err
-		}
-		defer response.Body.Close()
-		if response.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("%s answers %s", request.URL.Redacted(), response.Status)
-		}
-		return io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
-	}
-}
-
-func dialTLS(ctx context.Context, network, address string, secure *ssl.TLS) (net.Conn, error) {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil, err
-	}
-	opened, err := new(net.Dialer).DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := secure.Client(ctx, opened, host)
-	if err != nil {
-		opened.Close()
-		return nil, err
-	}
-	return conn, nil
-}
-
-// checkRedirect refuses redirections to plain text, where another host could replace the keys.
-func checkRedirect(request *http.Request, before []*http.Request) error {
-	if request.URL.Scheme != "https" || len(before) > 5 {
-		return errors.New("the redirection is not allowed; set the final URL")
-	}
-	return nil
-}
-
-// publishedKey has the fields of a JWK that matter. Kafka reads them leniently and go-jose does
-// not. It would also refuse a key for a flaw in another field, such as a thumbprint.
-type publishedKey struct {
-	Type      string `json:"kty"`
-	ID        string `json:"kid,omitempty"`
-	Use       string `json:"use,omitempty"`
-	Algorithm string `json:"alg,omitempty"`
-	Curve     string `json:"crv,omitempty"`
-	N         string `json:"n,omitempty"`
-	E         string `json:"e,omitempty"`
-	X         string `json:"x,omitempty"`
-	Y         string `json:"y,omitempty"`
-	Private   string `json:"d,omitempty"`
-}
-
-// parseKeys returns the public keys for signatures in a JWKS.
-func parseKeys(text []byte) (keys []jose.JSONWebKey, err error) {
-	var set struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("the keys for tokens are not a JWKS: %w", err)
-	}
-	for _, raw := range set.Keys {
-		if key, err := parseKey(raw); err == nil && key.IsPublic() && key.Use != "enc" {
-			keys = append(keys, key)
-		}
-	}
-	if len(keys) == 0 {
-		return nil, errors.New("the keys for tokens have no public key for signatures")
-	}
-	return keys, nil
-}
-
-var (
-	toRawURL        = strings.NewReplacer("=", "", "+", "-", "/", "_")
-	coordinateBytes = map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}
-)
-
-// parseKey also accepts numbers with padding, in standard base64, or with too few or too many
-// leading zeros.
-func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
-	var k publishedKey
-	if err := json.Unmarshal(raw, &k); err != nil {
-		return key, err
-	}
-	for _, field := range []*string{&k.N, &k.E, &k.X, &k.Y} {
-		number, err := base64.RawURLEncoding.DecodeString(toRawURL.Replace(*field))
-		if err != nil {
-			return key, err
-		}
-		if n, size := new(big.Int).SetBytes(number), coordinateBytes[k.Curve]; n.Sign() > 0 && n.BitLen() <= 8*size {
-			number = n.FillBytes(make([]byte, size))
-		}
-		*field = base64.RawURLEncoding.EncodeToString(number)
-	}
-	strict, err := json.Marshal(k)
-	if err == nil {
-		err = key.UnmarshalJSON(strict)
-	}
-	return key, err
 }

@@ -1,5 +1,8 @@
 package sasl
 
+// This file has the client's side of a login, which YAKt's commands and nodes use when they call a server. The library
+// franz-go writes the messages. The same credentials can also authenticate an HTTP request.
+
 import (
 	"bytes"
 	"context"
@@ -16,52 +19,64 @@ import (
 
 // Login is a client's name and password, or the way to its token. It never prints the password.
 type Login struct {
+	// mechanism writes the messages of SASL.
 	mechanism franz.Mechanism
-	user      string
-	http      *httpLogin // nil: a delegation token
+	// user is the name of the user, or the id of a delegation token. It is empty for OAUTHBEARER.
+	user string
+	// http is nil for a delegation token, which HTTP does not accept.
+	http *httpLogin
 }
 
-// httpLogin has the same credentials for HTTP. Its function keeps them from being printed.
+// httpLogin has the credentials of a Login in the form for HTTP.
 type httpLogin struct {
-	header       func(context.Context) (string, error)
-	needsPrivacy bool // SASL never shows them to the network
+	// header returns the value of the header Authorization. It is a function so that fmt cannot print the password.
+	header func(context.Context) (string, error)
+	// needsPrivacy is set for a password of SCRAM. SASL never shows that to the network, so HTTP must not either.
+	needsPrivacy bool
 }
 
 // ParseLogin returns the login with a password that sasl.mechanism and sasl.jaas.config describe.
 func ParseLogin(mechanism, jaas string) (Login, error) {
-	m, err := parseModule(mechanism, jaas)
+	module, err := parseModule(mechanism, jaas)
 	if err != nil {
 		return Login{}, err
 	}
-	name, password := m.options["username"], m.options["password"]
+	name := module.options["username"]
+	password := module.options["password"]
 	if name == "" || password == "" {
 		return Login{}, errors.New(`the login module has no username or password; add username="…" password="…"`)
 	}
-	auth := scram.Auth{User: name, Pass: password, IsToken: strings.EqualFold(m.options["tokenauth"], "true")}
+	isDelegationToken := strings.EqualFold(module.options["tokenauth"], "true")
+
 	login := Login{user: name}
-	if !auth.IsToken {
+	if !isDelegationToken {
 		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+password))
-		login.http = &httpLogin{func(context.Context) (string, error) { return basic, nil }, mechanism != Plain}
+		login.http = &httpLogin{
+			header:       func(context.Context) (string, error) { return basic, nil },
+			needsPrivacy: mechanism != Plain,
+		}
 	}
+
+	scramAuth := scram.Auth{User: name, Pass: password, IsToken: isDelegationToken}
 	switch mechanism {
 	case ScramSHA256:
-		login.mechanism = auth.AsSha256Mechanism()
+		login.mechanism = scramAuth.AsSha256Mechanism()
 	case ScramSHA512:
-		login.mechanism = auth.AsSha512Mechanism()
+		login.mechanism = scramAuth.AsSha512Mechanism()
 	default:
 		login.mechanism = plain.Auth{User: name, Pass: password}.AsMechanism()
 	}
 	return login, nil
 }
 
-// Mechanism returns the name for the handshake.
+// Mechanism returns the name of the mechanism, for the request SaslHandshake.
 func (l Login) Mechanism() string { return l.mechanism.Name() }
 
 // User returns the name of the user, or the id of a delegation token. It is empty for OAUTHBEARER.
 func (l Login) User() string { return l.user }
 
-// Authorization returns the value of HTTP's header with the same credentials. private reports that
-// nobody else can read the connection. Otherwise it refuses the password of SCRAM.
+// Authorization returns the value of HTTP's header with the same credentials. With private, the caller says that
+// nobody else can read the connection. Otherwise a password of SCRAM is refused.
 func (l Login) Authorization(ctx context.Context, private bool) (string, error) {
 	switch {
 	case l.http == nil:
@@ -81,7 +96,7 @@ func (l Login) Start() (x *ClientExchange, first []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &ClientExchange{session}, first, nil
+	return &ClientExchange{session: session}, first, nil
 }
 
 // Next answers a message of the server. Until done is true, the server has not proved that it knows
@@ -94,15 +109,17 @@ func (x *ClientExchange) Next(message []byte) (reply []byte, done bool, err erro
 	return reply, done, err
 }
 
-// checkIterations refuses a server that asks for more work than any credential of Kafka needs.
+// checkIterations refuses a server that asks for more work than any credential of Kafka needs. In SCRAM, the server
+// says in the field i= how often the client has to hash its password, and could keep it busy for as long as it likes.
 func checkIterations(message []byte) error {
 	for field := range bytes.SplitSeq(message, []byte(",")) {
-		count, ok := bytes.CutPrefix(field, []byte("i="))
+		digits, ok := bytes.CutPrefix(field, []byte("i="))
 		if !ok {
 			continue
 		}
-		if n, err := strconv.Atoi(string(count)); err != nil || n > maxIterations {
-			return fmt.Errorf("the server asks for %.20q iterations; at most %d are allowed", count, maxIterations)
+		iterations, err := strconv.Atoi(string(digits))
+		if err != nil || iterations > maxIterations {
+			return fmt.Errorf("the server asks for %.20q iterations; at most %d are allowed", digits, maxIterations)
 		}
 	}
 	return nil

@@ -1,5 +1,14 @@
 package sasl
 
+// This file handles logins while the node's credentials may be outdated. A node that has restarted knows only the users
+// of its last snapshot, until it has replayed its log. Credentials then returns an error with each result.
+//
+//   - The node may lack new users. So a failed login is no refusal, after which the client would give up.
+//   - It may still have deleted users. So a successful login is provisional: the caller asks Identity.Revoked at each
+//     request. Otherwise a deleted user would keep the session.
+//
+// See docs/decisions/0026.
+
 import (
 	"context"
 	"errors"
@@ -7,27 +16,28 @@ import (
 	"sync/atomic"
 )
 
-// A node that has restarted knows only the users of its last snapshot, until it has replayed its
-// log. It may lack new users and still have deleted ones. See docs/decisions/0026.
-
 // ErrUnconfirmed is wrapped by the error of a login that failed against outdated credentials. It
-// counts as a guess, but the client gets no refusal and may try again.
+// counts as a guess of a password, but the client gets no refusal and may try again.
 var ErrUnconfirmed = errors.New("the user or password is not known here")
 
-// loginError returns the error for a failed login. doubt is an error of Credentials, or nil.
-func loginError(doubt error) error {
-	if doubt != nil {
-		return fmt.Errorf("%w: %w", ErrUnconfirmed, doubt)
+// loginError returns the error for a failed login. outdatedErr is the error of Credentials. Only without one is the
+// result a refusal.
+func loginError(outdatedErr error) error {
+	if outdatedErr != nil {
+		return fmt.Errorf("%w: %w", ErrUnconfirmed, outdatedErr)
 	}
 	return errWrongPassword
 }
 
-// recheckFunc reports whether the credential of a login still exists. The error is that of Credentials.
-type recheckFunc func(context.Context) (exists bool, doubt error)
+// A recheckFunc reports whether the credential of a login still exists. The error is that of Credentials, and says
+// that this answer may be outdated too.
+type recheckFunc func(context.Context) (exists bool, outdatedErr error)
 
 // provisionalLogin is the state of a login that succeeded against outdated credentials.
 type provisionalLogin struct {
-	recheck   recheckFunc
+	recheck recheckFunc
+	// confirmed is set once the credential was found among the current ones. The session is then like any other, which
+	// outlives a later deletion of its user.
 	confirmed atomic.Bool
 }
 
@@ -37,14 +47,15 @@ func (id *Identity) Provisional() bool {
 	return id.provisional != nil && !id.provisional.confirmed.Load()
 }
 
-// Revoked reports whether the credential of a provisional login has been deleted or changed. Any
-// goroutine may call it.
+// Revoked reports whether the credential of a provisional login has been deleted or changed. If it finds the credential
+// among the current ones, it also confirms the login, which is then no longer provisional. Any goroutine may call it.
 func (id *Identity) Revoked(ctx context.Context) bool {
 	if !id.Provisional() {
 		return false
 	}
-	exists, doubt := id.provisional.recheck(ctx)
-	if exists && doubt == nil {
+
+	exists, outdatedErr := id.provisional.recheck(ctx)
+	if exists && outdatedErr == nil {
 		id.provisional.confirmed.Store(true)
 	}
 	return !exists

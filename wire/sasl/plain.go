@@ -1,5 +1,8 @@
 package sasl
 
+// This file has the server's side of PLAIN (RFC 4616), in which the client sends its password as it is. The users come
+// from the node's configuration, not from the metadata log.
+
 import (
 	"context"
 	"crypto/sha256"
@@ -7,34 +10,41 @@ import (
 	"strings"
 )
 
-// answerPlain answers the only message of PLAIN (RFC 4616):
+// answerPlain answers the only message of PLAIN, which has three fields:
 //
 //	authorization id NUL user NUL password
+//
+// The authorization id is the user for whom the client wants to act. It is empty if that is the client's own.
 func (s *Server) answerPlain(_ context.Context, message []byte) ([]byte, *Identity, error) {
 	fields := strings.Split(string(message), "\x00")
 	if len(fields) != 3 {
 		return nil, nil, refuse("the message is not valid for PLAIN")
 	}
-	authorization, name, password := fields[0], fields[1], fields[2]
+	authorizationID := fields[0]
+	name := fields[1]
+	password := fields[2]
+
 	if !s.hasPlainPassword(name, password) {
 		return nil, nil, errWrongPassword
 	}
-	if authorization != "" && authorization != name {
+	if authorizationID != "" && authorizationID != name {
 		return nil, nil, errAuthorizationID
 	}
 	return nil, s.withSessionLimit(Plain, Identity{Principal: userPrincipal(name)}), nil
 }
 
-// errAuthorizationID refuses to act for another user, as Kafka does.
-var errAuthorizationID = refuse("the authorization id differs from the user")
-
-// hasPlainPassword reports whether a user of PLAIN has this password. It takes the same time for each
-// password and for unknown users.
+// hasPlainPassword reports whether a user of PLAIN has this password, in either reading of the configuration.
+//
+// The time that it takes must not show how much of a guess is right, or whether the user exists. So it compares
+// digests, which all have one length, and never returns early.
 func (s *Server) hasPlainPassword(name, password string) bool {
-	given, equal := sha256.Sum256([]byte(password)), 0
+	given := sha256.Sum256([]byte(password))
+	equal := 0
 	for _, passwords := range []map[string]string{s.config.Passwords, s.config.OtherPasswords} {
-		want := sha256.Sum256([]byte(passwords[name])) // an unknown user has the empty one
+		want := sha256.Sum256([]byte(passwords[name]))
 		equal |= subtle.ConstantTimeCompare(want[:], given[:])
 	}
+
+	// The maps give an unknown user the empty password, so that one must never count.
 	return equal == 1 && password != ""
 }

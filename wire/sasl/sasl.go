@@ -4,8 +4,10 @@
 //	plain.go       PLAIN
 //	scram.go       SCRAM-SHA-256 and SCRAM-SHA-512, for users and delegation tokens
 //	bearer.go      OAUTHBEARER, with tokens in the form of JWT
-//	keys.go        the public keys for these tokens, and their format
+//	keys.go        the public keys for these tokens, and when they are loaded
+//	jwks.go        the format of those keys
 //	keepkeys.go    fetches them ahead of logins, and keeps a copy on disk
+//	issuer.go      connections to the issuer of tokens, and the URLs that are allowed
 //	password.go    passwords of HTTP requests
 //	outdated.go    logins while a node may lack the newest users
 //	delay.go       slows down clients that guess passwords
@@ -15,15 +17,17 @@
 //	jaas.go        the login modules of sasl.jaas.config
 //	jaasfile.go    the same from a JAAS file
 //
-// It starts no goroutines. Its only connections fetch the public keys for tokens.
+// It starts no goroutines. Its only connections go to the issuer of tokens.
 package sasl
+
+// This file has what all mechanisms share on the server's side. The caller reads the client's messages from the
+// network. It starts an Exchange with Server.Begin, and passes it each message until it gets an Identity or an error.
 
 import (
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 )
@@ -42,27 +46,32 @@ type Config struct {
 	Mechanisms []string
 	// Passwords has the users of PLAIN and their passwords.
 	Passwords map[string]string
-	// OtherPasswords are accepted too. They are Passwords in another reading of the same file.
+	// OtherPasswords are accepted too. They are Passwords in another reading of the same file: text outside ASCII
+	// differs between ISO 8859-1, which Kafka assumes, and UTF-8. A client may have been given either form.
 	OtherPasswords map[string]string
 	// Credentials finds the users of SCRAM.
 	Credentials Credentials
 	// Bearer checks the tokens of OAUTHBEARER.
 	Bearer *Bearer
-	// MaxSession is connections.max.reauth.ms. Zero sets no limit.
+	// MaxSession is connections.max.reauth.ms, the time after which a client must authenticate again (KIP-368).
+	// Zero sets no limit.
 	MaxSession time.Duration
 	// MaxSessions replaces MaxSession for single mechanisms.
 	MaxSessions map[string]time.Duration
-	// Secret keys the salts that unknown users get. Nodes with equal secrets answer alike, even
-	// after a restart. Otherwise a client that compares their answers can find the names of users.
-	// The secret must be random: the salts would let any client test guesses of a password. While
-	// it is empty, and without this function, each server uses one of its own.
+	// Secret returns the key from which the salts of unknown users are derived. SCRAM shows a user's salt before the
+	// client has proved anything, so an unknown user must get one too.
+	//
+	// Nodes with equal secrets answer alike, even after a restart. Otherwise a client that compares their answers can
+	// find the names of users. The secret must be random: if it were a password, the salts would let any client test
+	// guesses of it. While it is empty, and without this function, each server uses one of its own.
 	Secret func() []byte
 }
 
-// Credentials finds the users of the cluster. An error means that the result may be outdated, also
-// if it is a credential. A login with it is provisional. A failure is then not a refusal, so that
-// the client tries again. Users and unknown names must get the same error. Otherwise clients could
-// tell them apart.
+// Credentials finds the users and the delegation tokens of the cluster. The bool says whether one was found.
+//
+// An error means that the result may be outdated, also if a credential was found. A login with that credential is
+// provisional (see Identity.Revoked). A failed login is then not a refusal, so that the client tries again. Users and
+// unknown names must get the same error. Otherwise clients could tell them apart.
 type Credentials interface {
 	// User returns the credential of a user for one mechanism of SCRAM.
 	User(ctx context.Context, mechanism, name string) (Credential, bool, error)
@@ -70,28 +79,36 @@ type Credentials interface {
 	Token(ctx context.Context, id string) (Token, bool, error)
 }
 
-// Credential is a user's credential for one mechanism of SCRAM.
+// Credential is a user's credential for one mechanism of SCRAM. RFC 5802 defines its fields.
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
 }
 
-// Token is a delegation token. Its id is the name for the login.
+// Token is a delegation token (KIP-48). Its holder logs in by SCRAM, with the token's id as the name.
 type Token struct {
-	Owner   string // such as User:alice
-	HMAC    []byte // its base64 text is the password
+	// Owner is the principal that the holder gets, such as User:alice.
+	Owner string
+	// HMAC is the token's secret. Its base64 text is the password.
+	HMAC []byte
+	// Expires is the time from which the token is refused.
 	Expires time.Time
-	// OtherHMAC is accepted too, unless it is empty. It comes from another reading of the key.
+	// OtherHMAC is accepted too, unless it is empty. It comes from another reading of the key from which the secrets
+	// of tokens are derived (see Config.OtherPasswords).
 	OtherHMAC []byte
 }
 
 // Identity is an authenticated client.
 type Identity struct {
-	Principal string    // such as User:alice
-	Token     bool      // by a delegation token
-	Expires   time.Time // the end of the session; zero: never
+	// Principal is who the client is, such as User:alice.
+	Principal string
+	// Token says that the client has logged in with a delegation token.
+	Token bool
+	// Expires is the end of the session. It is zero if the session never ends.
+	Expires time.Time
 
-	provisional *provisionalLogin // nil: the credential was current
+	// provisional is set if the credential of the login may have been outdated.
+	provisional *provisionalLogin
 }
 
 // ErrRefused is wrapped by errors that the client may see. With the same credentials, a new attempt
@@ -102,15 +119,24 @@ var ErrRefused = errors.New("authentication failed")
 // the names of users.
 var errWrongPassword = fmt.Errorf("%w: wrong user or password", ErrRefused)
 
+// errAuthorizationID refuses a client that asks to act for another user than the one that it logs in as. SASL calls
+// that other name the authorization id. Kafka refuses it too.
+var errAuthorizationID = refuse("the authorization id differs from the user")
+
+// refuse returns a refusal with a reason that the client may see.
 func refuse(reason string) error { return fmt.Errorf("%w: %s", ErrRefused, reason) }
 
 // Server authenticates clients. Any goroutine may call its methods.
 type Server struct {
-	config          Config
+	config Config
+	// passwordChecker derives the keys of SCRAM from passwords, and remembers the correct ones.
 	passwordChecker *passwordChecker
-	failures        failureCounter
-	ownSecret       []byte        // in place of an empty Config.Secret
-	newNonce        func() string // returns the server's part of SCRAM's nonces
+	// failures counts the recent failed logins of each network, for Delay.
+	failures failureCounter
+	// ownSecret is random, and takes the place of a missing or empty Config.Secret.
+	ownSecret []byte
+	// newNonce returns the server's part of a nonce of SCRAM. Tests replace it.
+	newNonce func() string
 }
 
 // New returns a server. An error names the setting to change.
@@ -123,17 +149,20 @@ func New(c Config) (*Server, error) {
 			return nil, err
 		}
 	}
-	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(c.Passwords)), maps.Keys(c.OtherPasswords)) {
-		if isReservedName(name) {
-			return nil, fmt.Errorf("user_%s: the name is reserved; choose another", name)
-		}
+	if err := c.checkUserNames(); err != nil {
+		return nil, err
 	}
+
 	return &Server{
-		config: c, passwordChecker: newPasswordChecker(), failures: failureCounter{byNetwork: map[string]decayingCount{}},
-		ownSecret: []byte(rand.Text()), newNonce: rand.Text,
+		config:          c,
+		passwordChecker: newPasswordChecker(),
+		failures:        failureCounter{byNetwork: map[string]decayingCount{}},
+		ownSecret:       []byte(rand.Text()),
+		newNonce:        rand.Text,
 	}, nil
 }
 
+// checkMechanism returns an error if a mechanism is not supported, or lacks what it checks logins against.
 func (c *Config) checkMechanism(mechanism string) error {
 	switch mechanism {
 	case Plain:
@@ -154,6 +183,19 @@ func (c *Config) checkMechanism(mechanism string) error {
 	return nil
 }
 
+// checkUserNames returns an error if a user of PLAIN has a reserved name.
+func (c *Config) checkUserNames() error {
+	for _, users := range []map[string]string{c.Passwords, c.OtherPasswords} {
+		for name := range users {
+			if isReservedName(name) {
+				return fmt.Errorf("user_%s: the name is reserved; choose another", name)
+			}
+		}
+	}
+	return nil
+}
+
+// unsupported returns the error for a mechanism that this package lacks.
 func unsupported(mechanism string) error {
 	return fmt.Errorf("the mechanism %q is not supported; use %s, %s, %s or %s",
 		mechanism, ScramSHA512, ScramSHA256, OAuthBearer, Plain)
@@ -164,7 +206,9 @@ func (s *Server) Mechanisms() []string { return slices.Clone(s.config.Mechanisms
 
 // Exchange is one attempt to authenticate. A single goroutine may use it.
 type Exchange struct {
+	// next answers the messages by the rules of the exchange's mechanism.
 	next step
+	// done is set after the first success or error. An exchange therefore allows one guess of a password.
 	done bool
 }
 
@@ -176,41 +220,46 @@ func (s *Server) Begin(mechanism string) (x *Exchange, ok bool) {
 	if !slices.Contains(s.config.Mechanisms, mechanism) {
 		return nil, false
 	}
+
 	switch mechanism {
 	case Plain:
 		return &Exchange{next: s.answerPlain}, true
 	case OAuthBearer:
 		return &Exchange{next: s.answerBearer}, true
-	default:
-		return &Exchange{next: (&scramExchange{server: s, mechanism: mechanism}).next}, true
+	default: // New accepts no other mechanisms than the two of SCRAM.
+		exchange := &scramExchange{server: s, mechanism: mechanism}
+		return &Exchange{next: exchange.next}, true
 	}
 }
 
 // Next answers a message of the client. The client is authenticated when id is not nil. If an error
-// wraps ErrRefused, the client gets its text with Kafka's code 58. After any other error, close the
-// connection without an answer, so that the client tries again.
+// wraps ErrRefused, the client gets its text with Kafka's code 58 (SASL_AUTHENTICATION_FAILED). After any other
+// error, close the connection without an answer, so that the client tries again.
 func (x *Exchange) Next(ctx context.Context, message []byte) (reply []byte, id *Identity, err error) {
 	if x.done {
 		return nil, nil, refuse("the SASL exchange has ended; start a new one")
 	}
+
 	reply, id, err = x.next(ctx, message)
 	x.done = id != nil || err != nil
 	return reply, id, err
 }
 
-// isReservedName reports whether a client cannot have this name. In ACLs, User:* is every user.
+// isReservedName reports whether no client may have this name. In ACLs, User:* is every user.
 func isReservedName(name string) bool { return name == "" || name == "*" }
 
-// withSessionLimit returns the identity of a client that has proved it. The session ends with the client's
-// credential, or earlier because of a limit.
+// withSessionLimit returns the identity of a client that has just proved it, with the end of its session. That is
+// the end of the client's credential, or that of the configured limit if it comes first.
 func (s *Server) withSessionLimit(mechanism string, id Identity) *Identity {
 	limit, ok := s.config.MaxSessions[mechanism]
 	if !ok {
 		limit = s.config.MaxSession
 	}
-	end := time.Now().Add(limit)
-	if limit > 0 && (id.Expires.IsZero() || end.Before(id.Expires)) {
-		id.Expires = end
+
+	limitEnd := time.Now().Add(limit)
+	limitEndsFirst := id.Expires.IsZero() || limitEnd.Before(id.Expires)
+	if limit > 0 && limitEndsFirst {
+		id.Expires = limitEnd
 	}
 	return &id
 }

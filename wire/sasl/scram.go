@@ -1,5 +1,15 @@
 package sasl
 
+// This file has the server's side of SCRAM (RFC 5802), for users and for delegation tokens (KIP-48). An exchange has
+// two rounds:
+//
+//  1. The client sends a name and a nonce. The server answers with the salt and the iterations of that name's
+//     credential, and extends the nonce.
+//  2. The client proves that it knows the password. The server answers with a proof that it has the credential.
+//
+// The library xdg-go/scram parses the messages and checks the proof. This file chooses the credential. An unknown name
+// gets a decoy, and fails in the second round like a wrong password, so that a client cannot find the names of users.
+
 import (
 	"context"
 	"crypto/hmac"
@@ -7,171 +17,250 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math/big"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/xdg-go/scram"
 )
 
-// The limits of Kafka for the iterations of a credential. Its tools use the lower one by default.
+// These are Kafka's limits for the iterations of a credential. Its tools use the lower one by default.
 const (
 	minIterations = 4096
 	maxIterations = 16384
 )
 
+// hashes has the hash function of each mechanism of SCRAM.
 var hashes = map[string]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512}
 
-// scramExchange is the server's side of one SCRAM exchange (RFC 5802).
+// scramExchange is the server's side of one SCRAM exchange.
 type scramExchange struct {
-	server            *Server
-	mechanism         string
-	conversation      *scram.ServerConversation
-	otherCredential   *Credential               // of Token.OtherHMAC
-	otherConversation *scram.ServerConversation // the same conversation with other
-	claimed           *Identity                 // nil: no such user or token
-	outdatedErr       error                     // the credential may be outdated
-	recheck           recheckFunc               // finds the credential of claimed once more
+	server    *Server
+	mechanism string
+	// conversation is the library's state of the exchange. It is nil before the first message.
+	conversation *scram.ServerConversation
+
+	// otherCredential is derived from Token.OtherHMAC. It is nil unless the client names a token with two secrets.
+	otherCredential *Credential
+	// otherConversation is the same exchange with otherCredential. It gets the proof if conversation refuses it.
+	otherConversation *scram.ServerConversation
+
+	// claimed is who the client says it is, which it has yet to prove. It is nil if the client got a decoy.
+	claimed *Identity
+	// outdatedErr is set if the credential may be outdated, or could not be used. A failure is then no refusal.
+	outdatedErr error
+	// recheck finds the credential of claimed once more, in case the login is provisional.
+	recheck recheckFunc
 }
 
-func (l *scramExchange) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
-	if l.conversation == nil {
-		reply, err := l.answerFirst(ctx, string(message))
+// next answers either message of the client, like Exchange.Next.
+func (x *scramExchange) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
+	if x.conversation == nil {
+		reply, err := x.answerFirst(ctx, string(message))
 		return reply, nil, err
 	}
-	reply, err := l.conversation.Step(string(message))
-	if !l.conversation.Valid() && l.otherConversation != nil {
-		l.conversation = l.otherConversation
-		reply, err = l.conversation.Step(string(message))
-	}
-	if err != nil || !l.conversation.Valid() || l.claimed == nil {
-		return nil, nil, loginError(l.outdatedErr)
-	}
-	if l.outdatedErr != nil {
-		l.claimed.provisional = &provisionalLogin{recheck: l.recheck}
-	}
-	return []byte(reply), l.server.withSessionLimit(l.mechanism, *l.claimed), nil
+	return x.answerProof(string(message))
 }
 
-func (l *scramExchange) answerFirst(ctx context.Context, message string) ([]byte, error) {
-	nonce := l.server.newNonce()
-	begin := func(find func(name string) Credential) (*scram.ServerConversation, string, error) {
-		// NewServer never fails.
-		server, _ := hashes[l.mechanism].NewServer(func(name string) (scram.StoredCredentials, error) {
-			return find(name).stored(), nil
-		})
-		conversation := server.WithNonceGenerator(func() string { return nonce }).NewConversation()
-		reply, err := conversation.Step(message)
-		return conversation, reply, err
-	}
-	conversation, reply, err := begin(func(name string) Credential {
+// answerFirst looks up the user or token that the client names, and answers with its salt.
+func (x *scramExchange) answerFirst(ctx context.Context, message string) ([]byte, error) {
+	claim := func(name string) Credential {
 		if usesDelegationToken(message) {
-			return l.claimToken(ctx, name)
+			return x.claimToken(ctx, name)
 		}
-		return l.claimUser(ctx, name)
-	})
-	if l.conversation = conversation; err == nil && l.otherCredential != nil {
-		l.otherConversation, _, err = begin(func(string) Credential { return *l.otherCredential })
+		return x.claimUser(ctx, name)
 	}
-	authorization := l.conversation.AuthzID()
-	switch {
-	case err != nil:
-		return nil, refuse("the message is not valid for " + l.mechanism)
-	case authorization != "" && authorization != l.conversation.Username():
+	nonce := x.server.newNonce()
+	conversation, reply, err := x.startConversation(message, nonce, claim)
+	x.conversation = conversation
+
+	// Both credentials of a token have the same salt. With the same nonce, the one reply fits both conversations.
+	if err == nil && x.otherCredential != nil {
+		other := func(string) Credential { return *x.otherCredential }
+		x.otherConversation, _, err = x.startConversation(message, nonce, other)
+	}
+	if err != nil {
+		return nil, refuse("the message is not valid for " + x.mechanism)
+	}
+
+	authorizationID := x.conversation.AuthzID()
+	if authorizationID != "" && authorizationID != x.conversation.Username() {
 		return nil, errAuthorizationID
 	}
 	return []byte(reply), nil
 }
 
-// usesDelegationToken reports whether the first message has the extension tokenauth=true (KIP-48). Extensions
-// follow the header, the name and the nonce.
-func usesDelegationToken(message string) bool {
-	fields := strings.Split(message, ",")
-	return len(fields) > 4 && slices.ContainsFunc(fields[4:], func(field string) bool {
-		value, ok := strings.CutPrefix(field, "tokenauth=")
-		return ok && strings.EqualFold(value, "true")
-	})
+// startConversation passes the client's first message to a new conversation of the library. If the message is valid,
+// the library calls credentialOf with the name in it.
+func (x *scramExchange) startConversation(message, nonce string, credentialOf func(name string) Credential) (
+	conversation *scram.ServerConversation, reply string, err error,
+) {
+	lookup := func(name string) (scram.StoredCredentials, error) {
+		return credentialOf(name).stored(), nil
+	}
+	server, _ := hashes[x.mechanism].NewServer(lookup) // NewServer never fails.
+	server = server.WithNonceGenerator(func() string { return nonce })
+
+	conversation = server.NewConversation()
+	reply, err = conversation.Step(message)
+	return conversation, reply, err
 }
 
-// claimUser returns the credential for a name. An unknown user gets one without a password.
-func (l *scramExchange) claimUser(ctx context.Context, name string) (c Credential) {
-	c, known, err := l.server.userCredential(ctx, l.mechanism, name)
-	if known {
-		l.claimed = &Identity{Principal: userPrincipal(name)}
-		l.recheck = func(ctx context.Context) (bool, error) {
-			now, known, err := l.server.userCredential(ctx, l.mechanism, name)
-			return known && hmac.Equal(now.StoredKey, c.StoredKey), err
+// answerProof checks the client's second message, which proves that it knows the password.
+func (x *scramExchange) answerProof(message string) ([]byte, *Identity, error) {
+	reply, err := x.conversation.Step(message)
+	if !x.conversation.Valid() && x.otherConversation != nil {
+		x.conversation = x.otherConversation
+		reply, err = x.conversation.Step(message)
+	}
+
+	// A decoy logs nobody in, whatever the library says about the proof.
+	proved := err == nil && x.conversation.Valid()
+	if !proved || x.claimed == nil {
+		return nil, nil, loginError(x.outdatedErr)
+	}
+
+	if x.outdatedErr != nil {
+		x.claimed.provisional = &provisionalLogin{recheck: x.recheck}
+	}
+	return []byte(reply), x.server.withSessionLimit(x.mechanism, *x.claimed), nil
+}
+
+// usesDelegationToken reports whether the client's first message has the extension tokenauth=true.
+func usesDelegationToken(message string) bool {
+	// The extensions follow the two fields of the header, the name and the nonce.
+	const firstExtension = 4
+
+	fields := strings.Split(message, ",")
+	if len(fields) <= firstExtension {
+		return false
+	}
+	for _, extension := range fields[firstExtension:] {
+		value, ok := strings.CutPrefix(extension, "tokenauth=")
+		if ok && strings.EqualFold(value, "true") {
+			return true
 		}
 	}
-	l.outdatedErr = err
-	return c
+	return false
 }
 
-// claimToken derives a credential from the secret of a delegation token. Unknown tokens cost less
-// time. That reveals nothing, because ids are random.
-func (l *scramExchange) claimToken(ctx context.Context, id string) Credential {
-	made := l.server.decoyCredential(l.mechanism+" token", id) // not the salt of an unknown user with this name
-	token, known, err := l.server.config.Credentials.Token(ctx, id)
-	l.outdatedErr = err
-	if !known || !time.Now().Before(token.Expires) || isReservedName(strings.TrimPrefix(token.Owner, "User:")) {
-		return made
+// claimUser notes that the client claims to be a user, and returns the credential for its proof. An unknown user gets
+// a decoy.
+func (x *scramExchange) claimUser(ctx context.Context, name string) Credential {
+	credential, known, err := x.server.userCredential(ctx, x.mechanism, name)
+	x.outdatedErr = err
+	if !known {
+		return credential
 	}
-	derive := func(secret []byte) (Credential, error) {
-		return l.server.passwordChecker.derive(ctx, "a token", l.mechanism, base64.StdEncoding.EncodeToString(secret), made)
+
+	x.claimed = &Identity{Principal: userPrincipal(name)}
+	x.recheck = func(ctx context.Context) (bool, error) {
+		current, known, err := x.server.userCredential(ctx, x.mechanism, name)
+		return known && hmac.Equal(current.StoredKey, credential.StoredKey), err
 	}
-	derived, err := derive(token.HMAC)
+	return credential
+}
+
+// claimToken notes that the client claims to hold a delegation token, and returns the credential for its proof. It
+// derives that from the token's secret. A token that cannot log in gets a decoy, which costs less time. That reveals
+// nothing, because the ids of tokens are random.
+func (x *scramExchange) claimToken(ctx context.Context, id string) Credential {
+	// The salt must differ from that of an unknown user with this name. Otherwise a client that asks both ways would
+	// recognize unknown users by their equal salts.
+	decoy := x.server.decoyCredential(x.mechanism+" token", id)
+
+	token, known, err := x.server.config.Credentials.Token(ctx, id)
+	x.outdatedErr = err
+	if !known || !canLogIn(token) {
+		return decoy
+	}
+
+	credential, err := x.deriveFromSecret(ctx, token.HMAC, decoy)
 	if err == nil && len(token.OtherHMAC) > 0 {
-		l.otherCredential = new(Credential)
-		*l.otherCredential, err = derive(token.OtherHMAC)
+		x.otherCredential = new(Credential)
+		*x.otherCredential, err = x.deriveFromSecret(ctx, token.OtherHMAC, decoy)
 	}
 	if err != nil {
-		l.outdatedErr = err
-		return made
+		x.outdatedErr = err
+		return decoy
 	}
-	l.claimed = &Identity{Principal: token.Owner, Token: true, Expires: token.Expires}
-	l.recheck = func(ctx context.Context) (bool, error) {
-		now, known, err := l.server.config.Credentials.Token(ctx, id)
-		return known && !now.Expires.Before(token.Expires), err // the session has the old end
+
+	x.claimed = &Identity{Principal: token.Owner, Token: true, Expires: token.Expires}
+	x.recheck = func(ctx context.Context) (bool, error) {
+		// The session lasts until the end that was known at the login. It would outlive a token that now ends sooner.
+		current, known, err := x.server.config.Credentials.Token(ctx, id)
+		return known && !current.Expires.Before(token.Expires), err
 	}
-	return derived
+	return credential
 }
 
-// userCredential returns a user's credential. An unknown user gets a made-up one. The error says that
-// the result may be outdated.
+// canLogIn reports whether a delegation token has not expired, and has an owner whose name is not reserved.
+func canLogIn(token Token) bool {
+	owner := strings.TrimPrefix(token.Owner, "User:")
+	return time.Now().Before(token.Expires) && !isReservedName(owner)
+}
+
+// deriveFromSecret returns the credential for a secret of a delegation token, with the salt and iterations of like.
+func (x *scramExchange) deriveFromSecret(ctx context.Context, secret []byte, like Credential) (Credential, error) {
+	// Derivations take turns by host. All those for tokens count as one host.
+	const host = "a token"
+
+	password := base64.StdEncoding.EncodeToString(secret)
+	return x.server.passwordChecker.derive(ctx, host, x.mechanism, password, like)
+}
+
+// userCredential returns a user's credential, or a decoy for an unknown user. The error says that the result may be
+// outdated, or that the stored credential cannot be used.
 func (s *Server) userCredential(ctx context.Context, mechanism, name string) (c Credential, known bool, err error) {
 	if !isReservedName(name) {
 		c, known, err = s.config.Credentials.User(ctx, mechanism, name)
 	}
-	if known && (c.Iterations < minIterations || c.Iterations > maxIterations) {
-		known, err = false, fmt.Errorf("the credential of %q for %s has %d iterations; set the password again",
-			name, mechanism, c.Iterations)
-	}
 	if !known {
+		return s.decoyCredential(mechanism, name), false, err
+	}
+
+	// Each iteration costs time: that of a client in SCRAM, and that of this server for a password over HTTP.
+	if c.Iterations < minIterations || c.Iterations > maxIterations {
+		err = fmt.Errorf("the credential of %q for %s has %d iterations; set the password again",
+			name, mechanism, c.Iterations)
 		return s.decoyCredential(mechanism, name), false, err
 	}
 	return c, true, err
 }
 
-// decoyCredential returns a credential without a password. It is always the same for a name, and looks like
-// those that Kafka's tools create. So a client cannot tell unknown users from others.
+// decoyCredential returns a credential without keys, which no password matches. It is always the same for one kind of
+// login and one name, and looks like those that Kafka's tools create. So a client cannot tell unknown users from
+// others.
 func (s *Server) decoyCredential(kind, name string) Credential {
-	secret := s.ownSecret
-	if s.config.Secret != nil {
-		if shared := s.config.Secret(); len(shared) > 0 {
-			secret = shared
-		}
-	}
-	mac := hmac.New(sha256.New, secret)
+	mac := hmac.New(sha256.New, s.decoySecret())
 	mac.Write([]byte(kind + "\x00" + name))
-	return Credential{Salt: Salt([17]byte(mac.Sum(nil))), Iterations: minIterations}
+	digest := mac.Sum(nil)
+
+	salt := Salt([17]byte(digest)) // The conversion takes the first bytes of the digest.
+	return Credential{Salt: salt, Iterations: minIterations}
+}
+
+// decoySecret returns the key for the salts of decoys: the one that all nodes share, or else this server's own.
+func (s *Server) decoySecret() []byte {
+	if s.config.Secret == nil {
+		return s.ownSecret
+	}
+	shared := s.config.Secret()
+	if len(shared) == 0 {
+		return s.ownSecret
+	}
+	return shared
 }
 
 // Salt returns random bytes in the form of the salts from Kafka's tools: 130 bits in base 36.
 func Salt(random [17]byte) []byte {
-	bits := new(big.Int).SetBytes(random[:])
-	return []byte(bits.Rsh(bits, 6).Text(36))
+	const surplusBits = 6 // 17 bytes have 136 bits.
+
+	number := new(big.Int).SetBytes(random[:])
+	number.Rsh(number, surplusBits)
+	return []byte(number.Text(36))
 }
 
+// stored returns the credential as the library's type.
 func (c Credential) stored() scram.StoredCredentials {
 	return scram.StoredCredentials{
 		KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},

@@ -1,5 +1,8 @@
 package sasl
 
+// This file gets the token with which a client logs in by OAUTHBEARER (KIP-768). The token comes from a file, or from
+// an issuer in exchange for the client's id and secret (RFC 6749, section 4.4).
+
 import (
 	"cmp"
 	"context"
@@ -9,7 +12,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +20,7 @@ import (
 	"yakt/wire/internal/smallfile"
 )
 
-// The keys for a client's token. The login module has the same values in older files.
+// These are the keys for a client's token. Older files have the id, the secret and the scope in the login module.
 const (
 	tokenURL     = "sasl.oauthbearer.token.endpoint.url"
 	clientID     = "sasl.oauthbearer.client.credentials.client.id"
@@ -27,43 +29,63 @@ const (
 	urlEncode    = "sasl.oauthbearer.header.urlencode"
 )
 
+// A token from an issuer is cached for half of its lifetime, within these limits.
+const (
+	// minTokenCacheTime lets the connections that are opened together share one answer. A failure, or a token whose
+	// lifetime is unknown, is cached no longer than this.
+	minTokenCacheTime = time.Second
+	// maxTokenCacheTime applies even to a token that lasts much longer, since the issuer may withdraw its key.
+	maxTokenCacheTime = 5 * time.Minute
+)
+
+// A tokenFunc returns the client's current token.
+type tokenFunc func(context.Context) (string, error)
+
 // NewLogin returns the login that the sasl.* properties of a Kafka client describe.
 func NewLogin(properties map[string]string) (Login, error) {
-	mechanism, jaas := properties["sasl.mechanism"], properties["sasl.jaas.config"]
+	mechanism := properties["sasl.mechanism"]
+	jaas := properties["sasl.jaas.config"]
 	if mechanism != OAuthBearer {
 		return ParseLogin(mechanism, jaas)
 	}
-	m, err := parseModule(mechanism, jaas)
+
+	module, err := parseModule(mechanism, jaas)
 	if err != nil {
 		return Login{}, err
 	}
-	token, err := tokenSource(properties, m)
+	getToken, err := tokenSource(properties, module)
 	if err != nil {
 		return Login{}, err
 	}
+	extensions := saslExtensions(module)
+
+	getAuth := func(ctx context.Context) (franz.Auth, error) {
+		token, err := getToken(ctx)
+		if err != nil {
+			return franz.Auth{}, fmt.Errorf("get a token from %s: %w", properties[tokenURL], err)
+		}
+		return franz.Auth{Token: token, Extensions: extensions}, nil
+	}
+	header := func(ctx context.Context) (string, error) {
+		auth, err := getAuth(ctx)
+		return "Bearer " + auth.Token, err
+	}
+	return Login{mechanism: franz.Oauth(getAuth), http: &httpLogin{header: header}}, nil
+}
+
+// saslExtensions returns the options extension_NAME of a login module by NAME. The client sends them with its token.
+func saslExtensions(module loginModule) map[string]string {
 	extensions := map[string]string{}
-	for option, value := range m.options {
+	for option, value := range module.options {
 		if name, ok := strings.CutPrefix(option, "extension_"); ok {
 			extensions[name] = value
 		}
 	}
-	get := func(ctx context.Context) (franz.Auth, error) {
-		text, err := token(ctx)
-		if err != nil {
-			return franz.Auth{}, fmt.Errorf("get a token from %s: %w", properties[tokenURL], err)
-		}
-		return franz.Auth{Token: text, Extensions: extensions}, nil
-	}
-	header := func(ctx context.Context) (string, error) {
-		auth, err := get(ctx)
-		return "Bearer " + auth.Token, err
-	}
-	return Login{mechanism: franz.Oauth(get), http: &httpLogin{header: header}}, nil
+	return extensions
 }
 
-// tokenSource returns a function that gets a token: from a file, or from an issuer in exchange for
-// the client's id and secret (RFC 6749, section 4.4).
-func tokenSource(properties map[string]string, m loginModule) (func(context.Context) (string, error), error) {
+// tokenSource returns a function that gets a token from the configured file or issuer.
+func tokenSource(properties map[string]string, module loginModule) (tokenFunc, error) {
 	source, err := allowedURL(properties, tokenURL)
 	if err != nil {
 		return nil, err
@@ -74,122 +96,164 @@ func tokenSource(properties map[string]string, m loginModule) (func(context.Cont
 			return strings.TrimSpace(string(text)), err
 		}, nil
 	}
-	either := func(key, option string) string { return cmp.Or(properties[key], strings.TrimSpace(m.options[option])) }
-	id, secret, scope := either(clientID, "clientId"), either(clientSecret, "clientSecret"), either(tokenScope, "scope")
-	if id == "" || secret == "" {
-		return nil, fmt.Errorf("the client has no id or secret; set %s and %s", clientID, clientSecret)
+
+	credentials, err := parseClientCredentials(properties, module)
+	if err != nil {
+		return nil, err
 	}
-	switch value := properties[urlEncode]; strings.ToLower(value) {
-	case "true":
-		id, secret, scope = url.QueryEscape(id), url.QueryEscape(secret), url.QueryEscape(scope)
-	case "false", "": // against the RFC, but Kafka's default
-	default:
-		return nil, fmt.Errorf("%s: %q is not a boolean; use true or false", urlEncode, value)
-	}
-	form := "grant_type=client_credentials"
-	if scope != "" {
-		form += "&scope=" + scope
-	}
-	secure, err := issuerTLS(m.options)
+	secure, err := issuerTLS(module.options)
 	if err != nil {
 		return nil, err
 	}
 	client := issuerClient(secure)
-	return cacheToken(func(ctx context.Context) (string, time.Duration, error) {
+
+	fetch := func(ctx context.Context) (string, time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, source.String(), strings.NewReader(form))
+		request, err := credentials.newRequest(ctx, source)
 		if err != nil {
 			return "", 0, err
 		}
-		request.SetBasicAuth(id, secret)
-		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		request.Header.Set("Accept", "application/json")
 		return requestToken(client, request)
-	}), nil
+	}
+	return cacheToken(fetch), nil
 }
 
-// A token is kept for half of its life, but at most for longestKept, since the issuer may withdraw its key. A
-// failure, or a token whose life is unknown, only serves the connections that are opened together.
-const minTokenCacheTime, maxTokenCacheTime = time.Second, 5 * time.Minute
+// clientCredentials is what a client shows to the issuer to get a token. The values are in the form in which they are
+// sent. The scope may be empty.
+type clientCredentials struct {
+	id, secret, scope string
+}
 
-// cacheToken returns a function that asks the issuer only when the last answer is too old.
-func cacheToken(fetch func(context.Context) (string, time.Duration, error)) func(context.Context) (string, error) {
-	type answer struct {
-		token string
-		err   error
-		until time.Time
+// parseClientCredentials reads each value from its property, or else from the option of the login module.
+func parseClientCredentials(properties map[string]string, module loginModule) (clientCredentials, error) {
+	propertyOrOption := func(key, option string) string {
+		return cmp.Or(properties[key], strings.TrimSpace(module.options[option]))
 	}
-	latest := make(chan answer, 1) // empty while somebody asks
-	latest <- answer{}
+	c := clientCredentials{
+		id:     propertyOrOption(clientID, "clientId"),
+		secret: propertyOrOption(clientSecret, "clientSecret"),
+		scope:  propertyOrOption(tokenScope, "scope"),
+	}
+	if c.id == "" || c.secret == "" {
+		return clientCredentials{}, fmt.Errorf("the client has no id or secret; set %s and %s", clientID, clientSecret)
+	}
+
+	encode := properties[urlEncode]
+	switch strings.ToLower(encode) {
+	case "true":
+		c.id = url.QueryEscape(c.id)
+		c.secret = url.QueryEscape(c.secret)
+		c.scope = url.QueryEscape(c.scope)
+	case "false", "":
+		// The values are sent as they are. The RFC asks for the encoding, but this is Kafka's default.
+	default:
+		return clientCredentials{}, fmt.Errorf("%s: %q is not a boolean; use true or false", urlEncode, encode)
+	}
+	return c, nil
+}
+
+// newRequest returns the request for a token at an issuer's endpoint.
+func (c clientCredentials) newRequest(ctx context.Context, endpoint *url.URL) (*http.Request, error) {
+	form := "grant_type=client_credentials"
+	if c.scope != "" {
+		form += "&scope=" + c.scope
+	}
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint.String(), strings.NewReader(form))
+	if err != nil {
+		return nil, err
+	}
+	request.SetBasicAuth(c.id, c.secret)
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Header.Set("Accept", "application/json")
+	return request, nil
+}
+
+// cachedToken is the issuer's last answer, which is a token or an error.
+type cachedToken struct {
+	token string
+	err   error
+	// validUntil is the time from which the issuer has to be asked again.
+	validUntil time.Time
+}
+
+// cacheToken returns a function that calls fetch only when the last answer is too old. Otherwise each connection would
+// ask the issuer. fetch returns a token and its lifetime, which is zero if it is unknown.
+func cacheToken(fetch func(context.Context) (string, time.Duration, error)) tokenFunc {
+	// The channel is a lock that a caller can stop waiting for. Whoever has taken the answer out holds the lock.
+	cache := make(chan cachedToken, 1)
+	cache <- cachedToken{}
+
 	return func(ctx context.Context) (string, error) {
-		var a answer
+		var answer cachedToken
 		select {
-		case a = <-latest:
-			defer func() { latest <- a }()
+		case answer = <-cache:
 		case <-ctx.Done():
 			return "", ctx.Err()
 		}
-		if !time.Now().Before(a.until) {
-			var life time.Duration
-			if a.token, life, a.err = fetch(ctx); a.err != nil {
-				life = 0
-			}
-			if ctx.Err() == nil {
-				a.until = time.Now().Add(min(max(life/2, minTokenCacheTime), maxTokenCacheTime))
-			}
+		defer func() { cache <- answer }()
+
+		if time.Now().Before(answer.validUntil) {
+			return answer.token, answer.err
 		}
-		return a.token, a.err
+
+		var lifetime time.Duration
+		answer.token, lifetime, answer.err = fetch(ctx)
+		if answer.err != nil {
+			lifetime = 0
+		}
+
+		// If this caller has given up, its error must not fail the next ones. The answer then stays too old.
+		if ctx.Err() == nil {
+			answer.validUntil = time.Now().Add(tokenCacheTime(lifetime))
+		}
+		return answer.token, answer.err
 	}
 }
 
-// requestToken returns the access token of the issuer's response, or else its ID token, as Kafka
-// does.
-func requestToken(client *http.Client, request *http.Request) (token string, life time.Duration, _ error) {
+// tokenCacheTime returns how long an answer with this lifetime is cached.
+func tokenCacheTime(lifetime time.Duration) time.Duration {
+	cacheTime := max(lifetime/2, minTokenCacheTime)
+	return min(cacheTime, maxTokenCacheTime)
+}
+
+// requestToken sends a request to the issuer. It returns the access token of the response, or else its ID token, as
+// Kafka does. The lifetime is zero if the issuer does not state it.
+func requestToken(client *http.Client, request *http.Request) (token string, lifetime time.Duration, err error) {
 	response, err := client.Do(request)
 	if err != nil {
 		return "", 0, err
 	}
 	defer response.Body.Close()
+
 	var body struct {
 		Access      string          `json:"access_token"`
 		ID          string          `json:"id_token"`
 		Error       string          `json:"error"`
-		Seconds     json.RawMessage `json:"expires_in"` // some issuers put it in quotes
+		Seconds     json.RawMessage `json:"expires_in"` // Some issuers put the number in quotes.
 		Description string          `json:"error_description"`
 	}
-	err = json.NewDecoder(io.LimitReader(response.Body, maxResponseSize)).Decode(&body)
-	token = strings.TrimSpace(cmp.Or(body.Access, body.ID))
-	switch {
-	case response.StatusCode/100 != 2 || body.Error != "":
+	limited := io.LimitReader(response.Body, maxResponseSize)
+	decodeErr := json.NewDecoder(limited).Decode(&body)
+
+	// A refusal is reported first, since its body need not be JSON.
+	successful := response.StatusCode/100 == 2 // any status 2xx
+	if !successful || body.Error != "" {
+		reason := strings.TrimSpace(body.Error + " " + body.Description)
 		return "", 0, fmt.Errorf("the issuer answers %s %q; check the client's id, secret and scope, and %s",
-			response.Status, strings.TrimSpace(body.Error+" "+body.Description), urlEncode)
-	case err != nil:
-		return "", 0, fmt.Errorf("read the issuer's response: %w", err)
-	case token == "":
+			response.Status, reason, urlEncode)
+	}
+	if decodeErr != nil {
+		return "", 0, fmt.Errorf("read the issuer's response: %w", decodeErr)
+	}
+
+	token = strings.TrimSpace(cmp.Or(body.Access, body.ID))
+	if token == "" {
 		return "", 0, errors.New("the issuer's response has no token; check the URL")
 	}
-	life, _ = time.ParseDuration(strings.Trim(string(body.Seconds), `"`) + "s")
-	return token, life, nil
-}
 
-// allowedURL returns the URL of a key. Unless it has https, it must be in the list of allowed URLs.
-// Otherwise a wrong setting could send any file to another host, or trust a network with the keys.
-func allowedURL(properties map[string]string, key string) (*url.URL, error) {
-	text := strings.TrimSpace(properties[key])
-	if text == "" {
-		return nil, fmt.Errorf("%s is missing; set it to a URL with https, or to a file", key)
-	}
-	source, err := url.Parse(text)
-	if err != nil { // the error would quote a password in the URL
-		return nil, fmt.Errorf("%s is not a valid URL; correct it", key)
-	}
-	if !slices.Contains([]string{"https", "http", "file"}, source.Scheme) {
-		return nil, fmt.Errorf("%s: %s is not supported; use a URL with https, or a file", key, source.Redacted())
-	}
-	allowed := splitList(properties[allowedURLs])
-	if (len(allowed) > 0 || source.Scheme != "https") && !slices.Contains(allowed, text) {
-		return nil, fmt.Errorf("%s: %s is not allowed; add it to %s", key, source.Redacted(), allowedURLs)
-	}
-	return source, nil
+	seconds := strings.Trim(string(body.Seconds), `"`)
+	lifetime, _ = time.ParseDuration(seconds + "s") // It is zero after an error.
+	return token, lifetime, nil
 }
