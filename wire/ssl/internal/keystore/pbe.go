@@ -1,17 +1,22 @@
 package keystore
 
+// This file decrypts the keys and certificates that a store has encrypted with a password. That is called
+// password-based encryption (PBE). An object identifier (OID) before the data names the algorithm, which is one of:
+//
+//   - PBES2 (RFC 8018), whose parameters name a key derivation and a cipher. Current tools write this.
+//   - PBES1 (RFC 8018) and the schemes of PKCS12 (RFC 7292), in which the OID fixes both.
+//   - Java's own algorithms for the keys in JKS and JCEKS files.
+//
+// Many of these are weak. They are here because existing files use them. This package never encrypts.
+
 import (
 	"bytes"
-	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/des"
 	"crypto/md5"
-	"crypto/pbkdf2"
 	"crypto/rc4"
 	"crypto/sha1"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
@@ -21,49 +26,43 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
+// These are the algorithms that are not in the table legacySchemes.
 const (
-	oidPBES2  = "1.2.840.113549.1.5.13"
-	oidPBKDF2 = "1.2.840.113549.1.5.12"
-	oidJKS    = "1.3.6.1.4.1.42.2.17.1.1"
-	oidJCEKS  = "1.3.6.1.4.1.42.2.19.1"
-
-	// maxIterations is Java's limit. It keeps a damaged file from blocking a node for hours.
-	maxIterations = 5_000_000
-	maxKeyLength  = 128
+	oidPBES2 = "1.2.840.113549.1.5.13"
+	oidJKS   = "1.3.6.1.4.1.42.2.17.1.1"
+	oidJCEKS = "1.3.6.1.4.1.42.2.19.1"
 )
 
-// hashes has the digests and their HMACs.
-var hashes = map[string]func() hash.Hash{
-	"1.3.14.3.2.26": sha1.New, "1.2.840.113549.2.7": sha1.New,
-	"2.16.840.1.101.3.4.2.4": sha256.New224, "1.2.840.113549.2.8": sha256.New224,
-	"2.16.840.1.101.3.4.2.1": sha256.New, "1.2.840.113549.2.9": sha256.New,
-	"2.16.840.1.101.3.4.2.2": sha512.New384, "1.2.840.113549.2.10": sha512.New384,
-	"2.16.840.1.101.3.4.2.3": sha512.New, "1.2.840.113549.2.11": sha512.New,
-	"2.16.840.1.101.3.4.2.5": sha512.New512_224, "1.2.840.113549.2.12": sha512.New512_224,
-	"2.16.840.1.101.3.4.2.6": sha512.New512_256, "1.2.840.113549.2.13": sha512.New512_256,
-}
+// legacyBlockSize is the block size of DES, Triple DES and RC2 in bytes. Their initialization vector has it too.
+const legacyBlockSize = 8
 
-// scheme is a cipher with the length of its key.
+// A scheme is a cipher with the length of its key.
 type scheme struct {
-	newCipher func(key []byte) (cipher.Block, error) // nil: RC4
+	// newCipher returns the block cipher, which is used in CBC mode. It is nil for the stream cipher RC4.
+	newCipher func(key []byte) (cipher.Block, error)
+	// keyLength is in bytes.
 	keyLength int
-	newHash   func() hash.Hash // of PBES1; nil: the key derivation of PKCS12
+	// pbes1Hash is the hash function with which a scheme of PBES1 derives its key. It is nil for all other schemes.
+	pbes1Hash func() hash.Hash
 }
 
-// legacySchemes has the algorithms of PBES1 and PKCS12, whose parameters are a saltAndCount.
+// legacySchemes has the algorithms of PBES1 and PKCS12 by OID. Their parameters are pbeParameters.
 var legacySchemes = map[string]scheme{
-	"1.2.840.113549.1.5.3":    {des.NewCipher, 8, md5.New},
-	"1.2.840.113549.1.5.6":    {newRC2, 8, md5.New},
-	"1.2.840.113549.1.5.10":   {des.NewCipher, 8, sha1.New},
-	"1.2.840.113549.1.5.11":   {newRC2, 8, sha1.New},
-	"1.2.840.113549.1.12.1.1": {nil, 16, nil},
-	"1.2.840.113549.1.12.1.2": {nil, 5, nil},
-	"1.2.840.113549.1.12.1.3": {des.NewTripleDESCipher, 24, nil},
-	"1.2.840.113549.1.12.1.5": {newRC2, 16, nil},
-	"1.2.840.113549.1.12.1.6": {newRC2, 5, nil},
+	// PBES1
+	"1.2.840.113549.1.5.3":  {newCipher: des.NewCipher, keyLength: 8, pbes1Hash: md5.New},
+	"1.2.840.113549.1.5.6":  {newCipher: newRC2, keyLength: 8, pbes1Hash: md5.New},
+	"1.2.840.113549.1.5.10": {newCipher: des.NewCipher, keyLength: 8, pbes1Hash: sha1.New},
+	"1.2.840.113549.1.5.11": {newCipher: newRC2, keyLength: 8, pbes1Hash: sha1.New},
+
+	// PKCS12
+	"1.2.840.113549.1.12.1.1": {keyLength: 16}, // RC4
+	"1.2.840.113549.1.12.1.2": {keyLength: 5},  // RC4
+	"1.2.840.113549.1.12.1.3": {newCipher: des.NewTripleDESCipher, keyLength: 24},
+	"1.2.840.113549.1.12.1.5": {newCipher: newRC2, keyLength: 16},
+	"1.2.840.113549.1.12.1.6": {newCipher: newRC2, keyLength: 5},
 }
 
-// pbes2Schemes has those of PBES2.
+// pbes2Schemes has the ciphers that the parameters of PBES2 may name, by OID.
 var pbes2Schemes = map[string]scheme{
 	"2.16.840.1.101.3.4.1.2":  {newCipher: aes.NewCipher, keyLength: 16},
 	"2.16.840.1.101.3.4.1.22": {newCipher: aes.NewCipher, keyLength: 24},
@@ -71,35 +70,32 @@ var pbes2Schemes = map[string]scheme{
 	"1.2.840.113549.3.7":      {newCipher: des.NewTripleDESCipher, keyLength: 24},
 }
 
+// errUnsupported is wrapped by the error for an algorithm that this package lacks.
+var errUnsupported = errors.New("not supported")
+
 func unsupported(a pkix.AlgorithmIdentifier) error {
 	return fmt.Errorf("the algorithm %s is %w; export it again with AES-256-CBC", a.Algorithm, errUnsupported)
 }
 
-var errUnsupported = errors.New("not supported")
-
-func hashOf(a pkix.AlgorithmIdentifier) (func() hash.Hash, error) {
-	if newHash := hashes[a.Algorithm.String()]; newHash != nil {
-		return newHash, nil
-	}
-	return nil, unsupported(a)
-}
-
-// ciphertext is data with the algorithm that made it.
+// ciphertext is data with the algorithm that made it. PKCS8 calls this structure EncryptedPrivateKeyInfo.
 type ciphertext struct {
 	Algorithm pkix.AlgorithmIdentifier
 	Data      []byte
 }
 
-// encryptedKeyOpener returns the Open function for an EncryptedPrivateKeyInfo.
+// encryptedKeyOpener returns the function Key.Open for a key that is an encoded ciphertext.
 func encryptedKeyOpener(der []byte) func(string) ([]byte, error) {
 	return func(password string) ([]byte, error) {
-		e, err := unmarshal[ciphertext](der)
+		encrypted, err := unmarshal[ciphertext](der)
 		if err != nil {
 			return nil, err
 		}
-		plain, err := e.decrypt(password)
-		if errors.Is(err, errUnsupported) && password != "" { // the library adds scrypt
-			if key, _, failed := pkcs8.ParsePrivateKey(der, []byte(password)); failed == nil {
+		plain, err := encrypted.decrypt(password)
+
+		// The library pkcs8 also knows the key derivation scrypt. If it fails too, the first error stands.
+		if errors.Is(err, errUnsupported) && password != "" {
+			key, _, libraryErr := pkcs8.ParsePrivateKey(der, []byte(password))
+			if libraryErr == nil {
 				return pkcs8.MarshalPrivateKey(key, nil, nil)
 			}
 		}
@@ -107,163 +103,127 @@ func encryptedKeyOpener(der []byte) func(string) ([]byte, error) {
 	}
 }
 
-// decrypt returns the plain data, which must be an ASN.1 sequence.
-func (e ciphertext) decrypt(password string) ([]byte, error) {
-	plain, err := e.decryptWith(password, pkcs12Password(password))
-	if password == "" && (err != nil || !isSequence(plain)) { // some tools leave the terminator out
-		plain, err = e.decryptWith("", nil)
+// decrypt returns the plain data, which must be an ASN.1 sequence. Anything else means that the password is wrong.
+func (c ciphertext) decrypt(password string) ([]byte, error) {
+	plain, err := c.decryptWith(password, pkcs12Password(password))
+
+	// For PKCS12, the empty password is just a terminator. Some tools leave that out too.
+	if password == "" && (err != nil || !isSequence(plain)) {
+		plain, err = c.decryptWith("", nil)
 	}
+
 	if err == nil && !isSequence(plain) {
 		return nil, ErrPassword
 	}
 	return plain, err
 }
 
-// decryptWith takes the password also in the form that PKCS12 has for it.
-func (e ciphertext) decryptWith(password string, wide []byte) ([]byte, error) {
-	oid, parameters := e.Algorithm.Algorithm.String(), e.Algorithm.Parameters.FullBytes
-	s, isOld := legacySchemes[oid]
-	switch {
-	case oid == oidJKS:
-		return decryptJKS(e.Data, password)
-	case oid == oidPBES2:
-		return decryptPBES2(e.Data, password, parameters)
-	case !isOld && oid != oidJCEKS:
-		return nil, unsupported(e.Algorithm)
+// decryptWith applies the algorithm. It gets the password in two forms: as text, and as the bytes that the schemes of
+// PKCS12 take.
+func (c ciphertext) decryptWith(password string, passwordForPKCS12 []byte) ([]byte, error) {
+	oid := c.Algorithm.Algorithm.String()
+	encodedParameters := c.Algorithm.Parameters.FullBytes
+	switch oid {
+	case oidJKS:
+		return decryptJKS(c.Data, password)
+	case oidPBES2:
+		return decryptPBES2(c.Data, password, encodedParameters)
 	}
-	p, err := unmarshal[pbeParameters](parameters)
-	if err = cmp.Or(err, p.check()); err != nil {
+
+	// All remaining algorithms have a salt and a number of iterations as their parameters.
+	legacy, isLegacy := legacySchemes[oid]
+	if !isLegacy && oid != oidJCEKS {
+		return nil, unsupported(c.Algorithm)
+	}
+	parameters, err := unmarshal[pbeParameters](encodedParameters)
+	if err != nil {
 		return nil, err
 	}
+	if err := parameters.check(); err != nil {
+		return nil, err
+	}
+
 	switch {
 	case oid == oidJCEKS:
-		return decryptJCEKS(e.Data, password, p)
-	case s.newHash != nil:
-		derived := hashRepeatedly(s.newHash(), slices.Concat([]byte(password), p.Salt), p.Iterations)
-		return decryptCBC(s.newCipher, derived[:8], derived[8:16], e.Data)
+		return decryptJCEKS(c.Data, password, parameters)
+	case legacy.pbes1Hash != nil:
+		return legacy.decryptPBES1(c.Data, password, parameters)
+	default:
+		return legacy.decryptPKCS12(c.Data, passwordForPKCS12, parameters)
 	}
-	key := p.derivePKCS12(sha1.New, wide, purposeKey, s.keyLength)
-	if s.newCipher != nil {
-		return decryptCBC(s.newCipher, key, p.derivePKCS12(sha1.New, wide, purposeIV, 8), e.Data)
+}
+
+// decryptPBES1 decrypts with a scheme of PBES1. One repeated digest gives the key, and then the initialization vector.
+func (s scheme) decryptPBES1(data []byte, password string, parameters pbeParameters) ([]byte, error) {
+	input := slices.Concat([]byte(password), parameters.Salt)
+	derived := hashRepeatedly(s.pbes1Hash(), input, parameters.Iterations)
+
+	key := derived[:s.keyLength]
+	iv := derived[s.keyLength : s.keyLength+legacyBlockSize]
+	return decryptCBC(s.newCipher, key, iv, data)
+}
+
+// decryptPKCS12 decrypts with a scheme of PKCS12. All of those derive their keys with SHA-1.
+func (s scheme) decryptPKCS12(data, password []byte, parameters pbeParameters) ([]byte, error) {
+	key := parameters.derivePKCS12(sha1.New, password, purposeKey, s.keyLength)
+	if s.newCipher == nil {
+		return decryptRC4(key, data)
 	}
+
+	iv := parameters.derivePKCS12(sha1.New, password, purposeIV, legacyBlockSize)
+	return decryptCBC(s.newCipher, key, iv, data)
+}
+
+// decryptPBES2 decrypts with the key derivation and the cipher that the parameters name.
+func decryptPBES2(data []byte, password string, encodedParameters []byte) ([]byte, error) {
+	parameters, err := unmarshal[pbes2Parameters](encodedParameters)
+	if err != nil {
+		return nil, err
+	}
+	named, ok := pbes2Schemes[parameters.Scheme.Algorithm.String()]
+	if !ok {
+		return nil, unsupported(parameters.Scheme)
+	}
+
+	key, err := parameters.deriveKey(password, named.keyLength)
+	if err != nil {
+		return nil, err
+	}
+	iv := parameters.Scheme.Parameters.Bytes
+	return decryptCBC(named.newCipher, key, iv, data)
+}
+
+// decryptRC4 decrypts with the stream cipher RC4. It has no padding, and so cannot notice a wrong key.
+func decryptRC4(key, data []byte) ([]byte, error) {
 	stream, err := rc4.NewCipher(key)
 	if err != nil {
 		return nil, err
 	}
-	plain := make([]byte, len(e.Data))
-	stream.XORKeyStream(plain, e.Data)
+	plain := make([]byte, len(data))
+	stream.XORKeyStream(plain, data)
 	return plain, nil
 }
 
+// decryptCBC decrypts with a block cipher in CBC mode, and removes the padding.
 func decryptCBC(newCipher func([]byte) (cipher.Block, error), key, iv, data []byte) ([]byte, error) {
 	block, err := newCipher(key)
 	if err != nil {
 		return nil, err
 	}
+
+	// The lengths come from the file, and wrong ones would cause a panic below.
 	if len(iv) != block.BlockSize() || len(data) == 0 || len(data)%len(iv) != 0 {
 		return nil, errDamaged
 	}
 	plain := make([]byte, len(data))
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
-	last := plain[len(plain)-1:]
-	plain, padded := bytes.CutSuffix(plain, bytes.Repeat(last, int(last[0])))
+
+	// The padding is n bytes with the value n. A wrong key rarely gives that.
+	last := plain[len(plain)-1]
+	padding := bytes.Repeat([]byte{last}, int(last))
+	plain, padded := bytes.CutSuffix(plain, padding)
 	if !padded {
 		return nil, ErrPassword
 	}
 	return plain, nil
-}
-
-// pbes2Parameters has the parameters of PBES2, or of PBMAC1.
-type pbes2Parameters struct{ Derivation, Scheme pkix.AlgorithmIdentifier }
-
-func decryptPBES2(data []byte, password string, parameters []byte) ([]byte, error) {
-	p, err := unmarshal[pbes2Parameters](parameters)
-	if err != nil {
-		return nil, err
-	}
-	s, ok := pbes2Schemes[p.Scheme.Algorithm.String()]
-	if !ok {
-		return nil, unsupported(p.Scheme)
-	}
-	key, err := p.deriveKey(password, s.keyLength)
-	if err != nil {
-		return nil, err
-	}
-	return decryptCBC(s.newCipher, key, p.Scheme.Parameters.Bytes, data)
-}
-
-// deriveKey derives a key. With a length of 0, the parameters have it.
-func (p pbes2Parameters) deriveKey(password string, length int) ([]byte, error) {
-	if p.Derivation.Algorithm.String() != oidPBKDF2 {
-		return nil, unsupported(p.Derivation)
-	}
-	d, err := unmarshal[struct {
-		Salt       []byte
-		Iterations int
-		Length     int                      `asn1:"optional"`
-		Function   pkix.AlgorithmIdentifier `asn1:"optional"`
-	}](p.Derivation.Parameters.FullBytes)
-	if err = cmp.Or(err, pbeParameters{d.Salt, d.Iterations}.check()); err != nil {
-		return nil, err
-	}
-	newHash := sha1.New
-	if d.Function.Algorithm != nil {
-		if newHash, err = hashOf(d.Function); err != nil {
-			return nil, err
-		}
-	}
-	return pbkdf2.Key(newHash, password, d.Salt, d.Iterations, cmp.Or(length, min(d.Length, maxKeyLength)))
-}
-
-type pbeParameters struct {
-	Salt       []byte
-	Iterations int
-}
-
-func (p pbeParameters) check() error {
-	if p.Iterations < 1 || p.Iterations > maxIterations {
-		return fmt.Errorf("it asks for %d iterations; at most %d are allowed", p.Iterations, maxIterations)
-	}
-	return nil
-}
-
-// pkcs12Password returns a password in the form of PKCS12.
-func pkcs12Password(password string) []byte { return append(utf16BigEndian(password), 0, 0) }
-
-// The purposes of derived bytes.
-const (
-	purposeKey = 1
-	purposeIV  = 2
-	purposeMAC = 3
-)
-
-// derivePKCS12 is the key derivation of PKCS12, from appendix B.2 of RFC 7292.
-func (p pbeParameters) derivePKCS12(newHash func() hash.Hash, password []byte, purpose byte, length int) []byte {
-	h := newHash()
-	size := h.BlockSize()
-	fill := func(b []byte) []byte { return bytes.Repeat(b, size)[:(len(b)+size-1)/size*size] }
-	input := slices.Concat(fill(p.Salt), fill(password))
-	var derived []byte
-	for len(derived) < length {
-		digest := hashRepeatedly(h, slices.Concat(fill([]byte{purpose}), input), p.Iterations)
-		derived = append(derived, digest...)
-		addend := fill(digest)
-		for block := range slices.Chunk(input, size) {
-			for i, carry := size-1, 1; i >= 0; i-- {
-				carry += int(block[i]) + int(addend[i])
-				block[i], carry = byte(carry), carry>>8
-			}
-		}
-	}
-	return derived[:length]
-}
-
-// hashRepeatedly hashes b, then the digest, and so on.
-func hashRepeatedly(h hash.Hash, b []byte, times int) []byte {
-	for range times {
-		h.Reset()
-		h.Write(b)
-		b = h.Sum(b[:0])
-	}
-	return b
 }

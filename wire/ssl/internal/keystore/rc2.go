@@ -1,14 +1,22 @@
 package keystore
 
+// This file decrypts with the block cipher RC2 (RFC 2268), which Go's standard library lacks. Java 8 and OpenSSL 1
+// encrypt the certificates of PKCS12 files with it. The code follows the RFC step by step.
+
 import (
 	"crypto/cipher"
 	"encoding/binary"
 	"math/bits"
 )
 
-// rc2 is the expanded key of the cipher in RFC 2268. Java 8 and OpenSSL 1 encrypt the certificates
-// of PKCS12 files with it.
+// rc2 is an expanded key, which the RFC calls K.
 type rc2 [64]uint16
+
+// rc2Block is one block of data as four words, which the RFC calls R.
+type rc2Block [4]uint16
+
+// rc2Rotations has the number of bits by which a mixing round rotates each word of a block.
+var rc2Rotations = [4]int{1, 2, 3, 5}
 
 // piTable is the permutation in section 2 of the RFC.
 var piTable = [256]byte{
@@ -30,44 +38,76 @@ var piTable = [256]byte{
 	0xc5, 0xf3, 0xdb, 0x47, 0xe5, 0xa5, 0x9c, 0x77, 0x0a, 0xa6, 0x20, 0x68, 0xfe, 0x7f, 0xc1, 0xad,
 }
 
-// newRC2 expands a key all of whose bits are effective.
+// newRC2 expands a key as in section 2 of the RFC. The RFC can limit the effective bits of a key. Here all of them are
+// effective, so that its mask has no effect and is left out.
 func newRC2(key []byte) (cipher.Block, error) {
-	var l [128]byte
-	n := copy(l[:], key)
-	for i := n; i < len(l); i++ {
-		l[i] = piTable[l[i-1]+l[i-n]]
+	var buffer [128]byte // The RFC calls it L.
+	keyLength := copy(buffer[:], key)
+
+	// The first pass fills the buffer after the key.
+	for i := keyLength; i < len(buffer); i++ {
+		buffer[i] = piTable[buffer[i-1]+buffer[i-keyLength]]
 	}
-	l[len(l)-n] = piTable[l[len(l)-n]]
-	for i := len(l) - n - 1; i >= 0; i-- {
-		l[i] = piTable[l[i+1]^l[i+n]]
+
+	// The second one goes back to its start.
+	start := len(buffer) - keyLength
+	buffer[start] = piTable[buffer[start]]
+	for i := start - 1; i >= 0; i-- {
+		buffer[i] = piTable[buffer[i+1]^buffer[i+keyLength]]
 	}
-	k := new(rc2)
-	_, err := binary.Decode(l[:], binary.LittleEndian, k)
-	return k, err
+
+	expanded := new(rc2)
+	_, err := binary.Decode(buffer[:], binary.LittleEndian, expanded)
+	return expanded, err
 }
 
 // BlockSize implements cipher.Block.
-func (*rc2) BlockSize() int { return 8 }
+func (*rc2) BlockSize() int { return legacyBlockSize }
 
-// Encrypt implements cipher.Block.
+// Encrypt implements cipher.Block. Nothing calls it.
 func (*rc2) Encrypt(_, _ []byte) { panic("keystore: stores are only read") }
 
-// Decrypt implements cipher.Block.
+// Decrypt implements cipher.Block, as in section 4 of the RFC.
 func (k *rc2) Decrypt(dst, src []byte) {
-	var r [4]uint16
-	for i := range r {
-		r[i] = binary.LittleEndian.Uint16(src[2*i:])
+	var block rc2Block
+	for i := range block {
+		block[i] = binary.LittleEndian.Uint16(src[2*i:])
 	}
+
+	// The encryption has the mixing rounds 0 to 15, and a mashing round before each of the rounds 5 and 11. This undoes
+	// them from last to first.
 	for round := 15; round >= 0; round-- {
-		for i := 3; i >= 0; i-- {
-			a, b, c := r[(i+3)%4], r[(i+2)%4], r[(i+1)%4]
-			r[i] = bits.RotateLeft16(r[i], -[]int{1, 2, 3, 5}[i]) - k[4*round+i] - a&b - ^a&c
-		}
-		for i := 3; i >= 0 && (round == 11 || round == 5); i-- {
-			r[i] -= k[r[(i+3)%4]%64]
+		k.unmix(&block, round)
+		if round == 11 || round == 5 {
+			k.unmash(&block)
 		}
 	}
-	for i, word := range r {
+
+	for i, word := range block {
 		binary.LittleEndian.PutUint16(dst[2*i:], word)
+	}
+}
+
+// unmix undoes a mixing round. That has added to each word a word of the key, and bits of the three other words.
+func (k *rc2) unmix(block *rc2Block, round int) {
+	for i := 3; i >= 0; i-- {
+		// The words form a ring, so i+3 is the one before i.
+		oneBefore := block[(i+3)%4]
+		twoBefore := block[(i+2)%4]
+		threeBefore := block[(i+1)%4]
+
+		word := bits.RotateLeft16(block[i], -rc2Rotations[i]) // A negative count rotates to the right.
+		word -= k[4*round+i]
+		word -= oneBefore & twoBefore
+		word -= ^oneBefore & threeBefore
+		block[i] = word
+	}
+}
+
+// unmash undoes a mashing round. That has added to each word the word of the key that the one before it selects.
+func (k *rc2) unmash(block *rc2Block) {
+	for i := 3; i >= 0; i-- {
+		oneBefore := block[(i+3)%4]
+		block[i] -= k[oneBefore%64]
 	}
 }
