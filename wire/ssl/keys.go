@@ -1,5 +1,8 @@
 package ssl
 
+// This file turns the entries of a key store into certificates for crypto/tls. A store may have several keys, such as
+// one for servers and one for clients. The choice between them decides this node's principal, so it follows Java's.
+
 import (
 	"bytes"
 	"cmp"
@@ -15,100 +18,147 @@ import (
 	"yakt/wire/ssl/internal/keystore"
 )
 
-// keyRing has the keys of a key store, each with its chain. The first one is the usual choice.
-type keyRing struct{ all []tls.Certificate }
+// keyRing has the usable keys of a key store.
+type keyRing struct {
+	// all has each key with its chain of certificates. It is never empty, and the first one is the usual choice.
+	all []tls.Certificate
+}
 
-// readKeys reads a key store for one side of connections.
-func (s *storeConfig) readKeys(usage x509.ExtKeyUsage) (*keyRing, error) {
-	entries, err := s.readEntries()
+// readKeys reads a key store, and puts the keys first that fit a usage. It skips keys that cannot be used, and only
+// fails if none is left. isReplacement is as for readEntries.
+func (s *storeConfig) readKeys(usage x509.ExtKeyUsage, isReplacement bool) (*keyRing, error) {
+	entries, err := s.readEntries(isReplacement)
 	if err != nil {
 		return nil, s.wrap(err)
 	}
-	if s.kind == kindPEM && len(entries.Keys) > 1 { // nothing tells which certificates belong to which key
-		entries.Keys = entries.Keys[len(entries.Keys)-1:]
-	}
-	slices.SortStableFunc(entries.Keys, func(a, b keystore.Key) int { return hashMapBucket(a.Alias) - hashMapBucket(b.Alias) })
-	ring, unusable := new(keyRing), errors.New("the store has no private key; add it")
 	if entries.Locked {
-		unusable = fmt.Errorf("the store is encrypted; add %s.password", s.name)
-		entries.Keys = nil
+		return nil, s.wrap(fmt.Errorf("the store is encrypted; add %s.password", s.name))
 	}
-	for _, entry := range entries.Keys {
-		certificate, err := s.openKey(entry, entries)
+
+	// In PEM text nothing tells which certificates belong to which key, so only the last key counts.
+	keys := entries.Keys
+	if s.kind == kindPEM && len(keys) > 1 {
+		keys = keys[len(keys)-1:]
+	}
+	slices.SortStableFunc(keys, func(a, b keystore.Key) int {
+		return hashMapBucket(a.Alias) - hashMapBucket(b.Alias)
+	})
+
+	var usable []tls.Certificate
+	lastErr := errors.New("the store has no private key; add it")
+	for _, key := range keys {
+		certificate, err := s.openKey(key, entries)
 		if err != nil {
-			unusable = err
+			lastErr = err
 			continue
 		}
-		ring.all = append(ring.all, certificate)
+		usable = append(usable, certificate)
 	}
-	if len(ring.all) == 0 {
-		return nil, s.wrap(unusable)
+	if len(usable) == 0 {
+		return nil, s.wrap(lastErr)
 	}
-	// Java prefers elliptic curves too.
-	rank := func(c tls.Certificate) (n int) {
-		for _, flaw := range []bool{
-			!allowsUsage(c.Leaf, usage), checkDates(c.Leaf) != nil, c.Leaf.PublicKeyAlgorithm == x509.RSA,
-		} {
-			if n *= 2; flaw {
-				n++
-			}
-		}
-		return n
-	}
-	slices.SortStableFunc(ring.all, func(a, b tls.Certificate) int { return rank(a) - rank(b) })
-	return ring, nil
+
+	// The sort is stable, so equally good keys stay in Java's order.
+	slices.SortStableFunc(usable, func(a, b tls.Certificate) int {
+		return penalty(a.Leaf, usage) - penalty(b.Leaf, usage)
+	})
+	return &keyRing{all: usable}, nil
 }
 
-// hashMapBucket returns the place of an alias in a small HashMap. Java takes the first fitting key in that
-// order, and the choice decides this node's principal.
+// penalty ranks the certificate of a key for a usage. The lowest is the best.
+func penalty(c *x509.Certificate, usage x509.ExtKeyUsage) int {
+	// Each of these outweighs all below it together.
+	const (
+		wrongUsage  = 4
+		notValidNow = 2
+		usesRSA     = 1 // Java prefers elliptic curves too.
+	)
+
+	total := 0
+	if !allowsUsage(c, usage) {
+		total += wrongUsage
+	}
+	if checkDates(c) != nil {
+		total += notValidNow
+	}
+	if c.PublicKeyAlgorithm == x509.RSA {
+		total += usesRSA
+	}
+	return total
+}
+
+// hashMapBucket returns the place of a key's alias in a small HashMap of Java. Java takes the first fitting key in that
+// order, not in the order of the file.
 func hashMapBucket(alias string) int {
-	var h uint32
+	const buckets = 16 // the initial size of a HashMap
+
+	// This is String.hashCode of the alias in lower case.
+	var hash uint32
 	for _, unit := range utf16.Encode([]rune(strings.ToLower(alias))) {
-		h = 31*h + uint32(unit)
+		hash = 31*hash + uint32(unit)
 	}
-	return int(h^h>>16) & 15
+
+	// HashMap folds the high half of a hash into the low one.
+	hash ^= hash >> 16
+	return int(hash % buckets)
 }
 
-// openKey decrypts a key and finds its chain.
-func (s *storeConfig) openKey(entry keystore.Key, entries keystore.Store) (c tls.Certificate, err error) {
-	der, err := withPassword(entry.Open, cmp.Or(s.keyPassword, s.password), s.password)
+// openKey decrypts one key among the entries of the store, and finds its chain of certificates.
+func (s *storeConfig) openKey(entry keystore.Key, entries keystore.Store) (tls.Certificate, error) {
+	key, err := s.decryptKey(entry)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+
+	candidates, parseErr := parseCertificates(entry.Chain, entries.Untrusted)
+	leaf := certificateOfKey(key, candidates)
+	switch {
+	case leaf == nil && parseErr != nil:
+		return tls.Certificate{}, fmt.Errorf("cannot read a certificate; issue it again: %w", parseErr)
+	case len(candidates) == 0:
+		return tls.Certificate{}, errors.New("the store has no certificate; add it after the key")
+	case leaf == nil:
+		return tls.Certificate{},
+			errors.New("the certificate does not belong to the private key; add the key's own one")
+	}
+
+	// Only a PKCS12 file has untrusted certificates. They belong to all its keys, and come in any order. In the other
+	// formats, the candidates are the chain.
+	chain := candidates
+	if len(entries.Untrusted) > 0 {
+		trusted, _ := parseCertificates(entries.Trusted)
+		chain = findIssuers(leaf, slices.Concat(candidates, trusted))
+	}
+
+	// TLS demands that the key's own certificate comes first.
+	encodedChain := [][]byte{leaf.Raw}
+	for _, issuer := range chain {
+		if issuer != leaf {
+			encodedChain = append(encodedChain, issuer.Raw)
+		}
+	}
+	return tls.Certificate{PrivateKey: key, Leaf: leaf, Certificate: encodedChain}, nil
+}
+
+// decryptKey decrypts and parses a private key. It tries ssl.key.password, if set, and then the store's password.
+func (s *storeConfig) decryptKey(entry keystore.Key) (crypto.Signer, error) {
+	keyPassword := cmp.Or(s.keyPassword, s.password)
+	der, err := withPassword(entry.Open, keyPassword, s.password)
 	if errors.Is(err, keystore.ErrPassword) {
 		err = fmt.Errorf("%w; check ssl.key.password", err)
 	}
 	if err != nil {
-		return c, fmt.Errorf("cannot decrypt the key: %w", err)
+		return nil, fmt.Errorf("cannot decrypt the key: %w", err)
 	}
+
 	key, err := parseKey(der)
 	if err != nil {
-		return c, fmt.Errorf("cannot use the key; create one for RSA, or for the curve P-256 or P-384: %w", err)
+		return nil, fmt.Errorf("cannot use the key; create one for RSA, or for the curve P-256 or P-384: %w", err)
 	}
-	chain, skipped := parseCertificates(entry.Chain, entries.Untrusted)
-	own := slices.IndexFunc(chain, func(c *x509.Certificate) bool {
-		public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
-		return ok && public.Equal(c.PublicKey)
-	})
-	switch {
-	case own < 0 && skipped != nil:
-		return c, fmt.Errorf("cannot read a certificate; issue it again: %w", skipped)
-	case len(chain) == 0:
-		return c, errors.New("the store has no certificate; add it after the key")
-	case own < 0:
-		return c, errors.New("the certificate does not belong to the private key; add the key's own one")
-	}
-	c = tls.Certificate{PrivateKey: key, Leaf: chain[own]}
-	if len(entries.Untrusted) > 0 {
-		trusted, _ := parseCertificates(entries.Trusted)
-		chain = findIssuers(c.Leaf, slices.Concat(chain, trusted))
-	}
-	c.Certificate = [][]byte{c.Leaf.Raw}
-	for _, issuer := range chain {
-		if issuer != c.Leaf {
-			c.Certificate = append(c.Certificate, issuer.Raw)
-		}
-	}
-	return c, nil
+	return key, nil
 }
 
+// parseKey parses a private key in any of three encodings: PKCS1 for RSA, SEC 1 for elliptic curves, or PKCS8.
 func parseKey(der []byte) (crypto.Signer, error) {
 	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
 		return key, nil
@@ -116,46 +166,79 @@ func parseKey(der []byte) (crypto.Signer, error) {
 	if key, err := x509.ParseECPrivateKey(der); err == nil {
 		return key, nil
 	}
+
 	key, err := x509.ParsePKCS8PrivateKey(der)
+	if err != nil {
+		return nil, err
+	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, cmp.Or(err, errors.New("it cannot sign"))
+		return nil, errors.New("it cannot sign")
 	}
 	return signer, nil
 }
 
-// findIssuers returns the chain of a certificate. A PKCS12 file has the certificates of all its keys in
-// any order.
-func findIssuers(c *x509.Certificate, all []*x509.Certificate) (chain []*x509.Certificate) {
-	for len(chain) < maxChainLength-1 && !signedBy(c, c) {
-		i := slices.IndexFunc(all, func(issuer *x509.Certificate) bool { return signedBy(c, issuer) })
-		if i < 0 || slices.ContainsFunc(chain, all[i].Equal) {
+// certificateOfKey returns the first certificate that has the public half of a private key, or nil.
+func certificateOfKey(key crypto.Signer, certificates []*x509.Certificate) *x509.Certificate {
+	for _, certificate := range certificates {
+		public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
+		if ok && public.Equal(certificate.PublicKey) {
+			return certificate
+		}
+	}
+	return nil
+}
+
+// findIssuers returns the certificate among the candidates that has signed a leaf, then the one that has signed that,
+// and so on. It ends at a root, at a missing issuer, at a cycle, or when the chain has reached its longest length.
+func findIssuers(leaf *x509.Certificate, candidates []*x509.Certificate) (issuers []*x509.Certificate) {
+	last := leaf
+	for len(issuers) < maxChainLength-1 && !signedBy(last, last) {
+		issuer := findSigner(last, candidates)
+		if issuer == nil || slices.ContainsFunc(issuers, issuer.Equal) {
 			break
 		}
-		c, chain = all[i], append(chain, all[i])
+		issuers = append(issuers, issuer)
+		last = issuer
 	}
-	return chain
+	return issuers
 }
 
-// signedBy also accepts SHA-1, but not MD5.
+// findSigner returns the first of the candidates that has signed a certificate, or nil.
+func findSigner(c *x509.Certificate, candidates []*x509.Certificate) *x509.Certificate {
+	for _, candidate := range candidates {
+		if signedBy(c, candidate) {
+			return candidate
+		}
+	}
+	return nil
+}
+
+// signedBy reports whether a certificate names an issuer, and has a valid signature by that issuer's key. Unlike Go's
+// verifier it accepts SHA-1, but not MD5. It does not check that the issuer is a CA.
 func signedBy(c, issuer *x509.Certificate) bool {
-	return bytes.Equal(c.RawIssuer, issuer.RawSubject) &&
-		issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	if !bytes.Equal(c.RawIssuer, issuer.RawSubject) {
+		return false
+	}
+	return issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
-// allowsUsage reports whether the extended key usage of a certificate includes a usage.
+// allowsUsage reports whether a certificate may serve for a usage. One without an extended key usage may serve for any.
 func allowsUsage(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
-	return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 ||
-		slices.Contains(c.ExtKeyUsage, usage) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+	if len(c.ExtKeyUsage) == 0 && len(c.UnknownExtKeyUsage) == 0 {
+		return true
+	}
+	return slices.Contains(c.ExtKeyUsage, usage) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// forServer returns the certificate to show to a server. If none fits, the server should still see
+// forServer returns the certificate that a client shows to a server. If none fits, the server should still see
 // one, for a clear error.
 func (r *keyRing) forServer(request *tls.CertificateRequestInfo) *tls.Certificate {
 	for i := range r.all {
-		c := &r.all[i]
-		if allowsUsage(c.Leaf, x509.ExtKeyUsageClientAuth) && request.SupportsCertificate(c) == nil {
-			return c
+		certificate := &r.all[i]
+		isForClients := allowsUsage(certificate.Leaf, x509.ExtKeyUsageClientAuth)
+		if isForClients && request.SupportsCertificate(certificate) == nil {
+			return certificate
 		}
 	}
 	return &r.all[0]

@@ -1,5 +1,8 @@
 package ssl
 
+// This file judges this side's own certificate as a peer would. A node can then warn of a problem before its
+// connections fail. Like a handshake, each exported method here first loads changed files.
+
 import (
 	"bytes"
 	"crypto/tls"
@@ -9,56 +12,113 @@ import (
 	"time"
 )
 
+// Self returns the principal of this side's own certificate, or an empty string without one.
+func (t *TLS) Self() (string, error) {
+	own := t.refreshStores().keyStore.certificate
+	if own == nil {
+		return "", nil
+	}
+	return t.settings.rules.principal(own.Leaf)
+}
+
 // Expiry returns when the first certificate in this side's own chain expires, or the zero time without
-// one. Like a handshake, it first loads changed files.
+// one. That may be the certificate of a CA. Like a handshake, it first loads changed files.
 func (t *TLS) Expiry() time.Time {
-	s, now := t.current(), time.Now()
-	if s.certificate == nil {
+	stores := t.refreshStores()
+	now := time.Now()
+	own := stores.keyStore.certificate
+	trusted := stores.trustStore.trusted
+	if own == nil {
 		return time.Time{}
 	}
-	earliest := s.certificate.Leaf.NotAfter
-	chain, err := x509.ParseCertificates(slices.Concat(s.certificate.Certificate...))
+
+	earliest := own.Leaf.NotAfter
+	chain, err := parseChain(own)
 	if err != nil {
 		return earliest
 	}
-	known := chain[1:]
-	if s.trusted != nil {
-		known = slices.Concat(known, s.trusted.all)
+
+	validAt := func(at time.Time) bool {
+		return trusted.verifyAt(at, chain, x509.ExtKeyUsageAny, anyHostName) == nil
 	}
-	valid := func(at time.Time) bool { return s.trusted.verifyAt(at, chain, x509.ExtKeyUsageAny, "") == nil }
-	for c, n := issuerOf(chain[0], known), 1; c != nil && n < maxChainLength; c, n = issuerOf(c, known), n+1 {
-		// An expired issuer need not matter: Java accepts an expired root, and there may be another path.
-		if c.NotAfter.Before(earliest) && (now.Before(c.NotAfter) || !valid(now) && valid(c.NotAfter)) {
-			earliest = c.NotAfter
+	for _, issuer := range issuersAbove(chain, trusted) {
+		if !issuer.NotAfter.Before(earliest) {
+			continue
+		}
+
+		// An issuer that has expired need not matter: Java accepts an expired root, and there may be another path. It
+		// counts only if the chain was valid up to its end, and is no longer.
+		expiresInFuture := now.Before(issuer.NotAfter)
+		if expiresInFuture || (!validAt(now) && validAt(issuer.NotAfter)) {
+			earliest = issuer.NotAfter
 		}
 	}
 	return earliest
 }
 
-// issuerOf returns the issuer of a certificate that lasts longest. It returns nil for a root.
+// parseChain returns the certificates that this side shows with a key. The key's own one comes first.
+func parseChain(own *tls.Certificate) ([]*x509.Certificate, error) {
+	return x509.ParseCertificates(slices.Concat(own.Certificate...))
+}
+
+// issuersAbove returns the issuer of a chain's first certificate, then the issuer of that one, and so on. It looks for
+// them in the rest of the chain and in the trust store, which may be nil.
+func issuersAbove(chain []*x509.Certificate, trusted *trustAnchors) (issuers []*x509.Certificate) {
+	known := chain[1:]
+	if trusted != nil {
+		known = slices.Concat(known, trusted.all)
+	}
+
+	// The limit also ends the search if two CAs have issued each other's certificates.
+	issuer := issuerOf(chain[0], known)
+	for issuer != nil && len(issuers) < maxChainLength-1 {
+		issuers = append(issuers, issuer)
+		issuer = issuerOf(issuer, known)
+	}
+	return issuers
+}
+
+// issuerOf finds the issuer of a certificate by its name. Of several with that name it returns the one that lasts
+// longest. It returns nil for a root, and if none is known.
 func issuerOf(c *x509.Certificate, known []*x509.Certificate) (issuer *x509.Certificate) {
-	for _, k := range known {
-		if bytes.Equal(k.RawSubject, c.RawIssuer) && !bytes.Equal(c.RawSubject, c.RawIssuer) &&
-			(issuer == nil || k.NotAfter.After(issuer.NotAfter)) {
-			issuer = k
+	isRoot := bytes.Equal(c.RawSubject, c.RawIssuer)
+	if isRoot {
+		return nil
+	}
+
+	for _, candidate := range known {
+		if !bytes.Equal(candidate.RawSubject, c.RawIssuer) {
+			continue
+		}
+		if issuer == nil || candidate.NotAfter.After(issuer.NotAfter) {
+			issuer = candidate
 		}
 	}
 	return issuer
 }
 
-// CheckAsClient returns an error if this server would refuse each of its own certificates from a client.
+// CheckAsClient returns an error if this server would refuse each of its own certificates from a client. With a
+// certificate for servers only, a node can be called by others with the same settings, but cannot call them.
 func (t *TLS) CheckAsClient() error {
-	s := t.current()
-	accept := func(c tls.Certificate) error { return s.verifyOwn(&c, x509.ExtKeyUsageClientAuth) }
-	if s.keys == nil || slices.ContainsFunc(s.keys.all, func(c tls.Certificate) bool { return accept(c) == nil }) {
+	stores := t.refreshStores()
+	keys := stores.keyStore.keys
+	if keys == nil {
 		return nil
 	}
-	return fmt.Errorf("its own trust store refuses its certificate as that of a client: %w", accept(s.keys.all[0]))
+
+	for i := range keys.all {
+		if stores.trustStore.accepts(&keys.all[i], x509.ExtKeyUsageClientAuth) {
+			return nil
+		}
+	}
+	reason := stores.trustStore.verifyOwn(&keys.all[0], x509.ExtKeyUsageClientAuth)
+	return fmt.Errorf("its own trust store refuses its certificate as that of a client: %w", reason)
 }
 
-// Refusal returns why the changed files of the stores are not in use, or nothing.
+// Refusal returns why the changed files of the stores are not in use, or an empty string if none is refused.
 func (t *TLS) Refusal() string {
-	t.current()
+	t.refreshStores()
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.refusal

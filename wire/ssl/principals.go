@@ -1,5 +1,13 @@
 package ssl
 
+// This file turns the subject of a certificate, such as CN=alice,OU=ops, into the principal that ACLs name. It follows
+// Kafka's SslPrincipalMapper (KIP-371). The property ssl.principal.mapping.rules is a list of rules with commas:
+//
+//	RULE:^CN=(.*?),OU=ops$/$1/L,DEFAULT
+//
+// A RULE has a pattern, a replacement, and optionally L or U for a result in lower or upper case. DEFAULT matches each
+// subject, and leaves it as it is.
+
 import (
 	"crypto/x509"
 	"fmt"
@@ -12,109 +20,151 @@ import (
 // makes the name of the principal.
 type mappingRules []mappingRule
 
-// mappingRule is one entry of the list. Without a pattern it is DEFAULT, which returns the subject itself.
+// A mappingRule is one entry of the list. The zero value is DEFAULT.
 type mappingRule struct {
-	pattern     *regexp.Regexp
-	whole       *regexp.Regexp // the pattern for a whole subject
+	// pattern finds the parts of a subject that are replaced. It is nil for DEFAULT.
+	pattern *regexp.Regexp
+	// whole is the same pattern, but only matches a whole subject. It decides whether the rule applies.
+	whole *regexp.Regexp
+	// replacement takes the place of each match of pattern.
 	replacement []replacementPart
-	changeCase  func(string) string // of the letters' case; nil: none
+	// changeCase turns the result into lower or upper case. It is nil if the rule asks for neither.
+	changeCase func(string) string
 }
 
-// replacementPart of a replacement is the text of a group, or literal text.
+// A replacementPart is literal text, or a reference to a group of the pattern.
 type replacementPart struct {
 	literal string
-	group   int // -1: literal
+	// group is the number of the group whose text is inserted, or noGroup for literal text.
+	group int
 }
 
-// rulePattern matches one rule at the start of the rest of the list. \/ is a slash inside a rule.
+// noGroup marks a replacementPart as literal text. Zero cannot do that, because $0 refers to the whole match.
+const noGroup = -1
+
+func literalPart(text string) replacementPart { return replacementPart{literal: text, group: noGroup} }
+
+// rulePattern matches one rule at the start of a text, with the comma after it. Its groups are the word DEFAULT, the
+// pattern, the replacement, and the letter for the case. \/ is a slash inside a pattern or a replacement.
 var rulePattern = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
 
+// parseRules parses the value of ssl.principal.mapping.rules. An empty value gives no rules, so no subject matches.
 func parseRules(text string) (mappingRules, error) {
-	parsed := mappingRules{}
-	for rest := text; strings.TrimSpace(rest) != ""; {
-		found := rulePattern.FindStringSubmatch(rest)
-		if found == nil {
+	rules := mappingRules{}
+	rest := text
+	for strings.TrimSpace(rest) != "" {
+		match := rulePattern.FindStringSubmatch(rest)
+		if match == nil {
 			return nil, fmt.Errorf("%q is not a rule; write RULE:PATTERN/REPLACEMENT/, or DEFAULT", rest)
 		}
-		rest = rest[len(found[0]):]
-		r, err := newRule(found[1] != "", found[2], found[3], found[4])
+		rest = rest[len(match[0]):]
+
+		isDefault := match[1] != ""
+		if isDefault {
+			rules = append(rules, mappingRule{})
+			continue
+		}
+		rule, err := newRule(match[2], match[3], match[4])
 		if err != nil {
 			return nil, err
 		}
-		parsed = append(parsed, r)
+		rules = append(rules, rule)
 	}
-	return parsed, nil
+	return rules, nil
 }
 
-func newRule(isDefault bool, pattern, replacement, letters string) (r mappingRule, err error) {
-	if isDefault {
-		return mappingRule{}, nil
+// newRule compiles the three parts of a RULE.
+func newRule(pattern, replacement, caseLetter string) (rule mappingRule, err error) {
+	rule.pattern, err = regexp.Compile(pattern)
+	if err != nil {
+		return rule, fmt.Errorf("%w; Go's patterns have no look-around and no back-references", err)
 	}
-	if r.pattern, err = regexp.Compile(pattern); err != nil {
-		return r, fmt.Errorf("%w; Go's patterns have no look-around and no back-references", err)
+
+	// A valid pattern can still fail here: a quotation that begins with \Q and does not end takes in the bracket.
+	rule.whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
+	if err != nil {
+		return rule, fmt.Errorf(`%w; end each \Q with \E`, err)
 	}
-	if r.whole, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
-		return r, fmt.Errorf(`%w; end each \Q with \E`, err)
-	}
-	switch letters {
+
+	switch caseLetter {
 	case "L":
-		r.changeCase = strings.ToLower
+		rule.changeCase = strings.ToLower
 	case "U":
-		r.changeCase = strings.ToUpper
+		rule.changeCase = strings.ToUpper
 	}
-	r.replacement, err = parseReplacement(replacement, r.pattern.NumSubexp())
-	return r, err
+
+	rule.replacement, err = parseReplacement(replacement, rule.pattern.NumSubexp())
+	return rule, err
 }
 
-// parseReplacement reads text with references such as $1. As in Kafka, $12 means $1 and a 2 if
-// there are fewer than 12 groups. A reference to a missing group is plain text.
+// parseReplacement reads text with references such as $1, for a pattern with a number of groups. A backslash makes the
+// next character literal.
 func parseReplacement(text string, groups int) (parts []replacementPart, err error) {
-	for i := 0; i < len(text); i++ {
-		switch {
-		case text[i] == '\\': // never the last character, see entry
-			i++
-			parts = append(parts, replacementPart{text[i : i+1], -1})
-		case text[i] != '$':
-			parts = append(parts, replacementPart{text[i : i+1], -1})
-		case i+1 == len(text) || text[i+1] < '0' || text[i+1] > '9':
-			return nil, fmt.Errorf("the replacement %q has a $ without a number; write \\\\$ for a dollar sign", text)
+	rest := text
+	for rest != "" {
+		switch rest[0] {
+		case '\\': // rulePattern does not let a replacement end with a single backslash.
+			parts = append(parts, literalPart(rest[1:2]))
+			rest = rest[2:]
+		case '$':
+			if len(rest) == 1 || !isDigit(rest[1]) {
+				return nil, fmt.Errorf("the replacement %q has a $ without a number; write \\\\$ for a dollar sign",
+					text)
+			}
+			part, length := parseReference(rest, groups)
+			parts = append(parts, part)
+			rest = rest[length:]
 		default:
-			end := i + 2
-			for end < len(text) && text[end] >= '0' && text[end] <= '9' && parseGroupNumber(text[i+1:end+1]) <= groups {
-				end++
-			}
-			if group := parseGroupNumber(text[i+1 : end]); group <= groups {
-				parts = append(parts, replacementPart{"", group})
-			} else {
-				parts = append(parts, replacementPart{text[i:end], -1})
-			}
-			i = end - 1
+			parts = append(parts, literalPart(rest[:1]))
+			rest = rest[1:]
 		}
 	}
 	return parts, nil
 }
 
+// parseReference reads the reference with which a text begins, and returns its length. It has a dollar sign and at
+// least one digit. As in Kafka, $12 means $1 and a 2 if there are fewer than 12 groups. A reference to a missing group
+// is plain text.
+func parseReference(text string, groups int) (part replacementPart, length int) {
+	length = 2
+	for length < len(text) && isDigit(text[length]) {
+		withNextDigit := parseGroupNumber(text[1 : length+1])
+		if withNextDigit > groups {
+			break
+		}
+		length++
+	}
+
+	group := parseGroupNumber(text[1:length])
+	if group > groups {
+		return literalPart(text[:length]), length
+	}
+	return replacementPart{group: group}, length
+}
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
+
 // parseGroupNumber reads digits. A number that is too large gets the largest value, which matches no group.
 func parseGroupNumber(digits string) int {
-	n, _ := strconv.Atoi(digits)
-	return n
+	number, _ := strconv.Atoi(digits)
+	return number
 }
 
 // principal returns the principal of a certificate. As in Kafka, its name may be empty.
-func (all mappingRules) principal(c *x509.Certificate) (string, error) {
-	name := subject(c)
-	for _, r := range all {
-		mapped, ok := r.apply(name)
+func (rules mappingRules) principal(c *x509.Certificate) (string, error) {
+	subjectText := subject(c)
+	for _, rule := range rules {
+		name, ok := rule.apply(subjectText)
 		if !ok {
 			continue
 		}
-		if mapped == "*" { // ACLs use the asterisk for all users
+		if name == "*" { // In ACLs, User:* is every user.
 			return "", fmt.Errorf("the subject %s gives the reserved name %q; correct ssl.principal.mapping.rules",
-				name, mapped)
+				subjectText, name)
 		}
-		return "User:" + mapped, nil
+		return "User:" + name, nil
 	}
-	return "", fmt.Errorf("no entry of ssl.principal.mapping.rules matches the subject %q; add DEFAULT", name)
+	return "", fmt.Errorf("no entry of ssl.principal.mapping.rules matches the subject %q; add DEFAULT", subjectText)
 }
 
 // apply returns the name for a subject, or false if the rule does not match it.
@@ -125,24 +175,40 @@ func (r mappingRule) apply(subject string) (string, bool) {
 	if !r.whole.MatchString(subject) {
 		return "", false
 	}
-	// Kafka replaces every match of the pattern. A lazy pattern matches less than the whole.
-	var b strings.Builder
-	end := 0
-	for _, match := range r.pattern.FindAllStringSubmatchIndex(subject, -1) {
-		b.WriteString(subject[end:match[0]])
-		end = match[1]
-		for _, p := range r.replacement {
-			switch {
-			case p.group < 0:
-				b.WriteString(p.literal)
-			case match[2*p.group] >= 0:
-				b.WriteString(subject[match[2*p.group]:match[2*p.group+1]])
-			}
-		}
-	}
-	b.WriteString(subject[end:])
+
+	name := r.replaceMatches(subject)
 	if r.changeCase != nil {
-		return r.changeCase(b.String()), true
+		name = r.changeCase(name)
 	}
-	return b.String(), true
+	return name, true
+}
+
+// replaceMatches replaces every match of the pattern in a subject, as Kafka does. Although the pattern can match the
+// whole subject, a lazy one matches less. The text between the matches then stays.
+func (r mappingRule) replaceMatches(subject string) string {
+	var result strings.Builder
+	previousEnd := 0
+	for _, match := range r.pattern.FindAllStringSubmatchIndex(subject, -1) {
+		result.WriteString(subject[previousEnd:match[0]])
+		for _, part := range r.replacement {
+			result.WriteString(part.expand(subject, match))
+		}
+		previousEnd = match[1]
+	}
+	result.WriteString(subject[previousEnd:])
+	return result.String()
+}
+
+// expand returns the text of a part for one match in a subject. match has the start and the end of each group.
+func (p replacementPart) expand(subject string, match []int) string {
+	if p.group == noGroup {
+		return p.literal
+	}
+
+	start := match[2*p.group]
+	end := match[2*p.group+1]
+	if start < 0 {
+		return "" // The group took no part in the match.
+	}
+	return subject[start:end]
 }

@@ -1,5 +1,9 @@
 package ssl
 
+// This file lets an operator renew certificates without a restart, by replacing the files of the key store and the
+// trust store. Changed files are refused if connections that work now would fail with them, since that could cut a
+// controller off from its quorum. The previous stores then stay in use.
+
 import (
 	"crypto/tls"
 	"crypto/x509"
@@ -18,138 +22,220 @@ const (
 	warningInterval = time.Minute
 )
 
-// loadedStores are the contents of the key store and the trust store.
+// loadedStores are the contents of the key store and the trust store. Each reading of a store gives new pointers, so ==
+// tells whether two values come from the same readings.
 type loadedStores struct {
-	loadedKeyStore
-	loadedTrustStore
+	keyStore   loadedKeyStore
+	trustStore loadedTrustStore
 }
 
-// Each file is described as it was before it was read. It is nil for text in the properties.
-type (
-	loadedKeyStore struct {
-		certificate *tls.Certificate // nil: a client without a key store
-		keys        *keyRing         // certificate is its first one
-		keyFile     os.FileInfo
-	}
-	loadedTrustStore struct {
-		trusted   *trustAnchors // nil: the CAs of the system
-		trustFile os.FileInfo
-	}
-)
+// loadedKeyStore is the content of a key store. It is zero for a client without one.
+type loadedKeyStore struct {
+	// keys has all usable keys, each with its chain of certificates.
+	keys *keyRing
+	// certificate is the first of keys, and counts as this side's own certificate.
+	certificate *tls.Certificate
+	// file describes the file as it was before it was read. It is nil for text in the properties.
+	file os.FileInfo
+}
 
-// load reads the stores whose files have changed. A store that cannot be read stays as it was.
+// loadedTrustStore is the content of a trust store.
+type loadedTrustStore struct {
+	// trusted has the store's certificates. It is nil without a store, which stands for the CAs of the system.
+	trusted *trustAnchors
+	// file describes the file as it was before it was read. It is nil for text in the properties.
+	file os.FileInfo
+}
+
+// load reads the stores that are not loaded yet, or whose files have changed. A store that cannot be read stays as it
+// was, so the result is of use even with an error.
 func (s *settings) load(before loadedStores) (loadedStores, error) {
-	after := before
-	keysErr := s.keyStore.ifChanged(before.keyFile, before.certificate != nil, func(file os.FileInfo) error {
-		keys, err := s.keyStore.readKeys(s.usage)
-		if err == nil {
-			after.loadedKeyStore = loadedKeyStore{&keys.all[0], keys, file}
-		}
-		return err
-	})
-	trustErr := s.trustStore.ifChanged(before.trustFile, before.trusted != nil, func(file os.FileInfo) error {
-		trusted, err := s.trustStore.readTrusted()
-		if err == nil {
-			after.loadedTrustStore = loadedTrustStore{trusted, file}
-		}
-		return err
-	})
-	return after, errors.Join(keysErr, trustErr)
+	keyStore, keyErr := s.loadKeyStore(before.keyStore)
+	trustStore, trustErr := s.loadTrustStore(before.trustStore)
+	return loadedStores{keyStore: keyStore, trustStore: trustStore}, errors.Join(keyErr, trustErr)
 }
 
-// ifChanged calls read if the store has not been loaded yet, or its file has changed.
-func (s *storeConfig) ifChanged(was os.FileInfo, loaded bool, read func(os.FileInfo) error) error {
-	if s.location == "" {
-		if loaded || !s.given() {
-			return nil
-		}
-		return read(nil)
+// loadKeyStore is the part of load for the key store.
+func (s *settings) loadKeyStore(before loadedKeyStore) (loadedKeyStore, error) {
+	inUse := before.certificate != nil
+	file, needed, err := s.keyStore.needsReading(before.file, inUse)
+	if err != nil || !needed {
+		return before, err
 	}
-	is, err := os.Stat(s.location)
+
+	keys, err := s.keyStore.readKeys(s.usage, inUse)
 	if err != nil {
-		return s.wrap(err)
+		return before, err
 	}
-	if loaded && os.SameFile(was, is) && was.ModTime().Equal(is.ModTime()) && was.Size() == is.Size() {
-		return nil
-	}
-	s.isReplacement = loaded
-	return read(is)
+	return loadedKeyStore{keys: keys, certificate: &keys.all[0], file: file}, nil
 }
 
-// current returns the latest usable stores. It loads changed files, at most once in each
+// loadTrustStore is the part of load for the trust store.
+func (s *settings) loadTrustStore(before loadedTrustStore) (loadedTrustStore, error) {
+	inUse := before.trusted != nil
+	file, needed, err := s.trustStore.needsReading(before.file, inUse)
+	if err != nil || !needed {
+		return before, err
+	}
+
+	trusted, err := s.trustStore.readTrusted(inUse)
+	if err != nil {
+		return before, err
+	}
+	return loadedTrustStore{trusted: trusted, file: file}, nil
+}
+
+// needsReading reports whether a store has to be read: it is not in use yet, or its file is no longer the one that was
+// loaded. It also describes the file as it is now. That comes before the reading, so that a change during the reading
+// is noticed the next time.
+func (s *storeConfig) needsReading(loaded os.FileInfo, inUse bool) (file os.FileInfo, needed bool, err error) {
+	if s.location == "" {
+		return nil, s.given() && !inUse, nil // Text in the properties never changes.
+	}
+
+	file, err = os.Stat(s.location)
+	if err != nil {
+		return nil, false, s.wrap(err)
+	}
+	if inUse && isUnchanged(loaded, file) {
+		return nil, false, nil
+	}
+	return file, true, nil
+}
+
+// isUnchanged reports whether a file has neither been replaced nor written to between two descriptions.
+func isUnchanged(was, is os.FileInfo) bool {
+	return os.SameFile(was, is) && was.ModTime().Equal(is.ModTime()) && was.Size() == is.Size()
+}
+
+// refreshStores returns the latest usable stores. It first loads changed files, at most once in each
 // checkInterval. Refused files are tried again, because time or the other file can make them fit.
-func (t *TLS) current() loadedStores {
+func (t *TLS) refreshStores() loadedStores {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if time.Since(t.lastFileCheck) < checkInterval {
 		return t.stores
 	}
 	t.lastFileCheck = time.Now()
-	before := t.stores
-	after, err := t.settings.load(before)
-	// A mistake in one file must not hold back the other one.
-	for i, next := range []loadedStores{after, {before.loadedKeyStore, after.loadedTrustStore}, {after.loadedKeyStore, before.loadedTrustStore}} {
-		if next == before {
-			continue
-		}
-		refusal := t.checkChange(before, next)
-		if refusal == nil {
-			t.stores = next
-			t.log().Info("changed certificates loaded")
-			break
-		}
-		if i == 0 {
-			err = errors.Join(err, refusal)
-		}
-	}
-	if err == nil {
-		t.refusal = ""
-	} else if err.Error() != t.refusal || time.Since(t.refusalLoggedAt) >= warningInterval {
-		t.refusal, t.refusalLoggedAt = err.Error(), time.Now()
-		t.log().Warn("changed certificates refused; the previous ones stay in use", "err", err)
-	}
+
+	changed, loadErr := t.settings.load(t.stores)
+	refusal := t.adoptWhatFits(changed)
+	t.noteRefusal(errors.Join(loadErr, refusal))
 	return t.stores
 }
 
-// checkChange returns an error if connections that work with some stores would fail with others.
-func (t *TLS) checkChange(before, after loadedStores) error {
-	if after.certificate == nil {
+// adoptWhatFits puts newly read stores to use. If they are refused together, it returns the reason, and tries each of
+// them alone, because a mistake in one file must not hold back the other one. The caller holds t.mu.
+func (t *TLS) adoptWhatFits(after loadedStores) (refusal error) {
+	before := t.stores
+	if after == before {
 		return nil
 	}
-	if after.loadedKeyStore != before.loadedKeyStore {
-		err := t.settings.checkCompatible(before.certificate, after.certificate)
-		if err := errors.Join(checkDates(after.certificate.Leaf), err); err != nil {
+
+	refusal = t.checkChange(before, after)
+	if refusal == nil {
+		t.adopt(after)
+		return nil
+	}
+
+	onlyTrustStore := loadedStores{keyStore: before.keyStore, trustStore: after.trustStore}
+	onlyKeyStore := loadedStores{keyStore: after.keyStore, trustStore: before.trustStore}
+	for _, partial := range []loadedStores{onlyTrustStore, onlyKeyStore} {
+		if partial != before && t.checkChange(before, partial) == nil {
+			t.adopt(partial)
+			break
+		}
+	}
+	return refusal
+}
+
+// adopt makes new connections use these stores. The caller holds t.mu.
+func (t *TLS) adopt(stores loadedStores) {
+	t.stores = stores
+	t.log().Info("changed certificates loaded")
+}
+
+// noteRefusal keeps the outcome of a reload for Refusal. It logs a new refusal at once, and the same one again after
+// warningInterval. The caller holds t.mu.
+func (t *TLS) noteRefusal(err error) {
+	if err == nil {
+		t.refusal = ""
+		return
+	}
+
+	isNew := err.Error() != t.refusal
+	if isNew || time.Since(t.refusalLoggedAt) >= warningInterval {
+		t.refusal = err.Error()
+		t.refusalLoggedAt = time.Now()
+		t.log().Warn("changed certificates refused; the previous ones stay in use", "err", err)
+	}
+}
+
+// checkChange returns an error if connections that work with the stores before would fail with those after.
+func (t *TLS) checkChange(before, after loadedStores) error {
+	own := after.keyStore.certificate
+	if own == nil {
+		return nil // A client without a key store has no certificate to check.
+	}
+
+	if after.keyStore != before.keyStore {
+		compatibleErr := t.settings.checkCompatible(before.keyStore.certificate, own)
+		datesErr := checkDates(own.Leaf)
+		if err := errors.Join(datesErr, compatibleErr); err != nil {
 			return t.settings.keyStore.wrap(err)
 		}
 	}
 	if t.side == Client {
 		return nil
 	}
+
+	// A node that has peers also calls them, and shows its certificate as a client if they ask for one.
 	hasPeers := t.HasPeers != nil && t.HasPeers()
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	if hasPeers && t.Authenticates() {
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {
-		if before.verifyOwn(before.certificate, usage) != nil {
-			continue // the trust store is for clients only, and says nothing about this certificate
-		}
-		if err := after.verifyOwn(after.certificate, usage); err != nil {
-			return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
-				"correct the files, and keep both CAs in the trust store while you replace one", err)
-		}
-		// The peers are taken to have stores like those before. An expired node has nothing to lose.
-		if hasPeers && checkDates(before.certificate.Leaf) == nil &&
-			after.verifyOwn(before.certificate, usage) != nil && before.verifyOwn(after.certificate, usage) != nil {
-			return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
-				"first put both CAs into the trust stores of all nodes, or restart all of them")
+		if err := checkStillTrusted(before, after, usage, hasPeers); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// checkStillTrusted returns an error if others would no longer accept a server's certificate for one usage after a
+// change of its stores. The server cannot see their trust stores, so its own stands in for them.
+func checkStillTrusted(before, after loadedStores, usage x509.ExtKeyUsage, hasPeers bool) error {
+	oldCertificate := before.keyStore.certificate
+	newCertificate := after.keyStore.certificate
+
+	// A trust store that has not accepted the own certificate so far is for clients only, and says nothing about it.
+	if !before.trustStore.accepts(oldCertificate, usage) {
+		return nil
+	}
+	if err := after.trustStore.verifyOwn(newCertificate, usage); err != nil {
+		return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
+			"correct the files, and keep both CAs in the trust store while you replace one", err)
+	}
+
+	// A node whose certificate has expired is cut off already, and has nothing to lose.
+	if !hasPeers || checkDates(oldCertificate.Leaf) != nil {
+		return nil
+	}
+
+	// The peers are taken to have stores like those before. The change is refused if neither side would accept the
+	// other.
+	if after.trustStore.accepts(oldCertificate, usage) || before.trustStore.accepts(newCertificate, usage) {
+		return nil
+	}
+	return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
+		"first put both CAs into the trust stores of all nodes, or restart all of them")
+}
+
+// checkDates returns an error if a certificate has expired, or is not valid yet.
 func checkDates(c *x509.Certificate) error {
-	switch now := time.Now(); {
+	now := time.Now()
+	switch {
 	case now.After(c.NotAfter):
 		return fmt.Errorf("the certificate expired at %s; renew it", c.NotAfter.Format(time.RFC3339))
 	case now.Before(c.NotBefore):
@@ -159,32 +245,47 @@ func checkDates(c *x509.Certificate) error {
 	return nil
 }
 
-// verifyOwn verifies a certificate of this node, as of its last moment if it has expired.
-func (a loadedTrustStore) verifyOwn(own *tls.Certificate, usage x509.ExtKeyUsage) error {
-	chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
+// accepts reports whether verifyOwn finds no error.
+func (s loadedTrustStore) accepts(own *tls.Certificate, usage x509.ExtKeyUsage) bool {
+	return s.verifyOwn(own, usage) == nil
+}
+
+// verifyOwn verifies a certificate of this node as a peer with this trust store would, but for any host. An expired
+// certificate is verified as of its last moment, so that the result still says whether its CA is trusted.
+func (s loadedTrustStore) verifyOwn(own *tls.Certificate, usage x509.ExtKeyUsage) error {
+	chain, err := parseChain(own)
 	if err != nil {
 		return err
 	}
+
 	at := time.Now()
 	if at.After(chain[0].NotAfter) {
 		at = chain[0].NotAfter
 	}
-	return a.trusted.verifyAt(at, chain, usage, "")
+	return s.trusted.verifyAt(at, chain, usage, anyHostName)
 }
 
-// checkCompatible returns an error if Kafka would refuse a new certificate in place of another.
+// checkCompatible returns an error if a new certificate cannot take the place of another. Like Kafka's SslFactory, it
+// refuses another subject and the loss of a name, unless the properties allow that. The subject decides this node's
+// principal, and the names are those under which clients reach it.
 func (s *settings) checkCompatible(before, after *tls.Certificate) error {
-	was, is := subject(before.Leaf), subject(after.Leaf)
-	if was != is && !s.allowDNChanges {
-		return fmt.Errorf("the subject has changed from %q to %q; restart, or set ssl.allow.dn.changes=true", was, is)
+	oldSubject := subject(before.Leaf)
+	newSubject := subject(after.Leaf)
+	if oldSubject != newSubject && !s.allowDNChanges {
+		return fmt.Errorf("the subject has changed from %q to %q; restart, or set ssl.allow.dn.changes=true",
+			oldSubject, newSubject)
 	}
-	names := alternativeNames(after.Leaf)
+
+	newNames := alternativeNames(after.Leaf)
 	for _, name := range alternativeNames(before.Leaf) {
-		if !slices.Contains(names, name) && !s.allowSANChanges {
+		if !slices.Contains(newNames, name) && !s.allowSANChanges {
 			return fmt.Errorf("the name %s is missing; restart, or set ssl.allow.san.changes=true", name)
 		}
 	}
-	if s.clientAuth <= tls.RequestClientCert { // principals do not depend on certificates
+
+	// Where principals come from certificates, a node that had a principal must still have one.
+	principalsFromCertificates := s.clientAuth > tls.RequestClientCert // ssl.client.auth is requested or required
+	if !principalsFromCertificates {
 		return nil
 	}
 	if _, err := s.rules.principal(before.Leaf); err != nil {
@@ -194,7 +295,7 @@ func (s *settings) checkCompatible(before, after *tls.Certificate) error {
 	return err
 }
 
-// alternativeNames returns the names for which a certificate is valid.
+// alternativeNames returns the names for which a certificate is valid: its subject alternative names (SAN).
 func alternativeNames(c *x509.Certificate) []string {
 	names := slices.Concat(c.DNSNames, c.EmailAddresses)
 	for _, ip := range c.IPAddresses {

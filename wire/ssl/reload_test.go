@@ -75,10 +75,10 @@ func (r *reloading) replace(key, trust []byte, wantLoaded, wantReason string) {
 	}
 	time.Sleep(warningInterval)
 	var loaded []string
-	if r.current().loadedKeyStore != before.loadedKeyStore {
+	if r.refreshStores().keyStore != before.keyStore {
 		loaded = append(loaded, "key")
 	}
-	if r.current().loadedTrustStore != before.loadedTrustStore {
+	if r.refreshStores().trustStore != before.trustStore {
 		loaded = append(loaded, "trust")
 	}
 	log := r.log.String()

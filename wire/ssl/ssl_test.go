@@ -266,7 +266,7 @@ func TestHandshakesFollowTheProperties(t *testing.T) {
 func TestLongChainsAreRefused(t *testing.T) {
 	ca := harness.NewCA(t)
 	long := mustNew(t, pemNode(t, ca, "alice"))
-	chain := &long.stores.certificate.Certificate
+	chain := &long.stores.keyStore.certificate.Certificate
 	*chain = append(*chain, slices.Repeat([][]byte{ca.Cert.Raw}, maxChainLength)...)
 	if _, err := connect(t, long, mustNew(t, pemNode(t, ca, "node")), "localhost"); err == nil ||
 		!strings.Contains(err.Error(), "at most 10 are allowed") {
@@ -291,7 +291,7 @@ func TestChangedCertificatesAreLoaded(t *testing.T) {
 		file := node.settings.keyStore.location
 		serial := func() string {
 			time.Sleep(checkInterval)
-			return node.current().certificate.Leaf.SerialNumber.String()
+			return node.refreshStores().keyStore.certificate.Leaf.SerialNumber.String()
 		}
 		first := serial()
 		ca.Issue(t, "node")

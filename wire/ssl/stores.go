@@ -1,5 +1,8 @@
 package ssl
 
+// This file opens the key store and the trust store that the properties describe. It refuses the combinations of
+// properties with which Kafka's DefaultSslEngineFactory would not start. Its errors name the property to correct.
+
 import (
 	"crypto/x509"
 	"errors"
@@ -12,24 +15,32 @@ import (
 	"yakt/wire/ssl/internal/keystore"
 )
 
-// storeConfig is a key store or a trust store: a file, or PEM text in the properties.
+// storeConfig has the properties of a key store or a trust store. The store is a file, or PEM text in the properties.
 type storeConfig struct {
-	name          string // the first part of its keys
-	kind          string // in upper case; empty: JKS
-	location      string
-	password      string
-	keyPassword   string // empty: as password
-	key           string // PEM text
-	certificates  string // PEM text
-	isReplacement bool   // the file takes the place of one in use, and may still be being written
+	// name is the first part of the store's keys: ssl.keystore or ssl.truststore.
+	name string
+	// kind is the type of the store in upper case. If it is empty, it is Kafka's default, JKS.
+	kind string
+	// location is the path of the file.
+	location string
+	// password is that of the store as a whole.
+	password string
+	// keyPassword is that of the private keys. If it is empty, they have the store's password.
+	keyPassword string
+	// key is a private key as PEM text, in place of a file.
+	key string
+	// certificates is PEM text in place of a file: the key's chain, or the trusted certificates.
+	certificates string
 }
 
+// kindPEM is the type of a store that is PEM text.
 const kindPEM = "PEM"
 
-// storeKinds lists the types of stores. Except for PEM, the content decides, as in Java: since Java 9,
+// storeKinds lists the types of stores. Except for PEM, the content decides the format, as in Java: since Java 9,
 // keytool writes PKCS12 into files named .jks.
 var storeKinds = []string{"", kindPEM, "PKCS12", "JKS", "JCEKS"}
 
+// setKind takes any type. check refuses an unknown one, but only if the store is used.
 func (s *storeConfig) setKind(value string) error {
 	s.kind = strings.ToUpper(value)
 	return nil
@@ -38,14 +49,19 @@ func (s *storeConfig) setKind(value string) error {
 // given reports whether the properties name a store.
 func (s *storeConfig) given() bool { return s.location != "" || s.inline() }
 
+// inline reports whether the properties have the store's content as PEM text.
 func (s *storeConfig) inline() bool { return s.key != "" || s.certificates != "" }
 
-// check returns an error if Kafka would not start with the store.
+// check returns an error if Kafka would not start with the store's properties.
 func (s *storeConfig) check() error {
+	if !s.given() {
+		if s.password != "" {
+			return fmt.Errorf("%s.location is missing; add it, or remove %[1]s.password", s.name)
+		}
+		return nil
+	}
+
 	switch {
-	case !s.given() && s.password != "":
-		return fmt.Errorf("%s.location is missing; add it, or remove %[1]s.password", s.name)
-	case !s.given():
 	case !slices.Contains(storeKinds, s.kind):
 		return fmt.Errorf("%s.type: %q is not supported; use PEM, PKCS12 or JKS", s.name, s.kind)
 	case s.inline() && s.location != "":
@@ -58,22 +74,38 @@ func (s *storeConfig) check() error {
 	return nil
 }
 
-// readEntries reads the store.
-func (s *storeConfig) readEntries() (entries keystore.Store, err error) {
-	content := []byte(s.certificates + "\n" + s.key)
-	if !s.inline() {
-		if content, err = smallfile.Read(s.location); err != nil {
-			return entries, err
-		}
+// readEntries reads the keys and certificates of the store, without parsing them. isReplacement says that the file
+// takes the place of one in use. It may then still be being written.
+func (s *storeConfig) readEntries(isReplacement bool) (keystore.Store, error) {
+	content, err := s.readContent()
+	if err != nil {
+		return keystore.Store{}, err
 	}
-	if s.kind == kindPEM {
-		entries, whole := keystore.ReadPEM(content)
-		if s.isReplacement && !whole {
-			err = errors.New("a PEM block is cut off or damaged; write the whole file")
-		}
-		return entries, err
+	if s.kind != kindPEM {
+		return s.parseBinary(content)
 	}
-	entries, err = withPassword(func(p string) (keystore.Store, error) { return keystore.Read(content, p) }, s.password)
+
+	// Half of a PEM file is still valid text, but may lack a CA that is in use.
+	entries, whole := keystore.ReadPEM(content)
+	if isReplacement && !whole {
+		return entries, errors.New("a PEM block is cut off or damaged; write the whole file")
+	}
+	return entries, nil
+}
+
+// readContent returns the bytes of the store, from the properties or from its file.
+func (s *storeConfig) readContent() ([]byte, error) {
+	if s.inline() {
+		return []byte(s.certificates + "\n" + s.key), nil
+	}
+	return smallfile.Read(s.location)
+}
+
+// parseBinary returns the entries of a PKCS12, JKS or JCEKS file.
+func (s *storeConfig) parseBinary(content []byte) (keystore.Store, error) {
+	read := func(password string) (keystore.Store, error) { return keystore.Read(content, password) }
+	entries, err := withPassword(read, s.password)
+
 	if errors.Is(err, keystore.ErrPassword) {
 		return entries, fmt.Errorf("%w; correct %s.password", err, s.name)
 	}
@@ -83,11 +115,13 @@ func (s *storeConfig) readEntries() (entries keystore.Store, err error) {
 	return entries, err
 }
 
-// withPassword calls open until a reading of one of the passwords fits.
+// withPassword calls open with each reading of each password, until the result is not keystore.ErrPassword. It returns
+// the last result.
 func withPassword[T any](open func(password string) (T, error), passwords ...string) (opened T, err error) {
 	for _, password := range passwords {
 		for _, reading := range passwordReadings(password) {
-			if opened, err = open(reading); !errors.Is(err, keystore.ErrPassword) {
+			opened, err = open(reading)
+			if !errors.Is(err, keystore.ErrPassword) {
 				return opened, err
 			}
 		}
@@ -95,28 +129,41 @@ func withPassword[T any](open func(password string) (T, error), passwords ...str
 	return opened, err
 }
 
-// passwordReadings returns the forms of a password. Kafka trims it, and reads its file as ISO 8859-1, while
-// the tool that wrote the store may have read the same bytes as UTF-8.
+// passwordReadings returns the forms in which a store may have been given a configured password. Kafka trims it, and
+// reads its properties as ISO 8859-1, while the tool that wrote the store may have read the same bytes as UTF-8.
 func passwordReadings(password string) []string {
-	all := []string{password}
-	if trimmed := strings.TrimSpace(password); trimmed != "" {
-		password = trimmed
+	// A password of blanks stays as it is. With the empty password, the integrity of a store is not checked.
+	trimmed := strings.TrimSpace(password)
+	if trimmed == "" {
+		trimmed = password
 	}
-	var widened []rune
-	for _, b := range []byte(password) {
-		widened = append(widened, rune(b))
+	readings := []string{password, trimmed, decodeLatin1(trimmed)}
+
+	latin1 := encodeLatin1(trimmed)
+	if utf8.Valid(latin1) {
+		readings = append(readings, string(latin1))
 	}
-	var narrowed []byte
-	for _, r := range password {
-		narrowed = append(narrowed, byte(r))
-	}
-	all = append(all, password, string(widened))
-	if utf8.Valid(narrowed) {
-		all = append(all, string(narrowed))
-	}
-	return slices.Compact(all)
+	return slices.Compact(readings)
 }
 
+// decodeLatin1 reads the bytes of a text as ISO 8859-1, in which each byte is one character. It turns ä into Ã¤.
+func decodeLatin1(text string) string {
+	var characters []rune
+	for _, b := range []byte(text) {
+		characters = append(characters, rune(b))
+	}
+	return string(characters)
+}
+
+// encodeLatin1 undoes decodeLatin1. Of a character outside ISO 8859-1 it keeps the lowest byte.
+func encodeLatin1(text string) (encoded []byte) {
+	for _, character := range text {
+		encoded = append(encoded, byte(character))
+	}
+	return encoded
+}
+
+// wrap adds to an error which store it is about.
 func (s *storeConfig) wrap(err error) error {
 	if s.inline() {
 		return fmt.Errorf("%s: %w", s.name, err)
@@ -124,46 +171,61 @@ func (s *storeConfig) wrap(err error) error {
 	return fmt.Errorf("%s.location %s: %w", s.name, s.location, err)
 }
 
-// parseCertificates returns the certificates that Go can read, and the error of one that it cannot.
-func parseCertificates(all ...[][]byte) (parsed []*x509.Certificate, skipped error) {
-	for _, der := range slices.Concat(all...) {
-		c, err := x509.ParseCertificate(der)
+// parseCertificates returns the certificates of some lists in DER that Go can read, without duplicates. It skips the
+// others, and also returns the error of the last one of those.
+func parseCertificates(lists ...[][]byte) (parsed []*x509.Certificate, parseErr error) {
+	for _, der := range slices.Concat(lists...) {
+		certificate, err := x509.ParseCertificate(der)
 		if err != nil {
-			skipped = err
-		} else if !slices.ContainsFunc(parsed, c.Equal) {
-			parsed = append(parsed, c)
+			parseErr = err
+			continue
+		}
+		if !slices.ContainsFunc(parsed, certificate.Equal) {
+			parsed = append(parsed, certificate)
 		}
 	}
-	return parsed, skipped
+	return parsed, parseErr
 }
 
-// readTrusted returns the certificates of a trust store. As in Java, they include the own certificate
-// of each key in it, but not the rest of that key's chain.
-func (s *storeConfig) readTrusted() (*trustAnchors, error) {
-	entries, err := s.readEntries()
+// readTrusted returns the certificates of a trust store. If some are unreadable or there are none, the result names
+// that problem. isReplacement is as for readEntries.
+func (s *storeConfig) readTrusted(isReplacement bool) (*trustAnchors, error) {
+	entries, err := s.readEntries(isReplacement)
 	if err != nil {
 		return nil, s.wrap(err)
 	}
+
+	// As in Java, the own certificate of each key in the store is trusted too, but not the rest of that key's chain.
 	for _, key := range entries.Keys {
-		entries.Trusted = append(entries.Trusted, key.Chain[:min(1, len(key.Chain))]...)
+		if len(key.Chain) > 0 {
+			entries.Trusted = append(entries.Trusted, key.Chain[0])
+		}
 	}
-	all, skipped := parseCertificates(entries.Trusted)
-	a := newTrustAnchors(all)
+	certificates, parseErr := parseCertificates(entries.Trusted)
+	anchors := newTrustAnchors(certificates)
+	if len(certificates) > 0 && parseErr == nil {
+		return anchors, nil
+	}
+
+	// A node may start with an empty trust store, as Kafka does. But such a store must not replace one in use, because
+	// it would refuse each peer.
+	anchors.problem = s.wrap(s.trustProblem(entries, parseErr))
+	if len(certificates) == 0 && isReplacement {
+		return nil, anchors.problem
+	}
+	return anchors, nil
+}
+
+// trustProblem says why a trust store gives no certificate, or fewer than it has.
+func (s *storeConfig) trustProblem(entries keystore.Store, parseErr error) error {
 	switch {
-	case len(all) > 0 && skipped == nil:
-		return a, nil
-	case skipped != nil:
-		err = fmt.Errorf("a certificate cannot be read, and is not trusted: %w", skipped)
+	case parseErr != nil:
+		return fmt.Errorf("a certificate cannot be read, and is not trusted: %w", parseErr)
 	case entries.Locked:
-		err = fmt.Errorf("its certificates are encrypted; add %s.password", s.name)
+		return fmt.Errorf("its certificates are encrypted; add %s.password", s.name)
 	case len(entries.Untrusted) > 0:
-		err = errors.New("no certificate is marked as trusted; import the CA with `keytool -importcert`")
+		return errors.New("no certificate is marked as trusted; import the CA with `keytool -importcert`")
 	default:
-		err = errors.New("the store has no trusted certificate; import the CA")
+		return errors.New("the store has no trusted certificate; import the CA")
 	}
-	a.problem = s.wrap(err)
-	if len(all) == 0 && s.isReplacement {
-		return nil, a.problem
-	}
-	return a, nil
 }

@@ -1,5 +1,9 @@
 package ssl
 
+// This file writes the subject of a certificate as text, such as CN=alice,OU=ops. It uses the form of RFC 2253, exactly
+// as Java's X500Principal.getName does. Mapping rules and ACLs are written for that text, so any difference would give
+// a client another principal than it has with Kafka. Go's pkix.Name writes several attributes differently.
+
 import (
 	"crypto/x509"
 	"encoding/asn1"
@@ -8,7 +12,7 @@ import (
 	"strings"
 )
 
-// attributeNames are the names that Java writes. All others appear as numbers.
+// attributeNames has the names that Java writes, by object identifier. All other attributes appear as those numbers.
 var attributeNames = map[string]string{
 	"2.5.4.3":                    "CN",
 	"2.5.4.6":                    "C",
@@ -21,67 +25,84 @@ var attributeNames = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC",
 }
 
-// textTags are the ASN.1 types that Java writes as text.
+// textTags lists the ASN.1 types of the values that Java writes as text.
 var textTags = []int{
 	asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString,
 	asn1.TagBMPString, tagUniversalString,
 }
 
+// tagUniversalString is a type of ASN.1 for which encoding/asn1 has no constant.
 const tagUniversalString = 28
 
-// attribute is a part of a subject. Its value keeps the certificate's own bytes.
+// An attribute is a part of a subject, such as CN=alice. Its value keeps the certificate's own bytes.
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
+// attributeSET is one level of a subject, which usually has a single attribute. The suffix of the type's name makes
+// encoding/asn1 read it as a set.
 type attributeSET []attribute
 
-// subject returns the subject of a certificate in the form of RFC 2253, exactly as Java does. Rules
-// and ACLs are written for that text, and pkix.Name writes several attributes differently.
+// subject returns the subject of a certificate as text. Commas separate its levels, and plus signs separate the
+// attributes of one level.
 func subject(c *x509.Certificate) string {
-	var sequence []attributeSET
-	if _, err := asn1.Unmarshal(c.RawSubject, &sequence); err != nil {
-		return "" // impossible in a certificate that was parsed
+	var levels []attributeSET
+	if _, err := asn1.Unmarshal(c.RawSubject, &levels); err != nil {
+		return "" // This is impossible in a certificate that was parsed.
 	}
-	slices.Reverse(sequence) // the most specific part comes first
-	var parts []string
-	for _, set := range sequence {
-		var pairs []string
-		for _, a := range set {
-			pairs = append(pairs, a.String())
+	slices.Reverse(levels) // The certificate has the most specific level last, and the text has it first.
+
+	var levelTexts []string
+	for _, level := range levels {
+		var attributeTexts []string
+		for _, a := range level {
+			attributeTexts = append(attributeTexts, a.String())
 		}
-		parts = append(parts, strings.Join(pairs, "+"))
+		levelTexts = append(levelTexts, strings.Join(attributeTexts, "+"))
 	}
-	return strings.Join(parts, ",")
+	return strings.Join(levelTexts, ",")
 }
 
+// String returns the attribute as NAME=value. If Java has no name for it, or its value is no text, the value is its
+// encoding in hexadecimal after a #.
 func (a attribute) String() string {
-	encoded := "=#" + hex.EncodeToString(a.Value.FullBytes)
-	name, ok := attributeNames[a.Type.String()]
-	switch {
-	case !ok:
-		return a.Type.String() + encoded
-	case !slices.Contains(textTags, a.Value.Tag):
-		return name + encoded
+	hexValue := "=#" + hex.EncodeToString(a.Value.FullBytes)
+
+	name, hasName := attributeNames[a.Type.String()]
+	if !hasName {
+		return a.Type.String() + hexValue
+	}
+	if !slices.Contains(textTags, a.Value.Tag) {
+		return name + hexValue
 	}
 	return name + "=" + escapeValue(string(a.Value.Bytes))
 }
 
-// escapeValue marks special characters, and spaces at both ends.
+// escapeValue puts a backslash before each special character, and before the blanks and carriage returns at both ends.
+// A value thus cannot pass for several attributes. A zero byte becomes \00.
 func escapeValue(value string) string {
-	leading := len(value) - len(strings.TrimLeft(value, " \r"))
-	trailing := len(strings.TrimRight(value, " \r"))
-	var b strings.Builder
+	const (
+		special = `,=+<>#;"\`
+		spaces  = " \r"
+	)
+	textStart := len(value) - len(strings.TrimLeft(value, spaces))
+	textEnd := len(strings.TrimRight(value, spaces))
+
+	var escaped strings.Builder
 	for i := range len(value) {
-		switch {
-		case value[i] == 0:
-			b.WriteString(`\00`)
+		c := value[i]
+		if c == 0 {
+			escaped.WriteString(`\00`)
 			continue
-		case strings.IndexByte(`,=+<>#;"\`, value[i]) >= 0, i < leading, i >= trailing:
-			b.WriteByte('\\')
 		}
-		b.WriteByte(value[i])
+
+		isSpecial := strings.IndexByte(special, c) >= 0
+		isOuterSpace := i < textStart || i >= textEnd
+		if isSpecial || isOuterSpace {
+			escaped.WriteByte('\\')
+		}
+		escaped.WriteByte(c)
 	}
-	return b.String()
+	return escaped.String()
 }
