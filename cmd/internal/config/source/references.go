@@ -86,7 +86,6 @@ func (l *List) resolveReferences(client bool) {
 func (r *resolver) resolveValue(written Value) Value {
 	v := written
 	v.Text = r.replaceAll(&v, written.Text, r.list.warn)
-	v.Secret = len(v.substitutions) > 0
 	v.UTF8 = v.Text
 
 	// Outside ASCII, the reading as UTF-8 is resolved separately. Only Kafka's reading causes warnings and errors, so
@@ -97,8 +96,12 @@ func (r *resolver) resolveValue(written Value) Value {
 		inUTF8 := r.replaceAll(&scratch, written.UTF8, ignoreWarning)
 		if scratch.referenceErr == nil {
 			v.UTF8 = inUTF8
+			// A reference may resolve in this reading alone. Its text must be hidden too, since config may choose it.
+			v.substitutions = append(v.substitutions, scratch.substitutions...)
 		}
 	}
+
+	v.Secret = len(v.substitutions) > 0
 	return v
 }
 

@@ -225,3 +225,11 @@ func TestMaskHidesResolvedTextInErrors(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSecretThatResolvesOnlyInUTF8IsHidden(t *testing.T) {
+	l, err := read(t, providers+"ssl.keystore.location=${env:PÄ}", Input{Environ: []string{"PÄ=hunter2"}})
+	if v := l.values["ssl.keystore.location"]; err != nil || v.UTF8 != "hunter2" || !v.Secret {
+		t.Errorf("got %+v, %v", v, err)
+	}
+	says(t, l.Mask(errors.New("open hunter2")).Error(), "open [value of ${env:PÄ}]")
+}
