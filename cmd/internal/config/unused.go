@@ -56,11 +56,18 @@ func appliedIf(hasEffect bool) keyStatus {
 func (s *Settings) classifyKeys() (problems []error) {
 	inTable := map[string]bool{}
 	for _, row := range rows(s) {
-		inTable[row.Key] = true
+		if row.Key != "" {
+			inTable[row.Key] = true
+		}
 	}
 	guarded := guardedKeys()
 
 	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
+		if key == "" {
+			s.ignoreValueWithoutKey()
+			continue
+		}
+
 		status, err := s.statusOfKey(key, inTable[key])
 		if err == nil {
 			err = s.checkSpelling(key, status, guarded)
@@ -79,6 +86,15 @@ func (s *Settings) classifyKeys() (problems []error) {
 
 	s.Values.Warnings = append(s.Values.Warnings, s.likelyMistakes()...)
 	return problems
+}
+
+// ignoreValueWithoutKey warns of a line such as "=x". Whatever its value is, it stops no start, because Kafka and
+// releases of YAKt accept such a line.
+func (s *Settings) ignoreValueWithoutKey() {
+	origin, _ := s.Values.Origin("")
+	warning := fmt.Sprintf("%v: the value has no key; put its key before it on the same line, or remove it", origin)
+	s.Values.Warnings = append(s.Values.Warnings, warning)
+	s.Ignored = append(s.Ignored, "")
 }
 
 // guardedKeys returns the keys in which a typing error prevents the start, because the node's security depends on them.

@@ -127,3 +127,13 @@ func TestDoubtfulKeysGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestValueWithoutAKeyOnlyGetsAWarning(t *testing.T) {
+	for _, line := range []string{"=x", "=org.apache.kafka.metadata.authorizer.StandardAuthorizer"} {
+		s := cmdtest.Settings(t, "node.id=1\n"+line)
+		warnings := strings.Join(s.Values.Warnings, "\n")
+		if !slices.Equal(s.Ignored, []string{""}) || !strings.Contains(warnings, ":2: the value has no key") {
+			t.Errorf("%s: the ignored keys are %q, and the warnings %q", line, s.Ignored, warnings)
+		}
+	}
+}
