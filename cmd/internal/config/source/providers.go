@@ -228,7 +228,8 @@ func newDirectoryProvider(params parameters) (provider, error) {
 	}, nil
 }
 
-// readFileIn returns the text of a regular file that is directly in a directory.
+// readFileIn returns the text of a regular file that is directly in a directory. As in Kafka's DirectoryConfigProvider,
+// that file may be a symbolic link, whose target is not compared with allowed.paths.
 func readFileIn(dir, name string) (string, error) {
 	path := joinUncleaned(dir, name)
 	info, err := os.Stat(path)
