@@ -239,6 +239,7 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr string) error {
 	case err != nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w", addr, err)
 	}
+	// YAKt answers there. A signpost is a process at an old address that only points brokers to the controllers.
 	return fmt.Errorf("%s runs with --http=off, or is a signpost; %w; restart it with --http=read, "+
 		"or use `yakt quorum status`", addr, ErrNoRoute)
 }

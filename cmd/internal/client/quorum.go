@@ -108,7 +108,7 @@ func isRecent(millisAgo int64) bool { return millisAgo >= 0 && millisAgo < recen
 // state returns the text for the field State.
 func (m Member) state() string {
 	var words []string
-	if m.Lost {
+	if m.Lost { // The leader does not serve its fetches, so the broker waits.
 		words = append(words, "waiting")
 	}
 	if m.Broker != nil {

@@ -155,6 +155,9 @@ func (m *Member) addCondition(condition query.Condition) {
 		return
 	}
 
-	// The condition replaces "ok", and follows any other word.
-	m.State = strings.TrimPrefix(m.State+","+string(condition), "ok,")
+	if m.State == "ok" {
+		m.State = string(condition)
+	} else {
+		m.State += "," + string(condition)
+	}
 }

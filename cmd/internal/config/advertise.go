@@ -43,8 +43,8 @@ func statedAddrOf(listener *Listener) (statedAddr, bool) {
 		return statedAddr{}, false
 	}
 
-	// An advertised address leaves the host open only by omitting it. Kafka does not advertise 0.0.0.0, so there that is
-	// a mistake.
+	// In the address to listen on, any wildcard leaves the host open. In an advertised address, only an empty host does.
+	// Kafka refuses to advertise 0.0.0.0, so that stays as it is, and checkAdvertise reports it.
 	listensOnWildcard := listener.Advertise == "" && isWildcard(host)
 	needsHost := host == "" || listensOnWildcard
 	return statedAddr{host: host, port: port, needsHost: needsHost}, true
@@ -118,8 +118,9 @@ func (s *Settings) voterAddrToAdvertise(stated statedAddr) string {
 		return entry
 	}
 
-	// An address that is in the list is either the entry itself, or belongs to another voter. The latter, like another
-	// port, suggests that this is the file of another node. The address then stays, so that a first start is refused.
+	// If the stated address is the entry itself, there is nothing to replace. If it is another voter's, or has another
+	// port than the entry, this is probably the file of another node. The address then stays, so that a first start is
+	// refused.
 	addr := net.JoinHostPort(stated.host, stated.port)
 	addrIsListed := slices.ContainsFunc(voters, func(voter raftlog.Peer) bool { return SameAddr(voter.Addr, addr) })
 	if addrIsListed || !hasPort(entry, stated.port) {

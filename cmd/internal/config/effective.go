@@ -74,8 +74,8 @@ func (s *Settings) propertiesWithEffect() map[string]source.Value {
 	return properties
 }
 
-// settingOfRow returns the line for a row of the table. A flag wins over a property, that over a value which follows
-// from other settings, and that over the default. It returns false if the row has nothing to show.
+// settingOfRow returns the line for a row of the table. It shows the first of these that exists: the flag, the property,
+// a value that follows from other settings, the default. It returns false if the row has nothing to show.
 func (s *Settings) settingOfRow(r row, flagTexts map[string]string, properties map[string]source.Value) (Setting, bool) {
 	flag := r.flagName()
 	name := cmp.Or(r.Key, "--"+flag)

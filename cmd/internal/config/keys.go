@@ -128,9 +128,9 @@ func (s *Settings) listedDataDir() string {
 	return ""
 }
 
-// resolveMetadataLogDir returns the directory for a value of metadata.log.dir. That is one path, even with a comma. But a
-// release of YAKt reads it as a list, so the data may be at the part before the comma. A node that overlooked it there
-// would start with an empty directory after an upgrade.
+// resolveMetadataLogDir returns the directory for a value of metadata.log.dir. That is one path, even with a comma. But an
+// older release of YAKt reads it as a list, so the data may be at the part before the comma. A node that overlooked it
+// there would start with an empty directory after an upgrade.
 func resolveMetadataLogDir(path string) string {
 	parts := SplitList(path)
 	if len(parts) == 0 {

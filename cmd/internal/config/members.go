@@ -139,8 +139,8 @@ func (s *Settings) NamedVoters() int {
 		return len(s.Peers) + 1
 	}
 
-	// Only one of the two lists is filled. This node is not added to peers that do not list it: a single peer is no
-	// sign of a quorum of two, since this node may have replaced it.
+	// At most one of the two lists is filled. If the peers do not include this node, it is not counted: it may have
+	// replaced one of them, so a single peer is no sign of a quorum of two.
 	return max(len(s.Voters), len(s.Peers))
 }
 

@@ -14,7 +14,8 @@ import (
 	"yakt/wire"
 )
 
-// pointer keeps a text for later parsing. The pointer tells an empty text from a flag that is not given.
+// pointer keeps a text for later parsing. The field stays nil if the flag is not given, which tells that case from an
+// empty text.
 func pointer(text string) (*string, error) { return &text, nil }
 
 // verbatim accepts any text as it is.

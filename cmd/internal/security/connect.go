@@ -97,8 +97,8 @@ func (l *Listener) dialOnce(ctx context.Context, addr string, login *sasl.Login)
 
 // logInAtController logs in with PLAIN on a new connection, and records the user that the other end names as its own.
 //
-// It does not check the principal of that server. The host name in its certificate is enough, since no process but a
-// controller both answers at this address and knows the password.
+// It does not check the principal of that server. With TLS, the host name in its certificate is enough: no other process
+// both has such a certificate and answers at this address. risks.go warns if that name is not checked.
 func (l *Listener) logInAtController(ctx context.Context, conn net.Conn, addr string, login sasl.Login) error {
 	serverUser, err := wire.LogInAtController(ctx, conn, peers.ClientID, login)
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {

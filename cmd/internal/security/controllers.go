@@ -128,6 +128,9 @@ func (n *Node) QuorumSender(conn net.Conn, img *image.Image) raftlog.Sender {
 
 	hasPrincipal := caller.Principal != ""
 	authorizer := n.settings.Authorizer
+
+	// Stranger is why the peer is no controller, or nil if it is one. Operator says that it may alter the cluster,
+	// Unknown that it has no principal, and Trusted that it needs no ACL.
 	sender := raftlog.Sender{
 		Stranger: n.checkController(peer),
 		Operator: hasPrincipal && authorizer.Allowed(img, caller, access.Alter, access.Cluster),

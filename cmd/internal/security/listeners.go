@@ -118,7 +118,7 @@ func newNode(s config.Settings) *Node {
 // with which no quorum could form.
 func (n *Node) checkControllerSettings() error {
 	s := &n.settings
-	hasOtherControllers := len(s.Peers)+len(s.Voters) > 1
+	namesSeveralControllers := len(s.Peers)+len(s.Voters) > 1
 
 	switch {
 	case n.acceptsPlaintext && n.TLS == nil:
@@ -127,7 +127,7 @@ func (n *Node) checkControllerSettings() error {
 	case len(n.listedPrincipals) > 0 && !n.Authenticates():
 		return fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
 			config.ControllersKey)
-	case hasOtherControllers && !n.canAdmitControllers():
+	case namesSeveralControllers && !n.canAdmitControllers():
 		return errUnrecognizable
 	}
 	return nil

@@ -23,7 +23,7 @@ import (
 // Users finds the users and delegation tokens of the cluster for SASL. It reads the image of this
 // node, so that operators can log in while the quorum has no leader.
 type Users struct {
-	// controller has the image. SetController sets it before the first login.
+	// controller has the image, which is this node's copy of the metadata. SetController sets it before any login.
 	controller *controller.Controller
 	// tokenKey is delegation.token.secret.key, from which the secret of each token is derived. Without it, no token
 	// is valid.
