@@ -55,7 +55,7 @@ func TestUpgradeKeepsAPasswordOutsideASCII(t *testing.T) {
 				u.step(fmt.Sprint("node ", i+1, " upgraded"), func() { u.restart(i, after) })
 				u.step("it leads", func() { lead(i) })
 				u.step("the next node leads", func() { lead((i + 1) % 3) })
-				if log := y.Process().Output().String(); !strings.Contains(log, "both readings work") ||
+				if log := y.Process().Output().String(); !strings.Contains(log, "in either encoding") ||
 					strings.Contains(log, password) {
 					t.Errorf("node %d must warn, without the password:\n%s", i+1, log)
 				}

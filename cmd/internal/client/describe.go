@@ -92,7 +92,7 @@ func (c *Client) explainTimeout(ctx context.Context, cause error) error {
 	if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
 		return fmt.Errorf("%w; %s", errNoLeader, why)
 	}
-	return fmt.Errorf("%w; %s; %s named none in time: %w",
+	return fmt.Errorf("%w; %s; %s did not name a leader in time: %w",
 		errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), cause)
 }
 

@@ -100,5 +100,6 @@ func TestDescribeExplainsASilentController(t *testing.T) {
 	ctx, cancel = context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = c.Describe(ctx)
-	cmdtest.CheckRefused(t, err, "no leader is known; check that a majority", c.Servers[0]+" named none in time")
+	cmdtest.CheckRefused(t, err, "no leader is known; check that a majority",
+		c.Servers[0]+" did not name a leader in time")
 }

@@ -21,7 +21,7 @@ import (
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
 	Sources
-	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Continue the log of Apache's controller, or of the combined node, with that file."`
+	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Migrate from the Apache controller or combined node whose properties are given."`
 	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, go on although committed records are missing."`
 
 	// BrokersToo accepts the properties of a broker, as --take-over does.

@@ -61,13 +61,14 @@ func NewValues(list *source.List) Values {
 func chooseReading(property source.Value) (text, effect string) {
 	switch {
 	case property.Key == superUsersKey, property.Key == ControllersKey:
-		return property.Text + ";" + property.UTF8, "both readings count" // A semicolon separates principals.
+		// A semicolon separates principals.
+		return property.Text + ";" + property.UTF8, "YAKt accepts these principals in either encoding"
 	case hasAnySuffix(property.Key, secretEndings):
-		return property.Text, "both readings work"
+		return property.Text, "YAKt accepts this secret in either encoding"
 	case prefersUTF8(property):
-		return property.UTF8, "the reading as UTF-8 applies"
+		return property.UTF8, "YAKt reads this value as UTF-8"
 	default:
-		return property.Text, "Kafka's reading applies"
+		return property.Text, "YAKt reads this value as Kafka does"
 	}
 }
 

@@ -135,8 +135,9 @@ func listenerSection(s *Settings) section {
 	return section{title: "Listeners", rows: []row{
 		{Flag: "-a, --addr=HOST:PORT", Value: text(&s.Addr), Default: "127.0.0.1:5010",
 			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},
-		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), DefaultNote: "-a, or its entry among the voters",
-			Meaning: "Address for brokers, clients and other controllers."},
+		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise),
+			DefaultNote: "usually this node's entry in controller.quorum.voters, otherwise -a",
+			Meaning:     "Address for brokers, clients and other controllers."},
 		{Flag: "--listener-name=NAME", Value: text(&s.ListenerName), Default: "CONTROLLER",
 			Meaning: "Name of the listener, the first in the brokers' `controller.listener.names`."},
 		{Key: "controller.listener.names", Value: passedThrough("list of names"), DefaultNote: "CONTROLLER",
@@ -158,7 +159,7 @@ func listenerSection(s *Settings) section {
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
 		{Key: "socket.request.max.bytes", Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
-			Meaning: "Largest request. YAKt reads none of 16 MiB or more, even if this value is higher."},
+			Meaning: "Largest request. Even with a higher value, a request must be smaller than 16 MiB."},
 		// Kafka has no limit, but the store must never run out of file descriptors.
 		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
 			Meaning: "Limit of Kafka connections, and separately of HTTP connections."},
@@ -177,7 +178,8 @@ func listenerSection(s *Settings) section {
 func quorumSection(s *Settings) section {
 	return section{title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.inputs.peersFlag, "list", pointer),
-			Meaning: "Other controllers. An empty node joins them. A member admits a move to these addresses."},
+			Meaning: "The other controllers. A node with an empty data directory joins them. " +
+				"Listing a controller's new address here also confirms its change of address."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
 		{Key: "controller.quorum.voters", Value: optional(list(&s.inputs.listedVoters, "ID@HOST:PORT", parseVoter)),
@@ -188,8 +190,9 @@ func quorumSection(s *Settings) section {
 		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.inputs.autoJoin)), Default: "true",
 			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
-			DefaultNote: "1000 for silence, otherwise 2000",
-			Meaning:     "A leader is replaced if it is silent, or lacks its majority or its disk, for longer."},
+			DefaultNote: "1000 if it is silent, 2000 in the other cases",
+			Meaning: "How long the active controller may be silent, cut off from the majority, " +
+				"or blocked on its disk before it is replaced."},
 	}}
 }
 
@@ -239,12 +242,12 @@ func brokerSection(s *Settings) section {
 			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
 			Meaning: "How often leadership moves back, for at most 1000 partitions at a time."},
 		{Key: "controller.quota.window.num", Value: number(&s.inputs.quotaWindowCount, 1, 1000), Default: "11",
-			Meaning: "An unused quota on metadata changes adds up for this many windows."},
+			Meaning: "Number of windows over which the controller mutation quota is measured."},
 		{Key: "controller.quota.window.size.seconds", Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of such a window."},
 		{Key: "replica.lag.time.max.ms", Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
-			Meaning: "The brokers' value. Where they cannot be asked, the balancer [waits](balancing.md#no-leader-loses-records) " +
-				"1.5 times as long."},
+			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
+				"[waits](balancing.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
 		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
 			Meaning: "The listener at which the balancer [asks brokers for sizes](security.md#sizes-for-the-balancer)."},
 		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
@@ -281,12 +284,14 @@ func securitySection(s *Settings) section {
 		{Key: allowEveryoneKey, Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
-			Value:   optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
-			Meaning: "The principals of the other controllers. Unset: those that answer at the voters' addresses."},
+			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
+			Meaning: "The principals of the other controllers, besides this node's own. Without it, a node " +
+				"[recognizes them by their addresses](security.md#which-principals-count-as-controllers)."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plain text beside TLS, while a running cluster turns TLS on or off."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),
-			Meaning: "Passwords from other machines without TLS. Unset: only PLAIN; true: HTTP too; false: neither."},
+			Meaning: "Whether to accept passwords without TLS from other machines. By default, only SASL PLAIN may " +
+				"send them; true also allows HTTP, and false forbids both."},
 		{Flag: LessSecurityFlag, Value: boolean(&s.AllowLessSecurity),
 			Meaning: "Start although this turns off TLS, authentication or the authorizer of the cluster."},
 		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Turns on delegation tokens."},
@@ -305,18 +310,19 @@ var tlsSection = section{
 	guarded: true,
 	intro:   "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
 	rows: []row{
-		{Key: "ssl.keystore.type", Value: passedThrough("JKS, PKCS12 or PEM"), DefaultNote: "JKS"},
+		{Key: "ssl.keystore.type", Value: passedThrough("JKS, JCEKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.keystore.location", Value: passedThrough("file"), Meaning: "This node's key and certificate."},
 		{Key: "ssl.keystore.password", Value: passedThrough(secretKind)},
 		{Key: "ssl.key.password", Value: passedThrough(secretKind), Meaning: "For an encrypted key."},
 		{Key: "ssl.keystore.key", Value: passedThrough(pemKind), Meaning: "The key, instead of a file."},
 		{Key: "ssl.keystore.certificate.chain", Value: passedThrough(pemKind), Meaning: "Its certificates."},
-		{Key: "ssl.truststore.type", Value: passedThrough("JKS, PKCS12 or PEM"), DefaultNote: "JKS"},
+		{Key: "ssl.truststore.type", Value: passedThrough("JKS, JCEKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.truststore.location", Value: passedThrough("file"), Meaning: "The CAs of clients and controllers."},
 		{Key: "ssl.truststore.password", Value: passedThrough(secretKind)},
 		{Key: "ssl.truststore.certificates", Value: passedThrough(pemKind), Meaning: "The CAs, instead of a file."},
 		{Key: "ssl.client.auth", Value: passedThrough("none, requested or required"), DefaultNote: "none",
-			Meaning: "Whether clients need a certificate. With SASL it only counts with a listener's prefix."},
+			Meaning: "Whether clients need a certificate. " +
+				"On a listener with SASL, set it as `listener.name.NAME.ssl.client.auth`."},
 		{Key: "ssl.principal.mapping.rules", Value: passedThrough("rules"), DefaultNote: "DEFAULT",
 			Meaning: "From the subject of a certificate to a principal."},
 		{Key: "ssl.enabled.protocols", Value: passedThrough("list"), DefaultNote: "TLSv1.2,TLSv1.3"},
@@ -361,7 +367,8 @@ var saslSection = section{
 		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passedThrough("1 or more"), DefaultNote: "10000",
 			Meaning: "The pause after a failed fetch."},
 		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passedThrough("list"),
-			Meaning: "Must list a file of keys or an `http:` URL. If it is set, it limits `https:` URLs too."},
+			Meaning: "A file or an `http:` URL for the keys works only if it is listed here. " +
+				"If this is set, it limits `https:` URLs too."},
 	},
 }
 

@@ -164,10 +164,11 @@ func (s *Settings) checkAcceptLoss() error {
 		return nil
 	}
 	if !s.TakeOver {
-		return errors.New("--accept-loss only overrides a veto during a take-over; add --take-over, or remove it")
+		return errors.New("--accept-loss only applies to a take-over; add --take-over, or remove it")
 	}
 	if s.Beside != nil {
-		return errors.New("--accept-loss has no effect beside combined nodes, whose votes prove the log; remove it")
+		return errors.New("--accept-loss has no effect beside combined nodes, " +
+			"because they keep running and vote only for a log with all committed records; remove it")
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ const (
 
 // ErrUnknownRPC means that a node has closed the connection instead of responding. A node does that if it has no
 // handler for the RPC, for example because it runs an older release.
-var ErrUnknownRPC = errors.New("it does not know the question")
+var ErrUnknownRPC = errors.New("it closed the connection without a response, so it may not support this request")
 
 // A Caller is a node or a command that sends RPCs.
 type Caller struct {

@@ -107,7 +107,7 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 	authenticates := n.Authenticates()
 
 	if n.login != nil && skipsHostCheck {
-		risks.add("a client's certificate is enough to ask this node for the password of controllers",
+		risks.add("host names are not checked; any certificate of the CA is enough to obtain the controllers' password",
 			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates")
 	}
 

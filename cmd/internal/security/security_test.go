@@ -128,7 +128,7 @@ func TestRisksAreNamedAtEachStart(t *testing.T) {
 		{cmdtest.SecureFile(t, ca) + "yakt.accept.plaintext=true", "127.0.0.1", "plain text accepted beside TLS; "},
 		{cmdtest.SecureFile(t, ca) + password, "0.0.0.0", ""},
 		{cmdtest.SecureFile(t, ca) + password + "ssl.endpoint.identification.algorithm=", "0.0.0.0",
-			"a client's certificate is enough to ask this node for the password of controllers; "},
+			"host names are not checked; "},
 		{bearer + "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "0.0.0.0", "bearer tokens without TLS; "},
 		{cmdtest.SecureFile(t, ca) + bearer + "listener.security.protocol.map=CONTROLLER:SASL_SSL", "0.0.0.0", ""},
 		{"delegation.token.secret.key=x", "127.0.0.1", "delegation tokens without authorization; "},
