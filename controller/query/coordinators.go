@@ -124,8 +124,10 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 
 // leaderForKey returns the broker that leads the key's partition of an internal topic, or an error with a message.
 func (q *Context) leaderForKey(topic, key string) (node, *kerr.Error, string) {
+	// No controller creates a topic without partitions, but replay accepts a log that has one. It counts as missing,
+	// since the hash cannot be divided by zero.
 	t, ok := q.Image.TopicByName(topic)
-	if !ok {
+	if !ok || t.NumPartitions() == 0 {
 		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
 			"The topic %s does not exist yet; ask a broker, which creates it.", topic)
 	}

@@ -72,6 +72,18 @@ func TestCoordinatorsLeadThePartitionOfTheKey(t *testing.T) {
 	}
 }
 
+func TestATopicWithoutPartitionsHasNoCoordinator(t *testing.T) {
+	e := new(image.Image).Edit()
+	e.Replay(&records.Topic{Name: "__consumer_offsets", TopicID: records.UUID{1}}, 0)
+
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorKey = "g"
+	resp := FindCoordinator(&Context{Image: e.Image()}, req).(*kmsg.FindCoordinatorResponse)
+	if resp.ErrorCode != kerr.CoordinatorNotAvailable.Code || resp.NodeID != unknownNode {
+		t.Errorf("%+v", resp)
+	}
+}
+
 // TestBrokersOnlyResourcesAreEmpty covers clients that ask all nodes. An error of one node would
 // fail their whole question.
 func TestBrokersOnlyResourcesAreEmpty(t *testing.T) {
