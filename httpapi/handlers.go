@@ -43,7 +43,7 @@ func (s *Server) readHandler(serve readFunc, queryNames ...string) http.HandlerF
 }
 
 // readHandlerWithoutMetadata is readHandler for a route that also answers on a node without metadata. A node that
-// has restarted without a majority may have none. The handler checks only the query string.
+// has restarted without a majority may have none. The handler checks only the query string, and ignores a body.
 func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if p := checkQuery(r, queryNames); p != nil {

@@ -55,7 +55,8 @@ type bodyFields struct {
 	names []string
 	// byName has the fields themselves, by their JSON names.
 	byName map[string]reflect.Value
-	// filled has the names of the fields that have got a value other than null.
+	// filled has the names of the fields that have got a value other than null. A null counts as an omitted field, so
+	// the field may still follow with a value. Nothing that the sender has asked for is lost that way.
 	filled map[string]bool
 }
 
