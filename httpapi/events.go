@@ -48,6 +48,7 @@ func (s *Server) eventRoutes() []route {
 
 // eventParameters describes the parameters that parseEventQuery reads.
 func eventParameters() []param {
+	// The id of an event is two numbers with a hyphen between them, see events.ParsePosition.
 	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
 	id := stringMatching(idPattern)
 

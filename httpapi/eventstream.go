@@ -60,7 +60,8 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, query even
 		return badRequest("A stream has no end; remove the parameter before.")
 	}
 
-	// The stream also has to end if the caller loses a topic. authorizeQuery has covered all other cases.
+	// The stream has to end if the caller loses the permission to describe a topic. authorizeQuery has remembered those
+	// permissions already, except for a caller that sees the cluster and asks for all topics.
 	if v.seesCluster && query.Topic == "" {
 		v.rememberTopicPermissions()
 	}

@@ -19,7 +19,7 @@ import (
 // but still hides the events that need it, because each event is checked.
 const maxRemembered = 64
 
-// permission is an operation on a resource.
+// permission is an operation on a resource. access.Denial has exactly these two fields; nothing is denied here.
 type permission = access.Denial
 
 // eventViewer tells which events one caller may see.

@@ -49,6 +49,9 @@ const maxCanStopIDs = 1000
 // statusRoutes returns the routes of /v1/health, /v1/why and /v1/can-stop. The first and the last also answer on a node
 // without metadata, such as one that has restarted without a majority.
 func (s *Server) statusRoutes() []route {
+	// A node id is an int32. The pattern comes close to that: it allows numbers below two billion, with leading zeros.
+	const nodeIDPattern = "0*1?[0-9]{1,9}"
+
 	return []route{{
 		method:          "GET",
 		pattern:         "/v1/health",
@@ -76,7 +79,7 @@ func (s *Server) statusRoutes() []route {
 			name:        "ids",
 			description: "Node ids, with commas between them.",
 			required:    true,
-			schema:      stringMatching("0*1?[0-9]{1,9}(,0*1?[0-9]{1,9})*"),
+			schema:      commaSeparated(nodeIDPattern),
 		}},
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getCanStop, "ids"),

@@ -255,14 +255,14 @@ func (e *electionRun) electLeadersRequest(partitions []image.Place) *kmsg.ElectL
 func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
 	holder, ok := e.server.config.Controller.(electionHolder)
 	if !ok {
-		return e.sendWithoutEvidence(req)
+		return e.sendWithoutAskingBrokers(req)
 	}
 	return holder.HoldElections(e.request.ctx, e.request.caller, req, e.winner, e.result.DryRun)
 }
 
-// sendWithoutEvidence is send for the Controller of another program, which cannot ask the brokers about their logs. It
-// falls back to Kafka's own elections.
-func (e *electionRun) sendWithoutEvidence(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
+// sendWithoutAskingBrokers is send for the Controller of another program, which cannot ask the brokers about their
+// logs. It falls back to Kafka's own elections.
+func (e *electionRun) sendWithoutAskingBrokers(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
 	// Kafka's request cannot name a winner, so another broker might be elected.
 	if e.winner != nil {
 		return controller.Elections{}, lacksMethod("HoldElections")
@@ -317,8 +317,8 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 	}
 }
 
-// noteWaiting counts a failed election as waiting if it has only failed for want of evidence, so that a later attempt
-// may succeed. wait is the controller's advice on when to try again, or 0 if it has none.
+// noteWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
+// the new leader has all records. wait is the controller's advice on when to try again, or 0 if it has none.
 func (e *electionRun) noteWaiting(code int16, wait time.Duration) {
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code
 	refusedForNow := code == kerr.PolicyViolation.Code && wait > 0

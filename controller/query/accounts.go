@@ -23,8 +23,8 @@ type Account struct {
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string
 
-// The conditions of a broker. With Unheard and Disconnected it is unknown whether it serves. With those after them, it
-// does not.
+// The conditions of a broker. Serving says that it serves. Unheard and Disconnected leave that unknown. Each of the
+// others says that it does not serve.
 const (
 	// Serving means that recent evidence shows the broker to do its work.
 	Serving Condition = "serving"

@@ -235,7 +235,8 @@ func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.
 }
 
 // describeWith describes a topic, a group or a subscription. build gets the configs that are set for the resource itself,
-// and returns all known configs of its type. The others come from this node, and are the same for all resources of the type.
+// and returns all known configs of its type. A config that is not set gets its value from this node, so all resources
+// of a type without configs of their own have the same description.
 func (d *configDescriber) describeWith(
 	kind int8, name string, build func(own map[string]string) []describedConfig,
 ) []describedConfig {

@@ -77,23 +77,23 @@ func (p *Progress) Slow() (slow NamedPartitions) {
 	return slow
 }
 
-// Visible returns a copy that names only the topics for which the function topic is true. Its totals still count all.
+// Visible returns a copy that names only the topics that isVisible accepts. Its totals still count all.
 // Its lists are copies too, and never nil.
-func (p Progress) Visible(topic func(string) bool) Progress {
+func (p Progress) Visible(isVisible func(topic string) bool) Progress {
 	p.Goals = append([]Goal{}, p.Goals...)
 	for i := range p.Goals {
 		g := &p.Goals[i]
-		if g.Topic != "" && !topic(g.Topic) {
+		if g.Topic != "" && !isVisible(g.Topic) {
 			g.Topic = ""
 		}
-		g.Topics = visiblePatterns(g.Topics, topic)
-		g.Except = visiblePatterns(g.Except, topic)
+		g.Topics = visiblePatterns(g.Topics, isVisible)
+		g.Except = visiblePatterns(g.Except, isVisible)
 	}
 
 	running := append([]RunningMove{}, p.Running...)
-	p.Running = slices.DeleteFunc(running, func(move RunningMove) bool { return !topic(move.Topic) })
+	p.Running = slices.DeleteFunc(running, func(move RunningMove) bool { return !isVisible(move.Topic) })
 
-	p.Blocked = p.Blocked.Visible(topic)
+	p.Blocked = p.Blocked.Visible(isVisible)
 	return p
 }
 
@@ -109,10 +109,9 @@ func visiblePatterns(patterns string, visible func(topic string) bool) string {
 	return strings.Join(slices.Compact(all), ",")
 }
 
-// Visible returns a copy that names only the partitions of the topics for which the function topic is true. It still
-// counts all.
-func (n NamedPartitions) Visible(topic func(string) bool) NamedPartitions {
+// Visible returns a copy that names only the partitions of the topics that isVisible accepts. It still counts all.
+func (n NamedPartitions) Visible(isVisible func(topic string) bool) NamedPartitions {
 	named := append([]NamedPartition{}, n.First...)
-	n.First = slices.DeleteFunc(named, func(p NamedPartition) bool { return !topic(p.Topic) })
+	n.First = slices.DeleteFunc(named, func(p NamedPartition) bool { return !isVisible(p.Topic) })
 	return n
 }
