@@ -31,7 +31,7 @@ type brokerJSON struct {
 	EndPoints            []endpointJSON `json:"endPoints"`
 	Features             []featureRange `json:"features"`
 	LogDirs              []records.UUID `json:"logDirs"`
-	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Null if unknown."`
+	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
 }
 
 // endpointJSON is one listener of a broker or a controller, with Kafka's number for its security protocol.

@@ -49,8 +49,8 @@ type changesJSON[Image, Change any] struct {
 	Voters       []voterJSON `json:"voters"`
 	Full         *Image      `json:"full" doc:"The whole state, if the log lacks some of the changes."`
 	Changes      []Change    `json:"changes"`
-	Timestamp    int64       `json:"timestamp" doc:"The time for the next request."`
-	More         bool        `json:"more" doc:"Further changes are ready."`
+	Timestamp    int64       `json:"timestamp" doc:"The timestamp to pass in the next request."`
+	More         bool        `json:"more" doc:"Whether further changes can be read at once."`
 }
 
 // These describe the responses of the two routes.

@@ -22,7 +22,7 @@ const (
 type pageJSON struct {
 	Offset int64   `json:"offset" doc:"The page shows the metadata up to this offset."`
 	Total  int     `json:"total" doc:"The number of matches on all pages."`
-	Next   *string `json:"next" doc:"Pass it as the parameter after for the next page. Null on the last page."`
+	Next   *string `json:"next" doc:"The value of the parameter after for the next page. Null on the last page."`
 }
 
 // pageParameters describes the parameters of a list. searched is a sentence that says what a search looks at.
@@ -33,7 +33,7 @@ func pageParameters(searched string, cursor schema) []param {
 		schema:      stringSchema(),
 	}, {
 		name:        "after",
-		description: "The field next of the previous page.",
+		description: "Where the page begins: the field `next` of the previous page.",
 		schema:      cursor,
 	}, {
 		name: "limit",

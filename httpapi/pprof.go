@@ -12,8 +12,8 @@ import (
 // profileRoutes returns the routes below /debug/pprof. There is none for pprof.Cmdline, because the node's flag
 // --add-scram may have passwords.
 func (s *Server) profileRoutes() []route {
-	name := param{name: "name", description: "Such as heap. Empty for a list.", schema: stringSchema()}
-	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}
+	name := param{name: "name", description: "The profile, such as heap. Empty lists all profiles.", schema: stringSchema()}
+	seconds := param{name: "seconds", description: "The number of seconds to record.", schema: integerFrom(1)}
 	return []route{
 		s.profileRoute("*", "Read a profile", pprof.Index, name),
 		s.profileRoute("profile", "Record a CPU profile", pprof.Profile, seconds),

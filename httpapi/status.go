@@ -67,7 +67,7 @@ func (s *Server) statusRoutes() []route {
 		summary: "Explain the state of a topic's partitions",
 		parameters: []param{
 			{name: "topic", schema: topicNameSchema()},
-			{name: "partition", description: "Explain only this one.", schema: integerIn(0, math.MaxInt32)},
+			{name: "partition", description: "Explain only the partition with this id.", schema: integerIn(0, math.MaxInt32)},
 		},
 		read:      s.getWhy,
 		responses: jsonOf[Why](),
@@ -101,7 +101,8 @@ type healthInput struct {
 // gatherHealthInput asks the members of the quorum for their facts, and adds what this node knows.
 func (s *Server) gatherHealthInput(r *http.Request) (healthInput, error) {
 	if s.config.Facts == nil {
-		return healthInput{}, newProblem(http.StatusServiceUnavailable, "This server does not know its quorum.")
+		return healthInput{}, newProblem(http.StatusServiceUnavailable,
+			"This node is not set up to ask the other controllers for their state, so it cannot judge the cluster.")
 	}
 	facts, err := s.config.Facts(r.Context())
 	if err != nil {

@@ -193,8 +193,8 @@ func (createTopicBody) refine(s *schema) {
 type createdTopicJSON struct {
 	Name              string       `json:"name"`
 	TopicID           records.UUID `json:"topicId"`
-	NumPartitions     int32        `json:"numPartitions" doc:"-1 without DescribeConfigs, as in Kafka."`
-	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 without DescribeConfigs, as in Kafka."`
+	NumPartitions     int32        `json:"numPartitions" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
+	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
 	Offset            int64        `json:"offset"`
 }
 

@@ -28,7 +28,7 @@ func (s *Server) brokerRoutes() []route {
 		pattern:       "/v1/brokers",
 		summary:       "List brokers",
 		description:   "The list has all registered brokers, also the fenced ones, sorted by id.",
-		parameters:    pageParameters("An id, or a part of a rack or a host.", cursor),
+		parameters:    pageParameters("Only brokers with this id, or with this text in their rack or a host.", cursor),
 		needsDescribe: true,
 		read:          s.listBrokers,
 		responses:     jsonOf[brokerPageJSON](),
@@ -54,19 +54,19 @@ func (s *Server) brokerRoutes() []route {
 // brokerPageJSON is the response to GET /v1/brokers.
 type brokerPageJSON struct {
 	pageJSON
-	TotalReplicas int                 `json:"totalReplicas" doc:"Of the matches on all pages."`
-	TotalLeaders  int                 `json:"totalLeaders" doc:"Of the matches on all pages."`
+	TotalReplicas int                 `json:"totalReplicas" doc:"The replicas on the matching brokers of all pages."`
+	TotalLeaders  int                 `json:"totalLeaders" doc:"The partitions that the matching brokers of all pages lead."`
 	Brokers       []brokerSummaryJSON `json:"brokers"`
 }
 
 // brokerSummaryJSON is one broker of that list.
 type brokerSummaryJSON struct {
 	BrokerID    int32          `json:"brokerId"`
-	State       string         `json:"state" enum:"active,stopping,fenced" doc:"Stopping: in controlled shutdown."`
+	State       string         `json:"state" enum:"active,stopping,fenced" doc:"A stopping broker is in a controlled shutdown."`
 	Rack        *string        `json:"rack"`
 	Endpoints   []listenerJSON `json:"endpoints"`
-	NumReplicas int            `json:"numReplicas" doc:"Of the topics that the caller may describe."`
-	NumLeaders  int            `json:"numLeaders" doc:"Of the topics that the caller may describe."`
+	NumReplicas int            `json:"numReplicas" doc:"Its replicas, in topics that the caller may describe."`
+	NumLeaders  int            `json:"numLeaders" doc:"The partitions that it leads, in topics that the caller may describe."`
 }
 
 // listenerJSON is one listener of a broker, with the name of its security protocol.
@@ -227,9 +227,9 @@ type brokerDetailJSON struct {
 	IncarnationID   records.UUID   `json:"incarnationId"`
 	Features        []featureRange `json:"features"`
 	LogDirs         []records.UUID `json:"logDirs"`
-	CordonedLogDirs []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Null if unknown."`
+	CordonedLogDirs []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
 
-	Configs map[string]string `json:"configs" nullable:"true" doc:"Its dynamic ones. Null without DescribeConfigs."`
+	Configs map[string]string `json:"configs" nullable:"true" doc:"Its dynamic configs. Null if the caller lacks DescribeConfigs."`
 }
 
 // readBroker answers with one broker, its directories and its dynamic configs.
@@ -256,7 +256,7 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 // retiredBrokerJSON is the response to DELETE /v1/brokers/{id}.
 type retiredBrokerJSON struct {
 	BrokerID    int32 `json:"brokerId"`
-	NumReplicas int   `json:"numReplicas" doc:"They stay assigned to its id. Of the topics that the caller may describe."`
+	NumReplicas int   `json:"numReplicas" doc:"The replicas that stay assigned to its id, in topics that the caller may describe."`
 	Offset      int64 `json:"offset"`
 }
 

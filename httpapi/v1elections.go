@@ -40,21 +40,21 @@ func (s *Server) electionRoutes() []route {
 
 // electBody is the body of the request.
 type electBody struct {
-	Topic      *string `json:"topic" doc:"The default is all topics."`
-	Partition  *int32  `json:"partition" doc:"The default is all of the topic."`
-	Unclean    *bool   `json:"unclean" doc:"Give partitions without a leader any running replica. It loses records."`
-	AcceptLoss *bool   `json:"acceptLoss" doc:"Without it, unclean elections are only a dry run."`
-	Broker     *int32  `json:"broker" doc:"Wins the unclean elections. The default is the replica that keeps most records."`
+	Topic      *string `json:"topic" doc:"The topic whose leaders to elect. The default is all topics."`
+	Partition  *int32  `json:"partition" doc:"One partition of that topic. The default is all its partitions."`
+	Unclean    *bool   `json:"unclean" doc:"Let any running replica lead a partition without a leader. That can lose records."`
+	AcceptLoss *bool   `json:"acceptLoss" doc:"Unless this is true, unclean elections are only a dry run."`
+	Broker     *int32  `json:"broker" doc:"The winner of unclean elections. The default is the replica that keeps most records."`
 }
 
 // electionsJSON is the response.
 type electionsJSON struct {
-	DryRun     bool           `json:"dryRun" doc:"Nothing has changed; the rest says what would happen."`
+	DryRun     bool           `json:"dryRun" doc:"If true, nothing has changed, and the other fields say what would happen."`
 	Elected    int            `json:"elected"`
 	Failed     int            `json:"failed"`
-	Partitions []electionJSON `json:"partitions" doc:"Up to 100 elected and 100 failed ones, of visible topics."`
-	Waiting    int            `json:"waiting" doc:"Failed ones whose preferred leader may soon have all records."`
-	WaitMillis int64          `json:"waitMillis" doc:"When to repeat the request for them."`
+	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
+	Waiting    int            `json:"waiting" doc:"The failed elections whose preferred leader may soon have all records."`
+	WaitMillis int64          `json:"waitMillis" doc:"The milliseconds after which to repeat the request for the waiting ones."`
 	Offset     int64          `json:"offset"`
 }
 
@@ -63,7 +63,7 @@ type electionJSON struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Elected   bool   `json:"elected"`
-	Leader    int32  `json:"leader" doc:"Afterwards; -1: none."`
+	Leader    int32  `json:"leader" doc:"The leader after the election, or -1 if there is none."`
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }
 
@@ -370,13 +370,13 @@ func describeRisk(before image.Partition, leader int32) string {
 		return ""
 	}
 	if len(complete) == 0 {
-		return "No replica is known to have all acknowledged records. The election loses those that it lacks."
+		return "No replica is known to have all acknowledged records. Those that the new leader lacks are lost."
 	}
 
 	var names []string
 	for _, id := range complete {
 		names = append(names, idText(id))
 	}
-	return "It was out of sync, so only broker " + strings.Join(names, " or ") +
-		" is known to have all acknowledged records. The election loses those that it lacks."
+	return "The new leader was out of sync, and only broker " + strings.Join(names, " or ") +
+		" is known to have all acknowledged records. Those that the new leader lacks are lost."
 }

@@ -28,7 +28,7 @@ func (s *Server) goalRoutes() []route {
 		description: "Only the active controller knows the progress, so any other node asks it.",
 		parameters: []param{{
 			name:        "brokers",
-			description: "false leaves out the brokers, which is quicker.",
+			description: "If false, the response leaves out the load of each broker, which is quicker.",
 			schema:      booleanSchema(),
 		}},
 		needsDescribe: true,
@@ -138,13 +138,13 @@ func voterAddresses(img *image.Image) []string {
 // goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
 	Add          goalList `json:"add"`
-	Undo         goalList `json:"undo" doc:"Their running moves are cancelled; finished ones stay."`
+	Undo         goalList `json:"undo" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
 	Rate         *int64   `json:"rate" doc:"Bytes a second that each broker may receive."`
 	DiskLimit    *int32   `json:"diskLimit" doc:"The percentage of a log directory that moves may fill."`
 	AcceptStalls *bool    `json:"acceptStalls" doc:"Also move partitions that take no writes while they move."`
-	Pause        *bool    `json:"pause" doc:"false resumes, also after a restore or a migration."`
-	ListMoves    *bool    `json:"listMoves" doc:"Add the assignments to the response."`
-	Store        *bool    `json:"store" doc:"Without it, the request is only a dry run."`
+	Pause        *bool    `json:"pause" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
+	ListMoves    *bool    `json:"listMoves" doc:"List the new replicas of each partition in the response."`
+	Store        *bool    `json:"store" doc:"Unless this is true, the request is only a dry run."`
 }
 
 // refine says in /openapi.json which numbers are too small.

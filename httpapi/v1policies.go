@@ -47,7 +47,7 @@ var _ policyChanger = (*controller.Controller)(nil)
 // policiesJSON is the response of both routes.
 type policiesJSON struct {
 	query.Policies
-	Notes  []string `json:"notes" doc:"What the caller of a change may have overlooked."`
+	Notes  []string `json:"notes" doc:"Warnings about a change, such as a pattern that matches no topic."`
 	Offset int64    `json:"offset"`
 }
 
@@ -68,10 +68,10 @@ func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
 
 // policiesBody is the body of POST /v1/policies.
 type policiesBody struct {
-	Set       configValues `json:"set" doc:"Values by the name of their policy; off or null removes one."`
-	Protect   patternList  `json:"protect" doc:"Names of topics, or patterns with * and ?."`
-	Unprotect patternList  `json:"unprotect" doc:"Exactly as they were protected."`
-	Hold      *string      `json:"hold" doc:"For how long no automatic move starts, such as 2h; off ends that."`
+	Set       configValues `json:"set" doc:"New values by policy name. The value off or null turns a policy off."`
+	Protect   patternList  `json:"protect" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
+	Unprotect patternList  `json:"unprotect" doc:"Names and patterns to remove, written exactly as they were protected."`
+	Hold      *string      `json:"hold" doc:"A time such as 2h in which no automatic move starts, or off to end it."`
 }
 
 // toChange returns the change in the controller's terms.
@@ -146,7 +146,8 @@ func (v viewer) policyNotes(body policiesBody, protectedBefore []string) []strin
 	// The caller may believe that it has lifted the protection of a topic that another pattern protects.
 	for _, pattern := range v.visiblePatterns(body.Unprotect) {
 		if !slices.Contains(protectedBefore, pattern) {
-			notes = append(notes, quoted(pattern)+" was not in the list, so whatever protects it still does.")
+			notes = append(notes, quoted(pattern)+" was not in the list of protected names and patterns. "+
+				"If another entry protects it, it stays protected.")
 		}
 	}
 	return notes

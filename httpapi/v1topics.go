@@ -28,7 +28,7 @@ func (s *Server) topicRoutes() []route {
 		pattern:     "/v1/topics",
 		summary:     "List topics",
 		description: "The list and its totals have only the topics that the caller may describe, sorted by name.",
-		parameters:  append(pageParameters("A part of the name.", stringSchema()), topicFilterParameters()...),
+		parameters:  append(pageParameters("Only topics with this text in their name.", stringSchema()), topicFilterParameters()...),
 		read:        s.listTopics,
 		responses:   jsonOf[topicPageJSON](),
 	}, {
@@ -67,7 +67,7 @@ func (s *Server) topicRoutes() []route {
 // topicPageJSON is the response to GET /v1/topics.
 type topicPageJSON struct {
 	pageJSON
-	TotalPartitions int                `json:"totalPartitions" doc:"Of the matches on all pages."`
+	TotalPartitions int                `json:"totalPartitions" doc:"The partitions of the matching topics of all pages."`
 	Topics          []topicSummaryJSON `json:"topics"`
 }
 
@@ -75,13 +75,13 @@ type topicPageJSON struct {
 type topicSummaryJSON struct {
 	Name                      string       `json:"name"`
 	TopicID                   records.UUID `json:"topicId"`
-	Internal                  bool         `json:"internal" doc:"Kafka itself uses the topic."`
+	Internal                  bool         `json:"internal" doc:"Whether Kafka itself uses the topic."`
 	NumPartitions             int          `json:"numPartitions"`
-	ReplicationFactor         int          `json:"replicationFactor" doc:"Of the first partition."`
-	OfflinePartitions         int          `json:"offlinePartitions" doc:"They have no leader."`
-	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"Their ISR lacks a replica."`
+	ReplicationFactor         int          `json:"replicationFactor" doc:"The replication factor of partition 0."`
+	OfflinePartitions         int          `json:"offlinePartitions" doc:"The partitions without a leader."`
+	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The partitions whose ISR lacks a replica."`
 
-	State             health.State `json:"state" doc:"That of its worst partition, as in /v1/why."`
+	State             health.State `json:"state" doc:"The state of its worst partition, as in /v1/why."`
 	PartitionsInState int          `json:"partitionsInState"`
 }
 
@@ -167,13 +167,13 @@ type topicDetailJSON struct {
 type topicHeadJSON struct {
 	topicSummaryJSON
 	Offset  int64             `json:"offset"`
-	Configs map[string]string `json:"configs" nullable:"true" doc:"Those that are set. Null without DescribeConfigs."`
+	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
 }
 
 // judgedPartitionJSON is a partition with its state.
 type judgedPartitionJSON struct {
 	partitionJSON
-	State health.State `json:"state" doc:"As in /v1/why."`
+	State health.State `json:"state" doc:"The partition's state, as in /v1/why."`
 }
 
 // readTopic answers with one topic, its configs and its partitions.
@@ -219,7 +219,7 @@ func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc) iter.Seq[j
 type postTopicBody struct {
 	Name              string       `json:"name"`
 	NumPartitions     *int32       `json:"numPartitions" doc:"The default is the controller's num.partitions."`
-	ReplicationFactor *int16       `json:"replicationFactor" doc:"The default is its default.replication.factor."`
+	ReplicationFactor *int16       `json:"replicationFactor" doc:"The default is the controller's default.replication.factor."`
 	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
 }
 
@@ -260,8 +260,8 @@ func configsOfNewTopic(values map[string]*string) stringMap {
 
 // patchTopicBody is the body of PATCH /v1/topics/{name}.
 type patchTopicBody struct {
-	NumPartitions *int32       `json:"numPartitions" doc:"The number afterwards. It cannot shrink."`
-	Configs       configValues `json:"configs" doc:"The value null removes a config. Those not named stay."`
+	NumPartitions *int32       `json:"numPartitions" doc:"The new total number of partitions. It cannot shrink."`
+	Configs       configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
 }
 
 // refine says in /openapi.json that the body must ask for some change.

@@ -82,7 +82,7 @@ func replayCheckpoint(id records.SnapshotID, r io.Reader) (*Image, error) {
 		return nil, err
 	}
 	if reader.Epoch != id.Epoch {
-		return nil, fmt.Errorf("its batches are of epoch %d", reader.Epoch)
+		return nil, fmt.Errorf("its contents have leader epoch %d, but its name says %d", reader.Epoch, id.Epoch)
 	}
 
 	edit := new(Image).Edit()

@@ -30,12 +30,12 @@ const (
 // Goal is a state of the cluster that an operator has asked for.
 type Goal struct {
 	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance, replicas or relieve."`
-	Broker   *int32   `json:"broker,omitempty" doc:"For drain, demote and relieve."`
-	Topic    string   `json:"topic,omitempty" doc:"For replicas."`
+	Broker   *int32   `json:"broker,omitempty" doc:"For drain, demote and relieve: the broker."`
+	Topic    string   `json:"topic,omitempty" doc:"For replicas: the topic."`
 	Replicas int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
-	Topics   string   `json:"topics,omitempty" doc:"For rebalance: only these; names or patterns, separated by commas."`
+	Topics   string   `json:"topics,omitempty" doc:"For rebalance: the topics to move, as names or patterns with commas."`
 	Except   string   `json:"except,omitempty" doc:"For rebalance: the topics to leave alone, in the same form."`
-	Policy   string   `json:"policy,omitempty" doc:"The policy that has set the goal. Missing: an operator has."`
+	Policy   string   `json:"policy,omitempty" doc:"The policy that has set the goal. Missing if an operator has set it."`
 }
 
 // GoalChange is a change of the stored goals.
@@ -61,15 +61,15 @@ type GoalChange struct {
 type Preview struct {
 	Stored        bool             `json:"stored"`
 	Moves         int              `json:"moves" doc:"Replicas to copy."`
-	Drops         int              `json:"drops" doc:"Replicas to remove without a successor."`
+	Drops         int              `json:"drops" doc:"Replicas to remove without a copy on another broker."`
 	LeaderChanges int              `json:"leaderChanges"`
-	Bytes         int64            `json:"bytes" doc:"To copy; 0 without sizes."`
-	Sized         bool             `json:"sized" doc:"All brokers that serve have told their sizes."`
+	Bytes         int64            `json:"bytes" doc:"The bytes to copy, or 0 if the sizes are unknown."`
+	Sized         bool             `json:"sized" doc:"Whether all serving brokers have reported their replicas' sizes."`
 	Rate          int64            `json:"rate" doc:"Bytes a second that each broker may receive."`
-	Seconds       int64            `json:"seconds" doc:"The expected time; 0 without sizes."`
+	Seconds       int64            `json:"seconds" doc:"The expected duration, or 0 if the sizes are unknown."`
 	Brokers       []BrokerLoad     `json:"brokers"`
-	Blocked       NamedPartitions  `json:"blocked" doc:"Cannot move now."`
-	Stalling      NamedPartitions  `json:"stalling" doc:"Take no writes while they move."`
+	Blocked       NamedPartitions  `json:"blocked" doc:"The partitions that cannot move now."`
+	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that take no writes while they move."`
 	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
 	Notes         []string         `json:"notes"`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
@@ -88,7 +88,7 @@ type BrokerLoad struct {
 type Load struct {
 	Replicas int   `json:"replicas"`
 	Leaders  int   `json:"leaders"`
-	Bytes    int64 `json:"bytes" doc:"0 without sizes."`
+	Bytes    int64 `json:"bytes" doc:"The size of its replicas, or 0 if the sizes are unknown."`
 }
 
 // NamedPartitions counts partitions, and names the first 100.
@@ -131,7 +131,7 @@ const (
 // Progress says how far the stored goals are.
 type Progress struct {
 	Goals      []Goal          `json:"goals"`
-	State      GoalState       `json:"state" doc:"reached (or no goals), planning, moving, blocked or paused."`
+	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
 	Moves      int             `json:"moves" doc:"Replicas to copy, as of the latest change of the goals."`
 	MovesLeft  int             `json:"movesLeft"`
@@ -139,7 +139,7 @@ type Progress struct {
 	BytesLeft  int64           `json:"bytesLeft"`
 	Sized      bool            `json:"sized"`
 	Rate       int64           `json:"rate"`
-	RateNeeded int64           `json:"rateNeeded,omitempty" doc:"Set if a move cannot catch up at the rate."`
+	RateNeeded int64           `json:"rateNeeded,omitempty" doc:"The rate that a move needs to catch up, if the present one is too low."`
 	Running    []RunningMove   `json:"running"`
 	Blocked    NamedPartitions `json:"blocked"`
 }
@@ -148,11 +148,11 @@ type Progress struct {
 type RunningMove struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	From      int32  `json:"from" doc:"The replica that it replaces; -1: none."`
+	From      int32  `json:"from" doc:"The broker whose replica the move replaces, or -1 if it only adds one."`
 	To        int32  `json:"to"`
 	Bytes     int64  `json:"bytes"`
 	Copied    int64  `json:"copied"`
-	Problem   string `json:"problem,omitempty" doc:"Why it is slow, or what it waits for."`
+	Problem   string `json:"problem,omitempty" doc:"Why the move is slow, or what it waits for."`
 }
 
 // Finding is what the brokers' logs have shown for an operator's election.

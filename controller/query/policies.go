@@ -18,8 +18,8 @@ import (
 type Policies struct {
 	Values    map[string]string `json:"values" doc:"Each policy by its name, with a value such as 30m or 85%, or off."`
 	Protected []string          `json:"protected" doc:"Names and patterns of the topics that cannot be deleted."`
-	HeldUntil time.Time         `json:"heldUntil,omitzero" doc:"No automatic move starts before."`
-	Paused    bool              `json:"paused" doc:"No automatic move starts until the goals are resumed."`
+	HeldUntil time.Time         `json:"heldUntil,omitzero" doc:"No automatic move starts before this time."`
+	Paused    bool              `json:"paused" doc:"If true, no automatic move starts until the goals are resumed."`
 }
 
 // PoliciesOf returns the policies that an image stores. visible says which topics the caller may know.
@@ -64,7 +64,8 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 		if minFactor > int64(img.NumBrokers()) {
 			notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered.", minFactor))
 		}
-		notes = append(notes, "Topics that are created automatically need a default.replication.factor of at least that.")
+		notes = append(notes, "Brokers cannot create topics automatically if their default.replication.factor "+
+			"is below min.replication.factor.")
 	}
 
 	if turnedOn(goals.MaxPartitions) && values[goals.MaxPartitions] <= int64(img.NumPartitions()) {
@@ -100,9 +101,9 @@ type Disk struct {
 	Path          string `json:"path"`
 	TotalBytes    int64  `json:"totalBytes"`
 	FreeBytes     int64  `json:"freeBytes"`
-	Percent       int    `json:"percent" doc:"Of the file system that the broker cannot use any more."`
-	FullInSeconds int64  `json:"fullInSeconds,omitempty" doc:"At its recent growth. Missing: it does not grow."`
-	Filling       bool   `json:"filling" doc:"It is above the threshold, and that threatens the broker."`
+	Percent       int    `json:"percent" doc:"The percentage of the file system that is used or reserved."`
+	FullInSeconds int64  `json:"fullInSeconds,omitempty" doc:"When it is full at its recent growth. Missing if it does not grow."`
+	Filling       bool   `json:"filling" doc:"Whether it is above the threshold, and that threatens the broker."`
 	Cordoned      bool   `json:"cordoned"`
 }
 
