@@ -61,7 +61,7 @@ type HandBack struct {
 	// Empty says that the node lacked the end of the log, so Apache's controller has to fetch the rest. Despite the
 	// name, that controller gets all records that the node had.
 	Empty bool `json:"empty"`
-	// Done says that step 4 is done, or with Combined that those nodes lead. Finish then does nothing more.
+	// Done says that step 4 is done, or with Combined that those nodes lead. The seal then follows.
 	Done bool `json:"done"`
 
 	// Combined says that the last entry lists combined nodes as the voters, instead of this node.

@@ -194,6 +194,37 @@ func TestFailedHandBackCanBeRetried(t *testing.T) {
 	}
 }
 
+// TestFailedSealBesideCombinedNodesIsRepeated has a disk that fills up between the note and the seal.
+func TestFailedSealBesideCombinedNodesIsRepeated(t *testing.T) {
+	l := layouts()["beside"]
+	disk := l.prepare(t)
+	full := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if strings.HasSuffix(op.Path, sealMarkerPart) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	h := newHandBack(full, l.data, "", l.id)
+	h.Combined = true
+	check(t, h.Begin(l.last))
+	if err := h.Finish(); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("got %v, want a full disk", err)
+	}
+
+	h, err := readHandBack(disk, l.data, "")
+	check(t, err)
+	for range 2 {
+		check(t, h.Finish())
+		if err := store.CheckSealed(disk, l.data); !mentionsSeal(err) {
+			t.Fatalf("the directory is not sealed: %v", err)
+		}
+	}
+
+	// An interrupted Clear may have removed the identity, and leaves nothing to seal.
+	check(t, removeNames(disk, l.data, []string{store.MetaFile, store.SealedFile}))
+	check(t, h.Clear())
+}
+
 func TestCrashedClearIsRepeated(t *testing.T) {
 	for name, l := range layouts() {
 		disk := after(t, l.prepare(t), l.handBack)

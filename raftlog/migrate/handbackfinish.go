@@ -23,15 +23,11 @@ import (
 // Finish lets Apache's controller start on its directory, and nothing on the data directory. The
 // node must have stopped. Finish can be repeated after any error.
 func (h *HandBack) Finish() error {
+	if h.Combined {
+		return h.finishForCombined()
+	}
 	if h.Done {
 		return nil
-	}
-	if h.Combined {
-		// The note comes first here. Until it says Done, the log must still open, which a seal would prevent.
-		if err := h.noteDone(); err != nil {
-			return err
-		}
-		return h.sealDataDir()
 	}
 
 	kafkaUser, err := h.apacheOwner()
@@ -48,6 +44,28 @@ func (h *HandBack) Finish() error {
 	}
 	err = h.finishLocked(kafkaUser)
 	return errors.Join(err, lock.Close())
+}
+
+// finishForCombined is Finish after the combined nodes have got the log over the network. It only seals.
+func (h *HandBack) finishForCombined() error {
+	// The note comes first. Until it says Done, a restarted node must open its log to bring it to the combined nodes,
+	// which a seal would prevent.
+	if !h.Done {
+		if err := h.noteDone(); err != nil {
+			return err
+		}
+		return h.sealDataDir()
+	}
+
+	// A crash or a failure may have come between those two steps. The directory then still has a valid identity.
+	_, err := store.ReadIdentity(h.fs, h.noteDir)
+	switch {
+	case err == nil:
+		return h.sealDataDir()
+	case isIOError(err) && !isMissing(err):
+		return err
+	}
+	return nil // The directory is sealed, or Clear has begun to empty it.
 }
 
 // finishLocked takes the steps of Finish while Apache's directory is locked.

@@ -122,7 +122,8 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 		if !peers.Pause(ctx, apachePollInterval) {
 			return
 		}
-		if !s.steps.Done && time.Since(lastAttempt) > retryInterval {
+		isUnfinished := s.state.Load().State != HandedBack
+		if isUnfinished && time.Since(lastAttempt) > retryInterval {
 			s.finish()
 			lastAttempt = time.Now()
 		}
