@@ -9,8 +9,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -145,11 +147,15 @@ func findHandBackNote(fs vfs.FS, dataDir string) (noteDir string, found bool) {
 		return dataDir, true
 	}
 
+	// The inner folder's name may also be that of an unrelated file, or of another user's folder. Any other error may
+	// hide a note, and must not let the node start on a log that it has handed back.
 	inner := fs.PathJoin(dataDir, InnerFolder)
-	if _, err := fs.Stat(fs.PathJoin(inner, handBackNote)); err == nil {
-		return inner, true
+	_, err := fs.Stat(fs.PathJoin(inner, handBackNote))
+	isUnrelated := errors.Is(err, syscall.ENOTDIR) || errors.Is(err, os.ErrPermission)
+	if isMissing(err) || isUnrelated {
+		return "", false
 	}
-	return "", false
+	return inner, true
 }
 
 // readHandBackNote reads the note in a directory. It checks the directory id and the last entry, so that other methods

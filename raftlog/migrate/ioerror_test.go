@@ -52,6 +52,21 @@ func TestReadErrorIsNoDamage(t *testing.T) {
 	}
 }
 
+// TestReadErrorHidesNoHandBack lets the look into the inner folder fail.
+func TestReadErrorHidesNoHandBack(t *testing.T) {
+	for cause, want := range map[error]error{syscall.EIO: syscall.EIO, syscall.ENOTDIR: nil, syscall.EACCES: nil} {
+		fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if strings.HasSuffix(op.Path, InnerFolder+"/"+handBackNote) {
+				return cause
+			}
+			return nil
+		}))
+		if h, err := readHandBack(fs, "data", ""); h != nil || !errors.Is(err, want) {
+			t.Errorf("after %v: got %+v and %v, want %v", cause, h, err, want)
+		}
+	}
+}
+
 func TestBackupReplacesNoEmptyFileOfANode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.MkdirAll("data/raft", 0o700); err != nil {
