@@ -22,31 +22,41 @@ const (
 // Such a node has locked the folder of its database, but has stored neither an identity nor an entry. A take-over,
 // a migration and a restore only write into an empty directory, so they would refuse this one for good.
 // A directory that holds anything else stays as it is. If a node still waits in it, the error is [store.ErrInUse].
-func ClearAbandonedJoin(dir string) error {
-	fs := vfs.Default
+func ClearAbandonedJoin(dir string) error { return clearAbandonedJoin(vfs.Default, dir) }
+
+func clearAbandonedJoin(fs vfs.FS, dir string) error {
 	if !holdsOnlyAJoin(fs, dir) {
 		return nil
 	}
+	remove := func(path string) error {
+		if err := fs.Remove(path); !isMissing(err) {
+			return err
+		}
+		return nil
+	}
 
-	// The lock is only taken to find out whether a node still waits here.
+	// The files go while the lock is held. Otherwise a node that starts just now could lose the file that it has locked,
+	// and would no longer keep a second process out.
 	lock, err := store.Lock(fs, dir)
 	if err != nil {
 		return err
 	}
+	database := fs.PathJoin(dir, store.DatabaseDir)
+	files := []string{fs.PathJoin(dir, unfinishedIdentity), fs.PathJoin(database, databaseLock)}
+	removeErr := forEach(files, remove)
 	if err := lock.Close(); err != nil {
 		return err
 	}
 
-	// Remove refuses a folder that has content, so no log can be lost here.
-	database := fs.PathJoin(dir, store.DatabaseDir)
-	leftovers := []string{fs.PathJoin(dir, unfinishedIdentity), fs.PathJoin(database, databaseLock), database}
-	for _, path := range leftovers {
-		err := fs.Remove(path)
-		if err != nil && !isMissing(err) {
+	// Windows removes no file that is locked, neither by this process nor by a node. So there it is safe to try again.
+	if removeErr != nil {
+		if err := forEach(files, remove); err != nil {
 			return err
 		}
 	}
-	return nil
+
+	// Remove refuses a folder that has content, so no log can be lost here.
+	return remove(database)
 }
 
 // holdsOnlyAJoin reports whether a directory has a database folder without a database, and no other content.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"yakt/raftlog/store"
 )
@@ -66,5 +67,29 @@ func TestDirectoryInWhichANodeWaitsIsNotCleared(t *testing.T) {
 
 	if err := ClearAbandonedJoin(dir); !errors.Is(err, store.ErrInUse) {
 		t.Errorf("got %v, want that the directory is in use", err)
+	}
+}
+
+// TestClearingRemovesNoLockOfAStartingNode lets a node try to start just before the lock file is removed.
+func TestClearingRemovesNoLockOfAStartingNode(t *testing.T) {
+	disk := vfs.NewMem()
+	check(t, store.MakeDir(disk, "data/"+store.DatabaseDir))
+
+	var startErr error
+	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind != errorfs.OpRemove || !strings.HasSuffix(op.Path, databaseLock) {
+			return nil
+		}
+		lock, err := store.Lock(disk, "data")
+		startErr = err
+		if err != nil {
+			return nil
+		}
+		return lock.Close()
+	}))
+
+	check(t, clearAbandonedJoin(fs, "data"))
+	if !errors.Is(startErr, store.ErrInUse) {
+		t.Errorf("the node gets %v, want that the directory is in use", startErr)
 	}
 }
