@@ -9,6 +9,7 @@ package signpost
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,13 +143,13 @@ func (r *redirector) reportFollowers(quorum *client.Quorum) {
 	}
 
 	var ids []string
-	for id, follows := range r.brokers {
+	for _, id := range slices.Sorted(maps.Keys(r.brokers)) {
+		follows := r.brokers[id]
 		if !follows {
 			return
 		}
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
-	slices.Sort(ids)
 
 	r.reported = true
 	r.logger.Info("all redirected brokers follow the new controllers", "brokers", strings.Join(ids, ","),
