@@ -81,7 +81,8 @@ func (m *Member) checkVoters(ctx context.Context, voters []records.Voter, img *i
 // checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
 func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image.Image) Node {
 	q := checkNode
-	if m.settings.Beside != nil {
+	toCombinedNodes := m.settings.Beside != nil
+	if toCombinedNodes {
 		q = checkNodeBeside
 	}
 	if voter.ID == m.settings.NodeID {
@@ -173,8 +174,8 @@ func checkNobodyJoins(plan *Plan, log *raftlog.Log) {
 }
 
 // checkOldControllers looks at Apache's controllers that were never replaced. running has the addresses of those that
-// answer. No node that hands back votes for their logs, so they only matter as a majority of their own, and as
-// missing voters.
+// answer. Their logs are from before the migration, so a controller with a handed-back log never votes for them. They
+// are a problem if they are a majority by themselves. Otherwise the operator only learns that they will not be voters.
 func (m *Member) checkOldControllers(plan *Plan, running []string) {
 	controllers := max(m.settings.NamedVoters(), len(running)+len(plan.Nodes))
 	switch {

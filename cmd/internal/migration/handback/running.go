@@ -149,6 +149,9 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 
 	voters := m.log.Load().Voters()
 	a.Plan = m.rehearse(ctx, voters, img)
+
+	// Apache's controllers replace YAKt's nodes one for one, unless those run beside combined nodes, which are both
+	// broker and controller. Then the combined nodes become the voters again.
 	successors := apacheVoters(voters, img)
 	if m.settings.Beside != nil {
 		successors = m.checkCombined(ctx, a.Plan, img)

@@ -1,8 +1,8 @@
 package handback
 
 // A quorum hands its log back to Apache's controllers by committing one last entry. The nodes that know of that entry
-// stop raft, so a node that was down or cut off may never get it that way. It cannot commit anything either, because it
-// has no majority without the entry. So it asks its peers from its start on, and whenever it hears no leader.
+// stop raft, so a node that was down or cut off may never get it by replication. Such a node cannot commit anything
+// either, because a majority has the entry. So each node asks its peers at its start, and whenever it hears no leader.
 //
 // A peer that still runs YAKt shows the entry. If Apache's controller runs there by now, this file collects what
 // agreement.ProveHandBack needs, with the requests of Kafka's Raft protocol (KIP-595).
@@ -76,6 +76,9 @@ func (m *Member) peersToAsk() []string {
 	}
 
 	addrs = append(addrs, m.settings.ControllerAddrs()...) // Those in the log may be old.
+
+	// Beside is set if this node runs beside combined nodes, which are both broker and controller. They lead after a
+	// hand-back.
 	if m.settings.Beside != nil {
 		addrs = append(addrs, m.settings.Beside.Servers...)
 	}

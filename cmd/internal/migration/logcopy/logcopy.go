@@ -94,8 +94,9 @@ func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
 		return false, c.Truncate(0, 0)
 	}
 
-	// A lower high watermark than the first one would leave out records that were committed when the copy began.
 	c.Progress.Offset("copied", end, highWatermark)
+
+	// A lower high watermark than the first one would leave out records that were committed when the copy began.
 	isRecent := highWatermark >= 0 && highWatermark >= c.firstHighWatermark
 	if !isRecent || end < highWatermark {
 		return false, nil

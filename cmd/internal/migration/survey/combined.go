@@ -209,15 +209,15 @@ func (r *Report) nextBeforeTakeOver() string {
 			candidate = c
 		}
 	}
-	command := "`yakt migrate take-over --server " + candidate.Address // Each use closes the quote.
+	command := "yakt migrate take-over --server " + candidate.Address
 
 	if r.Active == "" {
-		return fmt.Sprintf("If the combined nodes elect no leader within seconds, run %s --yes`. %s", command, lastResortBeside)
+		return fmt.Sprintf("If the combined nodes elect no leader within seconds, run `%s --yes`. %s", command, lastResortBeside)
 	}
 	if blocked, ok := r.find(func(c Controller) bool { return c.facts.Blocks }); ok {
 		return fmt.Sprintf("Node %d is not ready; see its line above.", blocked.NodeID)
 	}
-	return fmt.Sprintf("Run %s`, and then the same with --yes.", command)
+	return fmt.Sprintf("Run `%s`, and then the same with --yes.", command)
 }
 
 // nextAfterTakeOver returns the next step while YAKt leads. The migration is complete once all of its nodes vote, all

@@ -33,7 +33,8 @@ type note struct {
 
 	// Epoch is the highest epoch among the sealed directories. Only the winner has it, and the fields below.
 	Epoch int32 `json:"epoch,omitempty"`
-	// NewEpoch is the first epoch of YAKt's quorum.
+	// NewEpoch is the first epoch of YAKt's quorum. If the winner has crashed and written its directory again, the
+	// real one may be later.
 	NewEpoch int32 `json:"newEpoch,omitempty"`
 	// Continued is where Apache's log ends, and that epoch begins.
 	Continued agreement.Place `json:"continued,omitzero"`

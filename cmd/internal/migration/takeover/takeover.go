@@ -182,6 +182,9 @@ func (t *Takeover) winOrJoin(ctx context.Context) (Result, error) {
 // step takes the next step of the agreement, if there is one. changed says that another may follow at once.
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
 	// The node had won before a crash. The others rely on that, so it can only finish.
+	//
+	// The new directory may get a later first epoch than the note has, because that depends on the clock. The note keeps
+	// its own, in which no quorum has run. A peer that sees it only checks that it is far above Apache's epochs.
 	if f.note.Phase == agreement.Won {
 		if err := t.writeDataDir(&f.note); err != nil {
 			return false, err
