@@ -379,7 +379,7 @@ func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
 	h.start(0)
 	h.waitUnready(0, "unfinished metadata transaction")
 	h.start(1)
-	h.waitUnready(1, h.addrs[0]+": waiting, and says: the log has an unfinished metadata transaction")
+	h.waitUnready(1, h.addrs[0]+": waiting, but cannot take part in the take-over: the log has an unfinished metadata transaction")
 	h.start(2)
 	h.waitServing(0, 1, 2)
 	if won := h.winners(); len(won) != 1 || won[0] != 1 {

@@ -199,7 +199,7 @@ func parseRow(name string, row []byte) (Snapshot, error) {
 
 	stored := Snapshot{ID: id}
 	if err := json.Unmarshal(row, &stored.Row); err != nil {
-		return Snapshot{}, fmt.Errorf("the row of snapshot %s is damaged: %w", name, err)
+		return Snapshot{}, fmt.Errorf("the stored description of snapshot %s is damaged: %w", name, err)
 	}
 	return stored, nil
 }

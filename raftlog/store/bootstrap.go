@@ -64,7 +64,7 @@ func (t Takeover) addTo(batch *pebble.Batch) {
 func (s *Store) TakeOver(t Takeover) error {
 	batch := s.db.NewBatch()
 	t.addTo(batch)
-	return s.writeSynced(batch, "end the copy of the log")
+	return s.writeSynced(batch, "append the new quorum's first entries to the copied log")
 }
 
 // Recover appends a Takeover that has this node as the only member, and gives the database a new identity. Old members

@@ -48,7 +48,7 @@ func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) er
 		replaceWithNoop(batch, index, term)
 	}
 
-	if err := s.writeSynced(batch, "store the row of snapshot "+name); err != nil {
+	if err := s.writeSynced(batch, "store the description of snapshot "+name); err != nil {
 		return s.exitOnError(err)
 	}
 
@@ -87,6 +87,6 @@ func (s *Store) DeleteSnapshotRow(name string) error {
 	batch := s.db.NewBatch()
 	must(batch.Delete(snapshotKey(name), nil))
 
-	err := s.writeSynced(batch, "delete the row of snapshot "+name)
+	err := s.writeSynced(batch, "delete the description of snapshot "+name)
 	return s.exitOnError(err)
 }

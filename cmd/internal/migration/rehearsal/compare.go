@@ -76,8 +76,9 @@ func differenceError(old *migrate.Apache, onlyInApache map[recordSum]int, onlyIn
 			extra = append(extra, describeRecord(record))
 		}
 	}
-	return fmt.Errorf("%d records of Apache's checkpoint at offset %d are missing, and %d others are there; "+
-		"report this. Missing: %s. Others: %s", len(onlyInApache), old.Checkpoint.EndOffset, len(onlyInImage),
+	return fmt.Errorf("YAKt's metadata lacks %d records of Apache's checkpoint at offset %d, and has %d records that "+
+		"are not in the checkpoint; report this. Missing: %s. Extra: %s",
+		len(onlyInApache), old.Checkpoint.EndOffset, len(onlyInImage),
 		strings.Join(missing, ", "), strings.Join(extra, ", "))
 }
 

@@ -30,5 +30,5 @@ func TestComparisonFindsDifferences(t *testing.T) {
 	defer old.Close()
 	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
 	_, err = rehearsal.CompareCheckpoint(old, n.Controller().Image())
-	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Others: ")
+	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Extra: ")
 }

@@ -175,7 +175,7 @@ func (f facts) describePeer(addr string) string {
 	case status.Role == Waiting && isUnfitWithLog:
 		// The peer's problem may be all that this node waits for, so the operator should see it here too.
 		cause := firstClause(strings.ReplaceAll(status.WhyNot, "\n", "; "))
-		return fmt.Sprintf("; %s: waiting, and says: %s", addr, cause)
+		return fmt.Sprintf("; %s: waiting, but cannot take part in the take-over: %s", addr, cause)
 	case status.Role != "":
 		return fmt.Sprintf("; %s: %s", addr, status.Role)
 	}
