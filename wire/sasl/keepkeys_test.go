@@ -1,9 +1,11 @@
 package sasl
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,4 +49,27 @@ func TestKeysOutlastAnOutageOfTheIssuer(t *testing.T) {
 		published.Store(1)
 		check("the key was withdrawn before a restart", start("https://i/keys"), false)
 	})
+}
+
+func TestAResponseWithoutKeysDoesNotReplaceTheirCopy(t *testing.T) {
+	const url = "https://i/keys"
+	dir := t.TempDir()
+	file := keyCopyFile(dir, url)
+	good := newIssuer(t).published(t, 2)
+	if err := os.WriteFile(file, good, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		s := bearerServer(t, map[string]string{keysURL: url, expectedIssuer: "https://i", expectedAudience: "kafka"})
+		s.config.Bearer.keys.read = func(context.Context) ([]byte, error) {
+			return []byte("<html>down for maintenance</html>"), nil
+		}
+		go s.KeepKeys(t.Context(), dir, slog.New(slog.DiscardHandler))
+		synctest.Wait()
+	})
+
+	if kept, err := os.ReadFile(file); err != nil || !bytes.Equal(kept, good) {
+		t.Errorf("the copy is now %q, %v", kept, err)
+	}
 }

@@ -37,7 +37,7 @@ type keySet struct {
 // loadedKeys is the result of a load. It is immutable.
 type loadedKeys struct {
 	keys []jose.JSONWebKey
-	// text is the JWKS as it was read.
+	// text is the JWKS as it was read. It is nil until a load has succeeded.
 	text []byte
 	// started is when the load began.
 	started time.Time
@@ -122,5 +122,9 @@ func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte,
 		return nil, nil, fmt.Errorf("load the keys for tokens: %w", err)
 	}
 	keys, err = parseKeys(text)
-	return keys, text, err
+	if err != nil {
+		// The text is dropped. Otherwise KeepKeys could save a proxy's error page over the good copy on disk.
+		return nil, nil, err
+	}
+	return keys, text, nil
 }
