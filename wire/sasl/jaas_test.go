@@ -61,6 +61,13 @@ func TestInvalidLoginModulesAreRefused(t *testing.T) {
 	}
 }
 
+func TestAPasswordIsRefusedForOAuthBearer(t *testing.T) {
+	l, err := ParseLogin(OAuthBearer, bearerModule+` required username="a" password="b";`)
+	if err == nil {
+		t.Errorf("got a login by %s", l.Mechanism())
+	}
+}
+
 func TestUsersOfPlainComeFromTheirModule(t *testing.T) {
 	text := plainModule + ` required username="k" password="x" user_k="x" user_alice="secret" user_a.b="c";`
 	users, err := Users(text)

@@ -35,8 +35,14 @@ type httpLogin struct {
 	needsPrivacy bool
 }
 
-// ParseLogin returns the login with a password that sasl.mechanism and sasl.jaas.config describe.
+// ParseLogin returns the login with a password that sasl.mechanism and sasl.jaas.config describe. It refuses
+// OAUTHBEARER, for which NewLogin has to be called.
 func ParseLogin(mechanism, jaas string) (Login, error) {
+	// Otherwise the password would be sent by PLAIN, which the configuration has not asked for.
+	if mechanism == OAuthBearer {
+		return Login{}, errors.New("OAUTHBEARER logs in with a token, not with a password; use PLAIN or SCRAM")
+	}
+
 	module, err := parseModule(mechanism, jaas)
 	if err != nil {
 		return Login{}, err
