@@ -108,8 +108,12 @@ func dialTLS(ctx context.Context, network, address string, secure *ssl.TLS) (net
 
 // checkRedirect refuses too many redirections, and those to plain text, where another host could replace the keys.
 func checkRedirect(request *http.Request, earlier []*http.Request) error {
-	if request.URL.Scheme != "https" || len(earlier) > maxRedirects {
-		return errors.New("the redirection is not allowed; set the final URL")
+	if request.URL.Scheme != "https" {
+		return errors.New("the issuer redirects to a URL without https; configure a URL that needs no redirect")
+	}
+	if len(earlier) > maxRedirects {
+		return fmt.Errorf("the issuer redirects more than %d times; configure a URL that needs no redirect",
+			maxRedirects)
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ type pbeParameters struct {
 // check returns an error unless the number of iterations is within its limits. Call it before any derivation.
 func (p pbeParameters) check() error {
 	if p.Iterations < 1 || p.Iterations > maxIterations {
-		return fmt.Errorf("it asks for %d iterations; at most %d are allowed", p.Iterations, maxIterations)
+		return fmt.Errorf("the store hashes its password with %d iterations, but only 1 to %d are allowed; "+
+			"export it again", p.Iterations, maxIterations)
 	}
 	return nil
 }
