@@ -45,7 +45,7 @@ func (c decayingCount) current() float64 {
 }
 
 // Delay waits before a login from a network, for at most a second. The delay comes before the check
-// of a password. If it came only after a failure, its start would tell a client the result early.
+// of a password. If only failures were delayed, a client would know the result as soon as an answer is late.
 func (s *Server) Delay(ctx context.Context, network string) error {
 	delay := s.failures.delay(network)
 	if delay == 0 {

@@ -91,8 +91,9 @@ func (k *keyKeeper) saveIfChanged(text []byte) {
 	}
 }
 
-// loadIfDue loads the keys if that is due, unless a login is at it. If there are no keys even then, it takes those of
-// saved, the copy on disk. It only does so after the issuer has failed, because a key may have been withdrawn since.
+// loadIfDue loads the keys if that is due, unless a login is loading them. If there are no keys even then, it takes
+// those of saved, the copy on disk. It only does so after the issuer has failed, because a key may have been withdrawn
+// since the copy was made.
 func (s *keySet) loadIfDue(ctx context.Context, saved []byte) {
 	if !s.loading.TryLock() {
 		return

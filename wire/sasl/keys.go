@@ -63,6 +63,7 @@ func (k *loadedKeys) matching(id string) (keys []jose.JSONWebKey) {
 // failed, it returns that error, because the next load may bring the key.
 func (s *keySet) findOrLoad(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
 	// A login whose key is known does not wait for somebody else's load. Any other does, as that may bring its key.
+	// Past these two branches, this login holds the lock.
 	keys := s.latest.Load().matching(id)
 	if len(keys) == 0 {
 		s.loading.Lock()

@@ -42,7 +42,8 @@ type fingerprint [sha256.Size]byte
 type candidate struct {
 	mechanism  string
 	credential Credential
-	// known is false if the user has no usable credential for the mechanism. The one above is then a decoy.
+	// known is false if the user has no usable credential for the mechanism. The field credential then has a decoy,
+	// which is a made-up one that no password matches.
 	known bool
 	// fingerprint is that of the given password with this credential.
 	fingerprint fingerprint

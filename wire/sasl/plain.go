@@ -33,7 +33,7 @@ func (s *Server) answerPlain(_ context.Context, message []byte) ([]byte, *Identi
 	return nil, s.withSessionLimit(Plain, Identity{Principal: userPrincipal(name)}), nil
 }
 
-// hasPlainPassword reports whether a user of PLAIN has this password, in either reading of the configuration.
+// hasPlainPassword reports whether a user of PLAIN has this password, in Config.Passwords or in Config.OtherPasswords.
 //
 // The time that it takes must not show how much of a guess is right, or whether the user exists. So it compares
 // digests, which all have one length, and never returns early.

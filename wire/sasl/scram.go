@@ -8,7 +8,8 @@ package sasl
 //  2. The client proves that it knows the password. The server answers with a proof that it has the credential.
 //
 // The library xdg-go/scram parses the messages and checks the proof. This file chooses the credential. An unknown name
-// gets a decoy, and fails in the second round like a wrong password, so that a client cannot find the names of users.
+// gets a decoy, which is a made-up credential. It fails in the second round like a wrong password, so that a client
+// cannot find the names of users.
 
 import (
 	"context"

@@ -25,7 +25,7 @@ type keyRing struct {
 }
 
 // readKeys reads a key store, and puts the keys first that fit a usage. It skips keys that cannot be used, and only
-// fails if none is left. isReplacement is as for readEntries.
+// fails if none is left. isReplacement says that the file replaces one in use, so that half of a file is refused.
 func (s *storeConfig) readKeys(usage x509.ExtKeyUsage, isReplacement bool) (*keyRing, error) {
 	entries, err := s.readEntries(isReplacement)
 	if err != nil {

@@ -80,7 +80,7 @@ func newRule(pattern, replacement, caseLetter string) (rule mappingRule, err err
 		return rule, fmt.Errorf("%w; Go's patterns have no look-around and no back-references", err)
 	}
 
-	// A valid pattern can still fail here: a quotation that begins with \Q and does not end takes in the bracket.
+	// A valid pattern can still fail here: after a \Q without a \E, the closing parenthesis is literal text.
 	rule.whole, err = regexp.Compile(`^(?:` + pattern + `)$`)
 	if err != nil {
 		return rule, fmt.Errorf(`%w; end each \Q with \E`, err)

@@ -115,8 +115,8 @@ func (s *storeConfig) parseBinary(content []byte) (keystore.Store, error) {
 	return entries, err
 }
 
-// withPassword calls open with each reading of each password, until the result is not keystore.ErrPassword. It returns
-// the last result.
+// withPassword calls open with each form of each password (see passwordReadings), until the result is not
+// keystore.ErrPassword. It returns the last result.
 func withPassword[T any](open func(password string) (T, error), passwords ...string) (opened T, err error) {
 	for _, password := range passwords {
 		for _, reading := range passwordReadings(password) {
