@@ -240,6 +240,10 @@ func (o *observation) learnCluster(ctx context.Context, conn net.Conn) error {
 	resp := answer.(*kmsg.DescribeClusterResponse)
 	if resp.ClusterID == "" {
 		refusal := kerr.ErrorForCode(resp.ErrorCode)
+		if refusal == nil {
+			return fmt.Errorf("%s does not report its cluster id", conn.RemoteAddr())
+		}
+
 		err := fmt.Errorf("%s does not report its cluster id: %w", conn.RemoteAddr(), refusal)
 		// Apache's leader also answers like this while it has not read its log yet, so a retry may help.
 		if refusal == kerr.UnsupportedVersion {
