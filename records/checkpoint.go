@@ -345,11 +345,17 @@ func (r *CheckpointReader) readEnd(control Batch) error {
 		return fmt.Errorf("records: the checkpoint has a %v in place of its footer", records[0].ControlType())
 	}
 
+	// One more byte tells a file that is too long from one that cannot be read.
 	pos := r.batches.Position()
-	if _, err := r.batches.Next(); err != io.EOF {
+	_, err = io.ReadFull(r.batches.stream, make([]byte, 1))
+	switch err {
+	case io.EOF:
+		return nil
+	case nil:
 		return fmt.Errorf("records: byte %d: the checkpoint continues after its footer", pos)
+	default:
+		return fmt.Errorf("records: byte %d: reading past the checkpoint's footer: %w", pos, err)
 	}
-	return nil
 }
 
 // Next returns the records of the next data batch. After the last one it returns io.EOF if the

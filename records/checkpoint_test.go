@@ -267,6 +267,18 @@ func TestCheckpointWriterReportsTheFirstFailure(t *testing.T) {
 	}
 }
 
+func TestCheckpointReaderReturnsTheErrorOfItsSourceAfterTheFooter(t *testing.T) {
+	broken := errors.New("the disk is broken")
+	source := io.MultiReader(bytes.NewReader(someCheckpoint(t, 20, 5)), errReader{err: broken})
+	cr, err := ReadCheckpoint(source)
+	for err == nil {
+		_, err = cr.NextBatch()
+	}
+	if !errors.Is(err, broken) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestBatchReaderReturnsTheErrorOfItsSource(t *testing.T) {
 	file := someCheckpoint(t, 1, 0)
 	broken := errors.New("broken disk")
