@@ -70,6 +70,18 @@ func TestClientMetricsPatternsHaveJavasSyntax(t *testing.T) {
 	}
 }
 
+func TestRangeInAPatternMayHaveANamedCharacter(t *testing.T) {
+	for pattern, want := range map[string]bool{
+		`[a-\N{LATIN SMALL LETTER Z}]`: true,
+		`[\N{DIGIT ZERO}-9]`:           true,
+		`[\N{DIGIT ZERO}-\d]`:          false,
+	} {
+		if wrong := CheckMatch("client_id=" + pattern); (wrong == "") != want {
+			t.Errorf("%s: the answer is %q, want accepted=%v", pattern, wrong, want)
+		}
+	}
+}
+
 // TestOnlyPasswordsAmongDynamicConfigsAreHidden includes the throttle rates, which tools read back.
 func TestOnlyPasswordsAmongDynamicConfigsAreHidden(t *testing.T) {
 	for name := range dynamic {

@@ -254,12 +254,25 @@ func (p *javaParser) parseClassMember() bool {
 		return true
 	}
 	to, ok := p.parseCharacter()
-	return ok && from <= to
+	return ok && isValidRange(from, to)
 }
 
-// noSingleCharacter is the code that stands for a predefined class. It is below all characters, so no range can end
-// with it.
-const noSingleCharacter = -1
+// isValidRange reports whether Java may accept a range between two results of parseCharacter.
+func isValidRange(from, to rune) bool {
+	if to == noSingleCharacter {
+		return false
+	}
+	orderUnknown := from == namedCharacter || to == namedCharacter
+	return orderUnknown || from <= to
+}
+
+// These results of parseCharacter are not the codes of characters.
+const (
+	// noSingleCharacter stands for a predefined class, such as \d.
+	noSingleCharacter = -1
+	// namedCharacter stands for \N{…}. Go has no list of Unicode's names, so any name counts, and its code is unknown.
+	namedCharacter = -2
+)
 
 // parseCharacter reads a character and returns its code, or a predefined class and returns noSingleCharacter.
 func (p *javaParser) parseCharacter() (code rune, ok bool) {
@@ -310,7 +323,11 @@ func decodeEscape(match []string) (code rune, ok bool) {
 		return rune(afterBackslash[size]) ^ controlBit, true
 	}
 
-	// Any other escaped character stands for itself. A named one, \N{…}, is not looked up and counts as N.
+	if letter == 'N' {
+		return namedCharacter, true
+	}
+
+	// Any other escaped character stands for itself.
 	return letter, true
 }
 
