@@ -357,9 +357,10 @@ func (b Batch) checkCanonicalHeader() error {
 	case int(b.LastOffsetDelta()) != b.Count()-1:
 		return fmt.Errorf("has last offset delta %d and %d records", b.LastOffsetDelta(), b.Count())
 	case b.Timestamp() != b.MaxTimestamp():
-		return errors.New("has two timestamps")
+		return fmt.Errorf("has base timestamp %d and max timestamp %d, which must be equal",
+			b.Timestamp(), b.MaxTimestamp())
 	case hasProducer:
-		return errors.New("has a producer")
+		return errors.New("has a producer id, producer epoch or base sequence other than -1")
 	case len(b) > MaxBatchBytes:
 		return fmt.Errorf("has %d bytes, more than %d", len(b), MaxBatchBytes)
 	}

@@ -394,7 +394,8 @@ func (m *Mux) explainShortStart(first []byte, readErr error) error {
 	case len(first) == 0:
 		return readErr
 	case errors.Is(readErr, os.ErrDeadlineExceeded):
-		return frame.Malformed(fmt.Sprintf("only %q within %v", first, m.config.Deadline))
+		return frame.Malformed(fmt.Sprintf("peer has sent only %q within %v, too little to tell its protocol",
+			first, m.config.Deadline))
 	case errors.Is(readErr, io.EOF):
 		return io.ErrUnexpectedEOF
 	default:

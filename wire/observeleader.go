@@ -85,10 +85,12 @@ func (o *observation) askForLeader(ctx context.Context, addr string) (leader, er
 		return leader{}, err
 	}
 
-	unknown := named.id < 0 || named.addr == ""
-	outdated := named.epoch < o.epoch
-	if unknown || outdated {
+	if named.id < 0 || named.addr == "" {
 		return leader{}, leaderLostError{fmt.Errorf("the controller at %s knows no leader", addr)}
+	}
+	if named.epoch < o.epoch {
+		return leader{}, leaderLostError{fmt.Errorf(
+			"the controller at %s names the leader of epoch %d, but epoch %d has begun", addr, named.epoch, o.epoch)}
 	}
 
 	o.epoch = named.epoch

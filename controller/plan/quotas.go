@@ -222,8 +222,8 @@ func checkQuotaEntityPart(part records.QuotaEntity) *Refusal {
 		return refuse(kerr.InvalidRequest, "The name of the %s is longer than %d bytes or not valid UTF-8; choose another.",
 			part.Type, maxStringBytes)
 	case isIP && hasUnportableZone(name):
-		return refuse(kerr.InvalidRequest, "Not every broker can read the zone of %s; omit the part from the %%.",
-			configs.Quote(name))
+		return refuse(kerr.InvalidRequest,
+			"Not every broker can read the zone of %s; remove the %% and all that follows it.", configs.Quote(name))
 	case isIP && !isQuotaAddress(name):
 		return refuse(kerr.InvalidRequest, "%s is not an IP address; send an address, such as 192.0.2.1.",
 			configs.Quote(name))
