@@ -31,7 +31,7 @@ type codec struct {
 	// mode says what the current walk does with each field.
 	mode mode
 	// version is the schema version of the record. Apache's reader accepts negative ones. Such a record has the
-	// untagged fields of version 0.
+	// untagged fields of version 0, and the codec refuses each tagged field of its schema.
 	version int16
 	// err is the first error. After it, all reads return zero values, so a walk need not check for errors.
 	err error

@@ -18,7 +18,7 @@
 //	strict.go                    refuse records that no controller writes
 //	topics.go, brokers.go …      the record types, one domain in each file
 //
-// Readers accept all input that Apache's readers accept. They never panic, and they allocate at
-// most a small multiple of the input. The package starts no goroutines, holds no locks and does I/O
-// only through the readers and writers of its callers.
+// Readers accept all input that Apache's readers accept, except the record versions that [ReadRecord]
+// names. They never panic, and they allocate at most a small multiple of the input. The package starts
+// no goroutines, holds no locks and does I/O only through the readers and writers of its callers.
 package records

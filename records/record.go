@@ -216,8 +216,12 @@ func errNoVersion(k Key, version int32) error {
 }
 
 // ReadRecord reads one record value as Apache's reader does, and returns the record and its
-// version. It differs in one case: Apache reads most types of a later version as if it were the
-// highest known one, ReadRecord fails. The record does not refer to value.
+// version. The record does not refer to value.
+//
+// It fails in two cases in which Apache's reader goes on:
+//   - The version is above the highest known one. Apache reads most types as if they had that one.
+//   - The version is negative, and the record has a tagged field of its schema. No controller writes a
+//     negative version.
 func ReadRecord(value []byte) (Record, int16, error) {
 	c := newCodec()
 	r, version, err := c.readRecord(value)

@@ -17,7 +17,7 @@ import (
 const (
 	// maxSmallRequest is the length up to which a request uses the pool for small requests.
 	maxSmallRequest = 4 << 10
-	// collectAfterBytes is the claim from which a request leaves enough garbage to be worth a collection.
+	// collectAfterBytes is the size from which a request leaves so much garbage that the collector runs after it.
 	collectAfterBytes = 1 << 20
 )
 

@@ -34,9 +34,9 @@ const (
 	// goes on without one: a large response holds one for seconds, and an election may depend on the handshake.
 	processorTimeout = 10 * time.Millisecond
 
-	// floodRestFactor makes a unit of the queue rest after a step for a host that floods the port, for this
-	// many times as long as the step took. An unbroken series of handshakes would keep Go's scheduler from
-	// looking at other connections.
+	// floodRestFactor slows down a host that floods the port. After each of its steps, the processor stays
+	// reserved in the queue, and idle, for this many times as long as the step took. An unbroken series of
+	// handshakes would keep Go's scheduler from looking at other connections.
 	floodRestFactor = 4
 	// maxFloodRest is the longest such rest.
 	maxFloodRest = 10 * time.Millisecond
@@ -125,7 +125,7 @@ type handshakeConn struct {
 	// hostFloods reports whether that host floods the port with connections.
 	hostFloods func() bool
 
-	// held is the number of units of the queue that the current step holds. It is zero between steps.
+	// held is the number of processors that the queue has granted to the current step: one, or zero between steps.
 	held int64
 	// heldSince is when the current step began.
 	heldSince time.Time
@@ -182,7 +182,7 @@ func (c *handshakeConn) acquire() error {
 }
 
 // release ends the current step, if there is one. If the host floods the port, the next handshake gets the
-// unit of the queue only after a rest.
+// processor from the queue only after a rest, see floodRestFactor.
 func (c *handshakeConn) release() {
 	c.returnProcessor()
 	if c.held == 0 {

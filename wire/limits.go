@@ -47,6 +47,9 @@ func (s *Server) SetLimits(l Limits) {
 
 // admit counts a new connection for its IP address, and waits until the rate allows it. If the address has
 // too many, it closes the connection and returns false. Other controllers are exempt from both limits.
+//
+// The wait holds up the accept loop, as in Kafka's acceptor. So it also delays the Kafka connections that
+// arrive behind this one, even those of controllers. Connections of raft and HTTP do not pass through here.
 func (s *Server) admit(netConn net.Conn) bool {
 	host, _ := splitAddr(netConn.RemoteAddr())
 	isController := PeerOf(netConn).Controller
@@ -86,8 +89,8 @@ type admission struct {
 	limits Limits
 	// open is the number of open connections of each IP address.
 	open map[string]int
-	// nextAllowed is when the rate allows the latest connection. Each new one moves it on by its part of a
-	// second. While it lies in the past, some of the rate is unused, and nobody waits.
+	// nextAllowed is the time until which the latest connection has to wait. Each new one moves it on by
+	// 1/Limits.Rate seconds. While it lies in the past, some of the rate is unused, and nobody waits.
 	nextAllowed time.Time
 }
 

@@ -92,7 +92,7 @@ type Mux struct {
 
 // MuxConfig configures a Mux. A zero value means plain text without authentication.
 type MuxConfig struct {
-	// Name is the name of the listener. The default is CONTROLLER.
+	// Name is the name of the listener. The default in NewMux is CONTROLLER. Mux.Add has no default.
 	Name string
 	// TLS encrypts the connections. With nil, they are plain text.
 	TLS *ssl.TLS
@@ -144,9 +144,10 @@ func NewMux(l net.Listener, config MuxConfig) *Mux {
 	return m
 }
 
-// Add accepts connections from another port too, and owns l from now on. config has the name and
-// the security of that port. The connections appear at the listeners of m and count towards the
-// same limits. Connections of raft are closed there. Call Add before any other method.
+// Add accepts connections from another port too, and owns l from now on. config must have the name and
+// the security of that port; its Deadline, MaxWaiting and Logger are ignored. The connections appear at
+// the listeners of m and count towards the same limits. Connections of raft are closed there. Call Add
+// before any other method.
 func (m *Mux) Add(l net.Listener, config MuxConfig) {
 	config.Deadline = m.config.Deadline
 	config.Logger = m.log

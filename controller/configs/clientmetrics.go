@@ -22,7 +22,7 @@ var noEmptyElement = rule{
 	test:        func(value any) bool { return !slices.Contains(value.([]string), "") },
 }
 
-// Names and limits of the client metrics configs that plans check.
+// Names and limits of the client metrics configs that package plan checks in requests.
 const (
 	// MetricsInterval is the config that says how often a client sends its metrics.
 	MetricsInterval = "interval.ms"

@@ -150,8 +150,9 @@ func logicalLines(text string) []logicalLine {
 		part, continues := cutContinuation(line)
 		joined.WriteString(part)
 
-		// The end of the text completes a logical line, even one that is just a backslash and so is empty. After
-		// \r\n, an empty one is dropped instead, and any other is added below the loop.
+		// The last line of the text has nothing to continue with, so it completes its logical line. If that is
+		// just a backslash, it becomes an empty property, unless the text ends in \r\n. So that ending is left to
+		// the code below the loop, which drops an empty line.
 		endsText := rest == "" && lineBreak != "\r\n"
 		if !continues || endsText {
 			lines = append(lines, logicalLine{text: joined.String(), number: firstNumber})
