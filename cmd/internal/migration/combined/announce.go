@@ -2,6 +2,8 @@ package combined
 
 // This file keeps the former voters with YAKt's leader after a take-over. A combined node that loses its leader
 // asks only the addresses in its own file. Those are the other combined nodes, none of which would know the new one.
+// A combined node is a process of Apache Kafka that is broker and controller in one. The take-over has retired it: its
+// log says that it is no voter any more.
 
 import (
 	"context"

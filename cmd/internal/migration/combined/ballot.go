@@ -1,6 +1,7 @@
 package combined
 
-// This file holds one election among the old voters, with a node of YAKt as the candidate.
+// This file holds one election among the old voters, with a node of YAKt as the candidate. The old voters are Apache
+// Kafka's combined nodes, which are broker and controller in one.
 
 import (
 	"context"
@@ -21,8 +22,8 @@ import (
 
 var errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot ask it")
 
-// A ballot is an election for which the connections are open. So the votes need one round trip, in
-// which the voters rarely get a record that the candidate lacks.
+// A ballot is one election. Its connections are opened beforehand, so that the votes take only one round trip. In that
+// short time the voters rarely get a record that the candidate lacks, which would make them refuse it.
 type ballot struct {
 	// candidate is the node that asks for the votes.
 	candidate Caller
@@ -112,6 +113,7 @@ func (b *ballot) win(ctx context.Context, lastEpoch int32, logEnd election.Posit
 		return conn
 	}
 
+	// Without a head start, all voters are asked at once.
 	whyNot := b.unreachable
 	for answer := range peers.Staggered(ctx, &b.conns, 0, askForVote) {
 		if answer.err != nil {
@@ -130,8 +132,8 @@ func (b *ballot) win(ctx context.Context, lastEpoch int32, logEnd election.Posit
 const maxBackoff = 2 * time.Minute
 
 // backoff spaces out the elections that no operator has asked for. Each one raises the voters' epoch, and that must
-// stay far below the jump by which nodes recognize that other controllers have continued the log.
-// The zero value is due at once.
+// stay far below records.RestoredGap: nodes take so large a jump as a sign that other controllers have continued the
+// log. The zero value is due at once.
 type backoff struct {
 	// pause is the least time between the last election and the next one.
 	pause time.Duration

@@ -137,7 +137,8 @@ func (n *Node) check(ctx context.Context) *Plan {
 	}
 
 	plan := &Plan{Cluster: state.cluster}
-	plan.Nodes = n.checkNodes(ctx, false, func() (err error) {
+	const rescue = false
+	plan.Nodes = n.checkNodes(ctx, rescue, func() (err error) {
 		plan.Notes, err = n.rehearse(ctx)
 		return err
 	})
@@ -161,7 +162,8 @@ func (n *Node) check(ctx context.Context) *Plan {
 // stopped halfway. Only another election ends that state, so it must not depend on every node. It is enough that this
 // node is ready, and that a majority of YAKt's nodes waits, without which the winner could not serve.
 func (n *Node) checkRescue(ctx context.Context, state sharedState) *Plan {
-	nodes := n.checkNodes(ctx, true, func() error { return n.checkWithoutLeader(state) })
+	const rescue = true
+	nodes := n.checkNodes(ctx, rescue, func() error { return n.checkWithoutLeader(state) })
 	return &Plan{
 		Cluster: state.cluster,
 		Nodes:   nodes,
@@ -243,8 +245,8 @@ func (n *Node) checkVoters(ctx context.Context, state sharedState, quorum *clien
 	})
 }
 
-// verifyBothWays checks a voter at the address that the take-over uses, and at the one that it has registered. The way
-// back needs the latter, so a wrong one would make the take-over irreversible.
+// verifyBothWays checks a voter at the address that the take-over uses, and at the one that it has registered.
+// Giving the log back to Apache needs the latter, so a wrong one would make the take-over irreversible.
 func (c Caller) verifyBothWays(ctx context.Context, voter records.Voter, registered []records.Voter) error {
 	asRegistered, isRegistered := findVoter(registered, voter.ID)
 	if !isRegistered {

@@ -190,7 +190,7 @@ func (n *Node) openEarlierMirror() error {
 func (n *Node) describeData(dir string) {
 	id, _, err := migrate.ReadIdentity(dir)
 	if err != nil || id.Listed == "" {
-		return
+		return // Only a node that has bootstrapped the quorum has a list of its voters. The others have joined it.
 	}
 
 	data, err := datadir.OpenStopped(dir)
@@ -344,7 +344,8 @@ func mayJoin(own sharedState, peer takeover.Status) bool {
 		return false
 	}
 
-	// A peer that has missed a hand-back still runs, in an epoch far below Apache's. To join it would revive a log
-	// that the cluster has left. This node knows Apache's epoch only once it has tried to fetch.
-	return own.fetchTried && own.epoch-peer.Epoch < records.RestoredGap
+	// A peer that has missed that the log was given back to Apache still runs, in an epoch far below Apache's. To join
+	// it would revive a log that the cluster has left. This node knows Apache's epoch only once it has tried to fetch.
+	peerIsOutdated := own.epoch-peer.Epoch >= records.RestoredGap
+	return own.fetchTried && !peerIsOutdated
 }

@@ -31,8 +31,8 @@ const (
 
 	// minLeaderPoll is the time between a courier's first looks for a leader of Apache.
 	minLeaderPoll = 100 * time.Millisecond
-	// leaderPollSlowdown divides the time that the courier has waited so far into what is added to minLeaderPoll. Each
-	// look opens connections, so they become rare while the combined nodes are down.
+	// leaderPollSlowdown lengthens that time by one part in this many of how long the courier has waited so far. Each
+	// look opens connections, so they should become rare while the combined nodes are down.
 	leaderPollSlowdown = 50
 	// maxLeaderPoll limits the time between two looks.
 	maxLeaderPoll = 2 * time.Second
@@ -161,6 +161,7 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 		return c, nil
 	}
 
+	// The log begins where a snapshot ends, unless it still has its first record.
 	c.tail = new(tail)
 	for _, id := range data.Snapshots() {
 		if id.EndOffset == data.StartOffset() {
@@ -281,6 +282,7 @@ func (c *Courier) deliver(ctx context.Context) error {
 }
 
 // takenOverAgain reports whether a voter's epoch has made the jump of another take-over since the last entry.
+// A take-over raises the epoch by at least twice records.RestoredGap.
 func (c *Courier) takenOverAgain(b *ballot) bool {
 	return slices.ContainsFunc(b.conns, func(conn voterConn) bool {
 		return conn.epoch-c.lastEntry.Epoch >= 2*records.RestoredGap

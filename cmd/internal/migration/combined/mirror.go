@@ -248,7 +248,7 @@ func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
 	// If the leader has no newer checkpoint, the next copy is as long as this one. That much must not count as growth,
 	// or the mirror would start afresh for ever.
 	m.appendedBytes = -m.appendedBytes
-	return false, m.Truncate(0, 0)
+	return false, m.Truncate(0, 0) // This empties the mirror.
 }
 
 // write appends batches of this node's own epoch, and returns once they are on disk.

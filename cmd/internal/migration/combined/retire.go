@@ -195,8 +195,9 @@ func describeWait(t *election.Term) string {
 	return fmt.Sprintf("waits until the nodes %v fetch from it; start them, and let them reach its port", t.Lacking())
 }
 
-// confirm fills the log from its end up to an offset, and repeats the retirement there. The voters get these batches
-// only once they are on disk, so that after a crash this node's log is still as new as theirs, and it can win again.
+// confirm fills the log from its end up to an offset, and repeats the retirement there, at offsets that no voter has
+// ever had (see election.Margin). The voters get these batches only once they are on disk, so that after a crash this
+// node's log is still as new as theirs, and it can win again.
 func (n *Node) confirm(t *term, logEnd, offset int64) error {
 	batches, err := fillerBatches(logEnd, offset, t.epoch)
 	if err != nil {
@@ -280,6 +281,8 @@ func (n *Node) writeContinuation(old *migrate.Apache, img *image.Image) (firstEp
 	if err := old.Continue(s.DataDir, s.NodeID, s.Advertise, first, members); err != nil {
 		return 0, err
 	}
+
+	// The directory notes whether the old controllers had TLS, authentication or ACLs, which its next start then expects.
 	if err := datadir.ProtectionOf(img, s.NodeID).Write(migrate.Unfinished(s.DataDir)); err != nil {
 		return 0, err
 	}

@@ -26,6 +26,8 @@ const (
 	voterTimeout = 2 * time.Second
 	// anyVoter takes the place of the receiver's id in a request that is meant for whichever node gets it.
 	anyVoter = -1
+	// maxKRaftVersion is the highest kraft.version that a voter is said to support. From 1 on, the log names the voters.
+	maxKRaftVersion = 1
 )
 
 var errRefused = errors.New("it has a newer log, or has voted for another node")
@@ -45,7 +47,7 @@ func voterOf(s config.Settings, directory records.UUID) records.Voter {
 	return records.Voter{
 		ID:          s.NodeID,
 		DirectoryID: directory,
-		MaxKRaft:    1,
+		MaxKRaft:    maxKRaftVersion,
 		Endpoints:   []records.VoterEndpoint{endpoint(s.ListenerName, s.Advertise)},
 	}
 }
@@ -62,7 +64,11 @@ func Former(img *image.Image) []records.Voter {
 	var former []records.Voter
 	for c := range img.Controllers() {
 		if _, isBroker := img.Broker(c.ControllerID); isBroker {
-			former = append(former, records.Voter{ID: c.ControllerID, MaxKRaft: 1, Endpoints: c.VoterEndpoints()})
+			former = append(former, records.Voter{
+				ID:        c.ControllerID,
+				MaxKRaft:  maxKRaftVersion,
+				Endpoints: c.VoterEndpoints(),
+			})
 		}
 	}
 	return former

@@ -122,8 +122,8 @@ func CandidateEpoch(numVoters int, logEpoch int32, voterEpochs []int32) (int32, 
 		return 0, ErrTooFew
 	}
 
-	// The epoch jumps when other controllers continue the log. A vote above their epoch would cut the brokers off
-	// from them.
+	// The epoch jumps by at least RestoredGap when other controllers continue the log, as after a take-over or a
+	// restore. A vote above their epoch would cut the brokers off from them.
 	highest := slices.Max(voterEpochs)
 	if highest-logEpoch >= records.RestoredGap {
 		return 0, ErrSuperseded

@@ -44,7 +44,8 @@ type Term struct {
 	retires bool
 	// retirementEnd is the offset after the RetirementRecords.
 	retirementEnd int64
-	// confirmBeyond is an offset that the log has to pass with a confirmation. One is due as long as it has not.
+	// confirmBeyond is the lowest offset at which the last confirmation may begin. Until the log ends after this
+	// offset, another confirmation is due.
 	confirmBeyond int64
 	// margins counts how often the term has asked for a margin with a confirmation after it.
 	margins int
