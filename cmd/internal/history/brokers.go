@@ -80,6 +80,7 @@ func hasOtherDirectories(r *records.RegisterBroker, old *image.Broker) bool {
 
 // brokerChange adds an event for the most important thing that a record changes in a broker, if it changes any.
 func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
+	// In the record, 1 sets a flag, -1 clears it, and 0 leaves it as it is.
 	b, _ := op.before().Broker(r.BrokerID)
 	fences := r.Fenced > 0 && !b.Fenced
 	unfences := r.Fenced < 0 && b.Fenced

@@ -22,6 +22,7 @@ func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
 		return
 	}
 
+	// A stranger is a caller that is not a controller. An unknown one has not even authenticated.
 	var data []byte
 	var err error
 	switch {
@@ -44,6 +45,7 @@ func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
 // segment has any. It leaves out segments whose events are all older than the timestamp since.
 func (h *History) export(ctx context.Context, from, to, since int64) ([]byte, error) {
 	// A history that is behind, or still loading, must not claim that it has nothing. The peer would give the gap up.
+	// Such a history ends at offset 0 while it loads, hence the lower limit of 1.
 	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= max(to, 1) })
 	if v == nil {
 		return nil, errors.Join(err, errNotYet)
@@ -67,8 +69,8 @@ func (h *History) export(ctx context.Context, from, to, since int64) ([]byte, er
 	return nil, nil
 }
 
-// encodeAnswer encodes as many of the newest frames as fit well into an answer: first in full, for earlier releases,
-// and then as they are stored. The peer asks again for the rest.
+// encodeAnswer encodes the newest frames twice: first in the format of earlier releases (fullFrame), and then as they
+// are stored. It stops at a quarter of maxAnswer, which leaves room for the second copy. The peer asks again for the rest.
 func encodeAnswer(sum checksum, frames []frame) []byte {
 	var inFull []frame
 	size := 0

@@ -146,6 +146,7 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 			continue
 		}
 
+		// From now on queries show these gaps instead of waiting for them. The peers are still asked again.
 		h.givenUpGaps.Store(&gaps)
 		h.store.change(func() {}) // The new view wakes the queries that wait at these gaps.
 		if h.awaitNewGap(ctx, retry.pause) {

@@ -175,6 +175,8 @@ func offsetAfter(img *image.Image, position events.Position) int64 {
 // isOfAnotherLog reports whether this log will never reach an offset in an epoch, so that waiting would not help.
 func isOfAnotherLog(img *image.Image, epoch int32, offset int64) bool {
 	epochEndedEarlier := epoch < img.Epoch() && offset > img.EndOffset()
+
+	// A restore or a migration makes the epoch jump by at least RestoredGap.
 	ofRestoredLog := epoch-img.Epoch() >= records.RestoredGap
 	return epochEndedEarlier || ofRestoredLog
 }

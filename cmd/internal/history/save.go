@@ -37,7 +37,7 @@ func (s *store) save() {
 
 // close saves and syncs what is left, and closes the file of the open segment.
 func (s *store) close() {
-	s.change(func() { s.tail.lastSync = time.Time{} })
+	s.change(func() { s.tail.lastSync = time.Time{} }) // That makes a sync due in the save that follows.
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 const (
 	// extension ends the name of each file of a segment.
 	extension = ".events"
-	// summaryShare divides the size of a segment into the most that its summary may take.
+	// summaryShare limits a segment's summary to one part in this many of the segment's size.
 	summaryShare = 8
 )
 

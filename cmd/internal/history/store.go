@@ -101,6 +101,7 @@ func (s *store) change(change func()) {
 
 // publish gives readers a view of the present segments, and wakes those that wait for one.
 func (s *store) publish() {
+	// Thinning drops old changes of ISRs and leaders before any segment is deleted, so their bytes count as free.
 	sizeIfThinned := s.size() - s.thinnableBytes()
 	v := &view{
 		segments: slices.Clone(s.segments),

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// completeShare divides the limit of the store into the part that is never thinned. So recent changes of
+	// completeShare says that one part in this many of the store's limit is never thinned. So recent changes of
 	// partitions stay known in a history that other events have filled.
 	completeShare = 4
 	// maxThinned limits the segments that one change of the store rewrites. The next change goes on.
@@ -84,7 +84,8 @@ func (s *store) joinsPrevious(i int) bool {
 		return false
 	}
 	previous := s.segments[i-1]
-	return previous.size < s.segmentBytes()/4 && s.adjoins(previous.span, s.segments[i].span)
+	isSmall := previous.size < s.segmentBytes()/4
+	return isSmall && s.adjoins(previous.span, s.segments[i].span)
 }
 
 // appendUnlessRoutine appends the rows of some frames that outlast thinning.

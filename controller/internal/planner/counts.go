@@ -248,6 +248,8 @@ func (l *leveler) emptiestReceiver(giver int32) int32 {
 	counts := l.counts
 	totals := l.totals
 	emptiest := int32(none)
+
+	// This start value admits only brokers with at least unevenGap fewer than the giver, whatever their totals are.
 	lowest := sortKey(counts[giver]-unevenGap, math.MaxInt32)
 	for _, b := range candidates {
 		fullness := sortKey(counts[b], totals[b])

@@ -76,6 +76,7 @@ func (s *state) makeExact() {
 }
 
 func newNetwork(s *state) *network {
+	// Each kind of node begins at the number that one more node of the kind before would have.
 	g := &network{state: s}
 	g.firstPair = brokerNode(int32(len(s.brokers)))
 	g.firstRackNode = g.pairNode(s.numTopics(), 0)

@@ -152,7 +152,8 @@ func (l *leaderBalancer) totalsUneven() bool {
 	return highest-lowest >= unevenGap
 }
 
-// evenTopics evens out the leaders of each topic. It reports whether any leader has changed.
+// evenTopics evens out the leaders of each topic. With helpTotals, it also makes handovers that only even out the
+// totals. It reports whether any leader has changed.
 func (l *leaderBalancer) evenTopics(helpTotals bool) (changed bool) {
 	l.ledInScope = make([]int32, len(l.brokers))
 	l.scopeIsAll = false
@@ -233,7 +234,8 @@ func (l *leaderBalancer) withoutStuck(givers []int32, stuck int32) []int32 {
 		return slices.DeleteFunc(givers, func(b int32) bool { return b == stuck })
 	}
 
-	// A giver that the search has reached leads no more than the stuck one, and reaches no broker that that does not.
+	// A giver that the search has reached is stuck too: it leads no more partitions than the stuck one, and its chains
+	// end at brokers that the search has already tried.
 	return slices.DeleteFunc(givers, func(b int32) bool { return l.reachedBy[b] != nil })
 }
 

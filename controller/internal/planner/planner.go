@@ -155,7 +155,7 @@ func Plan(c Cluster) Result {
 // addLackOfRoom adds one partition to the blocked ones if full disks have kept the cluster uneven.
 // Without it, such a rebalance would look as if it had reached its goal.
 func (s *state) addLackOfRoom(blocked []Blocked) []Blocked {
-	// Either partition will do as the example, and none is lower than both.
+	// Either partition will do as the example. The constant none is negative, so max prefers a real partition.
 	example := max(s.noRoomForCounts, s.noRoomForBytes)
 	if example == none {
 		return blocked

@@ -206,7 +206,7 @@ type vacancy struct {
 }
 
 // moveToBestBroker moves a slot, which may be empty, to another broker. The partition must end on at least
-// minRacks racks. If no broker can take the slot, it stays as it is.
+// minRacks racks, so 0 allows any rack. If no broker can take the slot, it stays as it is.
 func (s *state) moveToBestBroker(slot int32, minRacks int) outcome {
 	p := s.partitionOf[slot]
 	v := vacancy{partition: p, oldBroker: s.planned[slot], topicCounts: s.focusOn(s.partitions[p].topic)}
@@ -227,7 +227,7 @@ func (s *state) moveToBestBroker(slot int32, minRacks int) outcome {
 	}
 
 	s.move(slot, v.oldBroker)
-	return blockedBy(max(whyNoReceiver, whyNoSpare))
+	return blockedBy(max(whyNoReceiver, whyNoSpare)) // Of several reasons, the plan reports the highest.
 }
 
 // bestReceiver returns the emptiest broker in the racks that have the fewest replicas of the partition, among
