@@ -151,12 +151,16 @@ func (w *world) bringBackLeaders() {
 
 		remedy = checks[i].Remedy
 		w.tell("%s %s", checks[i].Summary, remedy)
-		for _, step := range checks[i].Steps {
+		steps := checks[i].Steps
+		if len(steps) > 0 && steps[0].Action == "return-disk" {
+			steps = steps[1:] // This operator has no old disk to bring back.
+		}
+		for _, step := range steps {
 			switch {
 			case step.Action == "repair-disk": // The broker has yet to report its new replicas.
 			case step.Action != "elect-unclean":
 				w.do(string(step.Action), step.IDs)
-			case len(checks[i].Steps) == 1:
+			case len(steps) == 1:
 				w.electBestLogs()
 			}
 		}

@@ -99,6 +99,7 @@ func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthChec
 func (w *world) do(action string, ids []int32) {
 	switch action {
 	case "wait":
+	case "return-disk": // This operator has no old disk to bring back.
 	case "start", "reconnect", "check-leader":
 		for _, id := range ids {
 			if id >= firstBroker {

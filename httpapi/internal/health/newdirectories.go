@@ -28,6 +28,11 @@ func (c *cluster) isNewReplica(p *partition, broker int32) bool {
 	return c.active.Brokers[broker].NewDirectory && c.inMissingDirectory(p, broker)
 }
 
+// newReplicas returns the brokers that have started their replica of a partition again in another log directory.
+func (c *cluster) newReplicas(p *partition) []int32 {
+	return filter(p.Replicas, func(broker int32) bool { return c.isNewReplica(p, broker) })
+}
+
 // onFailedDisk reports whether a replica is in a directory that its broker has lost and not replaced.
 func (c *cluster) onFailedDisk(p *partition, broker int32) bool {
 	return c.inMissingDirectory(p, broker) && !c.isNewReplica(p, broker)
@@ -37,11 +42,7 @@ func (c *cluster) onFailedDisk(p *partition, broker int32) bool {
 // can be appended to a sentence.
 func (c *cluster) describeNewReplicas(p *partition) string {
 	text := ""
-	for _, broker := range p.Replicas {
-		if !c.isNewReplica(p, broker) {
-			continue
-		}
-
+	for _, broker := range c.newReplicas(p) {
 		// The metadata does not say which of the broker's directories has the replica now.
 		b, _ := c.img.Broker(broker)
 		var newDirs []string

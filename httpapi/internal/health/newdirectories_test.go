@@ -34,14 +34,23 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 		expectSteps("[{repair-disk broker [102]}]")
 
 		w.Members[0].Node.Brokers[102] = query.Account{Condition: query.Serving, NewDirectory: true}
-		expectSteps("[{start broker [101]} {elect-unclean  []}]")
+		expectSteps("[{return-disk broker [102]} {start broker [101]} {elect-unclean  []}]")
 		if why := w.why(); !strings.Contains(why.UncleanElection, "Broker 102 would lead, although its replica may be empty") {
 			t.Errorf("ELR %v: expected a warning of the empty replica in %q", elr, why.UncleanElection)
 		}
 
 		w.fence(false, 101)
-		expectSteps("[{elect-unclean  []}]")
+		expectSteps("[{return-disk broker [102]} {elect-unclean  []}]")
 		why := w.why()
+		const oldDiskFirst = "If the old disk of broker 102 still exists, restart"
+		if !strings.HasPrefix(why.Remedy, oldDiskFirst) {
+			t.Errorf("ELR %v: expected the old disk first in %q", elr, why.Remedy)
+		}
+		stop := w.CanStop(w.img, 102)
+		harm := stop.Checks[0]
+		if !strings.HasPrefix(harm.Remedy, oldDiskFirst) || !strings.Contains(fmt.Sprint(harm.Objects), "with the old disk") {
+			t.Errorf("ELR %v: can-stop leads away from the restart with the old disk: %+v", elr, harm)
+		}
 		if !strings.Contains(why.Reason, "new directory "+replacement.String()) || len(why.WaitsFor) > 0 {
 			t.Errorf("ELR %v: expected the new directory, and no broker to wait for, in %+v", elr, why)
 		}

@@ -28,6 +28,7 @@ const (
 	FixCredential    Action = "fix-credential"
 	CheckDisk        Action = "check-disk"
 	FixBroker        Action = "fix-broker"
+	ReturnDisk       Action = "return-disk"
 	Start            Action = "start"
 	Reconnect        Action = "reconnect"
 	AskReadiness     Action = "ask-readiness"
@@ -93,6 +94,9 @@ var sentences = []struct {
 		"check credentials, DNS and firewalls. Stop no other controller until then."},
 	{CheckDisk, "Check the disk and the load of NODES."},
 	{FixBroker, "Correct the settings of NODES as the reason says, or stop the process."},
+	{ReturnDisk, "If the old disk of NODES still exists, restart the process with it and ask again: " +
+		"that disk may have all records. The offline partitions are no reason against this restart, " +
+		"although `yakt can-stop` lists them. Accept an unclean election only if the disk is gone, or has not helped."},
 	{Start, "Start NODES with the same data, or repair the network if the process runs."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
 	{AskReadiness, "Wait for NODES to start; /readyz says what is missing."},

@@ -78,6 +78,10 @@ func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32)
 		// No candidate can return. That leaves an unclean election, which should have all replicas to choose from.
 		needed = p.Replicas
 		fix.add(ElectUnclean, noNode)
+
+		// A broker with a new disk may still have its old one, as after a mount that failed. The election would give up
+		// the records on it for good.
+		fix.add(ReturnDisk, kindBroker, c.newReplicas(p)...)
 	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
 		// If all candidates turn out to have crashed, the last leader is elected.
 		needed = slices.Concat(candidates, p.LastKnownELR)

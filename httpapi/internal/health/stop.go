@@ -130,7 +130,7 @@ func (c *cluster) findHarm(stopping []int32) stopHarm {
 		// A partition that is not listed still counts, so the answer does not depend on the caller's permissions.
 		found := findingFor[harm]
 		if len(found.objects) < MaxListed && c.visible(topic) {
-			found.add("partition", p.name(), describeInSync(&p))
+			found.add("partition", p.name(), c.describeHarmed(&p, stopping))
 		} else {
 			found.total++
 		}
@@ -141,6 +141,17 @@ func (c *cluster) findHarm(stopping []int32) stopHarm {
 		return true
 	})
 	return result
+}
+
+// describeHarmed says why a partition is listed against the stop of some brokers. If it is offline and one of them has
+// a new disk, the text must not keep the operator from the restart with the old disk, which may save its records.
+func (c *cluster) describeHarmed(p *partition, stopping []int32) string {
+	withNewDisk := filter(c.newReplicas(p), func(broker int32) bool { return slices.Contains(stopping, broker) })
+	if p.HasLeader() || len(withNewDisk) == 0 {
+		return describeInSync(p)
+	}
+	return fmt.Sprintf("it is offline already, and a restart of %s with the old disk may bring it back",
+		nameAll(kindBroker, withNewDisk))
 }
 
 // describeInSync names the replicas of a partition that run and are in sync.
