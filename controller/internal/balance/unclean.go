@@ -211,7 +211,7 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	chosen, runs := p.candidateOn(named)
 	switch {
 	case !runs:
-		choice.Objection = fmt.Sprintf("Broker %d has no replica of it that runs.", named)
+		choice.Objection = fmt.Sprintf("Broker %d has no replica of the partition that runs.", named)
 		return choice, ""
 	case !chosen.canLead():
 		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)

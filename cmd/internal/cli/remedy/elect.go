@@ -66,7 +66,8 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 
 	switch {
 	case result.DryRun && result.Elected > 0:
-		return result, errors.New("nothing has changed; if those brokers will not return with their data, add --yes")
+		return result, errors.New("nothing has changed; to keep the records, start the brokers that are down, " +
+			"and restart any that has a new disk with its old one, if that still exists; only otherwise add --yes")
 	case result.Failed > 0:
 		return result, cli.Exit{Code: 1}
 	}
