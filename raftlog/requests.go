@@ -221,11 +221,18 @@ type Transfer struct {
 }
 
 // AskTransfer asks the node at the other end of a new connection to let another voter lead. to is a
-// node id, or -1 for the voter with the most entries. No Kafka API does this.
+// node id, or -1 for the voter with the most entries. No Kafka API does this. It fails if the
+// node is in no quorum yet.
 func AskTransfer(c net.Conn, to int32) (Transfer, error) {
 	result := Transfer{Leader: noLeader}
-	if _, err := link.Greet(c, link.Hello{}); err != nil {
+	hello, err := link.Greet(c, link.Hello{})
+	if err != nil {
 		return result, err
+	}
+
+	// A node without a cluster cannot speak for the quorum. An error, unlike a refusal, lets the caller ask another one.
+	if hello.Cluster == "" {
+		return result, fmt.Errorf("node %d has an empty directory, and is in no quorum yet", selfOf(hello).ID)
 	}
 
 	// This kind of request has the node id of the next leader in the place of an address.

@@ -75,6 +75,26 @@ func TestLeaderTransfersBeforeItsRemoval(t *testing.T) {
 	})
 }
 
+// TestEmptyNodeDoesNotAnswerForTheQuorum checks that a tool gets an error, after which it asks the next server.
+func TestEmptyNodeDoesNotAnswerForTheQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := emptyCluster(t, 3)
+		waiting := c.startListed(1)
+		time.Sleep(time.Second)
+
+		conn, err := c.net.dialer("tool")(t.Context(), address(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if answer, err := AskTransfer(conn, 3); !mentions(err, "node 2 has an empty directory") {
+			t.Errorf("got %+v and %v", answer, err)
+		}
+		conn.Close()
+
+		c.awaitQuorum(waiting, c.startListed(0), c.startListed(2))
+	})
+}
+
 // TestLeadershipTransfersOnRequest sends requests to a follower and to the leader. A follower names
 // the leader.
 func TestLeadershipTransfersOnRequest(t *testing.T) {

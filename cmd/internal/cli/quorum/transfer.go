@@ -13,6 +13,9 @@ import (
 	"yakt/raftlog"
 )
 
+// noLeaderReply is the reason with which a node replies if it knows no leader. A raftlog.Transfer has no other sign of that.
+const noLeaderReply = "no leader is known"
+
 // Transfer is `yakt quorum transfer`, which makes another voter the leader, and so the active controller. It uses
 // YAKt's own protocol between controllers.
 type Transfer struct {
@@ -43,7 +46,18 @@ func (c *Transfer) transfer(ctx context.Context, cluster *client.Client) (int32,
 			return err
 		})
 	}
-	if err := cluster.Ask(ctx, askAt); err != nil {
+
+	// A node that knows no leader may be cut off, or wait to be added. The next server may know one.
+	askServer := func(ctx context.Context, addr string) error {
+		if err := askAt(ctx, addr); err != nil {
+			return err
+		}
+		if answer.Why == noLeaderReply {
+			return fmt.Errorf("%s: %s", addr, answer.Why)
+		}
+		return nil
+	}
+	if err := cluster.Ask(ctx, askServer); err != nil {
 		return 0, err
 	}
 
