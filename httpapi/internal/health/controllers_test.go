@@ -48,6 +48,8 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "(c1.properties:7) on controller 1"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "`yakt quorum add 3/new:1`"},
+		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
+			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "give the brokers the new address"},
 		{func(_ *world, n, _ *Node) { n.Unadmitted = "new:1" }, Warning, "CONTROLLER_NOT_ADMITTED", "new:1"},
 		{func(w *world, n, _ *Node) { n.Unadmitted, w.NodeID = "new:1", 1 },
 			Failure, "CONTROLLER_NOT_ADMITTED", "the old addresses"},

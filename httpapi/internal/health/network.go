@@ -57,7 +57,8 @@ func (c *cluster) checkMoved(checks *checkList) {
 			}
 		}
 	}
-	fix.hint = admitHint(admitCommands) + "If it runs on a copy of the member's directory, stop it instead."
+	fix.hint = admitHint(admitCommands) + "If it runs on a copy of the member's directory, stop it instead. " +
+		"After a move, give the brokers the new address, or run `yakt signpost` at the old one."
 
 	checks.add("CONTROLLER_MOVED", Warning, found, "A controller runs at an address at which it is not admitted.", fix)
 }

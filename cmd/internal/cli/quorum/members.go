@@ -56,7 +56,13 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 		return found && member.Votes && config.SameAddr(member.Address(), peer.Addr)
 	}
 	timeout := min(c.Timeout, maxAddTimeout)
+	result := membership{ID: node.ID, Directory: node.DirectoryID.String(), Votes: true}
 	newRequest := func(quorum *client.Quorum) kmsg.Request {
+		member, found := quorum.Find(node.ID, node.DirectoryID)
+		if found && member.Votes {
+			result.movedFrom = member.Address() // A voter only needs this request if it has another address.
+		}
+
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.Version = 1
 		req.ClusterID = &node.ClusterID
@@ -69,7 +75,7 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 	if err := requestChange(ctx, cluster, votesAtAddr, newRequest); err != nil {
 		return nil, err
 	}
-	return membership{ID: node.ID, Directory: node.DirectoryID.String(), Votes: true}, nil
+	return result, nil
 }
 
 // identify asks the controller at an address for its ids. It refuses one with another node id than the operator has

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
 )
 
 // Commands groups the commands below `yakt quorum`.
@@ -54,6 +55,9 @@ type membership struct {
 	Directory string `json:"directoryId"`
 	// Votes is true if the controller has been added, and false if it has been removed.
 	Votes bool `json:"votes"`
+
+	// movedFrom is the previous address of a voter that has got a new one. Otherwise it is empty.
+	movedFrom string
 }
 
 func (m membership) Text(w io.Writer) {
@@ -62,6 +66,12 @@ func (m membership) Text(w io.Writer) {
 		state = "now a voter"
 	}
 	fmt.Fprintf(w, "node %d (directory %s) is %s\n", m.ID, m.Directory, state)
+
+	// Brokers look for the active controller only at their bootstrap servers, and are fenced if none of those runs.
+	if m.movedFrom != "" {
+		fmt.Fprintf(w, "give the brokers its new address, or run `yakt signpost -a %s --to HOST:PORT,...` "+
+			"with the addresses of all controllers\n", escape.Text(m.movedFrom))
+	}
 }
 
 // requestChange asks the leader for a change of the quorum. It returns nil once the leader has accepted the request, or

@@ -89,6 +89,15 @@ func TestStatusPrintsATable(t *testing.T) {
 	}
 }
 
+func TestMovedVoterRemindsOfTheBrokers(t *testing.T) {
+	var added, moved bytes.Buffer
+	membership{ID: 3, Votes: true}.Text(&added)
+	membership{ID: 3, Votes: true, movedFrom: "old:1"}.Text(&moved)
+	if strings.Contains(added.String(), "brokers") || !strings.Contains(moved.String(), "yakt signpost -a old:1") {
+		t.Errorf("a new voter gets %q, and a moved one %q", &added, &moved)
+	}
+}
+
 func TestMembersAreFoundByName(t *testing.T) {
 	t.Parallel()
 	q := testQuorum(0, 10)
