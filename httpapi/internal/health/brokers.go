@@ -31,7 +31,8 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	c.addFencingTimes(&found)
 
 	fix := c.remedyForBrokers(found.ids)
-	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."
+	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`. " +
+		"The drain needs --yes, and enough other brokers for all replicas."
 	checks.add("BROKER_FENCED", Warning, found, found.subjectWith("is", "are")+" fenced.", fix)
 }
 
