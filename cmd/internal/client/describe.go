@@ -72,7 +72,7 @@ func (c *Client) scheduleWaitNotice(lastErr *atomic.Pointer[error]) (stop func()
 	timer := time.AfterFunc(waitNoticeDelay, func() {
 		defer close(written)
 
-		reason := errNoLeader.Error() + " yet"
+		reason := "no server has named the leader yet"
 		if err := lastErr.Load(); err != nil {
 			reason = (*err).Error()
 		}
