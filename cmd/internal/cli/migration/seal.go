@@ -18,7 +18,7 @@ import (
 // again and elect a leader of their own beside the new ones.
 type Seal struct {
 	Dirs []string `arg:"" name:"dir" help:"Directories of stopped controllers, with meta.properties in them."`
-	Undo bool     `help:"Let the controllers start again. Only use this if the new side has never started."`
+	Undo bool     `help:"Let the controllers start again. Once the new side has served, only do so as docs/recovery.md says."`
 	cli.Format
 }
 
