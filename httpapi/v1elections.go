@@ -44,7 +44,7 @@ type electBody struct {
 	Partition  *int32  `json:"partition" doc:"One partition of that topic. The default is all its partitions."`
 	Unclean    *bool   `json:"unclean" doc:"Let any running replica lead a partition without a leader. That can lose records."`
 	AcceptLoss *bool   `json:"acceptLoss" doc:"Unless this is true, unclean elections are only a dry run."`
-	Broker     *int32  `json:"broker" doc:"The winner of unclean elections. The default is the replica that keeps most records."`
+	Broker     *int32  `json:"broker" doc:"The winner of unclean elections. The default has the best log, by epoch and length."`
 }
 
 // electionsJSON is the response.

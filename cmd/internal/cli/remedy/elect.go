@@ -30,7 +30,7 @@ type Elect struct {
 	cli.Format
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all partitions)."`
-	Unclean   bool    `help:"Let the running replica with most records lead each offline partition. This loses the others."`
+	Unclean   bool    `help:"Elect the best running log of each offline partition, by leader epoch, then length. May lose records."`
 	Broker    *int32  `placeholder:"ID" help:"With --unclean: let this broker lead instead, even if the log of another is unknown."`
 	Yes       bool    `help:"Accept that loss. Without this flag, --unclean only shows what is at risk."`
 }
