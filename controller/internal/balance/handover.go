@@ -200,7 +200,7 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 		// steady for so long that its leader would have removed a follower that lags.
 		verdict.timeToSettle = k.history.timeToSettle(at, now)
 		if verdict.timeToSettle > 0 {
-			verdict.blockedReason = fmt.Sprintf("It waits until its ISR has been steady for %v, because %v.",
+			verdict.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",
 				k.history.settleTime, ends.err)
 		}
 	}
