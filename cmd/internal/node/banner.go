@@ -257,7 +257,8 @@ func (b banner) writeNewClusterDefaults(w *lineWriter) {
 		// The name of a metadata.version, such as 4.0-IV3, begins with Kafka's release.
 		release, _, _ := strings.Cut(records.LatestMetadataVersion.String(), "-")
 		w.line("")
-		w.line("A new cluster starts at metadata.version %v, for older brokers. Once all nodes support %s, upgrade it:",
+		w.line("A new cluster starts at metadata.version %v, for brokers from that release on. "+
+			"Once all nodes support %s, upgrade it:",
 			b.level, release)
 		w.line("")
 		w.line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s",
