@@ -1,7 +1,8 @@
 package httpapi
 
 // This file lets package health look into the history of events, for example to say since when a partition is offline.
-// Its answers quote those events, so each one is cut down to what /v1/events would show the same caller.
+// Its answers quote those events, so each one is cut down to what /v1/events would show the same caller. Of an
+// event that /v1/events hides altogether, the time, the type and the count remain; see redacted.
 
 import (
 	"context"
@@ -60,7 +61,8 @@ func (l historyLookup) LastFencings(brokers []int32) events.Found[int32] {
 	})
 }
 
-// UncleanElections returns the events of the unclean elections since a time.
+// UncleanElections returns the events of the unclean elections since a time. After a timeout some may be missing.
+// Package health only makes a note of them, so no verdict depends on that.
 func (l historyLookup) UncleanElections(since time.Time) []events.Event {
 	ctx, cancel := context.WithDeadline(l.ctx, l.deadline)
 	defer cancel()
@@ -89,7 +91,7 @@ func lookUp[K comparable](l historyLookup, find func(context.Context) (events.Fo
 	return found
 }
 
-// redacted returns what /v1/events would show the caller of an event. A hidden event keeps its time, its type
+// redacted removes from an event what the caller may not see. Even a hidden event keeps its time, its type
 // and its count, so that all callers get the same verdict.
 func (l historyLookup) redacted(event events.Event) events.Event {
 	if !l.viewer.redactAndAllow(&event) {

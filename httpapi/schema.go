@@ -56,6 +56,8 @@ type jsonTypes []string
 
 // MarshalJSON implements json.Marshaler. It works around two limits of OpenAPI 3.0. The field type can have only one
 // name. And nullable counts only beside that field, and does not override enum or anyOf.
+//
+// It also writes forbiddenSchema as false. That form is valid only as additionalProperties, its one use.
 func (s schema) MarshalJSON() ([]byte, error) {
 	if reflect.DeepEqual(s, forbiddenSchema()) {
 		return []byte("false"), nil
@@ -100,6 +102,7 @@ func (s schema) alternatives() []schema {
 	// A schema without any type or alternative allows null anyway.
 	if s.Nullable && anyOf != nil {
 		// OpenAPI 3.0 has no type for null. A nullable type with an empty Enum allows nothing else.
+		// The Enum must be empty and not nil, so that enumWithNull writes it as [null].
 		onlyNull := schema{Type: jsonTypes{"object"}, Nullable: true, Enum: []string{}}
 		anyOf = append(anyOf, onlyNull)
 	}
@@ -111,7 +114,8 @@ func forbiddenSchema() schema { return schema{Not: new(schema)} }
 
 func stringSchema() schema { return schema{Type: jsonTypes{"string"}} }
 
-// stringMatching returns the schema of the strings that a regular expression matches as a whole.
+// stringMatching returns the schema of the strings that a regular expression matches as a whole. Alternatives
+// must be in parentheses, or the anchors would bind only the first and the last.
 func stringMatching(pattern string) schema {
 	return schema{Type: jsonTypes{"string"}, Pattern: "^" + pattern + "$"}
 }
@@ -188,7 +192,8 @@ type schemaBuilder struct {
 	names map[reflect.Type]string
 }
 
-// ofBody returns the schema of a struct that parseBody reads. It allows no further fields.
+// ofBody returns the schema of a struct that parseBody reads. It allows no further fields. The json tags of
+// such a struct must have no options.
 func (b *schemaBuilder) ofBody(t reflect.Type) schema {
 	s := emptyObjectSchema()
 	s.AdditionalProperties = new(forbiddenSchema())
@@ -237,7 +242,7 @@ func (b *schemaBuilder) of(t reflect.Type) schema {
 		return schema{Type: jsonTypes{"integer"}, Format: "int64"}
 	case reflect.Float32, reflect.Float64:
 		return schema{Type: jsonTypes{"number"}}
-	case reflect.Slice, reflect.Array:
+	case reflect.Slice, reflect.Array: // This does not suit a []byte, which encoding/json writes as base64.
 		return schema{Type: jsonTypes{"array"}, Items: new(b.of(t.Elem()))}
 	case reflect.Map:
 		return schema{Type: jsonTypes{"object"}, AdditionalProperties: new(b.of(t.Elem()))}
@@ -288,7 +293,7 @@ func (b *schemaBuilder) ofStruct(t reflect.Type) schema {
 }
 
 // componentName returns the name for a new component: topicJSON becomes Topic. If another struct has that name already,
-// the name of the package goes before that of the type.
+// the name of the package goes before that of the type. That second name is assumed to be free.
 func (b *schemaBuilder) componentName(t reflect.Type) string {
 	name := capitalized(strings.TrimSuffix(t.Name(), "JSON"))
 	if _, taken := b.components[name]; !taken {
@@ -310,7 +315,7 @@ func (b *schemaBuilder) addFields(object *schema, t reflect.Type) {
 	for field := range t.Fields() {
 		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 
-		// The fields of an embedded struct count as those of the outer one.
+		// The fields of an embedded struct count as those of the outer one. Only structs may be embedded, not pointers.
 		if field.Anonymous && name == "" {
 			b.addFields(object, field.Type)
 			continue

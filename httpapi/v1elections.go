@@ -55,7 +55,9 @@ type electionsJSON struct {
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
 	Waiting    int            `json:"waiting" doc:"The failed elections whose preferred leader may soon have all records."`
 	WaitMillis int64          `json:"waitMillis" doc:"The milliseconds after which to repeat the request for the waiting ones."`
-	Offset     int64          `json:"offset"`
+
+	// Offset is the end of the metadata log after the elections. Metadata of that offset or later shows their outcome.
+	Offset int64 `json:"offset"`
 }
 
 // electionJSON is the outcome for one partition.
@@ -67,7 +69,8 @@ type electionJSON struct {
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }
 
-// The following two interfaces are not in Controller, because other programs may implement that one.
+// The following two interfaces are not part of Controller. Other programs may implement that one, and a further method
+// would break them.
 
 // electionHolder is a controller that asks the brokers about their logs before it elects. The last two arguments are
 // the broker that is to win unclean elections, or nil, and whether this is a dry run.
@@ -302,7 +305,8 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 				outcome.Detail = err.Error()
 				e.noteWaiting(partition.ErrorCode, finding.Wait)
 			} else {
-				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success.
+				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
+				// and in the order of the response. Both electionHolder and electionPlanner must keep to that.
 				if e.result.DryRun {
 					outcome.Leader = planned[0].(*records.PartitionChange).Leader
 					planned = planned[1:]
@@ -320,6 +324,8 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 // noteWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
 // the new leader has all records. wait is the controller's advice on when to try again, or 0 if it has none.
 func (e *electionRun) noteWaiting(code int16, wait time.Duration) {
+	// HoldElections uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
+	// old by the time of the write. POLICY_VIOLATION with a wait means that the new leader may still lack records.
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code
 	refusedForNow := code == kerr.PolicyViolation.Code && wait > 0
 	if !evidenceOutdated && !refusedForNow {
@@ -363,8 +369,9 @@ func partitionAt(img *image.Image, at image.Place) image.Partition {
 // describeRisk says which records a partition loses with a new leader, or "" if that has all of them. before is the
 // partition before the election.
 func describeRisk(before image.Partition, leader int32) string {
-	// The in-sync and the eligible leader replicas (KIP-966) have all acknowledged records. A partition that had a
-	// leader only gets a preferred election, whose winner is in sync.
+	// The in-sync and the eligible leader replicas (KIP-966) have all records that were acknowledged with acks=all.
+	// For acks=1 no election can promise that. A partition that had a leader
+	// only gets a preferred election, whose winner is in sync.
 	complete := slices.Concat(before.ISR, before.ELR)
 	if before.HasLeader() || slices.Contains(complete, leader) {
 		return ""

@@ -3,7 +3,8 @@ package raftlog
 // A restore, a recovery or a migration by hand leaves a node as the only voter of its log. If an operator does that on
 // several hosts, each node would lead a cluster of its own. So before its first election such a node asks the
 // controllers in its settings, its possible "rivals". All but one of them are set aside, and take no part from then on.
-// A node that a broker has used does not give way.
+// A node that a broker has used never gives way. So if brokers have used two rivals before these meet, both go on as
+// separate clusters, and an operator has to choose.
 //
 // Package contact decides that. This file finds out whether the node has to ask, and whether a broker has used it. See
 // docs/decisions/0034-voters-compare-their-logs.md.
@@ -69,7 +70,8 @@ func (l *Log) mayHaveRivals() bool {
 	if l.termAtOpen < records.RestoredGap {
 		return false
 	}
-	// A take-over from Apache's controllers has listed its voters, and has agreed with them on the log.
+	// Listed has the ids of the voters for which this node has bootstrapped a quorum. Unlike a migration by hand, a
+	// take-over from Apache's controllers sets it, and has agreed with those voters on the log.
 	if l.identity.Listed != "" {
 		return false
 	}
@@ -87,6 +89,7 @@ func (n contactNode) usedByBroker() bool {
 		return false
 	}
 
+	// Without a rank all registrations count. Such a node never calls MarkInUse, since it watches no rivals.
 	var sinceOffset int64
 	if l.restoreRank != nil {
 		sinceOffset = l.restoreRank.Offset
@@ -106,6 +109,7 @@ func (n contactNode) MarkInUse() {
 
 // loadUsedByBroker reads what MarkInUse has stored.
 func (l *Log) loadUsedByBroker() {
-	usedDirectory, _ := l.store.Value(store.KeyInUse) // Open's next read reports a damaged store.
+	// A missing value means no. If the store is damaged, loadVerdict reports that, which Open calls right after this.
+	usedDirectory, _ := l.store.Value(store.KeyInUse)
 	l.usedByBroker.Store(string(usedDirectory) == l.self.DirectoryID.String())
 }

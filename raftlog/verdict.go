@@ -33,6 +33,7 @@ func (n contactNode) Verdict() string { return n.log.Verdict() }
 func (n contactNode) SetAside(why string) { n.log.setAside(why) }
 
 // setAside ends this node's part in the quorum, also after a restart. It does nothing if there is a verdict already.
+// why must not be empty, because that stands for no verdict.
 func (l *Log) setAside(why string) {
 	isFirst := l.adoptVerdict(why)
 	if !isFirst {
@@ -44,6 +45,8 @@ func (l *Log) setAside(why string) {
 	l.wakeWaiters()
 	l.wakeNotifier()
 
+	// The write comes last, so that the node does not go on taking part while it waits for the disk. A crash before it
+	// is like one just before the finding: the evidence is still there, for the same checks after the restart.
 	stored := l.self.DirectoryID.String() + why
 	_ = l.store.SetValue(store.KeyVerdict, []byte(stored)) // A failure ends the process.
 }
@@ -51,15 +54,18 @@ func (l *Log) setAside(why string) {
 // loadVerdict adopts the verdict that setAside has stored, unless a recovery has ended it.
 func (l *Log) loadVerdict() error {
 	stored, err := l.store.Value(store.KeyVerdict)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
 	why, isForThisDirectory := strings.CutPrefix(string(stored), l.self.DirectoryID.String())
 	if isForThisDirectory {
 		l.adoptVerdict(why)
 	}
-
-	if errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	return err
+	return nil
 }
 
 // adoptVerdict makes a verdict count in this process, and logs it. It returns false if there is one already, which

@@ -3,6 +3,9 @@ package configs
 // A subscription to client metrics selects clients by regular expressions, and the controller refuses invalid ones.
 // Only brokers evaluate these patterns, with java.util.regex. That dialect has much that Go's lacks, such as lookahead
 // and backreferences. So this file checks Java's syntax itself, with a recursive-descent parser that builds nothing.
+//
+// The check is an approximation. Where it cannot tell, as with the names of scripts and characters, it means to accept
+// the pattern. To refuse one that Java compiles is a bug.
 
 import (
 	"regexp"
@@ -21,6 +24,7 @@ var (
 
 	// javaGroup matches the opening of a group, such as "(", "(?=", "(?<name>" or "(?i:", or flags such as "(?i-x)".
 	// [2] is all that follows the "?", [3] is the name, [4] has the flags to turn on, and [5] those to turn off.
+	// For "(?i-x:", [2] is "i-x:", [4] is "i", and [5] is "-x".
 	javaGroup = regexp.MustCompile(`^\((\?(<?[=!]|>|<([a-zA-Z][a-zA-Z0-9]*)>|([idmsuxUc]*)(-[idmsuxUc]*)?[:)]))?`)
 
 	// javaQuantifier matches *, +, ?, {n}, {n,} and {n,m}, also if they are lazy or possessive. [2] is n, and [4] is m.
@@ -34,6 +38,7 @@ var (
 	javaBoundary = regexp.MustCompile(`^\\(b\{g\}|[bBAGZzRX])`)
 
 	// javaPredefinedClass matches a class such as \d, \pL or \p{Alpha}. [2] is the name after the p, with its braces.
+	// So it is empty for \d, "L" for \pL, and "{Alpha}" for \p{Alpha}.
 	javaPredefinedClass = regexp.MustCompile(`^\\([dDsSwWhHvV]|[pP]([A-Z]|\{([^}]+)\}))`)
 
 	// javaCharacter matches an escape for one character. [1] is all that follows the backslash. [2] has the digits of
@@ -58,7 +63,7 @@ type javaParser struct {
 	commentsMode bool
 }
 
-// isJavaRegexp reports whether Java can compile a regular expression.
+// isJavaRegexp reports whether a regular expression has Java's syntax, as far as this file can tell.
 func isJavaRegexp(pattern string) bool {
 	p := javaParser{rest: javaQuoted.ReplaceAllStringFunc(pattern, unquote)}
 	if !p.parseSequence(false) {

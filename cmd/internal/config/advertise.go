@@ -89,8 +89,11 @@ func (s *Settings) deriveAdvertisedOfFirstListener() {
 	s.keepLastAddress()
 }
 
-// flagsDecideAdvertised reports whether the first listener's address is taken from the flags as it is. Without a list
-// of voters, a wildcard in -a needs --advertise, because in a flag all interfaces are more often a mistake than in a file.
+// flagsDecideAdvertised reports whether the first listener's address is taken from the flags as it is, so that nothing
+// is derived. That is so with --advertise, and with -a unless there is a list of voters.
+//
+// A wildcard in -a therefore gets no host name, and the operator has to add --advertise. To listen on all interfaces
+// is more often a mistake in a flag than in a file.
 func (s *Settings) flagsDecideAdvertised() bool {
 	if s.inputs.givenFlags["advertise"] {
 		return true
@@ -118,12 +121,16 @@ func (s *Settings) voterAddrToAdvertise(stated statedAddr) string {
 		return entry
 	}
 
-	// If the stated address is the entry itself, there is nothing to replace. If it is another voter's, or has another
-	// port than the entry, this is probably the file of another node. The address then stays, so that a first start is
-	// refused.
 	addr := net.JoinHostPort(stated.host, stated.port)
-	addrIsListed := slices.ContainsFunc(voters, func(voter raftlog.Peer) bool { return SameAddr(voter.Addr, addr) })
-	if addrIsListed || !hasPort(entry, stated.port) {
+	if SameAddr(entry, addr) {
+		return "" // There is nothing to replace.
+	}
+
+	// Another voter's address, or another port than the entry's, suggests the file of another node. Taking the entry
+	// would hide that mistake. So the address stays, and a first start is refused because it differs from the entry.
+	// For an existing member, the quorum decides on it as on any move (docs/decisions/0015-addresses-in-a-table.md).
+	isOfOtherVoter := slices.ContainsFunc(voters, func(voter raftlog.Peer) bool { return SameAddr(voter.Addr, addr) })
+	if isOfOtherVoter || !hasPort(entry, stated.port) {
 		return ""
 	}
 
@@ -136,7 +143,7 @@ func (s *Settings) voterAddrToAdvertise(stated statedAddr) string {
 // hasMovedFrom reports whether this node is a member that has moved to the stated address since its entry among the
 // voters was written. It must then not advertise the entry, which no longer leads to it.
 func (s *Settings) hasMovedFrom(entry string, stated statedAddr) bool {
-	// A new node has had no earlier address, and a single voter always takes its entry.
+	// A new node has had no earlier address, and useListedVoters refuses a single voter that is not at its entry.
 	if s.hasNewDataDir() || len(s.inputs.listedVoters) == 1 {
 		return false
 	}
@@ -148,6 +155,7 @@ func (s *Settings) hasMovedFrom(entry string, stated statedAddr) bool {
 		return false
 	}
 
+	// A failed lookup looks like a move. keepLastAddress undoes that for a node that has served with these settings.
 	return !resolvesToListener(entryHost, hostOf(s.Addr))
 }
 

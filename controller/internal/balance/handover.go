@@ -4,10 +4,13 @@ package balance
 //
 // The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
 // on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
-// old mark. So nothing is taken from a working leader before the brokers have told where their logs end.
+// old mark. So before a change takes the lead from a working leader, the brokers are asked where their logs end.
 //
-// Such a change is called a handover. Its successors are the followers that it makes the leader, or moves closer to
-// leading. It may be written once each of them has reached a log end that the leader had a moment ago.
+// Such a change is called a handover. Its successors are the followers that it makes the leader, or moves up in the
+// list (see movesUp). It may be written once each of them has reached a log end that the leader had a moment ago.
+//
+// If the brokers cannot be asked at all, an ISR that has long been steady counts instead. That misses a follower that
+// lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in docs/balancing.md.
 
 import (
 	"fmt"
@@ -48,7 +51,8 @@ type handoverVerdict struct {
 	blockedReason string
 	// waitingSince is when the handover was first checked, in the partition's present epoch.
 	waitingSince time.Time
-	// checks counts its checks in a row, with this one.
+	// checks counts its checks in a row, with this one. After checksPerTurn of them, the partition loses its place at
+	// the front of the balancer's queue.
 	checks int
 	// timeToSettle is how long it still has to wait because the brokers cannot be asked. Otherwise it is 0.
 	timeToSettle time.Duration
@@ -64,6 +68,8 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// Not only the new leader needs the records. Preferred leader elections (auto.leader.rebalance.enable) and a controlled
 	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
 	// may lead soon, without another check.
+	//
+	// A replica that is out of sync or has no process is not asked, since no clean election makes it the leader.
 	for i, id := range replicas {
 		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
 		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
@@ -73,13 +79,15 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	return h
 }
 
-// movesUp reports whether the replica at index i of a partition's new list comes closer to leading: it becomes the
-// first one, or it passes a replica that was before it.
+// movesUp reports whether the replica at index i of a partition's new list becomes the first one, or passes a replica
+// that was before it and stays in the list. The removal of a replica before it does not count as passing.
 func movesUp(p *image.Partition, replicas []int32, i int) bool {
 	oldIndex := slices.Index(p.Replicas, replicas[i])
 	if i == 0 && oldIndex > 0 {
 		return true
 	}
+
+	// A replica that is new to the list has the index -1, and so counts as passed. That can only cause a further check.
 	wasBefore := func(other int32) bool { return slices.Index(p.Replicas, other) < oldIndex }
 	return slices.ContainsFunc(replicas[i:], wasBefore)
 }
@@ -102,7 +110,7 @@ type catchUpTarget struct {
 
 	// firstCheck and lastCheck are when the handover was first and last checked in this epoch.
 	firstCheck, lastCheck time.Time
-	// checks counts the checks that have followed each other without a pause.
+	// checks counts the checks that have followed each other without a pause, for handoverVerdict.checks.
 	checks int
 }
 
@@ -147,7 +155,8 @@ func (k *handoverChecker) check(c *Cluster, collector *brokerinfo.Collector, han
 	}
 }
 
-// logEndsOf gathers the answers that concern one handover.
+// logEndsOf gathers the answers that concern one handover. Positions has an answer or an error for each replica that
+// it was given, so a missing answer never reads as offset 0.
 func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]brokerinfo.Position) logEnds {
 	leader := ofLeaders[brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader)]
 	ends := logEnds{leader: leader, slowest: goals.None, err: leader.Err, unreachable: leader.Unreachable}
@@ -197,7 +206,9 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 
 	default:
 		// A broker cannot be asked, as on a secured cluster without a user for that. Then an ISR counts once it has been
-		// steady for so long that its leader would have removed a follower that lags.
+		// steady for so long that its leader would have removed a follower that lags. This evidence has no log end
+		// that could get too old, so it sets no ValidUntil. One such broker is enough: the answers can then never be
+		// complete, so it is of no use to wait for the error of another one to pass.
 		verdict.timeToSettle = k.history.timeToSettle(at, now)
 		if verdict.timeToSettle > 0 {
 			verdict.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",

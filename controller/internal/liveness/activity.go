@@ -56,8 +56,9 @@ type activity struct {
 	expectedEnd int64
 	// expectedSince is the time of that earlier heartbeat.
 	expectedSince time.Time
-	// overdue says that a later heartbeat has arrived, and the broker had not applied the expected records.
-	overdue bool
+	// appliesSlowly says that the broker has needed more than one interval between heartbeats for the expected
+	// records. That alone is no lag, but it keeps a broker that is lagging from counting as recovered.
+	appliesSlowly bool
 	// followsLog says that the broker has applied the expected records at least once in this session.
 	followsLog bool
 	// lagging says that the broker has taken too long to apply them, or has stopped fetching.
@@ -139,17 +140,19 @@ func (a *activity) updateLag(progress logProgress, limit time.Duration, now time
 	if progress.hasApplied(a.expectedEnd) {
 		// To stop lagging, a broker must keep up, and not only move. So it must have applied the expected records
 		// from one heartbeat to the next, or have all that is committed.
-		keepsUp := !a.overdue || progress.hasApplied(progress.committedEnd)
+		keepsUp := !a.appliesSlowly || progress.hasApplied(progress.committedEnd)
 		if keepsUp {
 			a.lagging = false
 		}
-		a.overdue = false
+		a.appliesSlowly = false
 		a.followsLog = true
 		a.expectRecords(progress.committedEnd, now)
 		return
 	}
 
-	a.overdue = a.heartbeatSeen // The first heartbeat has only just set the expectation.
+	// The first heartbeat of a session has only just set the expectation. noteActivity sets heartbeatSeen after this.
+	a.appliesSlowly = a.heartbeatSeen
+
 	if progress.fetchedEnd >= a.expectedEnd {
 		limit *= applyTimeFactor
 	}
@@ -159,8 +162,8 @@ func (a *activity) updateLag(progress logProgress, limit time.Duration, now time
 }
 
 // noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
-// broker that has lost power could make the old one look alive. The exception is a Fetch that follows a heartbeat
-// while none has counted in this session yet.
+// broker that has lost power could make the old one look alive. The exception is the first Fetch to count in a
+// session, if a heartbeat has come before it. There is no earlier connection from which to tell it apart.
 func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
 	fetch := lastFetch{at: now, conn: conn}
 	sameConnection := a.fetch.conn == conn
@@ -213,7 +216,8 @@ func (a *activity) disconnected() bool {
 		return ended(a.fetch.conn)
 	}
 
-	// Without a connection for Fetches, that of the heartbeat decides alone. But its end says nothing about a broker
-	// that came back on a new connection the last time.
+	// Without a connection for Fetches, that of the heartbeat decides alone. But if the broker's last two heartbeats
+	// came on different connections, something may close them while it runs, such as a proxy that ends idle ones.
+	// The end of one more is then no sign that the broker has gone.
 	return !a.reconnected
 }

@@ -5,7 +5,9 @@ package planner
 //
 // The aim is to bring each broker of a group into a band around the group's mean. How far a broker is outside
 // that band is its excess. The search tries random pairs of slots, and makes a swap if the excess that it
-// removes is worth the bytes that it copies.
+// removes is worth the bytes that it copies. A rebalance aims at 10 % around the mean.
+//
+// The prices and weights below only steer the search. No safety depends on their exact values.
 
 import (
 	"math"
@@ -16,8 +18,9 @@ import (
 const (
 	// bandWidth is how far the band reaches to each side of the mean.
 	bandWidth = 0.095
-	// bandMargin is the excess with which the search is content. Together with bandWidth it stays within
-	// 10 %. A plan that is made midway then needs no further swap to hit the very edge of the band.
+	// bandMargin is the excess with which the search is content. Together with bandWidth it stays within the
+	// aim of 10 %. The balancer plans again while the moves of a plan run, and that later plan then needs no
+	// further swap just to hit the very edge of the band.
 	bandMargin = 0.004
 	// minImprovement is how much closer to the band some broker must come, if replicas are to move for their
 	// bytes alone. Partitions that grow and shrink by a few percent then move nothing.
@@ -43,7 +46,8 @@ const (
 	// overheadShare is what a move costs besides its bytes, as a share of the mean size of a replica.
 	// Without it, small partitions would move for next to no gain.
 	overheadShare = 1.0 / 16
-	// doublePenaltyAt is the excess, as a multiple of the mean, at which each of its bytes counts twice.
+	// doublePenaltyAt is the excess, as a multiple of the mean, at which each of its bytes would count twice.
+	// Real excesses are far smaller, so the effect is slight: it favours the worse of two brokers. See penalty.
 	doublePenaltyAt = 16
 	// minProfit is the bytes by which the gain of a swap must exceed its cost. It keeps errors of rounding
 	// from swapping a pair back and forth.
@@ -57,7 +61,8 @@ var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 // evenBytes swaps replicas within each rack, and between racks as far as partitions may change theirs.
 // It reports whether it has swapped any.
 //
-// Most swaps cost no further move: they take back a move of an earlier step, and make another in its place.
+// Most swaps add no move to the plan. Nothing has been copied yet, so where an earlier step has planned to move one
+// replica, a swap can leave that one where it is, and move one of another size instead.
 func (s *state) evenBytes() (swapped bool) {
 	w := swapper{state: s}
 	for round := 1; ; round++ {
@@ -198,8 +203,9 @@ func (w *swapper) prepareSearch(group []int32) []float64 {
 	meanReplicaBytes := w.mean * float64(len(group)) / float64(replicas)
 	w.moveOverhead = meanReplicaBytes * overheadShare
 
-	if !w.cluster.Even {
-		// Without a rebalance only new replicas swap, so the same bytes are copied wherever they go.
+	isRebalance := w.cluster.Even
+	if !isRebalance {
+		// Without a rebalance only new replicas are movable, so the same bytes are copied wherever they go.
 		// The search can then aim at the mean itself, at the highest price.
 		w.tolerance = 0
 		return prices[len(prices)-1:]
@@ -329,11 +335,15 @@ func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
 // hasRoomInSwap reports whether a broker can get a partition in a swap that adds netBytes to what it holds.
 func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
 	broker := &w.brokers[b]
+
+	// A negative Room means that the broker is over its limit; an unknown one counts as unlimited. hasRoom alone would
+	// let such a broker take back a partition that it has today, and so undo its relief.
 	if broker.Room >= 0 && w.hasRoom(p, b) {
 		return true
 	}
 
 	// A broker that ends with less than it has today needs no room. Otherwise no swap could relieve a full one.
+	// This is the one exception to the rule that replicas which leave give no room back; see Broker.Room.
 	return broker.bytes+netBytes < broker.originalBytes
 }
 

@@ -8,6 +8,8 @@ package policies
 // A broker deletes an old replica only a minute after a move (log.segment.delete.delay.ms), and until then its disk is as
 // full as before. A relief that ran until the disk looked better would move far too much. So it fixes at its start how
 // many bytes of replicas may stay, and the usage of the disk decides whether another relief follows.
+//
+// State.Relieve has the running reliefs, and State.Relieved those that have ended.
 
 import (
 	"fmt"
@@ -55,6 +57,8 @@ func (p *pass) endReliefs() {
 	}
 	for id, relief := range s.Relieve {
 		replicas, _ := p.cluster.Image.NumReplicas(id)
+
+		// Any rebalance replaces a relief, even one that is limited to some topics.
 		replaced := s.Rebalance || s.Drain[id]
 		if replaced || replicas == 0 || p.causeIsGone(id, relief, margin) {
 			s.EndRelief(id)
@@ -77,8 +81,8 @@ func (p *pass) causeIsGone(broker int32, relief goals.Relief, margin int) bool {
 	})
 }
 
-// ReachedReliefs returns the brokers whose relief has nothing left to do. The plan must be one on which no work has been
-// done, so that it shows all that remains.
+// ReachedReliefs returns the brokers whose relief has nothing left to do. The balancer must not have begun any task of
+// the plan since it was made, because only a fresh plan shows all that remains.
 func ReachedReliefs(s goals.State, plan workplan.Plan) (brokers []int32) {
 	if plan.WaitReason != "" {
 		return nil
@@ -116,6 +120,9 @@ func (p *pass) considerReliefs() {
 	}
 
 	commonReason := whyNoAutomaticMove(p.cluster, p.state, goals.None, nil)
+
+	// Each preview adds its outcome to engine.previews, which expirePreviews empties only between passes. So this pass
+	// has spent its budget once that cache has grown by newPreviews.
 	newPreviews := 1 + previewBudget/max(p.cluster.Image.NumPartitions(), 1)
 	maxPreviews := len(p.engine.previews) + newPreviews
 	for _, disk := range full {
@@ -165,8 +172,9 @@ func (p *pass) fullDisks() (full []query.Disk) {
 }
 
 // whyReliefWaits says why a broker's relief is not even previewed now, or returns "". commonReason is the result of
-// whyNoAutomaticMove. held is false if the relief only waits for another relief, or for the deletion of replicas.
-func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string, held bool) {
+// whyNoAutomaticMove. isHeldBack becomes Intent.Held, which tells operators that the relief is held back. It is false
+// if the relief only waits for another relief, or for the deletion of replicas.
+func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string, isHeldBack bool) {
 	if commonReason != "" {
 		return commonReason, true
 	}
@@ -181,10 +189,12 @@ func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string,
 		return waitsForDeletion, false
 	}
 
-	// Two brokers may share a disk, so the relief of one may be enough for both.
+	// Two brokers may share a disk, so the relief of one may be enough for both. For a broker that has had a relief
+	// itself, proposeRelief checks instead whether that one has freed its space.
+	anotherRuns := len(p.state.Relieve) > 0
 	_, wasRelieved := p.state.Relieved[broker]
-	otherWasRelieved := len(p.state.Relieved) > 0 && !wasRelieved
-	if len(p.state.Relieve) > 0 || (otherWasRelieved && p.deletionsMayBePending()) {
+	onlyOthersWereRelieved := len(p.state.Relieved) > 0 && !wasRelieved
+	if anotherRuns || (onlyOthersWereRelieved && p.deletionsMayBePending()) {
 		return "It waits until the relief of another broker has freed its space.", false
 	}
 	return "", false
@@ -196,8 +206,8 @@ func (p *pass) deletionsMayBePending() bool {
 }
 
 // tryRelief previews the relief of a log directory, and sets its goal if nothing is in the way. It returns the intent
-// with the outcome. After a recent preview it only repeats that outcome, and with maxPreviews previews remembered it
-// leaves the directory to a later pass.
+// with the outcome. After a recent preview it only repeats that outcome, and once the pass has spent its budget
+// (maxPreviews) it leaves the directory to a later pass, and gives no reason.
 func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) query.Intent {
 	about := subject{broker: intent.Broker, path: path}
 	if recent, ok := p.engine.previews[about]; ok {
@@ -255,7 +265,11 @@ func lastReliefFreedNothing(s goals.State, v *workplan.Survey, broker int32) boo
 		return false
 	}
 	dir, reported := v.Sizes.Directory(broker, last.Dir)
-	return reported && dir.Free+dir.Held < last.Space
+
+	// A replica that is deleted turns into free space, so a move that frees its space keeps the sum of both the same.
+	// Relief.Space is the least that this sum must be after the relief.
+	freeAndReplicaBytes := dir.Free + dir.Held
+	return reported && freeAndReplicaBytes < last.Space
 }
 
 // proposeReliefOf proposes the goal that brings a directory below the threshold, or as near to that as the other brokers
@@ -268,14 +282,15 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 	relief := reliefPlanner{cluster: c, state: s, survey: v, source: intent.Broker, dir: dir}
 	targets := relief.findTargets(nil)
 	var replicas []movableReplica
-	held := dir.Held
+	replicaBytes := dir.Held
 	if len(targets) > 0 {
-		replicas, held = relief.findReplicas(dir.Path)
+		// Unlike dir.Held, this sum leaves out the replicas that are on their way out already.
+		replicas, replicaBytes = relief.findReplicas(dir.Path)
 	}
 	tasks, freed := relief.chooseMoves(replicas, targets, excess)
 
 	if freed <= negligibleBytes(dir) {
-		if held <= negligibleBytes(dir) {
+		if replicaBytes <= negligibleBytes(dir) {
 			return heldBack(intent, "Other files than its replicas fill the disk; free some space.")
 		}
 		return heldBack(intent, fmt.Sprintf("No other broker can take its replicas and stay below %d %% of a disk of its own, as racks allow; "+
@@ -283,7 +298,7 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 	}
 
 	// Only as much can leave as the other brokers have room for.
-	bytesToKeep := held - min(excess, freed)
+	bytesToKeep := replicaBytes - min(excess, freed)
 
 	// A replica that has moved turns into free space, so the sum of both stays the same. If the sum falls by more than
 	// half of what moves, lastReliefFreedNothing counts the relief as having freed nothing.

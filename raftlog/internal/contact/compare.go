@@ -98,7 +98,7 @@ func (m *Monitor) findDifference(req request, resp *response) *logDifference {
 	theirs := resp.Checksum
 	own := m.node.Checksum(theirs.Range)
 
-	if resp.HasDroppedBatch {
+	if resp.KeptBatch {
 		return &logDifference{droppedIndex: req.DroppedIndex}
 	}
 	// If this node does not have the whole range, the sums differ even for equal logs.

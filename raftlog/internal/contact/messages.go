@@ -12,7 +12,8 @@ type request struct {
 	NoCallback bool `json:"back"`
 	// Range has the offsets of the metadata log for which the caller wants a checksum.
 	Range Range `json:"range"`
-	// DroppedIndex is the caller's Node.LastDroppedIndex. The receiver says whether it has kept that batch.
+	// DroppedIndex is the last committed entry whose batch the caller has left out of its metadata log, for example
+	// because it was of another term. All nodes must drop the same batches, so the receiver says whether it has kept it.
 	DroppedIndex uint64 `json:"dropped"`
 
 	// ConfirmAddress is an address at which the caller has reached the receiver, although the receiver advertises
@@ -26,7 +27,7 @@ type response struct {
 	NodeState
 
 	// DuplicateSeen is set if the receiver refuses the caller because it reaches another process at the caller's
-	// address. It may only remember that from an earlier call.
+	// address. The finding can stem from an earlier call; see DuplicateSeenNow.
 	DuplicateSeen bool `json:"twin"`
 	// Refusal says why the caller does not count as a member. It is empty if the caller does.
 	Refusal string `json:"refusal"`
@@ -35,14 +36,16 @@ type response struct {
 
 	// Checksum covers the part of request.Range that the receiver has committed.
 	Checksum Checksum `json:"checksum"`
-	// HasDroppedBatch is set if the receiver's metadata log has the batch of request.DroppedIndex.
-	HasDroppedBatch bool `json:"counts"`
+	// KeptBatch is set if the receiver's metadata log has the batch of request.DroppedIndex. The two
+	// nodes then have different metadata; see compare.go.
+	KeptBatch bool `json:"counts"`
 
 	// AddressConfirmed is set if the receiver has reached its own process at request.ConfirmAddress.
 	AddressConfirmed bool `json:"confirmed,omitempty"`
 	// DuplicateSeenNow is set if the receiver has reached another process at the caller's address during this call.
 	DuplicateSeenNow bool `json:"twinSeenNow,omitempty"`
-	// Acknowledged is the last entry that the member with the caller's ids has stored. Only a leader knows it.
+	// Acknowledged is the last entry that the member with the caller's node id and directory id has stored.
+	// Only a leader knows it.
 	Acknowledged uint64 `json:"acknowledged,omitempty"`
 }
 

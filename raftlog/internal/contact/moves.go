@@ -7,12 +7,14 @@ package contact
 // would then be redirected to the copy, and could lose acknowledged records. The member must be silent at its known
 // address, and one of these must speak for the new one:
 //
-//   - This node leads, and knows that the mover has every entry which the member has acknowledged.
-//   - This node's settings name the address, and no other node leads.
+//   - This node leads, and knows that the mover has every entry which the member has acknowledged, or that the member
+//     has no vote.
+//   - This node's settings name the address, and no third node leads: the leader is this node, the mover, or nobody.
 //   - An operator has told the leader.
 //
-// The other nodes get the address from the leader. A member that still answers at its address, and only spells it
-// differently, needs none of these; see spellings.go. See docs/decisions/0015-addresses-in-a-table.md.
+// The other nodes get the address from the leader. Two cases are no real move, and need none of these: a server that
+// has joined while this node was away (isNewcomer), and a member that only spells its address differently
+// (spellings.go). See docs/decisions/0015-addresses-in-a-table.md, whose limits name the copies that still pass.
 
 import (
 	"context"
@@ -100,8 +102,8 @@ func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address s
 }
 
 // checkAddressChangeAsFollower leaves the decision to the leader, which knows what the member has acknowledged.
-// There is one exception. A leader of an older release does not notice another spelling of an address, and its
-// upgraded followers must know each other before it stops.
+// There is one exception. A leader of an older release does not notice another spelling of an address. In a
+// rolling upgrade it stops at some point, and its upgraded followers must know each other by then to elect a new one.
 func (m *Monitor) checkAddressChangeAsFollower(
 	ctx context.Context, own NodeState, id raft.ServerID, address string,
 ) error {
@@ -147,10 +149,17 @@ func (m *Monitor) checkAddressChange(
 }
 
 // stillAnswers calls a member, and reports whether it runs at its known address and takes this node for a member too.
-// A member that refuses this node does not count: both this node and the mover may then be copies.
+//
+// A member that refuses this node does not count. This node and the mover may then both belong to a copy of a whole
+// cluster, whose logs still name the original's addresses. The original must not keep the copies from finding each
+// other. That admits nobody yet: the mover must still pass checkMover.
+//
+// A member that advertises another spelling of the address does not count either, so that checkMover gets to test that.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	record, fresh := m.callBack(ctx, id, callbackTimeout)
-	return fresh && record.outboundErr == nil && record.state != nil
+	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
+	hasToldItsState := record.state != nil       // An older release tells none.
+	return fresh && acceptsThisNode && hasToldItsState
 }
 
 // callMover returns the Hello and the state of the server at a new address.
@@ -171,7 +180,8 @@ func (m *Monitor) callMover(ctx context.Context, id raft.ServerID, address strin
 // checkMover returns nil if the mover may take the place of a member that is silent at its old address.
 func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 	// The leader has counted these entries towards a majority. A mover without them could help to elect a leader that
-	// lacks committed changes, so not even an operator can admit it.
+	// lacks committed changes, so not even an operator can admit it. This protects only as far as this node knows
+	// those entries: it must lead, and the member must have answered it in this term.
 	if mv.mover.LastIndex < mv.acknowledged {
 		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
 	}
@@ -204,6 +214,9 @@ func (mv move) leaderVouches() bool {
 	// served in another cluster since it was copied does not. An older release cannot be asked.
 	comesFromOldAddress := isOlderRelease(mv.moverHello) || sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
 	progressIsKnown := mv.acknowledged > 0
+
+	// checkMover has compared only indexes. A mover of another term has not been following this leader, and may have
+	// other entries at those indexes.
 	inSameTerm := mv.mover.Term == mv.own.Term
 	return progressIsKnown && comesFromOldAddress && inSameTerm
 }
@@ -253,22 +266,28 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 	if wasLeftBehind {
 		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeID(mv.id), mv.oldAddress)}
 	}
+
+	// Any other mover passes, even if its log is behind. A member that was down for its move is behind too, and
+	// without a leader nobody knows what it has acknowledged. So a stale copy at a listed address would pass as well.
+	// The settings count as the operator's word here, or a quorum whose majority has moved could never elect a leader
+	// again. That is the second rule for moves in docs/decisions/0015-addresses-in-a-table.md.
 	return nil
 }
 
 // isListedUnderAlias reports whether the settings have another name that leads to the mover's process.
-// A stale name may lead to a copy. So the settings of both nodes must list the same quorum, and the name must not be
-// the address that the member leaves.
+// A stale name may lead to a copy. So the mover's settings must list this node, or a controller that this node's
+// settings list too. And the name must not be the address that the member leaves.
 func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
-	listsSameQuorum := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
+	listsOurController := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
 		return m.isListed(quorum.AnyNode, address) || sameAddress(address, m.config.Address)
 	})
-	if !listsSameQuorum {
+	if !listsOurController {
 		return false
 	}
 
-	atAlias, alias := m.findListed(ctx, mv.moverHello.From)
-	return atAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
+	// alias is the first listed address at which a server with the mover's ids answers.
+	helloAtAlias, alias := m.findListed(ctx, mv.moverHello.From)
+	return helloAtAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
 }
 
 // learnAddresses takes addresses from the state that a member has reported. If that member is this node's leader, it

@@ -189,7 +189,7 @@ func (m *Monitor) handleRequest(ctx context.Context, req request, caller link.He
 
 	resp.NodeState = m.ownState()
 	resp.Checksum = m.node.Checksum(req.Range)
-	resp.HasDroppedBatch = m.node.HasBatch(req.DroppedIndex)
+	resp.KeptBatch = m.node.HasBatch(req.DroppedIndex)
 	progress, _ := m.transport.Progress(caller.From)
 	resp.Acknowledged = progress.Match
 	return resp

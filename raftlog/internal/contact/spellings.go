@@ -40,7 +40,7 @@ func (m *Monitor) isOtherSpelling(ctx context.Context, own NodeState, id raft.Se
 		return false
 	}
 
-	// The name may be stale for both nodes. Then the settings of a copy still give it away.
+	// The name may be stale for both nodes. A copy that was set up for another quorum still shows in its settings.
 	return m.belongsToThisQuorum(ctx, own, resp.NodeState, id)
 }
 
@@ -62,15 +62,20 @@ func (m *Monitor) belongsToThisQuorum(ctx context.Context, own, theirs NodeState
 	for _, member := range own.Members {
 		ownQuorum = append(ownQuorum, member.Address)
 	}
+
+	// A copy with unchanged settings, such as the clone of a machine, passes here without a look at its log. It has taken
+	// over the member's address, in its own view of DNS too, so only a leader that knows entries which it lacks can
+	// refuse it (see checkMover). That risk is accepted; see the limits in docs/decisions/0015-addresses-in-a-table.md.
 	if shareAnAddress(theirPeers, ownQuorum) || m.anyLeadsToAMember(ctx, theirPeers) {
 		return true
 	}
 
 	// The node names no controller that this one knows. Either it is a copy, or its settings are only outdated.
-	// A copy fails one of the two checks below. If it has served in a cluster of its own, its log has the members that
-	// its settings name. If it has not, it lacks the latest entries.
-	settingsMatchItsLog := shareAnAddress(theirPeers, theirMembers)
-	if settingsMatchItsLog {
+	// Outdated settings disagree with the node's own log. If both agree on controllers that are strangers here, it has
+	// served in a cluster of its own. That includes a node without listed addresses, whose log alone names strangers.
+	// A copy that has not served anywhere lacks the latest entries instead.
+	servesOtherCluster := shareAnAddress(theirPeers, theirMembers)
+	if servesOtherCluster {
 		return false
 	}
 	return m.hasAllCommittedEntries(ctx, own, theirs, id)
@@ -81,6 +86,9 @@ func (m *Monitor) hasAllCommittedEntries(ctx context.Context, own, theirs NodeSt
 	if !theirs.hasLogAsNewAs(own) {
 		return false
 	}
+
+	// A leader has all committed entries. A follower stands in for it, although it may lag. It decides only under a
+	// leader of an older release, or if the node in question is the leader itself.
 	if own.Leader != "" {
 		return true
 	}

@@ -171,7 +171,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 // newRequest returns the request for some goals. It refuses flags that contradict each other.
 func (o *Options) newRequest(goals []query.Goal) (goalsChange, error) {
 	wantsPlan := o.Plan != ""
-	stores := o.Yes || o.Undo // An undo takes effect without --yes.
+	stores := o.Yes || o.Undo // --yes consents to a new goal. An undo sets none, so it takes effect at once.
 	if wantsPlan && (stores || o.Wait) {
 		return goalsChange{}, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
 	}
@@ -232,7 +232,7 @@ type planFile struct {
 
 // Text writes JSON too, since that is the format of the file.
 func (f planFile) Text(w io.Writer) {
-	_ = json.NewEncoder(w).Encode(f) // w is a buffer, so the write cannot fail.
+	_ = json.NewEncoder(w).Encode(f) // cli.Result has no error to return. exportPlan checks its own write to a file.
 }
 
 // Goals is `yakt goals`. It shows the stored goals, and changes what they have in common: the limits and the pause.
@@ -281,6 +281,7 @@ func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error 
 		return nil
 	}
 
+	// Without --accept-stalls an earlier consent stays. The controller withdraws it when a new goal is added.
 	request := goalsChange{Limits: c.Limits, Store: true}
 	if changesPause {
 		request.Pause = &c.Pause // It is false with --resume.

@@ -2,7 +2,16 @@ package combined
 
 // This file takes over from the combined nodes. The node wins an election among them, retires them as their leader by
 // making them store that it is the only voter, and then writes YAKt's data directory from its mirror of their log.
-// Package election decides when they are retired for good.
+//
+// The retirement has three phases, which package election steers:
+//
+//  1. A majority stores the batch that retires the voters. No log without it can win an election from then on.
+//  2. A majority stores a confirmation, which repeats the retirement far behind that batch. See confirm.
+//  3. The broker of each voter that has fetched the confirmation sends a heartbeat to this node. A broker finds its
+//     controller among the voters of its log, so that is evidence that the voter obeys the retirement.
+//
+// If YAKt continued the log any earlier, the old voters might still elect a leader, and the cluster would have two
+// active controllers. See docs/decisions/0035-an-election-among-combined-nodes.md.
 
 import (
 	"context"
@@ -65,14 +74,15 @@ func (n *Node) takeOver(ctx context.Context) error {
 		return err
 	}
 
-	logEnd := n.mirror.tail.last()
-	epoch, granted, err := b.win(ctx, logEnd.Epoch, logEnd)
+	position := n.mirror.tail.last()
+	epochToExceed := position.Epoch
+	epoch, granted, err := b.win(ctx, epochToExceed, position)
 	if err != nil {
 		return err
 	}
 	t.epoch = epoch
 
-	if err := n.beginRetirement(t, logEnd.End, granted); err != nil {
+	if err := n.beginRetirement(t, position.End, granted); err != nil {
 		return err
 	}
 	r := retirement{node: n, term: t}
@@ -102,6 +112,9 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.
 	if fetchErr == nil {
 		err := n.fetch(ctx)
+
+		// The fetch fails if that leader is gone, and keeps its error in fetchErr. It also ends the reason for this
+		// attempt if a new leader has removed the retirement that this node was about to finish.
 		if err != nil || !n.attemptDue() {
 			return errors.New("the leader of the combined nodes has changed")
 		}
@@ -132,6 +145,9 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 
 	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", offset, "votes", granted)
 	n.publish()
+
+	// fetchErr says why the mirror follows no leader. Should this term fail, it makes catchUpBeforeVote skip its fetch,
+	// and refuse another election while the voters have a leader.
 	n.update(func(s *sharedState) {
 		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
 	})
@@ -149,7 +165,8 @@ type retirement struct {
 	writeFailed bool
 }
 
-// step does what the rules of the term ask for next. It is the stepFunc of the term.
+// step does what the rules of the term ask for next. It is the stepFunc of the term. overdue says that the brokers
+// have had the time to call. If one has not, the rules ask for another confirmation.
 func (r *retirement) step(overdue bool) (done bool, err error) {
 	if r.writeFailed && !overdue {
 		return false, nil // The disk gets another try after a pause, and not after each Fetch of a voter.
@@ -187,7 +204,8 @@ func (r *retirement) writeDataDirectory() (written bool) {
 	return err == nil
 }
 
-// describeWait says what a retirement waits for, as the rest of a sentence about the node.
+// describeWait says what a retirement waits for, as the rest of a sentence about the node. Once a majority has the
+// whole log, only the heartbeats of phase 3 are missing.
 func describeWait(t *election.Term) string {
 	if t.Stored() {
 		return fmt.Sprintf("waits for a heartbeat of the brokers %v", t.Silent())
@@ -195,9 +213,15 @@ func describeWait(t *election.Term) string {
 	return fmt.Sprintf("waits until the nodes %v fetch from it; start them, and let them reach its port", t.Lacking())
 }
 
-// confirm fills the log from its end up to an offset, and repeats the retirement there, at offsets that no voter has
-// ever had (see election.Margin). The voters get these batches only once they are on disk, so that after a crash this
-// node's log is still as new as theirs, and it can win again.
+// confirm fills the log from its end up to an offset, and repeats the retirement there.
+//
+// The take-over cannot be undone, so it does not rest on the first batch alone, whose offsets a voter may have
+// used before, for uncommitted records of an earlier leader. The filler is longer than any such tail (see
+// election.Margin), so the confirmation is new to every voter. A voter that does not fetch it falls behind a
+// majority, and can no longer be elected.
+//
+// The voters get these batches only once they are on disk, so that after a crash this node's log is still as new as
+// theirs, and it can win again.
 func (n *Node) confirm(t *term, logEnd, offset int64) error {
 	batches, err := fillerBatches(logEnd, offset, t.epoch)
 	if err != nil {
