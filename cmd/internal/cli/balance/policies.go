@@ -11,6 +11,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -153,17 +154,52 @@ var policyMeanings = map[string]string{
 	"max.partitions.per.broker": "most replicas on a broker",
 	"max.partitions.per.topic":  "most partitions in a topic",
 	"min.replication.factor":    "least replicas of a new partition",
-	"move.rate":                 "what a broker receives a second for moves (default: 50MiB)",
+	"move.rate":                 "what a broker receives a second for moves",
 	"relieve.above":             "move replicas off a disk that is this full",
 	"repair.after":              "drain a broker that has been dead for this long",
-	"warn.above":                "warn of a disk that is this full (default: 85%)",
+	"warn.above":                "warn of a disk that is this full",
+}
+
+// The controller applies these defaults while the policies move.rate and warn.above are not set. Its response does not
+// have them.
+const (
+	defaultMoveRate    = "50MiB"
+	defaultWarnPercent = 85
+)
+
+// valueInForce returns the value of a policy as it is printed. The response says "off" for each policy that is not set,
+// but two of them have a default that applies then.
+func (p *policies) valueInForce(name string) string {
+	value := p.Values[name]
+	if value != "off" {
+		return value
+	}
+
+	switch name {
+	case "move.rate":
+		return defaultMoveRate + " (default)"
+	case "warn.above":
+		return fmt.Sprintf("%d%% (default)", p.defaultWarnAbove())
+	default:
+		return value
+	}
+}
+
+// defaultWarnAbove returns the percentage at which the controller warns of a disk while warn.above is not set. That is
+// the lower of defaultWarnPercent and relieve.above.
+func (p *policies) defaultWarnAbove() int {
+	relieveAbove, err := strconv.Atoi(strings.TrimSuffix(p.Values["relieve.above"], "%"))
+	if err != nil {
+		return defaultWarnPercent // relieve.above is off.
+	}
+	return min(relieveAbove, defaultWarnPercent)
 }
 
 func (p *policies) Text(w io.Writer) {
 	if !p.onlyTopics {
 		table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 		for _, name := range slices.Sorted(maps.Keys(p.Values)) {
-			cli.Line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
+			cli.Line(table, "%s\t%s\t%s", name, p.valueInForce(name), policyMeanings[name])
 		}
 		cli.Line(table, "")
 		table.Flush()
