@@ -68,11 +68,11 @@ const (
 
 // Source says which node has given an answer, and how current its metadata was.
 type Source struct {
-	NodeID   int32     `json:"nodeId" doc:"The node that has answered."`
-	LeaderID int32     `json:"leaderId" doc:"-1: no majority."`
-	Offset   int64     `json:"offset" doc:"The end of the metadata; 0: the node has none."`
+	NodeID   int32     `json:"nodeId" doc:"This is the id of the node that has answered."`
+	LeaderID int32     `json:"leaderId" doc:"This is the id of the quorum's leader, or -1 if the node has no majority."`
+	Offset   int64     `json:"offset" doc:"The node's metadata ends at this offset. It is 0 if the node has none."`
 	Time     time.Time `json:"time"`
-	Stale    bool      `json:"stale" doc:"The node may lack the newest metadata."`
+	Stale    bool      `json:"stale" doc:"If true, the node may lack the newest metadata."`
 }
 
 // Report is the health of a cluster, as Status returns it.
@@ -81,29 +81,29 @@ type Report struct {
 	Summary   string   `json:"summary"`
 	ClusterID string   `json:"clusterId"`
 	Source
-	Checks      []Check      `json:"checks" doc:"Those that have found something, the worst first."`
+	Checks      []Check      `json:"checks" doc:"These checks have found something. The worst come first."`
 	Controllers []Controller `json:"controllers"`
-	Brokers     []Broker     `json:"brokers" doc:"All that are registered, by id."`
-	Disks       []query.Disk `json:"disks" doc:"The log directories of the brokers that tell them, by broker."`
+	Brokers     []Broker     `json:"brokers" doc:"These are all registered brokers, sorted by id."`
+	Disks       []query.Disk `json:"disks" doc:"These are the log directories that the brokers report, sorted by broker."`
 	Counts      Counts       `json:"counts"`
-	Partitions  []Partition  `json:"partitions" doc:"Those in trouble, the worst first."`
+	Partitions  []Partition  `json:"partitions" doc:"These partitions are in trouble. The worst come first."`
 }
 
 // Check is what one check has found, with its remedy. Total counts all objects, and Objects lists the first ones.
 type Check struct {
-	Code     string   `json:"code" doc:"Stable, such as PARTITIONS_OFFLINE."`
+	Code     string   `json:"code" doc:"This stable code names the check, such as PARTITIONS_OFFLINE."`
 	Severity Severity `json:"severity" enum:"note,warning,failure"`
 	Summary  string   `json:"summary"`
 	Objects  []Object `json:"objects"`
 	Total    int      `json:"total"`
-	Remedy   string   `json:"remedy" doc:"The steps in words. Empty if there is nothing to do."`
+	Remedy   string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
 	Steps    []Step   `json:"steps"`
 }
 
 // Step is a part of a remedy. All steps of a remedy are necessary.
 type Step struct {
-	Action Action  `json:"action" doc:"Stable, such as start or wait."`
-	Kind   string  `json:"kind" doc:"Of the ids: broker or controller. Empty if the step concerns no node."`
+	Action Action  `json:"action" doc:"This stable code says what to do, such as start or wait."`
+	Kind   string  `json:"kind" doc:"The ids are of this kind: broker or controller. It is empty if the step concerns no node."`
 	IDs    []int32 `json:"ids"`
 }
 
@@ -120,8 +120,8 @@ const (
 // Account is all that is known about whether a node serves.
 type Account struct {
 	State  Service         `json:"state" enum:"serves,does-not-serve,unknown"`
-	Reason query.Condition `json:"reason" doc:"Stable, such as fenced or lagging. If all is well: serving."`
-	Detail string          `json:"detail" doc:"The reason in words."`
+	Reason query.Condition `json:"reason" doc:"This stable code, such as fenced, says why. It is serving if all is well."`
+	Detail string          `json:"detail" doc:"This gives the reason in words."`
 }
 
 // Broker is a registered broker.
@@ -133,7 +133,7 @@ type Broker struct {
 // Object is something that a check has found.
 type Object struct {
 	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal"`
-	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT, a time or a goal."`
+	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time or a goal."`
 	Detail string `json:"detail"`
 }
 
@@ -142,20 +142,20 @@ type Controller struct {
 	ID        int32  `json:"id"`
 	Address   string `json:"address"`
 	Role      string `json:"role" enum:"leader,voter,observer"`
-	Lag       int64  `json:"lag" doc:"In records; -1: unknown."`
-	Reachable bool   `json:"reachable" doc:"It has just answered."`
-	CaughtUp  bool   `json:"caughtUp" doc:"It had the whole log within the last seconds."`
+	Lag       int64  `json:"lag" doc:"The controller is this many records behind. It is -1 if that is unknown."`
+	Reachable bool   `json:"reachable" doc:"If true, the controller has just answered."`
+	CaughtUp  bool   `json:"caughtUp" doc:"If true, the controller had the whole log within the last few seconds."`
 	Account
 }
 
 // Counts has the size of a cluster.
 type Counts struct {
 	Brokers        int `json:"brokers"`
-	ActiveBrokers  int `json:"activeBrokers" doc:"Those that are known to serve."`
+	ActiveBrokers  int `json:"activeBrokers" doc:"This many brokers are known to serve."`
 	UnknownBrokers int `json:"unknownBrokers"`
 	Topics         int `json:"topics"`
 	Partitions     int `json:"partitions"`
-	Troubled       int `json:"troubled" doc:"Partitions whose state is under-replicated or worse."`
+	Troubled       int `json:"troubled" doc:"This many partitions are under-replicated or worse."`
 }
 
 // State says how a partition is doing. If several states apply, the partition has the worst of them.
@@ -186,14 +186,14 @@ type Partition struct {
 	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok"`
 	Severity  Severity `json:"severity" enum:"ok,warning,failure"`
 	Reason    string   `json:"reason"`
-	Remedy    string   `json:"remedy" doc:"The steps in words. Empty if there is nothing to do."`
+	Remedy    string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
 	Steps     []Step   `json:"steps"`
 
-	Leader   int32   `json:"leader" doc:"-1: none."`
+	Leader   int32   `json:"leader" doc:"This broker leads the partition. It is -1 if there is no leader."`
 	Replicas []int32 `json:"replicas"`
 	ISR      []int32 `json:"isr"`
 	ELR      []int32 `json:"eligibleLeaderReplicas"`
-	MinISR   int     `json:"minIsr,omitzero" doc:"Missing: unknown, or the caller may not describe configs."`
+	MinISR   int     `json:"minIsr,omitzero" doc:"The minimum ISR size is missing if unknown, or if the caller may not describe configs."`
 
 	// WaitsFor has the brokers that have to return or catch up. If the partition is offline, one of them is
 	// enough, provided that this broker has shut down cleanly.
@@ -209,8 +209,8 @@ type Partition struct {
 type Change struct {
 	Time   time.Time `json:"time"`
 	Offset int64     `json:"offset"`
-	Cause  string    `json:"cause" doc:"In words."`
-	Broker int32     `json:"broker" doc:"That has caused it; -1: none."`
+	Cause  string    `json:"cause" doc:"This gives the cause of the change in words."`
+	Broker int32     `json:"broker" doc:"This broker has caused the change. It is -1 if no broker has."`
 }
 
 // Why explains the partitions of a topic, as Explain returns it.
