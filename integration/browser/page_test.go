@@ -231,7 +231,9 @@ func TestPageFollowsADrain(t *testing.T) {
 		"from broker 101 to broker 102", "not told their sizes")
 	c.waitText(t, `#balance [data-key="101"]`, "3 →\u00a00")
 	c.waitFor(t, `document.querySelector('#balance [data-key="102"] meter.goal').value`, "1")
-	c.waitText(t, "#checks", "GOALS_RUNNING")
+	c.waitText(t, "#checks", "GOALS_RUNNING", "The balancer works on drain 101.") // only #balance has the figures
+	c.waitText(t, `#brokers [data-key="101"]`, "Draining")
+	c.waitText(t, `#brokers [data-key="102"]`, "Active")
 	c.waitText(t, "#events", "The goal to drain broker 101 was set")
 	c.resize(t, 360, 740)
 	c.waitFor(t, "[document.documentElement, ...document.querySelectorAll('#balance .table')]"+
@@ -241,6 +243,7 @@ func TestPageFollowsADrain(t *testing.T) {
 	check(t, err)
 	resp.Body.Close()
 	c.waitText(t, "#balance", "Blocked: 3 partitions", "visits-0")
+	c.waitText(t, `#brokers [data-key="101"]`, "Fenced")
 	yakt("goals", "--pause")
 	c.waitText(t, "#balance", "Paused", "yakt goals --resume")
 }

@@ -2,6 +2,7 @@
 
 import { link, topicLink } from './address.js';
 import { get, Poller } from './api.js';
+import { showDrains } from './brokers.js';
 import { byId, h, show } from './dom.js';
 import { badge, button, bytes, capitalized, count, notice, number, onAction, plain, prose, table } from './parts.js';
 
@@ -27,6 +28,7 @@ function showBalance({ value: p, problem }) {
   show(byId('balance-detail'), notice(problem, p), working && progress(p), p?.brokers.length > 0 && loads(p),
     p && partitions('Moving now', p.running.length, p.running, moving),
     p && partitions('Blocked', p.blocked.count, p.blocked.first, ({ reason }) => prose(reason)));
+  showDrains(p);
 }
 
 const hasSizes = (brokers) => brokers.some((b) => b.now.bytes > 0);

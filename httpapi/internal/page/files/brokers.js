@@ -14,6 +14,7 @@ import { topicTable } from './topics.js';
 let report = null;
 let accounts = new Map();
 let disks = new Map();
+let progress = null;
 
 // showAccounts takes the latest report of the cluster's health, or null.
 export function showAccounts(latest) {
@@ -22,6 +23,22 @@ export function showAccounts(latest) {
   disks = Map.groupBy(report?.disks ?? [], (d) => d.broker);
   showBrokers(brokers);
   showBroker(broker);
+}
+
+// showDrains takes the latest progress of the balancer's goals, or null.
+export function showDrains(latest) {
+  progress = latest;
+  showBrokers(brokers);
+  showBroker(broker);
+}
+
+// stateBadge shows the state of a broker. A fault matters more than a drain, so only a broker without one shows its drain.
+function stateBadge(b) {
+  const account = accountOf(b);
+  const hasDrain = progress?.goals.some((g) => g.kind === 'drain' && g.broker === b.brokerId);
+  if (!hasDrain || account.reason !== 'serving') return nodeBadge(account, 'Active');
+  if (b.numReplicas === 0) return badge('note', 'Drained');
+  return badge('note', { paused: 'Drain paused', blocked: 'Drain blocked' }[progress.state] ?? 'Draining');
 }
 
 // accountOf lets the metadata speak for a broker that the report lacks, or that has stopped since.
@@ -58,7 +75,7 @@ function brokerTable({ brokers: all, totalReplicas, totalLeaders }) {
   return table(['Broker', 'State', `Address${racks ? ' and rack' : ''}.wide.text`, 'Replicas', 'Leaders',
     ...disks.size > 0 ? ['Disk'] : []],
     all.map((b) => [
-      b.brokerId, link({ node: b.brokerId }, b.brokerId), nodeBadge(accountOf(b), 'Active'),
+      b.brokerId, link({ node: b.brokerId }, b.brokerId), stateBadge(b),
       [b.endpoints.slice(0, 1).map(address), b.rack && h('span.faint', null, ' · ', plain(b.rack))],
       share(b.numReplicas, totalReplicas),
       share(b.numLeaders, totalLeaders),
@@ -104,7 +121,7 @@ function describe({ detail: b, stop, topics }) {
   const lines = (items) => items.length > 0 && items.map((item) => h('div', null, item));
   return [
     facts([
-      ['State', [nodeBadge(account, 'Active'), account.reason !== 'serving' && h('div.faint', null, account.detail)]],
+      ['State', [stateBadge(b), account.reason !== 'serving' && h('div.faint', null, account.detail)]],
       ['Replicas', `${number(b.numReplicas)}, of which it leads ${number(b.numLeaders)}`],
       ['Rack', b.rack && plain(b.rack)],
       ['Listeners', lines(b.endpoints.map((e) => [plain(e.name), '://', address(e),

@@ -14,9 +14,13 @@ export const checkRows = (checks) => h('ul.rows.checks', null, checks.map((check
   badge(check.severity, capitalized(check.severity)),
   h('div', null,
     h('details', null,
-      h('summary', null, h('span.title', null, check.summary), h('span.code', null, check.code)),
+      h('summary', null, h('span.title', null, summaryOf(check)), h('span.code', null, check.code)),
       objects(check)),
     h('p', null, prose(check.remedy))))));
+
+// summaryOf leaves out the balancer's figures, which follow the last colon. The section Balance has them from another
+// request, and two amounts from different moments would contradict each other.
+const summaryOf = ({ code, summary }) => (code === 'GOALS_RUNNING' ? summary.replace(/: [^:]*$/, '.') : summary);
 
 function objects({ objects: listed, total }) {
   return h('ul.objects', null,
