@@ -11,6 +11,7 @@ package contact
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -111,14 +112,25 @@ func (m *Monitor) hasAllCommittedEntries(ctx context.Context, own, theirs NodeSt
 	defer cancel()
 	results := m.callAll(ctx, asPeers(thirdVoters), request{NoCallback: true})
 
-	votersNotAhead := 1 // This node was compared above.
+	// This node was compared above. It counts only if it votes, since entries are committed without the other members.
+	votersNotAhead := 0
+	isOwnVote := func(member Member) bool { return member.ID == m.self && member.Voter }
+	if slices.ContainsFunc(own.Members, isOwnVote) {
+		votersNotAhead++
+	}
+	votersAsked := votersNotAhead + len(thirdVoters)
+
 	for i, result := range results {
-		isThatVoter := result.response != nil && nodeID(result.hello.From) == nodeID(thirdVoters[i].ID)
-		if isThatVoter && theirs.hasLogAsNewAs(result.response.NodeState) {
+		// A voter that is starting reports an empty log, and another directory under its node id never had its entries.
+		// Any copy looks complete beside those, so they do not count.
+		showsVotersLog := result.isFrom(thirdVoters[i].ID) && !result.response.Starting
+		if showsVotersLog && theirs.hasLogAsNewAs(result.response.NodeState) {
 			votersNotAhead++
 		}
 	}
-	return votersNotAhead >= majority
+
+	// Of two voters, only one is left to ask. That is enough, because it has all committed entries.
+	return votersNotAhead >= min(majority, votersAsked)
 }
 
 // anyLeadsToAMember dials some addresses, and reports whether this process, or the known process of another member,
