@@ -125,6 +125,9 @@ type logEnds struct {
 	slowestEnd int64
 	// err is the first error in the answers of the leader and the successors.
 	err error
+	// unknown is the successor whose answer is err. If err is the leader's, it is the first successor, since none of
+	// them can be compared then.
+	unknown int32
 	// unreachable says that at least one of them cannot be asked at all.
 	unreachable bool
 }
@@ -160,11 +163,13 @@ func (k *handoverChecker) check(c *Cluster, collector *brokerinfo.Collector, han
 func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]brokerinfo.Position) logEnds {
 	leader := ofLeaders[brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader)]
 	ends := logEnds{leader: leader, slowest: goals.None, err: leader.Err, unreachable: leader.Unreachable}
+	ends.unknown = h.successors[0]
 
 	for _, id := range h.successors {
 		answer := ofSuccessors[brokerinfo.ReplicaOf(h.partition.at, id)]
-		if ends.err == nil {
+		if ends.err == nil && answer.Err != nil {
 			ends.err = answer.Err
+			ends.unknown = id
 		}
 		if answer.Unreachable {
 			ends.unreachable = true
@@ -202,7 +207,7 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 
 	case !ends.unreachable:
 		// The error is expected to pass, so the handover waits for a real answer.
-		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", h.successors[0], ends.err)
+		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", ends.unknown, ends.err)
 
 	default:
 		// A broker cannot be asked, as on a secured cluster without a user for that. Then an ISR counts once it has been

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -249,4 +251,19 @@ func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
 		w.elect(false, nil)
 		w.wantPartition("orders", 1, 1, 2)
 	})
+}
+
+func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
+	type answers = map[brokerinfo.Replica]brokerinfo.Position
+	h := &handover{partition: partition{Partition: &image.Partition{Leader: 1}}, successors: []int32{2, 3}}
+	on := func(broker int32) brokerinfo.Replica { return brokerinfo.ReplicaOf(h.partition.at, broker) }
+	ofLeaders := answers{on(1): {Offset: 7}}
+	ofSuccessors := answers{on(2): {Offset: 7}, on(3): {Err: errors.New("it is busy")}}
+
+	new(handoverChecker).judge(h, logEndsOf(h, ofLeaders, ofSuccessors), time.Now())
+
+	const want = "It is unknown whether broker 3 has all records, because it is busy."
+	if got := h.verdict.blockedReason; got != want {
+		t.Errorf("the handover is blocked with %q, expected %q", got, want)
+	}
 }
