@@ -111,11 +111,13 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 
 	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.
 	if fetchErr == nil {
-		err := n.fetch(ctx)
+		if err := n.fetch(ctx); err != nil {
+			return fmt.Errorf("the last fetch before the election has failed: %w", err)
+		}
 
-		// The fetch fails if that leader is gone, and keeps its error in fetchErr. It also ends the reason for this
-		// attempt if a new leader has removed the retirement that this node was about to finish.
-		if err != nil || !n.attemptDue() {
+		// The fetch ends the reason for this attempt if a new leader has removed the retirement that this node was
+		// about to finish.
+		if !n.attemptDue() {
 			return errors.New("the leader of the combined nodes has changed")
 		}
 	}
