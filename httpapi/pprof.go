@@ -1,7 +1,8 @@
 package httpapi
 
 // This file serves Go's profiler. A profile shows names of topics and clients, and taking one costs CPU time. So only
-// programs on this machine get one, and only with permission to describe the cluster.
+// programs on this machine get one, and only with permission to describe the cluster. A proxy on this machine counts
+// as such a program if it adds no header and sends a loopback Host. Only the permission protects then.
 
 import (
 	"net/http"

@@ -70,8 +70,8 @@ func (l *Log) mayHaveRivals() bool {
 	if l.termAtOpen < records.RestoredGap {
 		return false
 	}
-	// Listed has the ids of the voters for which this node has bootstrapped a quorum. Unlike a migration by hand, a
-	// take-over from Apache's controllers sets it, and has agreed with those voters on the log.
+	// A node with Listed has agreed on its log with those voters, when it bootstrapped a quorum or took over from
+	// Apache's controllers. A restore and a migration by hand write an identity without it, and a recovery empties it.
 	if l.identity.Listed != "" {
 		return false
 	}
@@ -89,7 +89,8 @@ func (n contactNode) usedByBroker() bool {
 		return false
 	}
 
-	// Without a rank all registrations count. Such a node never calls MarkInUse, since it watches no rivals.
+	// A restored rival also asks nodes that were not restored, and gives way to one that has brokers. Such a node has no
+	// rank, so all its registrations count.
 	var sinceOffset int64
 	if l.restoreRank != nil {
 		sinceOffset = l.restoreRank.Offset
@@ -98,12 +99,15 @@ func (n contactNode) usedByBroker() bool {
 }
 
 // MarkInUse implements contact.Node. It stores that a broker has used this node, so that the node does not give way to
-// a rival after a restart at which its brokers are down too. The value is the directory id, so a recovery ends it.
+// a rival after a restart at which its brokers are down too.
+//
+// The mark holds the directory id. A recovery gives the directory a new id, so the mark no longer counts after one.
 func (n contactNode) MarkInUse() {
 	l := n.log
 	wasMarked := l.usedByBroker.Swap(true)
 	if !wasMarked {
-		_ = l.store.SetValue(store.KeyInUse, []byte(l.self.DirectoryID.String())) // A failure ends the process.
+		// A failure ends the process. Only WatchRivals calls this, and it starts after Store.ReportFailures.
+		_ = l.store.SetValue(store.KeyInUse, []byte(l.self.DirectoryID.String()))
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 )
 
 // numberMappers returns the options with which kong uses a decimalMapper for each type of number that the commands
-// have, and for fields with the tag type:"percent".
+// have, and for fields with the tag type:"percent". kong chooses by the exact type, so a flag of a further integer
+// type needs a line here.
 func numberMappers() []kong.Option {
 	return []kong.Option{
 		kong.NamedMapper("percent", decimalMapper{unit: "%"}),

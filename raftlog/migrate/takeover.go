@@ -15,9 +15,13 @@ import (
 	"yakt/records"
 )
 
-// Seal seals this directory for the node whose data directory is dir.
-func (a *Apache) Seal(dir string) error {
-	if err := writeMovedFile(a.fs, a.root, dir); err != nil {
+// Seal seals Apache's directory: it replaces meta.properties with a marker on which no controller starts. newDir is the
+// data directory of the node that takes over, and is only noted.
+//
+// The first two steps need disk space, and have no effect yet. The last only renames. So a full disk cannot leave half
+// a seal.
+func (a *Apache) Seal(newDir string) error {
+	if err := writeMovedFile(a.fs, a.root, newDir); err != nil {
 		return err
 	}
 	if err := prepareSeal(a.fs, a.root); err != nil {
@@ -52,15 +56,16 @@ func (a *Apache) Continue(dir string, node int32, address string, r records.Rest
 }
 
 // UnsealIf is Unseal, unless check fails. check runs while the directory is locked, so its answer still holds when
-// the seal is lifted. Afterwards UnsealIf removes the file of the directory with the name note.
-func UnsealIf(dir string, check func() error, note string) error {
-	return withLock(vfs.Default, dir, func(fs vfs.FS, dir string) error {
+// the seal is lifted. Afterwards UnsealIf removes noteFile from the directory. That must be the name of a file, such as
+// TakeOverNote: an empty name would remove the whole directory.
+func UnsealIf(apacheDir string, check func() error, noteFile string) error {
+	return withLock(vfs.Default, apacheDir, func(fs vfs.FS, dir string) error {
 		if err := check(); err != nil {
 			return err
 		}
 		if err := unseal(fs, dir); err != nil {
 			return err
 		}
-		return errors.Join(fs.RemoveAll(fs.PathJoin(dir, note)), store.SyncDir(fs, dir))
+		return errors.Join(fs.RemoveAll(fs.PathJoin(dir, noteFile)), store.SyncDir(fs, dir))
 	})
 }

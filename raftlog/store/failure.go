@@ -25,6 +25,8 @@ import (
 
 // ReportFailures marks the end of the start. Before it, the first failure is an error of the
 // function that starts the store or raft. After it, onFail receives the failure.
+//
+// The caller must check Err right afterwards. If the store has failed before, onFail is never called.
 func (s *Store) ReportFailures() { s.started.Store(true) }
 
 // Err returns the first failure of the database, or nil.
@@ -110,8 +112,9 @@ func (s *Store) finishOpen(result openResult) (wasWaiting bool) {
 
 // eventListener returns the callbacks that receive the failures which Pebble encounters on its own goroutines.
 func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventListener {
-	// lastFlushErr points to the error of the latest flush. That alone is no failure, because it may also say that
-	// there was no data. It only tells whether a background error comes from a flush.
+	// lastFlushErr points to the error of the latest flush. That alone is no failure, because Pebble also gives a flush
+	// without data an error. After a real failure it calls FlushEnd, and then BackgroundError with the same error. That
+	// is how handleBackgroundError tells a flush from a compaction.
 	var lastFlushErr atomic.Pointer[error]
 
 	return &pebble.EventListener{
@@ -119,8 +122,8 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 		BackgroundError: func(err error) {
 			s.handleBackgroundError(err, &lastFlushErr, dir, logger)
 		},
-		// Without this function Pebble calls Fatalf, with a page of stack. The reader gets the
-		// error too.
+		// Without this function Pebble calls Fatalf, with a page of stack. The call that has read the damaged
+		// data returns the error too.
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			s.fail(fmt.Errorf("raftlog: %s is damaged: %w. %s", info.Path, firstLine(info.Details), DamageAdvice))
 		},
@@ -131,6 +134,7 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 // forever, and writes would stall. If a flush fails while the database opens, this function never returns.
 func (s *Store) handleBackgroundError(err error, lastFlushErr *atomic.Pointer[error], dir string, logger *slog.Logger) {
 	// Pebble also asks for the free disk space in the background. A system that refuses that call has lost no data.
+	// Only the error number is tested, so a flush or a compaction that fails with one of these ends up here too.
 	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
 		logger.Warn("raftlog: cannot read the free disk space", "dir", dir, "err", err)
 		return
@@ -185,8 +189,12 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.store.fail(err)
 	wasOpening := l.store.finishOpen(openResult{err: err})
 
-	// Between the opening of the database and the end of the start, neither openDatabase nor onFail gets the
-	// failure. It then reaches the code that starts raft through CatchPanic.
+	// Pebble calls this on the goroutine that writes, or on one of its own that flushes or compacts. By phase:
+	//
+	//   - While the database opens, openDatabase has just got the failure, so the goroutine only has to end.
+	//   - From then until ReportFailures, the code that starts raft gets it as a panic, through CatchPanic. A goroutine
+	//     of Pebble has no CatchPanic, so there the panic ends the process.
+	//   - After that, onFail has got it, so the goroutine only has to end.
 	if !wasOpening && !l.store.started.Load() {
 		panic(err)
 	}

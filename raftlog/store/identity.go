@@ -46,7 +46,7 @@ func NewIdentity(cluster string, node int32) Identity {
 
 // OpenIdentity reads the identity of dir, or creates one if dir is empty. It refuses a sealed directory, and one of
 // another node or cluster; an empty cluster matches any. If learn is not nil, it completes a new
-// identity before OpenIdentity writes it.
+// identity before OpenIdentity writes it. It gets cluster as it is, and must supply a cluster id if that is empty.
 func OpenIdentity(
 	fs vfs.FS, dir, cluster string, node int32, learn func(Identity) (Identity, error),
 ) (id Identity, isNew bool, err error) {
@@ -113,7 +113,11 @@ func checkEmpty(fs vfs.FS, dir string) error {
 }
 
 // Claim makes meta.properties, whose content is id, and the database agree, and returns the valid identity. It stores
-// id in a new database, and replaces the file after an interrupted recovery. Any other difference is an error.
+// id in a database that has no identity, and replaces the file after an interrupted recovery. Any other difference is an
+// error.
+//
+// Such a database may be new or lost. Store.HadLog tells them apart later in the start, and refuses a lost one, so that
+// no node votes under its old directory id without its log.
 func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
 	valid, inDatabase, err := id.Confirm(s, dir)
 	if err != nil {

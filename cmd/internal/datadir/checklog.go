@@ -23,12 +23,13 @@ func (u UnfitError) Error() string { return string(u) }
 // CheckLog is the check that a log in Apache's layout passes before YAKt continues it. It returns the
 // image at the end of the log, also with an UnfitError.
 //
-// It may also move the start of the log, in memory only. YAKt's nodes drop each batch that does not continue the log
-// by the rule of records.Sequence; such a batch "does not count".
+// It may also move the start of the log, in memory only. YAKt's nodes drop each batch that breaks the rule of
+// records.Sequence; such a batch "does not count". By that rule, the batches of one transaction have the same leader
+// epoch, consecutive offsets and consecutive timestamps.
 //
-// Apache's metadata transactions (KIP-868) may span batches and leaders in ways that break this rule, and the
-// rule cannot change, since all releases of YAKt must count alike. So CheckLog lets such a log start at a checkpoint
-// behind the last of these transactions. Otherwise the nodes would drop committed records.
+// Apache's metadata transactions (KIP-868) need not have that form, and the rule cannot change, since all releases of
+// YAKt must count alike. So CheckLog lets such a log start at a checkpoint after the last of these transactions.
+// Otherwise the nodes would drop committed records.
 func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
 	var finder startFinder
 	if log.Checkpoint != nil {
@@ -59,6 +60,7 @@ type startFinder struct {
 
 // afterBatch takes a batch that has just been replayed on edit.
 func (f *startFinder) afterBatch(batch records.Batch, edit *image.Edit) {
+	// This hides no damage. Package migrate has refused a log with a gap or a falling epoch when it read the files.
 	if _, err := f.sequence.Next(batch, batch.LeaderEpoch()); err != nil {
 		f.needsNewStart = true
 	}

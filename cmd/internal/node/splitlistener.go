@@ -32,6 +32,9 @@ func splitListener(source net.Listener) (first, second net.Listener) {
 
 // forwardConnections passes each connection of source to a channel, until source fails. Once ctx has ended, it
 // closes those that nobody takes.
+//
+// Any error is final. The source is a listener of the node's port multiplexer, which itself retries temporary errors
+// of the socket, and fails only once it has ended.
 func forwardConnections(ctx context.Context, source net.Listener, to chan<- net.Conn) {
 	for {
 		conn, err := source.Accept()
@@ -59,7 +62,8 @@ type sharedListener struct {
 	end func()
 }
 
-// Accept implements net.Listener.
+// Accept implements net.Listener. A call after Close may still return a connection that was waiting. If the first
+// owner drops that one, its peer has to dial again.
 func (l sharedListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:

@@ -9,8 +9,9 @@ package balance
 // Such a change is called a handover. Its successors are the followers that it makes the leader, or moves up in the
 // list (see movesUp). It may be written once each of them has reached a log end that the leader had a moment ago.
 //
-// If the brokers cannot be asked at all, an ISR that has long been steady counts instead. That misses a follower that
-// lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in docs/balancing.md.
+// If the leader or any successor cannot be asked at all, an ISR that has long been steady counts instead. That misses a
+// follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in
+// docs/balancing.md.
 
 import (
 	"fmt"
@@ -69,7 +70,8 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
 	// may lead soon, without another check.
 	//
-	// A replica that is out of sync or has no process is not asked, since no clean election makes it the leader.
+	// A replica that is out of sync or has no process is not asked, since no clean election makes it the leader now.
+	// It is not checked later either: once it has joined the ISR, those elections take it as they would in Kafka.
 	for i, id := range replicas {
 		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
 		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
@@ -80,14 +82,18 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 }
 
 // movesUp reports whether the replica at index i of a partition's new list becomes the first one, or passes a replica
-// that was before it and stays in the list. The removal of a replica before it does not count as passing.
+// that was before it and stays in the list.
+//
+// The removal of a replica before it does not count as passing. So from [A,B,C] to [A,C], C is not checked, although
+// it is next in line at a controlled shutdown of A.
 func movesUp(p *image.Partition, replicas []int32, i int) bool {
 	oldIndex := slices.Index(p.Replicas, replicas[i])
 	if i == 0 && oldIndex > 0 {
 		return true
 	}
 
-	// A replica that is new to the list has the index -1, and so counts as passed. That can only cause a further check.
+	// If other is new to the list, its index is -1, so it counts as having been before. That can only cause a further
+	// check.
 	wasBefore := func(other int32) bool { return slices.Index(p.Replicas, other) < oldIndex }
 	return slices.ContainsFunc(replicas[i:], wasBefore)
 }

@@ -10,8 +10,9 @@ import (
 	"yakt/controller/image"
 )
 
-// The balancer throttles only the new replica, on the follower's side. Replicas in sync would use up the quota of any
-// other list, and the move would never finish.
+// Kafka has one list for the leader's side and one for the follower's. The balancer uses only the follower's, and lists
+// only the new replica. The traffic of a listed replica that is in sync counts against the rate too, so it could use up
+// the rate, and the move would never finish.
 const (
 	// RateConfig is the config with the rate. The balancer sets it as the default of all brokers.
 	RateConfig = "follower.replication.throttled.rate"

@@ -99,7 +99,9 @@ func (t *Tracker) noteActivity(
 	progress logProgress, now time.Time,
 ) {
 	a := &s.activity
-	if !a.heartbeatSeen {
+	isFirstHeartbeat := !a.heartbeatSeen
+	a.heartbeatSeen = true
+	if isFirstHeartbeat {
 		t.heardAny.Store(true)
 		a.expectRecords(progress.committedEnd, now)
 	} else if !b.Fenced { // A broker that is starting sends heartbeats more often than it will later.
@@ -115,11 +117,8 @@ func (t *Tracker) noteActivity(
 		a.fetch = a.unconfirmedFetch
 	}
 
-	a.updateLag(progress, t.silenceLimit(), now)
-	if t.stoppedFetching(a, now) {
-		a.lagging = true
-	}
-	a.heartbeatSeen = true
+	appliesTooLate := a.measureLag(progress, t.silenceLimit(), isFirstHeartbeat, now)
+	a.lagging = appliesTooLate || t.stoppedFetching(a, now)
 }
 
 // updateInterval takes the gap between the last two heartbeats into the estimate of their interval. The estimate
@@ -135,30 +134,27 @@ func (a *activity) expectRecords(end int64, now time.Time) {
 	a.expectedSince = now
 }
 
-// updateLag decides at a heartbeat whether the broker lags. limit is the time that it has for the expected records.
-func (a *activity) updateLag(progress logProgress, limit time.Duration, now time.Time) {
+// measureLag advances the measurement at a heartbeat, and reports whether the broker lags in applying the log. limit is
+// the time that it has for the expected records. A broker that was lagging stays so until it keeps up.
+func (a *activity) measureLag(progress logProgress, limit time.Duration, isFirstHeartbeat bool, now time.Time) bool {
 	if progress.hasApplied(a.expectedEnd) {
 		// To stop lagging, a broker must keep up, and not only move. So it must have applied the expected records
 		// from one heartbeat to the next, or have all that is committed.
 		keepsUp := !a.appliesSlowly || progress.hasApplied(progress.committedEnd)
-		if keepsUp {
-			a.lagging = false
-		}
 		a.appliesSlowly = false
 		a.followsLog = true
 		a.expectRecords(progress.committedEnd, now)
-		return
+		return a.lagging && !keepsUp
 	}
 
-	// The first heartbeat of a session has only just set the expectation. noteActivity sets heartbeatSeen after this.
-	a.appliesSlowly = a.heartbeatSeen
+	// The records are still not applied, a whole interval after they were expected. Only the first heartbeat of a
+	// session has just set that expectation itself.
+	a.appliesSlowly = !isFirstHeartbeat
 
 	if progress.fetchedEnd >= a.expectedEnd {
 		limit *= applyTimeFactor
 	}
-	if now.Sub(a.expectedSince) > limit {
-		a.lagging = true
-	}
+	return a.lagging || now.Sub(a.expectedSince) > limit
 }
 
 // noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
@@ -216,8 +212,8 @@ func (a *activity) disconnected() bool {
 		return ended(a.fetch.conn)
 	}
 
-	// Without a connection for Fetches, that of the heartbeat decides alone. But if the broker's last two heartbeats
-	// came on different connections, something may close them while it runs, such as a proxy that ends idle ones.
+	// Without a connection for Fetches, that of the heartbeat decides alone. But if the connection before
+	// it has ended too and the broker came back, something may close them while it runs, such as a proxy that ends idle ones.
 	// The end of one more is then no sign that the broker has gone.
 	return !a.reconnected
 }

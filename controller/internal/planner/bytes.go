@@ -148,9 +148,11 @@ func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped b
 	w.searchAtRisingPrices(group, pricesToTry)
 
 	excessAfter := w.excesses(group)
+
+	// If a lack of room has left the group uneven, addLackOfRoom tells the operator, with this partition as the example.
 	stillUneven := slices.Max(excessAfter) >= significant
 	if stillUneven && w.noRoomFor != none {
-		w.noRoomForBytes = w.noRoomFor
+		w.partitionBlockingBytes = w.noRoomFor
 	}
 	if !copiesAnyway && largestDrop(excessBefore, excessAfter) < significant {
 		w.undoSwaps()
@@ -299,6 +301,7 @@ func (w *swapper) trySwap(slotA, slotB int32) {
 		return
 	}
 
+	// This also refuses a broker that has a replica of the partition already.
 	if !w.keepsSpread(slotA, brokerB) || !w.keepsSpread(slotB, brokerA) {
 		return
 	}
@@ -336,14 +339,15 @@ func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
 func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
 	broker := &w.brokers[b]
 
-	// A negative Room means that the broker is over its limit; an unknown one counts as unlimited. hasRoom alone would
-	// let such a broker take back a partition that it has today, and so undo its relief.
+	// A broker over its limit has a negative Room. hasRoom alone would let it take back a partition that it has today,
+	// and so undo its relief. An unknown Room is math.MaxInt64 here, so it passes.
 	if broker.Room >= 0 && w.hasRoom(p, b) {
 		return true
 	}
 
 	// A broker that ends with less than it has today needs no room. Otherwise no swap could relieve a full one.
 	// This is the one exception to the rule that replicas which leave give no room back; see Broker.Room.
+	// It counts only the result: the broker holds more for a while if the new replica arrives before the old one is gone.
 	return broker.bytes+netBytes < broker.originalBytes
 }
 

@@ -23,7 +23,7 @@ func (s *state) evenCounts() {
 	l := leveler{state: s, offers: make([]offer, len(s.brokers))}
 	for {
 		// Only the last pass, in which nothing moves, shows whether room is what keeps the counts uneven.
-		s.noRoomForCounts = none
+		s.partitionBlockingCounts = none
 
 		movedForTopics := l.levelTopics()
 		movedForTotals := l.levelTotals()
@@ -219,7 +219,7 @@ func (l *leveler) giveOne(giver int32) bool {
 		o.ruledOut[receiver] = true
 		rack := l.brokers[receiver].rack
 		if tooLarge != none {
-			l.noRoomForCounts = tooLarge
+			l.partitionBlockingCounts = tooLarge
 		} else if rack != l.brokers[giver].rack {
 			// If nothing suits the emptiest broker of another rack, to search for each of the others is
 			// slow and almost always in vain.
@@ -241,7 +241,7 @@ func (l *leveler) emptiestReceiver(giver int32) int32 {
 
 	// A full broker is searched only to find a partition that shows the lack of room. One such partition is enough.
 	minRoom := int64(math.MinInt64)
-	if l.noRoomForCounts != none {
+	if l.partitionBlockingCounts != none {
 		minRoom = max(o.smallestBytes, 1)
 	}
 

@@ -11,11 +11,11 @@ import (
 // newState returns a state in which the planned placement is that of the cluster.
 func newState(c Cluster) *state {
 	s := &state{
-		cluster:         c,
-		rand:            rand.New(rand.NewPCG(1, 2)),
-		focusedTopic:    none,
-		noRoomForCounts: none,
-		noRoomForBytes:  none,
+		cluster:                 c,
+		rand:                    rand.New(rand.NewPCG(1, 2)),
+		focusedTopic:            none,
+		partitionBlockingCounts: none,
+		partitionBlockingBytes:  none,
 	}
 
 	l := loader{state: s, brokerByID: map[int32]int32{}, rackByName: map[string]int32{}}

@@ -156,7 +156,7 @@ func Plan(c Cluster) Result {
 // Without it, such a rebalance would look as if it had reached its goal.
 func (s *state) addLackOfRoom(blocked []Blocked) []Blocked {
 	// Either partition will do as the example. The constant none is negative, so max prefers a real partition.
-	example := max(s.noRoomForCounts, s.noRoomForBytes)
+	example := max(s.partitionBlockingCounts, s.partitionBlockingBytes)
 	if example == none {
 		return blocked
 	}

@@ -51,10 +51,10 @@ type state struct {
 	// focusedTopic is the topic that uses sharedCounts now, or none.
 	focusedTopic int32
 
-	// noRoomForCounts is a partition that would move to even out the counts if there were room for it, or none.
-	noRoomForCounts int32
-	// noRoomForBytes is a partition that would move to even out the bytes if there were room for it, or none.
-	noRoomForBytes int32
+	// partitionBlockingCounts is a partition that would move to even out the counts if there were room for it, or none.
+	partitionBlockingCounts int32
+	// partitionBlockingBytes is a partition that would move to even out the bytes if there were room for it, or none.
+	partitionBlockingBytes int32
 }
 
 // broker is a broker of the input. Its Room shrinks as the plan gives it new replicas.

@@ -9,7 +9,7 @@ package policies
 // full as before. A relief that ran until the disk looked better would move far too much. So it fixes at its start how
 // many bytes of replicas may stay, and the usage of the disk decides whether another relief follows.
 //
-// State.Relieve has the running reliefs, and State.Relieved those that have ended.
+// State.Relieve has the relief that runs, under its broker's id. State.Relieved has those that have ended.
 
 import (
 	"fmt"
@@ -132,10 +132,13 @@ func (p *pass) considerReliefs() {
 
 		intent := query.Intent{Policy: goals.RelieveAbove.String(), Broker: disk.Broker}
 		intent.Reason, intent.Held = p.whyReliefWaits(disk.Broker, commonReason)
-		if intent.Reason == "" {
+		mayTry := intent.Reason == ""
+		if mayTry {
 			intent = p.tryRelief(intent, disk.Path, maxPreviews)
 		}
-		if intent.Reason != "" {
+
+		hasWaitToShow := intent.Reason != ""
+		if hasWaitToShow {
 			p.intents = append(p.intents, intent)
 		}
 	}
@@ -183,31 +186,44 @@ func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string,
 	}
 
 	// After a move or the deletion of a topic, the disk still shows replicas that are about to go. A relief would
-	// then move replicas for nothing.
+	// then move replicas for nothing. lastShrink is only in memory, so a new active controller skips this wait.
 	sinceShrink := p.cluster.Now.Sub(p.engine.lastShrink[broker]).Abs()
 	if sinceShrink < usualDeletionDelay {
 		return waitsForDeletion, false
 	}
 
-	// Two brokers may share a disk, so the relief of one may be enough for both. For a broker that has had a relief
-	// itself, proposeRelief checks instead whether that one has freed its space.
-	anotherRuns := len(p.state.Relieve) > 0
-	_, wasRelieved := p.state.Relieved[broker]
-	onlyOthersWereRelieved := len(p.state.Relieved) > 0 && !wasRelieved
-	if anotherRuns || (onlyOthersWereRelieved && p.deletionsMayBePending()) {
+	if p.waitsForOtherRelief(broker) {
 		return "It waits until the relief of another broker has freed its space.", false
 	}
 	return "", false
 }
 
+// waitsForOtherRelief reports whether another broker's relief runs, or may not have freed its space yet. Two brokers may
+// share a disk, so the relief of one may be enough for both.
+func (p *pass) waitsForOtherRelief(broker int32) bool {
+	running := p.state.Relieve
+	if len(running) > 0 {
+		return true
+	}
+
+	ended := p.state.Relieved
+	if _, hadOwnRelief := ended[broker]; hadOwnRelief {
+		return false // proposeRelief checks instead whether that one has freed its space.
+	}
+	return len(ended) > 0 && p.deletionsMayBePending()
+}
+
 // deletionsMayBePending reports whether a relief has run so recently that its old replicas may still take their space.
+// A new active controller assumes that one has run until its term began.
 func (p *pass) deletionsMayBePending() bool {
 	return p.cluster.Now.Sub(p.engine.lastRelief).Abs() < maxDeletionDelay
 }
 
-// tryRelief previews the relief of a log directory, and sets its goal if nothing is in the way. It returns the intent
-// with the outcome. After a recent preview it only repeats that outcome, and once the pass has spent its budget
-// (maxPreviews) it leaves the directory to a later pass, and gives no reason.
+// tryRelief previews the relief of a log directory, and sets its goal if nothing is in the way. After a recent preview
+// it only repeats that outcome.
+//
+// The returned intent has a Reason if the relief has to wait. It has none if there is nothing to tell operators: the
+// relief has begun, it is no longer needed, or the pass has spent its budget (maxPreviews) and leaves it to a later one.
 func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) query.Intent {
 	about := subject{broker: intent.Broker, path: path}
 	if recent, ok := p.engine.previews[about]; ok {
@@ -245,7 +261,7 @@ func (p *pass) proposeRelief(v *workplan.Survey, intent query.Intent, path strin
 	}
 
 	// If moves free no space, further reliefs would empty the broker for nothing.
-	if lastReliefFreedNothing(s, v, intent.Broker) {
+	if lastReliefFreedTooLittle(s, v, intent.Broker) {
 		if p.deletionsMayBePending() {
 			intent.Reason = waitsForDeletion
 			return proposal{intent: intent}
@@ -257,17 +273,17 @@ func (p *pass) proposeRelief(v *workplan.Survey, intent query.Intent, path strin
 	return proposeReliefOf(p.cluster, s, v, intent, dir)
 }
 
-// lastReliefFreedNothing reports whether a broker has had a relief, and the space of the replicas that it has lost is
-// not free yet.
-func lastReliefFreedNothing(s goals.State, v *workplan.Survey, broker int32) bool {
+// lastReliefFreedTooLittle reports whether a broker has had a relief, and less than half of the space that it was to
+// free is free yet.
+func lastReliefFreedTooLittle(s goals.State, v *workplan.Survey, broker int32) bool {
 	last, wasRelieved := s.Relieved[broker]
 	if !wasRelieved {
 		return false
 	}
 	dir, reported := v.Sizes.Directory(broker, last.Dir)
 
-	// A replica that is deleted turns into free space, so a move that frees its space keeps the sum of both the same.
-	// Relief.Space is the least that this sum must be after the relief.
+	// A replica that has moved away leaves Held at once, but arrives in Free only when its files are deleted. Until then
+	// the sum is lower than before. Relief.Space is the least that it must be after the relief.
 	freeAndReplicaBytes := dir.Free + dir.Held
 	return reported && freeAndReplicaBytes < last.Space
 }
@@ -300,8 +316,7 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 	// Only as much can leave as the other brokers have room for.
 	bytesToKeep := replicaBytes - min(excess, freed)
 
-	// A replica that has moved turns into free space, so the sum of both stays the same. If the sum falls by more than
-	// half of what moves, lastReliefFreedNothing counts the relief as having freed nothing.
+	// At least half of what leaves Held must arrive in Free. lastReliefFreedTooLittle checks that.
 	minSpaceAfterwards := dir.Free + dir.Held - freed/2
 
 	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minSpaceAfterwards}

@@ -10,11 +10,14 @@ package contact
 //   - This node leads, and knows that the mover has every entry which the member has acknowledged, or that the member
 //     has no vote.
 //   - This node's settings name the address, and no third node leads: the leader is this node, the mover, or nobody.
-//   - An operator has told the leader.
+//   - An operator has asked for it, with `yakt quorum add`.
 //
 // The other nodes get the address from the leader. Two cases are no real move, and need none of these: a server that
 // has joined while this node was away (isNewcomer), and a member that only spells its address differently
 // (spellings.go). See docs/decisions/0015-addresses-in-a-table.md, whose limits name the copies that still pass.
+//
+// An "older release" is a YAKt from before the handshake named an address and a process (see isOlderRelease). It does
+// not answer this package's RPC, so it tells no NodeState.
 
 import (
 	"context"
@@ -155,6 +158,10 @@ func (m *Monitor) checkAddressChange(
 // other. That admits nobody yet: the mover must still pass checkMover.
 //
 // A member that advertises another spelling of the address does not count either, so that checkMover gets to test that.
+//
+// Nor does a member of an older release. It accepts a copy like any node, so its answer does not show that this node
+// belongs to its cluster. A leader still notices that it runs, by its responses in raft. A node without a leader does
+// not, and admits a mover at an address in its settings although that member runs.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	record, fresh := m.callBack(ctx, id, callbackTimeout)
 	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
@@ -186,6 +193,8 @@ func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
 	}
 
+	// The operator's word needs no equal term, unlike leaderVouches. So a copy that has grown in another cluster can
+	// pass. Decision 15 accepts that in its limits.
 	if mv.source == ByOperator || mv.leaderVouches() {
 		return nil
 	}
@@ -210,8 +219,9 @@ func (mv move) leaderVouches() bool {
 		return true
 	}
 
-	// The mover's log must show that it comes from where this node has the member. That of a directory which has
-	// served in another cluster since it was copied does not. An older release cannot be asked.
+	// The mover's log must have the member at the address where this node has it. A copy that has served in another
+	// cluster has another address there. An older release cannot tell its addresses, so for it the two other
+	// conditions have to do.
 	comesFromOldAddress := isOlderRelease(mv.moverHello) || sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
 	progressIsKnown := mv.acknowledged > 0
 
@@ -260,8 +270,9 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 		return errUnlisted
 	}
 
-	// The settings may be outdated, and name an address that the member has left. They must not admit the directory
-	// that stayed behind there, whose log ends before that move.
+	// Suppose that the member has moved from A to B, and outdated settings still name A. The directory that stayed at A
+	// now looks like a mover from B (oldAddress) to A (newAddress). Its log gives it away: it is behind, and has the
+	// member at A already.
 	wasLeftBehind := isKnownMember && isBehind && mv.moverLogHasNewAddress()
 	if wasLeftBehind {
 		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeID(mv.id), mv.oldAddress)}
@@ -275,8 +286,9 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 }
 
 // isListedUnderAlias reports whether the settings have another name that leads to the mover's process.
-// A stale name may lead to a copy. So the mover's settings must list this node, or a controller that this node's
-// settings list too. And the name must not be the address that the member leaves.
+// A stale name may lead to a copy that was set up for another quorum, such as a staging cluster. So the mover's settings
+// must list this node, or a controller that this node's settings list too. That does not stop a copy with unchanged
+// settings; see the limits of decision 15. And the name must not be the address that the member leaves.
 func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
 	listsOurController := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
 		return m.isListed(quorum.AnyNode, address) || sameAddress(address, m.config.Address)

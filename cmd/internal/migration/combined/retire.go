@@ -6,12 +6,15 @@ package combined
 // The retirement has three phases, which package election steers:
 //
 //  1. A majority stores the batch that retires the voters. No log without it can win an election from then on.
-//  2. A majority stores a confirmation, which repeats the retirement far behind that batch. See confirm.
+//  2. A majority stores a confirmation, which repeats the retirement at a much higher offset. See confirm.
 //  3. The broker of each voter that has fetched the confirmation sends a heartbeat to this node. A broker finds its
 //     controller among the voters of its log, so that is evidence that the voter obeys the retirement.
 //
-// If YAKt continued the log any earlier, the old voters might still elect a leader, and the cluster would have two
-// active controllers. See docs/decisions/0035-an-election-among-combined-nodes.md.
+// An attempt begins at the operator's command. It also begins by itself if the mirror still has the retirement of an
+// earlier attempt, which this node then has to finish (see attemptDue).
+//
+// If YAKt continued the log before phase 3 ends, the old voters might still elect a leader, and the cluster would have
+// two active controllers. See docs/decisions/0035-an-election-among-combined-nodes.md.
 
 import (
 	"context"
@@ -75,8 +78,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 	}
 
 	position := n.mirror.tail.last()
-	epochToExceed := position.Epoch
-	epoch, granted, err := b.win(ctx, epochToExceed, position)
+	epoch, granted, err := b.win(ctx, position.Epoch, position)
 	if err != nil {
 		return err
 	}
@@ -102,21 +104,23 @@ func (n *Node) newTerm() (*term, error) {
 // catchUpBeforeVote fetches once more from Apache's leader, if the node follows one. It returns an error if the
 // election should not take place.
 func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
-	fetchErr := n.snapshot().fetchErr
+	// The mirror follows no leader after a failed fetch, or after this node has deposed that leader itself.
+	whyNotFollowing := n.snapshot().fetchErr
+	followsLeader := whyNotFollowing == nil
 
 	// Without the leader's newest records this node would lose, and its election would only depose that leader.
-	if fetchErr != nil && b.hasLeader() {
-		return errors.Join(errUnreachableLeader, fetchErr)
+	if !followsLeader && b.hasLeader() {
+		return errors.Join(errUnreachableLeader, whyNotFollowing)
 	}
 
 	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.
-	if fetchErr == nil {
+	if followsLeader {
 		if err := n.fetch(ctx); err != nil {
 			return fmt.Errorf("the last fetch before the election has failed: %w", err)
 		}
 
-		// The fetch ends the reason for this attempt if a new leader has removed the retirement that this node was
-		// about to finish.
+		// If this attempt was to finish an earlier retirement, a new leader may have removed that batch in this fetch.
+		// Nothing is left to finish then.
 		if !n.attemptDue() {
 			return errors.New("the leader of the combined nodes has changed")
 		}
@@ -148,8 +152,8 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", offset, "votes", granted)
 	n.publish()
 
-	// fetchErr says why the mirror follows no leader. Should this term fail, it makes catchUpBeforeVote skip its fetch,
-	// and refuse another election while the voters have a leader.
+	// The mirror has no leader to follow any more. If this term fails, the next attempt must know that: see
+	// catchUpBeforeVote.
 	n.update(func(s *sharedState) {
 		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
 	})
@@ -196,6 +200,9 @@ func (r *retirement) step(overdue bool) (done bool, err error) {
 
 // writeDataDirectory reports whether it could write the data directory. A failure does not end the term, because
 // another election would not mend the disk, and would only lengthen the log.
+//
+// No UnfitError can keep the retries failing. The mirror has passed datadir.CheckEnd right before the vote, in
+// checkUsable, and has got only control records and filler since.
 func (r *retirement) writeDataDirectory() (written bool) {
 	err := r.node.continueLog()
 	r.writeFailed = err != nil
@@ -217,10 +224,14 @@ func describeWait(t *election.Term) string {
 
 // confirm fills the log from its end up to an offset, and repeats the retirement there.
 //
-// The take-over cannot be undone, so it does not rest on the first batch alone, whose offsets a voter may have
-// used before, for uncommitted records of an earlier leader. The filler is longer than any such tail (see
-// election.Margin), so the confirmation is new to every voter. A voter that does not fetch it falls behind a
-// majority, and can no longer be elected.
+// Phase 1 shows what the voters have stored. A voter must also obey it, or it could help to elect a second active
+// controller. The take-over cannot be undone, so this node asks for evidence of that, the heartbeat of phase 3, and
+// repeats the retirement in the plainest form: as a batch that replaces nothing in any voter's log. A voter that does
+// not fetch it has a shorter log than a majority, and can no longer be elected.
+//
+// A voter may have had uncommitted records of an earlier leader at the first batch's offsets, so the filler skips
+// election.Margin offsets. Raft does not bound such a tail. That none is longer is an accepted assumption; see "The
+// model" in docs/decisions/0035-an-election-among-combined-nodes.md.
 //
 // The voters get these batches only once they are on disk, so that after a crash this node's log is still as new as
 // theirs, and it can win again.

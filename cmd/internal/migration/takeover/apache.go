@@ -58,6 +58,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 		})
 		t.followLeader(quorum)
 
+		// f.problems are those of this node's own log and settings, which rule out a take-over whatever a rehearsal finds.
 		needsRehearsal := !f.rehearsed && len(f.problems) == 0
 		if needsRehearsal && time.Since(lastRehearsal) > retryInterval {
 			t.rehearse(ctx, quorum)
@@ -91,6 +92,7 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 		return nil, err
 	}
 	if quorum.Cluster != f.cluster {
+		// "The file" is this node's configuration file, which names both the controllers and the directory.
 		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
 			quorum.LeaderAddr, quorum.Cluster, t.settings.ApacheDir, f.cluster)
 	}
@@ -143,8 +145,8 @@ func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
 			return
 		}
 
-		// A controller that is down fails the rehearsal, but is no problem of this node. So the node can still vote if
-		// the operator goes on anyway.
+		// rehearsalProblems keep this node from voting, and rehearsalErr does not (see facts.hasProblems). A controller
+		// that is down is only the latter, so that the node can still vote if the operator goes on anyway.
 		f.rehearsalProblems = report.Problems
 		if len(report.Unreachable) > 0 {
 			f.rehearsalErr = errors.New(strings.Join(report.Unreachable, "; "))
@@ -157,12 +159,17 @@ func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
 // One of them may lead without a majority, and would keep its brokers until it notices that. A Vote request of a later
 // epoch ends its term at once.
 //
-// The election is in Apache's next epoch, not in YAKt's. The request shows an empty log, so nobody can win it.
+// The election is in Apache's next epoch, not in YAKt's. This node cannot win it, since the request shows an empty log.
+// Nor can the others elect one of themselves afterwards, since a majority of their directories is sealed.
 func (t *Takeover) depose(ctx context.Context) {
 	f := t.snapshot()
 	apache := t.apacheClient(f)
+
+	// The winner's note has the highest epoch that any sealed directory has heard of. A leader's epoch is not above it,
+	// because the majority that elected the leader overlaps the sealed one.
+	nextApacheEpoch := f.note.Epoch + 1
 	for _, addr := range apache.Servers {
-		candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node}
+		candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: nextApacheEpoch, CandidateID: f.log.Node}
 		req := kmsg.NewPtrVoteRequest()
 		req.ClusterID = &f.cluster
 		req.Topics = []kmsg.VoteRequestTopic{{
