@@ -112,15 +112,22 @@ func (s *Store) finishOpen(result openResult) (wasWaiting bool) {
 
 // eventListener returns the callbacks that receive the failures which Pebble encounters on its own goroutines.
 func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventListener {
-	// lastFlushErr points to the error of the latest flush. That alone is no failure, because Pebble also gives a flush
-	// without data an error. After a real failure it calls FlushEnd, and then BackgroundError with the same error. That
-	// is how handleBackgroundError tells a flush from a compaction.
-	var lastFlushErr atomic.Pointer[error]
+	var flush, compaction latestError
 
 	return &pebble.EventListener{
-		FlushEnd: func(info pebble.FlushInfo) { lastFlushErr.Store(&info.Err) },
+		FlushEnd:      func(info pebble.FlushInfo) { flush.set(info.Err) },
+		CompactionEnd: func(info pebble.CompactionInfo) { compaction.set(info.Err) },
 		BackgroundError: func(err error) {
-			s.handleBackgroundError(err, &lastFlushErr, dir, logger)
+			isFailedFlush := flush.is(err)
+			isFailedWrite := isFailedFlush || compaction.is(err)
+
+			// Pebble also asks for the free disk space in the background. A system that refuses that call has lost no data.
+			isRefusedCall := errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM)
+			if isRefusedCall && !isFailedWrite {
+				logger.Warn("raftlog: cannot read the free disk space", "dir", dir, "err", err)
+				return
+			}
+			s.failInBackground(dir, err, isFailedFlush)
 		},
 		// Without this function Pebble calls Fatalf, with a page of stack. The call that has read the damaged
 		// data returns the error too.
@@ -130,19 +137,22 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 	}
 }
 
-// handleBackgroundError fails the store after a failed flush or compaction. Pebble would retry that at once and
-// forever, and writes would stall. If a flush fails while the database opens, this function never returns.
-func (s *Store) handleBackgroundError(err error, lastFlushErr *atomic.Pointer[error], dir string, logger *slog.Logger) {
-	// Pebble also asks for the free disk space in the background. A system that refuses that call has lost no data.
-	// Only the error number is tested, so a flush or a compaction that fails with one of these ends up here too.
-	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
-		logger.Warn("raftlog: cannot read the free disk space", "dir", dir, "err", err)
-		return
-	}
-	s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
+// latestError holds the error with which Pebble's latest flush, or its latest compaction, has ended. That alone is no
+// failure, because Pebble also gives a flush without data an error. After a real failure it calls BackgroundError with
+// the same error, so this tells where a background error comes from.
+type latestError struct{ err atomic.Pointer[error] }
 
-	flushErr := lastFlushErr.Load()
-	isFailedFlush := flushErr != nil && errors.Is(err, *flushErr)
+func (l *latestError) set(err error) { l.err.Store(&err) }
+
+func (l *latestError) is(err error) bool {
+	latest := l.err.Load()
+	return latest != nil && errors.Is(err, *latest)
+}
+
+// failInBackground fails the store after a failed flush or compaction. Pebble would retry that at once and
+// forever, and writes would stall. If a flush fails while the database opens, this function never returns.
+func (s *Store) failInBackground(dir string, err error, isFailedFlush bool) {
+	s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
 	if !isFailedFlush {
 		return
 	}

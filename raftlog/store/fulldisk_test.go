@@ -35,3 +35,34 @@ func TestOpenOnAFullDiskFails(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyTheQuestionForFreeSpaceMayBeRefused denies one kind of call, as a sandbox does. If a denied flush passed for
+// a denied question about the free space, Open would never return.
+func TestOnlyTheQuestionForFreeSpaceMayBeRefused(t *testing.T) {
+	openDenying := func(isDenied func(errorfs.Op) bool) (*Store, error) {
+		disk := vfs.NewMem()
+		s, _ := openTest(t, disk)
+		must(errors.Join(s.Bootstrap(raft.Configuration{}), s.Close()))
+
+		sandbox := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if isDenied(op) {
+				return syscall.EPERM
+			}
+			return nil
+		}))
+		return Open(sandbox, DatabaseDir, nil, slog.New(slog.DiscardHandler), nil)
+	}
+
+	s, err := openDenying(func(op errorfs.Op) bool { return op.Kind == errorfs.OpGetDiskUsage })
+	if err != nil {
+		t.Fatalf("without the free space, Open fails: %v", err)
+	}
+	must(s.Close())
+
+	_, err = openDenying(func(op errorfs.Op) bool {
+		return op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".sst")
+	})
+	if !errors.Is(err, syscall.EPERM) {
+		t.Errorf("with a denied flush, Open returns %v, expected EPERM", err)
+	}
+}
