@@ -224,14 +224,17 @@ func describeWait(t *election.Term) string {
 
 // confirm fills the log from its end up to an offset, and repeats the retirement there.
 //
-// Phase 1 shows what the voters have stored. A voter must also obey it, or it could help to elect a second active
-// controller. The take-over cannot be undone, so this node asks for evidence of that, the heartbeat of phase 3, and
-// repeats the retirement in the plainest form: as a batch that replaces nothing in any voter's log. A voter that does
-// not fetch it has a shorter log than a majority, and can no longer be elected.
+// It prevents a second active controller. Raft's proof for phase 1 assumes that each voter acts on the voters record
+// that it has stored. The voters are another program, in several versions, and a take-over cannot be undone. So this
+// node does not take that on trust, and each voter has to end up in one of two states:
 //
-// A voter may have had uncommitted records of an earlier leader at the first batch's offsets, so the filler skips
-// election.Margin offsets. Raft does not bound such a tail. That none is longer is an accepted assumption; see "The
-// model" in docs/decisions/0035-an-election-among-combined-nodes.md.
+//   - It has fetched the confirmation, and its broker has called this node (phase 3). That shows that it obeys.
+//   - It has not fetched the confirmation. Its log is then shorter than that of a majority, so it wins no election,
+//     whatever it has made of the first batch.
+//
+// The first batch may replace uncommitted records of an earlier leader. The confirmation is a plain append for every
+// voter, because the filler puts it election.Margin offsets further on. That no voter has had a longer uncommitted tail
+// is an accepted assumption; see "The model" in docs/decisions/0035-an-election-among-combined-nodes.md.
 //
 // The voters get these batches only once they are on disk, so that after a crash this node's log is still as new as
 // theirs, and it can win again.
