@@ -158,13 +158,13 @@ func (v viewer) countReplicas(byID map[int32]*brokerSummaryJSON) {
 
 // listBrokers answers with one page of the brokers that match a search.
 func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
-	asked, p := parsePage(r)
-	if p != nil {
-		return p
+	asked, failure := parsePage(r)
+	if failure != nil {
+		return failure
 	}
-	afterID, p := parseBrokerCursor(asked.after)
-	if p != nil {
-		return p
+	afterID, failure := parseBrokerCursor(asked.after)
+	if failure != nil {
+		return failure
 	}
 
 	v := s.viewerOf(r)
@@ -235,9 +235,9 @@ type brokerDetailJSON struct {
 // readBroker answers with one broker, its directories and its dynamic configs.
 func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 	v := s.viewerOf(r)
-	broker, p := brokerNamed(v.image, pathParameter(r, "id"))
-	if p != nil {
-		return p
+	broker, failure := brokerNamed(v.image, pathParameter(r, "id"))
+	if failure != nil {
+		return failure
 	}
 
 	writeJSON(w, http.StatusOK, brokerDetailJSON{
@@ -271,9 +271,9 @@ var _ brokerRetirer = (*controller.Controller)(nil)
 // retireBroker unregisters a broker that will not return. The controller checks the permission, and refuses while the
 // broker may be running or may have the only good copy of a partition.
 func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
-	id, p := parseBrokerID(pathParameter(r.Request, "id"))
-	if p != nil {
-		return retiredBrokerJSON{}, p
+	id, failure := parseBrokerID(pathParameter(r.Request, "id"))
+	if failure != nil {
+		return retiredBrokerJSON{}, failure
 	}
 	retirer, ok := s.config.Controller.(brokerRetirer)
 	if !ok {

@@ -6,6 +6,9 @@ package raftlog
 //  2. openRaft starts raft, which restores the newest snapshot, but takes no requests yet.
 //  3. start starts the goroutines, and lets raft take requests.
 //  4. enterQuorum joins the quorum, or waits for the other voters of a new one.
+//
+// A new directory gets its identity first, then a term, and last the directory of the snapshots. So a start that has
+// crashed can be continued, and a snapshot directory without a term proves that the log is lost.
 
 import (
 	"context"
@@ -131,10 +134,12 @@ func (l *Log) openDirectory() error {
 	if err := l.openStore(); err != nil {
 		return err
 	}
-	l.lastIndexAtOpen, _ = l.store.LastIndex()
+	l.lastIndexAtOpen, _ = l.store.LastIndex() // It never fails.
 	l.termAtOpen = int32(l.store.Term())
 
 	l.loadUsedByBroker()
+
+	// Neither step needs the other's result. Both run, and the errors of both are reported.
 	verdictErr := l.loadVerdict()
 	snapshotsErr := l.openSnapshots()
 	if err := errors.Join(verdictErr, snapshotsErr); err != nil {
@@ -173,6 +178,7 @@ func (l *Log) discoverCluster(identity store.Identity) (store.Identity, error) {
 	key := records.ReplicaKey{ID: identity.Node, DirectoryID: identity.Directory}
 
 	// The peers may be empty too, and then need this node's answer. It names no cluster while that is undecided.
+	// SetEmpty runs the callback under its lock, so that no peer sees the flag and the Hello disagree.
 	l.quorum.SetEmpty(true, func() {
 		l.listen(link.Hello{From: serverID(key)})
 	})
@@ -185,7 +191,7 @@ func (l *Log) discoverCluster(identity store.Identity) (store.Identity, error) {
 	}
 
 	identity.Cluster = cluster
-	identity.Joined = !startsQuorum
+	identity.Joined = !startsQuorum // It is set before the admission, and for good: another node has started the quorum.
 	if startsQuorum {
 		identity.Listed = store.FormatIDs(sortedNodeIDs(l.config.Voters))
 	}
@@ -219,7 +225,8 @@ func (l *Log) openStore() error {
 	}
 	l.store.Slow = l.config.slowWrite
 
-	// The other nodes refuse the requests of a term that no quorum can have reached yet.
+	// The other nodes refuse the requests of a term that no quorum can have reached yet. Whatever the clock says,
+	// some 16 million terms pass; see store.MaxTerm.
 	if err := store.CheckTerm(l.store.Term(), time.Now()); err != nil {
 		return fmt.Errorf("%w. A forged vote has raised the term of %s. Start this node with an empty directory, "+
 			"as a new member; if no quorum is left, run \"yakt quorum recover\"", err, dir)
@@ -247,7 +254,8 @@ func (l *Log) openSnapshots() error {
 		return err
 	}
 	if !hadLog {
-		if !l.identity.Joined {
+		startsQuorum := !l.identity.Joined
+		if startsQuorum {
 			return l.bootstrap(snapshotDir)
 		}
 		if err := l.prepareToJoin(snapshotDir); err != nil {
@@ -267,7 +275,8 @@ func (l *Log) openSnapshots() error {
 func (l *Log) bootstrap(snapshotDir string) error {
 	l.snapshots = snapshot.New(l.config.FS, snapshotDir, l.store, l.logger)
 
-	// With a term, an earlier start has written the configuration, and has crashed before it made the directory.
+	// Store.Bootstrap writes the term and the configuration atomically, unlike raft's own. So with a term, an earlier
+	// start has written both, and has crashed before it made the directory.
 	if l.store.Term() == 0 {
 		self := raft.Server{ID: serverID(l.self), Address: raft.ServerAddress(l.config.Advertise)}
 		if err := l.store.Bootstrap(raft.Configuration{Servers: []raft.Server{self}}); err != nil {
@@ -408,7 +417,8 @@ func (l *Log) enterQuorum() error {
 	}
 
 	justAdmitted := false
-	if l.identity.Joined {
+	startedByOtherNode := l.identity.Joined
+	if startedByOtherNode {
 		var err error
 		justAdmitted, err = l.quorum.Join(l.config.Context)
 		if err != nil {

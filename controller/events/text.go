@@ -174,7 +174,7 @@ func (e *Event) reassignmentEndedSentence() string {
 }
 
 // cancelsReassignment reports whether the change that ends a reassignment keeps a replica that was to be removed, or
-// drops the first one that was to be added.
+// drops those that were to be added. A cancellation drops all of these, so the first one stands for them.
 func (p Partition) cancelsReassignment() bool {
 	kept := func(broker int32) bool { return slices.Contains(p.After.Replicas, broker) }
 	if slices.ContainsFunc(p.Before.Removing, kept) {
@@ -194,7 +194,8 @@ func (e *Event) brokerRegisteredSentence() string {
 		return e.brokerSentence(" registered" + e.describeValues())
 	}
 
-	// That value is always the last one. The sentence has it in words, so the list leaves it out.
+	// The history puts previousShutdown last among the values (see its uncleanShutdown), so it can be cut off by
+	// position. The sentence has it in words already.
 	others := Event{Values: e.Values[:len(e.Values)-1]}
 	return e.brokerSentence(" registered after an unclean shutdown" + others.describeValues())
 }
@@ -292,6 +293,7 @@ func (e *Event) brokerText() string {
 }
 
 // namePartitions names a single partition after a noun, as in "partition orders-3". It only counts several.
+// Partitions has the details of up to 100 partitions, or of none, so only Count gives their number.
 func (e *Event) namePartitions(noun string) string {
 	switch {
 	case len(e.Partitions) == 1:

@@ -304,7 +304,7 @@ func (d *configDescriber) topicConfigs(own map[string]string) []describedConfig 
 	for _, effective := range configs.EffectiveTopic(layers) {
 		def := effective.Def
 		c := newDescribed(def.Name, effective.Value, effective.Source, def.Type)
-		c.IsSensitive = effective.Secret()
+		c.IsSensitive = effective.Secret() // The Value of a secret is nil already.
 
 		if value, ok := own[def.Name]; ok {
 			c.ConfigSynonyms = append(c.ConfigSynonyms, newSynonym(def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig))
@@ -329,7 +329,7 @@ func (d *configDescriber) groupConfigs(own map[string]string) []describedConfig 
 		}
 
 		c := newDescribed(def.Name, inherited.Value, inherited.Source, def.Type)
-		c.IsSensitive = inherited.Secret() && !isOwn
+		c.IsSensitive = inherited.Secret() && !isOwn // The Value of a secret is nil already.
 		if len(def.Synonyms) == 0 && !def.Internal() {
 			// No broker config stands for this one, so its default is listed under its own name.
 			c.ConfigSynonyms = []synonym{newSynonym(def.Name, inherited.Value, kmsg.ConfigSourceDefaultConfig)}
@@ -442,7 +442,8 @@ func inheritedSynonyms(def *configs.Def, layers configs.Layers) []synonym {
 				continue
 			}
 
-			// As in Apache Kafka, the list begins with the config's first synonym. Others are dropped until that has come.
+			// As in Apache Kafka, the list begins at the strongest layer that sets the config's first synonym. So a
+			// broker that sets log.retention.hours, but not log.retention.ms, lists nothing for retention.ms.
 			hasBegun := len(synonyms) > 0
 			if hasBegun || s.Name == def.Synonyms[0].Name {
 				synonyms = append(synonyms, layer.synonym(s.Name, value))
@@ -450,8 +451,8 @@ func inheritedSynonyms(def *configs.Def, layers configs.Layers) []synonym {
 		}
 	}
 
-	// Only a config with exactly one synonym lists its default. So the default is missing where a further synonym has
-	// another unit, such as log.retention.hours.
+	// The default is listed under the first synonym's name, and only if that is the sole one. With several, Kafka's
+	// default may belong to a later one, such as log.retention.hours, which the rule above leaves out.
 	if len(def.Synonyms) == 1 {
 		synonyms = append(synonyms, newSynonym(def.Synonyms[0].Name, &def.Default, kmsg.ConfigSourceDefaultConfig))
 	}

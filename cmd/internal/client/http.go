@@ -117,18 +117,20 @@ func (c *Client) do(
 	return c.sendWithLogin(ctx, addr, req)
 }
 
-// sendWithLogin sends a request with the client's credentials. A password outside ASCII has two readings, so after
-// the status 401 it sends the request again with the other one, if there is one.
+// sendWithLogin sends a request with the client's credentials. A properties file with a password outside ASCII can be
+// read as ISO 8859-1 or as UTF-8. After the status 401, the request is sent again with the other reading.
 func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Request) (body io.ReadCloser, err error) {
-	// Login.Dial only serves as the loop over the readings here: an error makes it try the next one. The outcome of
-	// the last attempt is in body and err.
-	_, _ = c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
+	// Only a 401 asks for the next reading. Any other outcome ends the attempts, even a network error.
+	tryReading := func(login sasl.Login) (noConn net.Conn, unauthorized error) {
 		body, err = c.send(ctx, addr, req, &login)
 		if Status(err) == http.StatusUnauthorized {
-			return nil, err
+			unauthorized = err
 		}
-		return nil, nil
-	})
+		return nil, unauthorized
+	}
+
+	// Login.Dial dials nothing here. It loops over the readings, and remembers the one that was not refused.
+	_, _ = c.Login.Dial(tryReading)
 	return body, err
 }
 
@@ -232,6 +234,7 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr string) error {
 	case isApache:
 		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):
+		// "One" is the YAKt controller that the text of ErrNoRoute asks for.
 		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
 	case err != nil && c.TLS == nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+

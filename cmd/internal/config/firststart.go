@@ -19,8 +19,8 @@ func (s *Settings) CheckFirstStart() error {
 	}
 
 	// Without the file of --add-scram, a new cluster would lack its first users.
-	if s.MissingUsers != nil {
-		return s.MissingUsers
+	if s.UsersFileErr != nil {
+		return s.UsersFileErr
 	}
 	if err := s.checkNotMoved(); err != nil {
 		return err

@@ -43,7 +43,7 @@ type Settings struct {
 	// Beside describes the broker beside which this node runs. It is nil unless the properties are those of a broker.
 	Beside *Beside
 
-	// The fields from here to MissingUsers say how a node with an empty data directory starts or joins a cluster.
+	// The fields from here to UsersFileErr say how a node with an empty data directory starts or joins a cluster.
 
 	// ClusterID is the id of the cluster. If it is empty, the stored id applies, or a random one for a new cluster.
 	ClusterID string
@@ -57,8 +57,8 @@ type Settings struct {
 	Standalone bool
 	// Voters has all members of a quorum that start a cluster together. It is empty if there are Peers.
 	Voters []raftlog.Peer
-	// MissingUsers is the error for a file of --add-scram that does not exist. It only stops a first start.
-	MissingUsers error
+	// UsersFileErr is the error for a file of --add-scram that does not exist. It only stops a first start.
+	UsersFileErr error
 
 	// HTTP says which HTTP requests are allowed. It is HTTPOff, HTTPRead or HTTPFull.
 	HTTP string

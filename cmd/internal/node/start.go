@@ -39,7 +39,9 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 	onOlderCluster := n.olderClusterCallback()
 	n.createController(registration, onOlderCluster)
 
-	// A phase must be set before the servers get their first request.
+	// The node's phase decides how the servers answer, so one must be set before their first request. Until the log
+	// is open, that is waiting. A take-over replaces it at once by takingOver, which builds on it, and can hold a
+	// Fetch until endWait is called.
 	waitEnded, endWait := context.WithCancel(context.Background())
 	defer endWait()
 	wait := new(waiting)
@@ -96,8 +98,8 @@ func (n *Node) prepare() error {
 			return err
 		}
 	}
-	if settings.MissingUsers != nil {
-		n.logger.Warn("--add-scram ignored; the file is missing", "err", settings.MissingUsers)
+	if settings.UsersFileErr != nil {
+		n.logger.Warn("--add-scram ignored; the file is missing", "err", settings.UsersFileErr)
 	}
 
 	if err := n.openPorts(); err != nil {
@@ -118,7 +120,7 @@ func (n *Node) inspectDataDir() error {
 		return n.settings.CheckFirstStart()
 	}
 
-	// Both checks run, and the first error counts.
+	// checkProtection changes nothing. It runs even after the first check has failed, but may then only log a warning.
 	olderClusterErr := checkNoOlderCluster(n.settings.DataDir)
 	protectionErr := n.checkProtection()
 	return cmp.Or(olderClusterErr, protectionErr)

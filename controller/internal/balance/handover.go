@@ -70,8 +70,8 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
 	// may lead soon, without another check.
 	//
-	// A replica that is out of sync or has no process is not asked, since no clean election makes it the leader now.
-	// It is not checked later either: once it has joined the ISR, those elections take it as they would in Kafka.
+	// A replica that is out of sync or has no process is not asked, now or later: no clean election picks it yet. If
+	// the change names an ineligible leader, package plan drops the change.
 	for i, id := range replicas {
 		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
 		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
@@ -84,8 +84,7 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 // movesUp reports whether the replica at index i of a partition's new list becomes the first one, or passes a replica
 // that was before it and stays in the list.
 //
-// The removal of a replica before it does not count as passing. So from [A,B,C] to [A,C], C is not checked, although
-// it is next in line at a controlled shutdown of A.
+// Known gap: from [A,B,C] to [A,C], C passes nobody and is not checked, although it is now next in line.
 func movesUp(p *image.Partition, replicas []int32, i int) bool {
 	oldIndex := slices.Index(p.Replicas, replicas[i])
 	if i == 0 && oldIndex > 0 {
@@ -131,9 +130,8 @@ type logEnds struct {
 	slowestEnd int64
 	// err is the first error in the answers of the leader and the successors.
 	err error
-	// unknown is the successor whose answer is err. If err is the leader's, it is the first successor, since none of
-	// them can be compared then.
-	unknown int32
+	// brokerInDoubt is the successor whose answer is err, or the first successor if err is the leader's.
+	brokerInDoubt int32
 	// unreachable says that at least one of them cannot be asked at all.
 	unreachable bool
 }
@@ -169,13 +167,13 @@ func (k *handoverChecker) check(c *Cluster, collector *brokerinfo.Collector, han
 func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]brokerinfo.Position) logEnds {
 	leader := ofLeaders[brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader)]
 	ends := logEnds{leader: leader, slowest: goals.None, err: leader.Err, unreachable: leader.Unreachable}
-	ends.unknown = h.successors[0]
+	ends.brokerInDoubt = h.successors[0]
 
 	for _, id := range h.successors {
 		answer := ofSuccessors[brokerinfo.ReplicaOf(h.partition.at, id)]
 		if ends.err == nil && answer.Err != nil {
 			ends.err = answer.Err
-			ends.unknown = id
+			ends.brokerInDoubt = id
 		}
 		if answer.Unreachable {
 			ends.unreachable = true
@@ -198,6 +196,7 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	verdict := handoverVerdict{waitingSince: target.firstCheck, checks: target.checks}
 
 	canCompare := ends.leader.Err == nil && ends.slowest != goals.None
+	allAnswered := ends.err == nil
 	switch {
 	case canCompare && ends.slowestEnd < target.offset:
 		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
@@ -206,20 +205,19 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 		// This replica has just been seen to lag, so that wait begins again.
 		k.history.markUnsettled(at, now)
 
-	case ends.err == nil:
-		// All successors have the records. The leader goes on taking new ones, so the writer drops the change if it
-		// comes too late.
+	case allAnswered:
+		// The leader has answered, so the target is recent, and the case above shows that all successors have reached it.
+		// The writer drops the change if it comes too late.
 		h.change.ValidUntil = target.readAt.Add(maxLogEndAge)
 
 	case !ends.unreachable:
 		// The error is expected to pass, so the handover waits for a real answer.
-		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", ends.unknown, ends.err)
+		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.",
+			ends.brokerInDoubt, ends.err)
 
 	default:
-		// A broker cannot be asked, as on a secured cluster without a user for that. Then an ISR counts once it has been
-		// steady for so long that its leader would have removed a follower that lags. This evidence has no log end
-		// that could get too old, so it sets no ValidUntil. One such broker is enough: the answers can then never be
-		// complete, so it is of no use to wait for the error of another one to pass.
+		// A broker cannot be asked, as on a secured cluster without a user for that, so waiting for answers is of no use.
+		// A steady ISR counts instead; see isrhistory.go. It has no log end to expire, so it sets no ValidUntil.
 		verdict.timeToSettle = k.history.timeToSettle(at, now)
 		if verdict.timeToSettle > 0 {
 			verdict.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",

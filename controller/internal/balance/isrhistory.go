@@ -3,9 +3,10 @@ package balance
 // This file remembers which ISRs have changed lately. If the brokers cannot be asked where their logs end, that is the
 // only evidence that a follower has its leader's records.
 //
-// After a change of its ISR, a partition is unsettled: a member may be far behind. Its leader removes a follower that
-// has not caught up for replica.lag.time.max.ms, and checks that twice in this time. So an ISR that has stayed
-// unchanged for one and a half times as long has no such member.
+// After its leader has changed the ISR, a partition is unsettled: a new member may be far behind. The leader removes a
+// follower that has not caught up for replica.lag.time.max.ms, and checks that twice in this time. So an ISR that has
+// stayed unchanged for one and a half times as long has no such member. The setting is read from this controller's
+// file, to which operators must copy the brokers' value.
 
 import (
 	"sync"
@@ -61,7 +62,8 @@ func (b *Balancer) Note(before Cluster, recs []records.Record, fromLeader bool) 
 			continue
 		}
 
-		// Only a leader's change unsettles a partition. Any change of one that is unsettled begins its wait again.
+		// Only a leader adds followers to the ISR, so only its change unsettles a partition. But any change of one that
+		// is unsettled begins the wait again: it may bring a new leader, which measures the followers' lag afresh.
 		at := goals.Partition{Topic: change.TopicID, ID: change.PartitionID}
 		unsettles := fromLeader && !endsHealthyReassignment(&before, at, change)
 		if unsettles || h.timeToSettleLocked(at, before.Now) > 0 {
@@ -85,7 +87,9 @@ func (h *isrHistory) rotateIfDue(now time.Time) {
 // all old replicas were in sync, and they were enough for min.insync.replicas. The new replica has then joined at a
 // current high watermark, so a healthy drain need not wait.
 func endsHealthyReassignment(before *Cluster, at goals.Partition, change *records.PartitionChange) bool {
-	if change.AddingReplicas == nil {
+	// In a record, nil means "unchanged". A leader's request changes this list only by completing the reassignment.
+	endsReassignment := change.AddingReplicas != nil
+	if !endsReassignment {
 		return false
 	}
 	t, p := before.Partition(at)
@@ -139,6 +143,6 @@ func (h *isrHistory) lastChange(at goals.Partition) (_ time.Time, found bool) {
 	if !existed {
 		return time.Time{}, false
 	}
-	p, _ := t.Partition(at.ID)
+	p, _ := t.Partition(at.ID) // A partition that was added since is the zero value, with epoch 0.
 	return h.termStart, p.PartitionEpoch > 0
 }

@@ -134,27 +134,26 @@ func (a *activity) expectRecords(end int64, now time.Time) {
 	a.expectedSince = now
 }
 
-// measureLag advances the measurement at a heartbeat, and reports whether the broker lags in applying the log. limit is
-// the time that it has for the expected records. A broker that was lagging stays so until it keeps up.
+// measureLag advances the measurement at a heartbeat, and reports whether the broker lags. Lag begins when the expected
+// records take longer than limit. Whatever began it, it ends only when the broker keeps up.
 func (a *activity) measureLag(progress logProgress, limit time.Duration, isFirstHeartbeat bool, now time.Time) bool {
+	wasLagging := a.lagging
 	if progress.hasApplied(a.expectedEnd) {
-		// To stop lagging, a broker must keep up, and not only move. So it must have applied the expected records
-		// from one heartbeat to the next, or have all that is committed.
-		keepsUp := !a.appliesSlowly || progress.hasApplied(progress.committedEnd)
+		tookOneInterval := !a.appliesSlowly
+		keepsUp := tookOneInterval || progress.hasApplied(progress.committedEnd)
 		a.appliesSlowly = false
 		a.followsLog = true
 		a.expectRecords(progress.committedEnd, now)
-		return a.lagging && !keepsUp
+		return wasLagging && !keepsUp
 	}
 
-	// The records are still not applied, a whole interval after they were expected. Only the first heartbeat of a
-	// session has just set that expectation itself.
+	// A whole interval has not been enough, unless the first heartbeat has only just set the expectation.
 	a.appliesSlowly = !isFirstHeartbeat
 
 	if progress.fetchedEnd >= a.expectedEnd {
 		limit *= applyTimeFactor
 	}
-	return a.lagging || now.Sub(a.expectedSince) > limit
+	return wasLagging || now.Sub(a.expectedSince) > limit
 }
 
 // noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
@@ -195,8 +194,8 @@ func (t *Tracker) silent(s *session, now time.Time) bool {
 		return true
 	}
 
-	// The broker may be set to send heartbeats rarely, so its own interval decides. Until that is known, a broker
-	// that keeps fetching has its whole session.
+	// The broker may send heartbeats rarely, so its own interval decides. While that is unknown (0), one that fetches
+	// has its whole session, and any other is silent already.
 	if a.interval == 0 && a.hasFetched() {
 		return silence >= t.cfg.SessionTimeout
 	}

@@ -47,7 +47,7 @@ const (
 	// Without it, small partitions would move for next to no gain.
 	overheadShare = 1.0 / 16
 	// doublePenaltyAt is the excess, as a multiple of the mean, at which each of its bytes would count twice.
-	// Real excesses are far smaller, so the effect is slight: it favours the worse of two brokers. See penalty.
+	// Real excesses are far smaller, so it only tips a close decision towards the worse of two brokers. See penalty.
 	doublePenaltyAt = 16
 	// minProfit is the bytes by which the gain of a swap must exceed its cost. It keeps errors of rounding
 	// from swapping a pair back and forth.
@@ -61,8 +61,7 @@ var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 // evenBytes swaps replicas within each rack, and between racks as far as partitions may change theirs.
 // It reports whether it has swapped any.
 //
-// Most swaps add no move to the plan. Nothing has been copied yet, so where an earlier step has planned to move one
-// replica, a swap can leave that one where it is, and move one of another size instead.
+// A swap of two replicas that the plan moves anyway only changes their targets. Any other adds moves; see copyCost.
 func (s *state) evenBytes() (swapped bool) {
 	w := swapper{state: s}
 	for round := 1; ; round++ {
@@ -339,15 +338,15 @@ func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
 func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
 	broker := &w.brokers[b]
 
-	// A broker over its limit has a negative Room. hasRoom alone would let it take back a partition that it has today,
-	// and so undo its relief. An unknown Room is math.MaxInt64 here, so it passes.
-	if broker.Room >= 0 && w.hasRoom(p, b) {
+	// hasRoom also passes any partition that the broker has today. A broker over its limit must not get one back that
+	// way, since it could end as full as before. An unknown Room is math.MaxInt64.
+	withinLimit := broker.Room >= 0
+	if withinLimit && w.hasRoom(p, b) {
 		return true
 	}
 
-	// A broker that ends with less than it has today needs no room. Otherwise no swap could relieve a full one.
-	// This is the one exception to the rule that replicas which leave give no room back; see Broker.Room.
-	// It counts only the result: the broker holds more for a while if the new replica arrives before the old one is gone.
+	// A broker that ends with less than it has today needs no room, or no swap could relieve a full one. Only the result
+	// counts: it holds more for a while if the new replica arrives before the old one is gone.
 	return broker.bytes+netBytes < broker.originalBytes
 }
 
@@ -374,7 +373,7 @@ func largestDrop(before, after []float64) (drop float64) {
 }
 
 // penalty returns how many bytes are worth copying to bring a broker with these bytes into the band. It grows
-// faster than the excess, so that the worst broker is helped even at the cost of another.
+// slightly faster than the excess, so that of two brokers the worse one is helped first.
 func (w *swapper) penalty(bytes int64) float64 {
 	excess := w.excess(bytes)
 	return w.price * excess * (1 + excess/w.mean/doublePenaltyAt)

@@ -58,7 +58,7 @@ func (p *pass) endReliefs() {
 	for id, relief := range s.Relieve {
 		replicas, _ := p.cluster.Image.NumReplicas(id)
 
-		// Any rebalance replaces a relief, even one that is limited to some topics.
+		// An operator's goal comes first, even a rebalance of a few topics. A disk that stays full is relieved after it.
 		replaced := s.Rebalance || s.Drain[id]
 		if replaced || replicas == 0 || p.causeIsGone(id, relief, margin) {
 			s.EndRelief(id)
@@ -121,8 +121,7 @@ func (p *pass) considerReliefs() {
 
 	commonReason := whyNoAutomaticMove(p.cluster, p.state, goals.None, nil)
 
-	// Each preview adds its outcome to engine.previews, which expirePreviews empties only between passes. So this pass
-	// has spent its budget once that cache has grown by newPreviews.
+	// The cache engine.previews also counts the previews: accept adds each one, and none expires during a pass.
 	newPreviews := 1 + previewBudget/max(p.cluster.Image.NumPartitions(), 1)
 	maxPreviews := len(p.engine.previews) + newPreviews
 	for _, disk := range full {
@@ -222,15 +221,14 @@ func (p *pass) deletionsMayBePending() bool {
 // tryRelief previews the relief of a log directory, and sets its goal if nothing is in the way. After a recent preview
 // it only repeats that outcome.
 //
-// The returned intent has a Reason if the relief has to wait. It has none if there is nothing to tell operators: the
-// relief has begun, it is no longer needed, or the pass has spent its budget (maxPreviews) and leaves it to a later one.
+// The returned intent has a Reason only if there is a wait to tell operators of.
 func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) query.Intent {
 	about := subject{broker: intent.Broker, path: path}
 	if recent, ok := p.engine.previews[about]; ok {
 		return recent
 	}
 	if len(p.engine.previews) >= maxPreviews {
-		return intent
+		return intent // The budget is spent, so a later pass tries.
 	}
 
 	if p.reliefSurvey == nil {
@@ -238,7 +236,7 @@ func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) quer
 	}
 	proposed := p.proposeRelief(p.reliefSurvey, intent, path)
 
-	p.accept(about, proposed)
+	p.accept(about, proposed) // This caches the outcome, and sets the goal if there is one.
 	if proposed.after != nil {
 		// endReliefs notes this time while a relief runs, but a small one may be over before the next pass.
 		p.engine.lastRelief = p.cluster.Now
@@ -260,7 +258,7 @@ func (p *pass) proposeRelief(v *workplan.Survey, intent query.Intent, path strin
 		return proposal{intent: intent}
 	}
 
-	// If moves free no space, further reliefs would empty the broker for nothing.
+	// If moves free little or no space, further reliefs would empty the broker for nothing.
 	if lastReliefFreedTooLittle(s, v, intent.Broker) {
 		if p.deletionsMayBePending() {
 			intent.Reason = waitsForDeletion
@@ -282,10 +280,10 @@ func lastReliefFreedTooLittle(s goals.State, v *workplan.Survey, broker int32) b
 	}
 	dir, reported := v.Sizes.Directory(broker, last.Dir)
 
-	// A replica that has moved away leaves Held at once, but arrives in Free only when its files are deleted. Until then
-	// the sum is lower than before. Relief.Space is the least that it must be after the relief.
+	// Free + Held stays the same if moved replicas are deleted, and falls by their size if they are not.
 	freeAndReplicaBytes := dir.Free + dir.Held
-	return reported && freeAndReplicaBytes < last.Space
+	minFreeAndReplicaBytes := last.Space
+	return reported && freeAndReplicaBytes < minFreeAndReplicaBytes
 }
 
 // proposeReliefOf proposes the goal that brings a directory below the threshold, or as near to that as the other brokers
@@ -316,10 +314,10 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 	// Only as much can leave as the other brokers have room for.
 	bytesToKeep := replicaBytes - min(excess, freed)
 
-	// At least half of what leaves Held must arrive in Free. lastReliefFreedTooLittle checks that.
-	minSpaceAfterwards := dir.Free + dir.Held - freed/2
+	// lastReliefFreedTooLittle lets Free + Held fall by half of the moved bytes, so the other half must be deleted.
+	minFreeAndReplicaBytes := dir.Free + dir.Held - freed/2
 
-	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minSpaceAfterwards}
+	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minFreeAndReplicaBytes}
 	delete(s.Relieved, intent.Broker)
 	goals.Put(&s.Relieve, intent.Broker, goal)
 	s.Planned = plannedWork(c, s, v, workplan.Plan{Tasks: tasks})

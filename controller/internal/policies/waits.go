@@ -15,7 +15,8 @@ import (
 	"yakt/controller/internal/workplan"
 )
 
-// maxAbsentVoters is the number of voters that may be missing while automatic moves start.
+// maxAbsentVoters is the number of voters that may be missing while automatic moves start. So the loss of one
+// machine with a broker and a voter does not block its repair, even if a quorum of three then has no voter to spare.
 const maxAbsentVoters = 1
 
 // WhyMoveWaits says why no move may start now that takes a replica off source, a broker that only a policy drains or
@@ -114,8 +115,8 @@ func whyRepairStops(c *workplan.Cluster, s goals.State, plan workplan.Plan, brok
 
 // usesRacks reports whether any registered broker has a rack.
 func usesRacks(c *workplan.Cluster) bool {
-	brokers := slices.Collect(maps.Keys(c.Accounts))
-	return c.NumRacks(brokers) > 0
+	registeredBrokers := slices.Collect(maps.Keys(c.Accounts)) // Each of them has an account of its condition.
+	return c.NumRacks(registeredBrokers) > 0
 }
 
 // whyRacksForbidRepair checks that a plan spreads no partition of a broker worse over the racks. Only an operator may

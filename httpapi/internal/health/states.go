@@ -20,8 +20,8 @@ const (
 	// stuckAfter is how long the reassignment of one partition may take. Only its age can show that it is stuck,
 	// because controllers cannot see its progress.
 	stuckAfter = time.Hour
-	// maxAgeLookups limits the reassignments whose age an answer about all topics looks up in the history. The others
-	// never count as overdue there. Explain looks up all those of its topic.
+	// maxAgeLookups limits the reassignments whose age one answer looks up in the history. The others never count as
+	// overdue. Explain spends the whole limit on the partitions that it is asked about.
 	maxAgeLookups = 1000
 )
 
@@ -70,8 +70,8 @@ type partition struct {
 
 func (p *partition) name() string { return partitionName(p.topic.Name, p.id) }
 
-// States returns a function that gives a partition the state that Explain gives it. Only one goroutine may
-// call that function. With the zero Facts it judges by the image alone.
+// States returns a function that gives a partition the state that Explain gives it, up to maxAgeLookups.
+// Only one goroutine may call that function. With the zero Facts it judges by the image alone.
 func States(img *image.Image, f Facts) func(*image.Topic, int32, *image.Partition) State {
 	c := newCluster(img, f, Sight{})
 	return func(topic *image.Topic, id int32, stored *image.Partition) State {
@@ -183,7 +183,7 @@ func (c *cluster) lookUpOverdue() map[events.PartitionID]bool {
 }
 
 // waitsFor returns the brokers that have to return or catch up before a partition is well. It overwrites scratch,
-// and uses its memory for the result.
+// and uses its memory for the result. The doubtful members of an Uncertain partition's ISR are not among them.
 func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	brokers := scratch[:0]
 	switch p.state {
@@ -216,6 +216,7 @@ func (p *partition) leaderCandidates() []int32 {
 	case len(p.ELR) > 0:
 		return p.ELR
 	case len(p.LastKnownELR) == 1:
+		// A single entry is the last leader. Among several, the one with most records is unknown, so none is elected.
 		return p.LastKnownELR
 	}
 	return nil

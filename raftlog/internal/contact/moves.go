@@ -7,8 +7,8 @@ package contact
 // would then be redirected to the copy, and could lose acknowledged records. The member must be silent at its known
 // address, and one of these must speak for the new one:
 //
-//   - This node leads, and knows that the mover has every entry which the member has acknowledged, or that the member
-//     has no vote.
+//   - The mover announces itself to this node, which leads, and knows that the mover has every entry which the member
+//     has acknowledged, or that the member has no vote.
 //   - This node's settings name the address, and no third node leads: the leader is this node, the mover, or nobody.
 //   - An operator has asked for it, with `yakt quorum add`.
 //
@@ -100,6 +100,8 @@ func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address s
 	}
 
 	m.transport.Learn(id, address)
+
+	// An admitted mover belongs to this node's cluster, so CheckCallee need not protect it from this node.
 	m.NoteKnowsOurAddress(id)
 	return nil
 }
@@ -151,22 +153,17 @@ func (m *Monitor) checkAddressChange(
 	return m.checkMover(ctx, mv)
 }
 
-// stillAnswers calls a member, and reports whether it runs at its known address and takes this node for a member too.
+// stillAnswers calls a member at its known address, and reports whether its answer rules out a move. These answers do
+// not, and leave the decision to checkMover:
 //
-// A member that refuses this node does not count. This node and the mover may then both belong to a copy of a whole
-// cluster, whose logs still name the original's addresses. The original must not keep the copies from finding each
-// other. That admits nobody yet: the mover must still pass checkMover.
-//
-// A member that advertises another spelling of the address does not count either, so that checkMover gets to test that.
-//
-// Nor does a member of an older release. It accepts a copy like any node, so its answer does not show that this node
-// belongs to its cluster. A leader still notices that it runs, by its responses in raft. A node without a leader does
-// not, and admits a mover at an address in its settings although that member runs.
+//   - A refusal of this node. A copy of a whole cluster reaches its original at first, and must still find its own nodes.
+//   - Another spelling of the address, which may be no move at all.
+//   - That of an older release, which accepts copies too. See the limits of decision 15.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
-	record, fresh := m.callBack(ctx, id, callbackTimeout)
+	record, finishedInTime := m.callBack(ctx, id, callbackTimeout)
 	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
 	hasToldItsState := record.state != nil       // An older release tells none.
-	return fresh && acceptsThisNode && hasToldItsState
+	return finishedInTime && acceptsThisNode && hasToldItsState
 }
 
 // callMover returns the Hello and the state of the server at a new address.
@@ -207,6 +204,7 @@ func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 // leaderVouches reports whether this node leads, and knows enough to accept a move that the mover has announced.
 // The caller has checked that the mover lacks no acknowledged entry.
 func (mv move) leaderVouches() bool {
+	// A handshake is no request to move: a copy with its own settings calls its original, but never announces itself there.
 	if mv.source != ByAnnouncement || !mv.leads {
 		return false
 	}
@@ -233,7 +231,7 @@ func (mv move) leaderVouches() bool {
 
 // isNewcomer reports whether the mover is no known member, but has joined this quorum while this node was away.
 // Its log must be as new as this node's, have the mover at its present address, and have a majority of the voters
-// at the addresses where this node has them. The log of a copied cluster has its voters elsewhere.
+// at the addresses where this node has them. A copied cluster can only add a server once its voters have moved.
 func (m *Monitor) isNewcomer(mv move) bool {
 	if mv.oldAddress != "" || !mv.mover.hasLogAsNewAs(mv.own) {
 		return false
@@ -278,10 +276,9 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeID(mv.id), mv.oldAddress)}
 	}
 
-	// Any other mover passes, even if its log is behind. A member that was down for its move is behind too, and
-	// without a leader nobody knows what it has acknowledged. So a stale copy at a listed address would pass as well.
-	// The settings count as the operator's word here, or a quorum whose majority has moved could never elect a leader
-	// again. That is the second rule for moves in docs/decisions/0015-addresses-in-a-table.md.
+	// Any other mover passes, even under a leader that did not vouch, and even if it is behind, as after downtime. The
+	// settings count as the operator's word, or a quorum whose majority has moved could never elect a leader again.
+	// So a stale copy at a listed address can pass too; see the limits of decision 15.
 	return nil
 }
 
@@ -297,7 +294,7 @@ func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
 		return false
 	}
 
-	// alias is the first listed address at which a server with the mover's ids answers.
+	// If no listed address answers, Process is empty. The mover's is not: an older release has no ListedAddresses.
 	helloAtAlias, alias := m.findListed(ctx, mv.moverHello.From)
 	return helloAtAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
 }

@@ -78,7 +78,8 @@ func (n *Node) takeOver(ctx context.Context) error {
 	}
 
 	position := n.mirror.tail.last()
-	epoch, granted, err := b.win(ctx, position.Epoch, position)
+	epochToExceed := position.Epoch
+	epoch, granted, err := b.win(ctx, epochToExceed, position)
 	if err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (n *Node) newTerm() (*term, error) {
 // catchUpBeforeVote fetches once more from Apache's leader, if the node follows one. It returns an error if the
 // election should not take place.
 func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
-	// The mirror follows no leader after a failed fetch, or after this node has deposed that leader itself.
+	// fetchErr says why the mirror follows no leader: a fetch has failed, or beginRetirement has deposed that leader.
 	whyNotFollowing := n.snapshot().fetchErr
 	followsLeader := whyNotFollowing == nil
 
@@ -152,8 +153,7 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", offset, "votes", granted)
 	n.publish()
 
-	// The mirror has no leader to follow any more. If this term fails, the next attempt must know that: see
-	// catchUpBeforeVote.
+	// If this term fails, the next attempt must not fetch from the deposed leader.
 	n.update(func(s *sharedState) {
 		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
 	})
@@ -172,7 +172,7 @@ type retirement struct {
 }
 
 // step does what the rules of the term ask for next. It is the stepFunc of the term. overdue says that the brokers
-// have had the time to call. If one has not, the rules ask for another confirmation.
+// have had the time to call. If one has not, the rules ask for another confirmation, a few times at most.
 func (r *retirement) step(overdue bool) (done bool, err error) {
 	if r.writeFailed && !overdue {
 		return false, nil // The disk gets another try after a pause, and not after each Fetch of a voter.
@@ -201,8 +201,8 @@ func (r *retirement) step(overdue bool) (done bool, err error) {
 // writeDataDirectory reports whether it could write the data directory. A failure does not end the term, because
 // another election would not mend the disk, and would only lengthen the log.
 //
-// No UnfitError can keep the retries failing. The mirror has passed datadir.CheckEnd right before the vote, in
-// checkUsable, and has got only control records and filler since.
+// The log's content cannot keep the retries failing. datadir.CheckLog finds a log unfit by datadir.CheckEnd, which the
+// mirror has passed right before the vote. It has got only control records and filler since.
 func (r *retirement) writeDataDirectory() (written bool) {
 	err := r.node.continueLog()
 	r.writeFailed = err != nil

@@ -22,7 +22,7 @@ type Report struct {
 	Active takeover.Role `json:"active"`
 	// Followed has the brokers that fetch the log of the active controller.
 	Followed []int32 `json:"brokersThatFollow"`
-	// Missing has the registered brokers that do not. Only a leader of YAKt tells them.
+	// Missing has the registered brokers that do not. It is empty under Apache's leader, which does not list them.
 	Missing []int32 `json:"brokersThatDoNot"`
 	// Lost has those among Missing that know committed records which the log lacks.
 	Lost []int32 `json:"brokersThatKnowLostRecords,omitempty"`
@@ -52,7 +52,8 @@ type Controller struct {
 	// PlainBroker has the lines for its properties file that make a combined node a plain broker.
 	PlainBroker []string `json:"plainBroker,omitempty"`
 
-	// facts has what else the next step depends on. Its own Votes also needs the leader to have heard from the voter.
+	// facts has what else the next step depends on. Votes above only means that the controller is listed as a voter.
+	// facts.Votes means that the leader hears from it too.
 	facts agreement.Controller
 	// takingOver says that the node has begun to take over from combined nodes.
 	takingOver bool
@@ -82,6 +83,7 @@ func (s *survey) report(ctx context.Context) *Report {
 
 // findLeader returns the quorum that has a leader, and the role of its controllers. The quorum is nil if there is none.
 //
+// The role takeover.Running means "runs YAKt", and takeover.Apache means "runs Apache's controller".
 // Once a node runs YAKt, only its quorum counts: old controllers of Apache may elect a leader that no broker follows.
 func (s *survey) findLeader(ctx context.Context) (*client.Quorum, takeover.Role) {
 	if len(s.addresses(takeover.Running)) == 0 {
