@@ -224,6 +224,13 @@ func (s *Server) continuesAfter(at position) bool {
 	return at.EndOffset > 0 && s.node.Image().ContinuationAfter(at.Epoch) != nil
 }
 
+// isAheadOfContinuedLog reports whether a broker waits because it knows a later epoch than a log that has a
+// continuation. That happens if a backup is restored after the broker has followed a later continuation. Only a broker
+// with a later epoch waits without a position, so continuesAfter cannot tell.
+func (s *Server) isAheadOfContinuedLog(at position) bool {
+	return at.EndOffset == 0 && s.node.Image().ContinuationAfter(0) != nil
+}
+
 // WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this
 // active controller, because they know records that it lacks.
 func (s *Server) WaitingBrokers() (ids []int32) {
@@ -241,7 +248,7 @@ func (s *Server) WaitingBrokers() (ids []int32) {
 
 		// Any client can send the id of a broker. On a log that nothing has replaced, only heartbeats show that the
 		// Fetch came from the broker, and a fenced broker may not have sent any.
-		if !b.Fenced || s.continuesAfter(at) {
+		if !b.Fenced || s.continuesAfter(at) || s.isAheadOfContinuedLog(at) {
 			ids = append(ids, b.ID)
 		}
 	}

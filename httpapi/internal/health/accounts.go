@@ -106,6 +106,11 @@ func (c *cluster) classifyBrokers() {
 // down, because it is newer than the facts.
 func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 	if b.Fenced {
+		// The remedy for a fenced broker is a start with the same data, which would leave this one waiting.
+		if slices.Contains(c.active.WaitingBrokers, b.ID) {
+			return query.KnowsLostRecords
+		}
+
 		// The active controller may know that the process runs, and why it is still fenced.
 		reported := c.active.Brokers[b.ID].Condition
 		if reported == query.Starting || reported == query.Lagging {

@@ -107,3 +107,26 @@ func TestControllerThatCannotLeadCountsForNoMajority(t *testing.T) {
 		}
 	}
 }
+
+// TestFencedBrokerWithLostRecordsIsNotToBeStarted has offline partitions, whose remedy must agree as well.
+func TestFencedBrokerWithLostRecordsIsNotToBeStarted(t *testing.T) {
+	w := newWorld(true)
+	w.add([]int32{101}, []int32{101})
+	w.fence(true, 101)
+	w.Members[0].Node.WaitingBrokers = []int32{101}
+
+	checks := Status(w.img, w.Facts, seesAll).Checks
+	for _, code := range []string{"BROKER_KNOWS_LOST_RECORDS", "BROKER_FENCED", "PARTITIONS_OFFLINE"} {
+		if !strings.Contains(codes(checks), code) {
+			t.Errorf("%s is not among %s", code, codes(checks))
+		}
+	}
+	for _, check := range checks {
+		if strings.Contains(check.Remedy, "Start broker 101") {
+			t.Errorf("%s: %s", check.Code, check.Remedy)
+		}
+		if check.Code == "BROKER_FENCED" && !strings.Contains(check.Remedy, "Do not restart broker 101") {
+			t.Errorf("%s: %s", check.Code, check.Remedy)
+		}
+	}
+}

@@ -18,7 +18,8 @@ import (
 func (c *cluster) checkLostMetadata(checks *checkList) {
 	var found finding
 	for _, id := range c.active.WaitingBrokers {
-		found.addNode(kindBroker, id, "it serves clients, but gets no metadata")
+		// Its fetches show only that it runs. If it has started since the loss, it hangs and serves no client.
+		found.addNode(kindBroker, id, "it runs, but gets no metadata")
 	}
 
 	summary := found.subjectWith("knows", "know") + " records that are lost."
