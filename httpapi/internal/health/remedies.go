@@ -118,7 +118,7 @@ var sentences = []struct {
 		"and add --yes to accept that."},
 	{AskLeader, "Ask NODES, the leader."},
 	{Upgrade, "Finish the upgrade of NODES, or let the controllers describe the cluster."},
-	{StopOld, "Stop the old controller. Then run `yakt server --take-over` there, " +
+	{StopOld, "Stop the old controller. Then run `yakt server --config FILE --take-over` there, " +
 		"or `yakt migrate seal DIR` if the host is no longer needed."},
 	{ReportPanic, `Find "request panicked" in the log of NODES, stop the client that it names from repeating the ` +
 		"request, and report the stack as a bug."},
