@@ -96,5 +96,6 @@ func (q *Quorum) adviceOnStandalone(kind RequestKind) []any {
 		return []any{"advice", "--standalone starts a new cluster once each peer agrees or refuses connections; " +
 			"start a silent peer, or leave it out of the list"}
 	}
-	return []any{"advice", "for a new cluster, start one of the nodes with --standalone"}
+	return []any{"advice", "for a new cluster, start one of the nodes with --standalone; " +
+		"do that only for a new cluster, never during a restore"}
 }
