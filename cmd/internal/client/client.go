@@ -191,7 +191,7 @@ func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Con
 // --command-config. It returns any other error, and nil, unchanged.
 func (c *Client) explainHangUp(err error) error {
 	if !c.HasConfig && wire.HungUp(err) {
-		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
+		return fmt.Errorf("%w; if the controller uses TLS or SASL, add --command-config; "+
 			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
 	}
 	return err
