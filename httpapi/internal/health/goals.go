@@ -37,12 +37,15 @@ func (c *cluster) checkBalancer(checks *checkList) {
 // the goals. An operator's pause is only a note: it may be for a rolling restart, which waits for the verdict ok.
 func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) {
 	severity := Note
+	hint := progress.Reason
 	if query.GoalsContinued(c.img) {
 		severity = Warning
+		// The balancer's own reason would repeat the step.
+		hint = "The goals are from before a restore, a recovery or a migration, and wait for `yakt goals --resume`."
 	}
 
 	summary := "The balancer is paused: " + nameGoals(progress.Goals) + "."
-	fix := newRemedy(ResumeGoals, noNode).withHint(progress.Reason)
+	fix := newRemedy(ResumeGoals, noNode).withHint(hint)
 	checks.add("GOALS_PAUSED", severity, goalsAsFinding(progress.Goals), summary, fix)
 }
 
