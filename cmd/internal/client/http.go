@@ -180,7 +180,7 @@ func (c *Client) roundTrip(
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
-		return nil, c.diagnoseNoHTTP(ctx, addr)
+		return nil, c.diagnoseNoHTTP(ctx, addr, req.Method)
 	case resp.StatusCode != http.StatusOK:
 		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}
@@ -228,7 +228,14 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 
 // diagnoseNoHTTP returns the error for a server that has not answered HTTP. It asks the server for its Kafka APIs, to
 // tell the user what runs there.
-func (c *Client) diagnoseNoHTTP(ctx context.Context, addr string) error {
+func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error {
+	// A node may have taken the request before the connection broke, so the user must not conclude that nothing has
+	// changed. Only Apache's controller and a broker are known to have ignored it.
+	warning := ""
+	if method != http.MethodGet {
+		warning = "\nif the command asked for a change, that may have been applied; check with `yakt events`"
+	}
+
 	isApache, err := security.ProbeApache(ctx, addr, c.TLS)
 	switch {
 	case isApache:
@@ -238,13 +245,13 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr string) error {
 		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
 	case err != nil && c.TLS == nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+
-			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL", addr)
+			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL%s", addr, warning)
 	case err != nil:
-		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w", addr, err)
+		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w%s", addr, err, warning)
 	}
 	// YAKt answers there. A signpost is a process at an old address that only points brokers to the controllers.
-	return fmt.Errorf("%s runs with --http=off, or is a signpost; %w; restart it with --http=read, "+
-		"or use `yakt quorum status`", addr, ErrNoRoute)
+	return fmt.Errorf("%s runs with --http=off, is a signpost, or has lost the connection; %w; "+
+		"if HTTP is off, restart it with --http=read, or use `yakt quorum status`%s", addr, ErrNoRoute, warning)
 }
 
 // WhyNotReady returns the reason that a YAKt node gives at /readyz, or "" if it is ready or gives none. A node that

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
@@ -82,6 +83,20 @@ func TestGetSaysWhyAServerLacksARoute(t *testing.T) {
 	_, err := clientWith(t).Get(t.Context(), current, "/get_topic/none", nil)
 	if p := new(client.Problem); !errors.As(err, &p) || p.Name != "UNKNOWN_TOPIC_OR_PARTITION" {
 		t.Errorf("an unknown topic: %v", err)
+	}
+}
+
+func TestClosedConnectionLeavesTheOutcomeOfAChangeOpen(t *testing.T) {
+	off := config.Default()
+	off.HTTP = config.HTTPOff // The node closes the connection, and answers the probe.
+	c := &client.Client{Servers: []string{runNode(t, off)}, Timeout: time.Minute}
+
+	err := c.Change(t.Context(), "POST", "/v9/future", nil, new(struct{}))
+	cmdtest.CheckRefused(t, err, "may have been applied", "`yakt events`")
+
+	_, err = c.Get(t.Context(), c.Servers[0], "/v9/future", nil)
+	if err == nil || strings.Contains(err.Error(), "may have been applied") {
+		t.Errorf("a read: %v", err)
 	}
 }
 
