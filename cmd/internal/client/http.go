@@ -68,7 +68,7 @@ func Refused(err error) bool {
 
 // Get sends GET to a node, with the TLS and the credentials of the client. The path must be escaped already, and may
 // have a query. The caller closes the returned body, whose reads fail once ctx ends. Any status but 200 leads to a
-// *Problem or to ErrNoRoute. Use Ask to try each server.
+// *Problem or to ErrNoRoute, except for a proxy's 502, 503 or 504. Use Ask to try each server.
 func (c *Client) Get(ctx context.Context, addr, path string, header map[string]string) (io.ReadCloser, error) {
 	return c.do(ctx, addr, http.MethodGet, path, header, nil)
 }
@@ -211,7 +211,7 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 	problem := &Problem{Addr: addr, Status: status}
 	err := json.NewDecoder(io.LimitReader(body, maxProblemBytes)).Decode(problem)
 	if err != nil || problem.Detail == "" {
-		return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
+		return explainBareStatus(addr, status)
 	}
 
 	// A 404 for something that does not exist, such as a topic, names Kafka's error. One for a path does not.
@@ -224,6 +224,17 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 		problem.Detail = "it requires authentication; add --command-config with security.protocol=SASL_SSL or SASL_PLAINTEXT"
 	}
 	return problem
+}
+
+// explainBareStatus returns the error for a response that lacks the explanation which YAKt gives with each refusal.
+func explainBareStatus(addr string, status int) error {
+	switch status {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		// A proxy sends these if the server behind it fails, and that server may well be YAKt.
+		return fmt.Errorf("%s is unavailable (HTTP status %d); if it is a proxy, check the controller behind it",
+			addr, status)
+	}
+	return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
 }
 
 // diagnoseNoHTTP returns the error for a server that has not answered HTTP. It asks the server for its Kafka APIs, to

@@ -100,6 +100,21 @@ func TestClosedConnectionLeavesTheOutcomeOfAChangeOpen(t *testing.T) {
 	}
 }
 
+func TestFailureOfAProxyIsNotTakenForAWrongServer(t *testing.T) {
+	for _, status := range []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout} {
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "no healthy upstream", status)
+		}))
+		_, err := clientWith(t).Get(t.Context(), proxy.Listener.Addr().String(), "/v1/status", nil)
+		proxy.Close()
+
+		cmdtest.CheckRefused(t, err, "is unavailable", "if it is a proxy")
+		if errors.Is(err, client.ErrNoRoute) || client.Refused(err) {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
 func TestSCRAMPasswordNeverTravelsInTheClear(t *testing.T) {
 	c := clientWith(t, "security.protocol=SASL_PLAINTEXT", scramOfAdmin+`"secret";`)
 	_, err := c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
