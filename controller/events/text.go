@@ -156,19 +156,28 @@ func (e *Event) reassignmentStartedSentence() string {
 	return "A reassignment of " + e.namePartitions("partition") + " started" + e.describeChanges() + "."
 }
 
-// reassignmentEndedSentence says how a reassignment ended, going by the first partition. An event that lists no
-// partitions cannot tell that.
+// reassignmentEndedSentence says how a reassignment ended, if that is the same for all partitions of the event. An
+// event that lists no partitions cannot tell that.
 func (e *Event) reassignmentEndedSentence() string {
 	mayBeCancellation := e.Cause == Reassignment || e.Cause == ForGoal
+	cancelled := 0
+	for _, p := range e.Partitions {
+		if mayBeCancellation && p.cancelsReassignment() {
+			cancelled++
+		}
+	}
 
 	var verb string
 	switch {
 	case len(e.Partitions) == 0:
 		verb = " ended"
-	case mayBeCancellation && e.Partitions[0].cancelsReassignment():
+	case cancelled == len(e.Partitions):
 		verb = " was cancelled"
-	default:
+	case cancelled == 0:
 		verb = " completed"
+	default:
+		// One request can cancel some reassignments and complete others.
+		verb = " ended"
 	}
 	return "The reassignment of " + e.namePartitions("partition") + verb + e.describeChanges() + "."
 }
