@@ -62,9 +62,13 @@ type sharedListener struct {
 	end func()
 }
 
-// Accept implements net.Listener. A call after Close may still return a connection that was waiting. If the first
-// owner drops that one, its peer has to dial again.
+// Accept implements net.Listener. A call that begins after Close returns no connection.
 func (l sharedListener) Accept() (net.Conn, error) {
+	// If both cases are ready, select picks either. The first owner could so take a connection of the second.
+	if l.open.Err() != nil {
+		return nil, net.ErrClosed
+	}
+
 	select {
 	case conn := <-l.conns:
 		return conn, nil
