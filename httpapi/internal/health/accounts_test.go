@@ -130,3 +130,14 @@ func TestFencedBrokerWithLostRecordsIsNotToBeStarted(t *testing.T) {
 		}
 	}
 }
+
+func TestUncertainPartitionWaitsForItsDoubtfulBroker(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.seen(query.Silent, 102)
+
+	p := Explain(w.img, w.Facts, seesAll, w.topic(), 0).Partitions[0]
+	if p.State != Uncertain || len(p.WaitsFor) != 1 || p.WaitsFor[0] != 102 {
+		t.Errorf("%+v", p)
+	}
+}

@@ -183,7 +183,7 @@ func (c *cluster) lookUpOverdue() map[events.PartitionID]bool {
 }
 
 // waitsFor returns the brokers that have to return or catch up before a partition is well. It overwrites scratch,
-// and uses its memory for the result. The doubtful members of an Uncertain partition's ISR are not among them.
+// and uses its memory for the result.
 func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	brokers := scratch[:0]
 	switch p.state {
@@ -194,6 +194,13 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	case Stuck:
 		for _, broker := range p.Replicas {
 			if p.reassignmentWaitsFor(broker) {
+				brokers = append(brokers, broker)
+			}
+		}
+	case Uncertain:
+		// The brokers that cause the doubt are inside the ISR. A replica outside it is one that a reassignment adds.
+		for _, broker := range p.Replicas {
+			if !p.InISR(broker) || c.notKnownToServe(broker) {
 				brokers = append(brokers, broker)
 			}
 		}
