@@ -36,7 +36,7 @@ type Changes struct {
 	// may ask for the same ones. An error comes last. ErrCompacted means that a new snapshot has
 	// replaced the rest of the log.
 	All iter.Seq2[Change, error]
-	// Since is the time that the request has named.
+	// Since is the time that the request has named. It is 0 if Image is set, or if there are no changes.
 	Since int64
 	// Next is the time that the next request should name.
 	Next int64
@@ -57,10 +57,9 @@ var ErrCompacted = changes.ErrCompacted
 // ChangesSince returns the committed changes since a time in milliseconds since the Unix epoch. It
 // returns about maxRecords records, and never a part of a batch; 0 means MaxChanges.
 //
-// A client that replays them on its state as of that time gets this node's published image. If
-// there are more, it first gets a state on the way there. For a time in the future there are no
-// changes, and Next is the time of the last batch. An error means that the log cannot be read or
-// that ctx has ended.
+// A client that replays them on its state as of that time gets this node's published image, or an earlier state if More
+// is set. For a time in the future there are no changes, and Next is the time of the last batch. An error means that
+// the log cannot be read or that ctx has ended.
 func (c *Controller) ChangesSince(ctx context.Context, timestampMs int64, maxRecords int) (Changes, error) {
 	if maxRecords <= 0 || maxRecords > MaxChanges {
 		maxRecords = MaxChanges
@@ -98,7 +97,7 @@ func (c *Controller) wholeState() Changes {
 func (c *Controller) changesBetween(
 	ctx context.Context, img *image.Image, after int64, maxRecords int,
 ) (Changes, error) {
-	// The image is published a moment before the log returns its batches.
+	// Wait for the log: an image is published a moment before its batches can be read there.
 	if err := c.WaitFor(ctx, img.EndOffset()); err != nil {
 		return Changes{}, err
 	}

@@ -65,6 +65,7 @@ func canFollow(lead, second byte) bool {
 		return false
 	}
 
+	// As in Java, the second byte of a surrogate (lead 0xed) passes here, so that one replacement covers all of it.
 	switch lead {
 	case minLeadOfThree:
 		return second >= 0xa0 // A lower one would begin a character that fits into two bytes.

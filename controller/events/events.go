@@ -140,6 +140,7 @@ const (
 	GoalEnded   Type = "goal.ended"
 	GoalPaused  Type = "goal.paused"
 	GoalResumed Type = "goal.resumed"
+	// GoalLimited says that a limit of the balancer's goals was set.
 	GoalLimited Type = "goal.limited"
 
 	// PolicyChanged also covers the protection of topics, as a value with the name "protect".
@@ -220,7 +221,7 @@ func (p Position) String() string {
 
 // ParsePosition returns the position of an event's id.
 func ParsePosition(id string) (Position, error) {
-	// Neither number can be negative, and these widths make each fit its signed field.
+	// Neither number can be negative. These widths make each fit its signed field, the offset with a bit to spare.
 	const (
 		epochBits  = 31
 		offsetBits = 62

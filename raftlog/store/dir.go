@@ -25,7 +25,7 @@ const (
 	MetadataDir = "__cluster_metadata-0"
 
 	// SealedFile is the name of MetaFile after `yakt migrate` has migrated the log to another
-	// directory. A marker that no program accepts takes its place.
+	// directory. MetaFile then holds a marker that no program accepts.
 	SealedFile = MetaFile + ".migrated"
 )
 
@@ -43,7 +43,8 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 			dir, fs.PathJoin(dir, DatabaseDir), DamageAdvice)
 	}
 
-	// That folder may be lost instead. The database then shows that the node has got further than Bootstrap.
+	// If only that folder is lost, the database shows that the node has got further than Bootstrap. If both are lost,
+	// the directory looks new.
 	last, _ := s.LastIndex() // It never fails.
 	pastBootstrap := s.Term() > bootstrapTerm || last > bootstrapIndex
 	return hasSnapshotDir || pastBootstrap, nil
@@ -60,7 +61,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 		return nil
 	}
 
-	names, err := fs.List(dir)
+	names, err := fs.List(dir) // A data file in even a partial list matters more than the error.
 	if slices.ContainsFunc(names, isPebbleDataFile) {
 		return fmt.Errorf("raftlog: the database in %s lacks its file marker.manifest.*. If that is elsewhere, "+
 			"put it back. If not: %s", dir, DamageAdvice)
@@ -75,8 +76,8 @@ func isPebbleDataFile(name string) bool {
 
 // Sealed reports whether another directory continues the log of dir, so that no controller may start on dir.
 //
-// SealedFile is the seal. A valid MetaFile beside it does not prove the opposite, because `kafka-storage format`
-// writes one where the marker is missing. Only one of another cluster or node does: the directory has been reused.
+// SealedFile is the seal. If MetaFile is missing, `kafka-storage format` writes a valid MetaFile beside the seal. So
+// only a MetaFile of another cluster or node lifts the seal: it shows that the directory has been reused.
 func Sealed(fs vfs.FS, dir string) (bool, error) {
 	sealedPath := fs.PathJoin(dir, SealedFile)
 	hasSealedFile, err := Exists(fs, sealedPath)
@@ -120,8 +121,8 @@ func Exists(fs vfs.FS, path string) (bool, error) {
 	return err == nil, err
 }
 
-// MakeDir creates dir and its parents durably. Only the owner may read them, because they will hold
-// password hashes and tokens.
+// MakeDir creates dir and its parents durably. Only the owner may read them, because they will hold password hashes and
+// tokens. A directory that exists is neither synced nor changed.
 func MakeDir(fs vfs.FS, dir string) error {
 	found, err := Exists(fs, dir)
 	if found || err != nil {

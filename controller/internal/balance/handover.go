@@ -70,8 +70,10 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
 	// may lead soon, without another check.
 	//
-	// A replica that is out of sync or has no process is not asked, now or later: no clean election picks it yet. If
-	// the change names an ineligible leader, package plan drops the change.
+	// Limit: a replica that is outside the ISR or has no process is not checked, even if it moves up. If it later joins
+	// the ISR at a stalled high watermark and is elected, the acks=1 records above that mark are lost. requestHandover
+	// only keeps a replica outside the ISR from taking the first place. If the change names an ineligible leader,
+	// package plan drops the change.
 	for i, id := range replicas {
 		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
 		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
@@ -84,7 +86,8 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 // movesUp reports whether the replica at index i of a partition's new list becomes the first one, or passes a replica
 // that was before it and stays in the list.
 //
-// Known gap: from [A,B,C] to [A,C], C passes nobody and is not checked, although it is now next in line.
+// Limit: from [A,B,C] to [A,C], C passes nobody and is not checked, although it is now next in line. If A then shuts
+// down, the acks=1 records that C still lacks are lost.
 func movesUp(p *image.Partition, replicas []int32, i int) bool {
 	oldIndex := slices.Index(p.Replicas, replicas[i])
 	if i == 0 && oldIndex > 0 {
@@ -195,8 +198,10 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	target := k.nextTarget(h, ends, now)
 	verdict := handoverVerdict{waitingSince: target.firstCheck, checks: target.checks}
 
+	// The order of the cases matters: a successor that is seen to lag blocks the change, whatever the others answer.
 	canCompare := ends.leader.Err == nil && ends.slowest != goals.None
 	allAnswered := ends.err == nil
+	canAskAll := !ends.unreachable
 	switch {
 	case canCompare && ends.slowestEnd < target.offset:
 		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
@@ -206,18 +211,19 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 		k.history.markUnsettled(at, now)
 
 	case allAnswered:
-		// The leader has answered, so the target is recent, and the case above shows that all successors have reached it.
-		// The writer drops the change if it comes too late.
+		// nextTarget keeps the target recent whenever the leader answers, and the case above shows that all successors
+		// have reached it. The writer drops the change if it comes too late.
 		h.change.ValidUntil = target.readAt.Add(maxLogEndAge)
 
-	case !ends.unreachable:
+	case canAskAll:
 		// The error is expected to pass, so the handover waits for a real answer.
 		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.",
 			ends.brokerInDoubt, ends.err)
 
 	default:
 		// A broker cannot be asked, as on a secured cluster without a user for that, so waiting for answers is of no use.
-		// A steady ISR counts instead; see isrhistory.go. It has no log end to expire, so it sets no ValidUntil.
+		// A steady ISR counts instead (isrhistory.go), which is the accepted risk at the top of this file. It has no
+		// log end to expire, so it sets no ValidUntil.
 		verdict.timeToSettle = k.history.timeToSettle(at, now)
 		if verdict.timeToSettle > 0 {
 			verdict.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",
@@ -251,6 +257,7 @@ func (k *handoverChecker) nextTarget(h *handover, ends logEnds, now time.Time) c
 		target.readAt = now
 	}
 
+	// After such a pause the log end of the last check has expired, so a new row of checks begins.
 	if now.Sub(target.lastCheck) > maxLogEndAge {
 		target.checks = 0
 	}

@@ -117,8 +117,8 @@ func (t *Tracker) noteActivity(
 		a.fetch = a.unconfirmedFetch
 	}
 
-	appliesTooLate := a.measureLag(progress, t.silenceLimit(), isFirstHeartbeat, now)
-	a.lagging = appliesTooLate || t.stoppedFetching(a, now)
+	lagsAfterHeartbeat := a.measureLag(progress, t.silenceLimit(), isFirstHeartbeat, now)
+	a.lagging = lagsAfterHeartbeat || t.stoppedFetching(a, now)
 }
 
 // updateInterval takes the gap between the last two heartbeats into the estimate of their interval. The estimate
@@ -135,7 +135,8 @@ func (a *activity) expectRecords(end int64, now time.Time) {
 }
 
 // measureLag advances the measurement at a heartbeat, and reports whether the broker lags. Lag begins when the expected
-// records take longer than limit. Whatever began it, it ends only when the broker keeps up.
+// records take longer than limit, or when stoppedFetching says so. It ends only when the broker keeps up: it has
+// applied the expected records by the first heartbeat after they were set, or has applied all committed records.
 func (a *activity) measureLag(progress logProgress, limit time.Duration, isFirstHeartbeat bool, now time.Time) bool {
 	wasLagging := a.lagging
 	if progress.hasApplied(a.expectedEnd) {
@@ -158,7 +159,7 @@ func (a *activity) measureLag(progress logProgress, limit time.Duration, isFirst
 
 // noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
 // broker that has lost power could make the old one look alive. The exception is the first Fetch to count in a
-// session, if a heartbeat has come before it. There is no earlier connection from which to tell it apart.
+// session, if a heartbeat has come before it: no earlier connection exists then, so a new one is no sign of a restart.
 func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
 	fetch := lastFetch{at: now, conn: conn}
 	sameConnection := a.fetch.conn == conn
@@ -213,6 +214,6 @@ func (a *activity) disconnected() bool {
 
 	// Without a connection for Fetches, that of the heartbeat decides alone. But if the connection before
 	// it has ended too and the broker came back, something may close them while it runs, such as a proxy that ends idle ones.
-	// The end of one more is then no sign that the broker has gone.
+	// The end of another connection is then no sign that the broker has gone.
 	return !a.reconnected
 }

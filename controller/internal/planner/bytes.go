@@ -55,7 +55,7 @@ const (
 )
 
 // prices are how many bytes may be copied to bring a broker one byte closer to the band. They rise, so
-// that the swaps that gain most for what they copy come first.
+// that the swaps that gain most for what they copy come first. A swap helps two brokers, so none pays below 0.5.
 var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 
 // evenBytes swaps replicas within each rack, and between racks as far as partitions may change theirs.
@@ -338,15 +338,15 @@ func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
 func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
 	broker := &w.brokers[b]
 
-	// hasRoom also passes any partition that the broker has today. A broker over its limit must not get one back that
-	// way, since it could end as full as before. An unknown Room is math.MaxInt64.
+	// A negative Room means that the broker is over its limit; an unknown Room is math.MaxInt64. Such a broker skips
+	// hasRoom, which would let it take back any partition that the plan has moved off it, and so end as full as before.
 	withinLimit := broker.Room >= 0
 	if withinLimit && w.hasRoom(p, b) {
 		return true
 	}
 
-	// A broker that ends with less than it has today needs no room, or no swap could relieve a full one. Only the result
-	// counts: it holds more for a while if the new replica arrives before the old one is gone.
+	// A broker that ends with less than it has today needs no room, or no swap could relieve a full one. Limit: the
+	// peak is not checked, so its disk can overfill if the new replica arrives before the old one is gone.
 	return broker.bytes+netBytes < broker.originalBytes
 }
 

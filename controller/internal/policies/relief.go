@@ -121,7 +121,8 @@ func (p *pass) considerReliefs() {
 
 	commonReason := whyNoAutomaticMove(p.cluster, p.state, goals.None, nil)
 
-	// The cache engine.previews also counts the previews: accept adds each one, and none expires during a pass.
+	// This pass may make newPreviews previews. Each adds an entry to engine.previews, and none expires during a pass,
+	// so the budget is spent when that cache has maxPreviews entries.
 	newPreviews := 1 + previewBudget/max(p.cluster.Image.NumPartitions(), 1)
 	maxPreviews := len(p.engine.previews) + newPreviews
 	for _, disk := range full {
@@ -207,13 +208,15 @@ func (p *pass) waitsForOtherRelief(broker int32) bool {
 
 	ended := p.state.Relieved
 	if _, hadOwnRelief := ended[broker]; hadOwnRelief {
-		return false // proposeRelief checks instead whether that one has freed its space.
+		// proposeRelief checks only whether this broker's own relief has freed its space. Limit: the broker does not
+		// wait for the deletions of a later relief of another broker.
+		return false
 	}
 	return len(ended) > 0 && p.deletionsMayBePending()
 }
 
 // deletionsMayBePending reports whether a relief has run so recently that its old replicas may still take their space.
-// A new active controller assumes that one has run until its term began.
+// A new active controller assumes that a relief has run until its term began.
 func (p *pass) deletionsMayBePending() bool {
 	return p.cluster.Now.Sub(p.engine.lastRelief).Abs() < maxDeletionDelay
 }
@@ -258,7 +261,8 @@ func (p *pass) proposeRelief(v *workplan.Survey, intent query.Intent, path strin
 		return proposal{intent: intent}
 	}
 
-	// If moves free little or no space, further reliefs would empty the broker for nothing.
+	// If moves free little or no space, further reliefs would empty the broker for nothing. Setting the policy, even to
+	// the same value, forgets the last relief.
 	if lastReliefFreedTooLittle(s, v, intent.Broker) {
 		if p.deletionsMayBePending() {
 			intent.Reason = waitsForDeletion
@@ -280,7 +284,8 @@ func lastReliefFreedTooLittle(s goals.State, v *workplan.Survey, broker int32) b
 	}
 	dir, reported := v.Sizes.Directory(broker, last.Dir)
 
-	// Free + Held stays the same if moved replicas are deleted, and falls by their size if they are not.
+	// A replica that has moved away leaves Held at once, and adds to Free only when it is deleted. So Free + Held falls
+	// by the bytes that are not deleted yet. Space is the lowest sum at which half of the moved bytes are deleted.
 	freeAndReplicaBytes := dir.Free + dir.Held
 	minFreeAndReplicaBytes := last.Space
 	return reported && freeAndReplicaBytes < minFreeAndReplicaBytes
@@ -314,7 +319,8 @@ func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, int
 	// Only as much can leave as the other brokers have room for.
 	bytesToKeep := replicaBytes - min(excess, freed)
 
-	// lastReliefFreedTooLittle lets Free + Held fall by half of the moved bytes, so the other half must be deleted.
+	// The relief counts as a success if Free + Held falls by at most half of the moved bytes; see
+	// lastReliefFreedTooLittle.
 	minFreeAndReplicaBytes := dir.Free + dir.Held - freed/2
 
 	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minFreeAndReplicaBytes}

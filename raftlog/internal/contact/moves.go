@@ -101,7 +101,8 @@ func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address s
 
 	m.transport.Learn(id, address)
 
-	// An admitted mover belongs to this node's cluster, so CheckCallee need not protect it from this node.
+	// CheckCallee keeps this node from calling an older release that may belong to another cluster. An admitted mover
+	// belongs to this cluster, so this note lifts that guard for it.
 	m.NoteKnowsOurAddress(id)
 	return nil
 }
@@ -156,9 +157,11 @@ func (m *Monitor) checkAddressChange(
 // stillAnswers calls a member at its known address, and reports whether its answer rules out a move. These answers do
 // not, and leave the decision to checkMover:
 //
-//   - A refusal of this node. A copy of a whole cluster reaches its original at first, and must still find its own nodes.
+//   - A refusal of this node. This node may be part of a copied cluster: it then reaches the original member at the
+//     known address, and must still find the member's copy.
 //   - Another spelling of the address, which may be no move at all.
 //   - That of an older release, which accepts copies too. See the limits of decision 15.
+//   - That the member is starting. This is a limit: a mover can pass while the original restarts.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	record, finishedInTime := m.callBack(ctx, id, callbackTimeout)
 	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
@@ -218,8 +221,8 @@ func (mv move) leaderVouches() bool {
 	}
 
 	// The mover's log must have the member at the address where this node has it. A copy that has served in another
-	// cluster has another address there. An older release cannot tell its addresses, so for it the two other
-	// conditions have to do.
+	// cluster has another address there. An older release cannot tell its addresses, so for it the two other conditions
+	// have to do. Limit: the same goes for any mover whose handshake has broken; see isOlderRelease.
 	comesFromOldAddress := isOlderRelease(mv.moverHello) || sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
 	progressIsKnown := mv.acknowledged > 0
 
@@ -231,7 +234,8 @@ func (mv move) leaderVouches() bool {
 
 // isNewcomer reports whether the mover is no known member, but has joined this quorum while this node was away.
 // Its log must be as new as this node's, have the mover at its present address, and have a majority of the voters
-// at the addresses where this node has them. A copied cluster can only add a server once its voters have moved.
+// at the addresses where this node has them. A server of a copied cluster fails that test, since such a cluster can
+// only add a server once its voters have moved.
 func (m *Monitor) isNewcomer(mv move) bool {
 	if mv.oldAddress != "" || !mv.mover.hasLogAsNewAs(mv.own) {
 		return false
@@ -282,11 +286,11 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 	return nil
 }
 
-// isListedUnderAlias reports whether the settings have another name that leads to the mover's process.
-// A stale name may lead to a copy that was set up for another quorum, such as a staging cluster. So the mover's settings
-// must list this node, or a controller that this node's settings list too. That does not stop a copy with unchanged
-// settings; see the limits of decision 15. And the name must not be the address that the member leaves.
+// isListedUnderAlias reports whether the settings have another name that leads to the mover's process. The address that
+// the member leaves does not count as such a name.
 func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
+	// A stale name may lead to a copy that was set up for another quorum, such as a staging cluster. Its settings then
+	// share no controller with this node's. A copy with unchanged settings passes; see the limits of decision 15.
 	listsOurController := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
 		return m.isListed(quorum.AnyNode, address) || sameAddress(address, m.config.Address)
 	})
@@ -294,7 +298,8 @@ func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
 		return false
 	}
 
-	// If no listed address answers, Process is empty. The mover's is not: an older release has no ListedAddresses.
+	// The mover has told its ListedAddresses, so it has named its Process too. That never equals the empty Process that
+	// findListed returns if no listed address answers.
 	helloAtAlias, alias := m.findListed(ctx, mv.moverHello.From)
 	return helloAtAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
 }

@@ -141,7 +141,8 @@ func (m *Monitor) identify(ctx context.Context, address string) link.Hello {
 }
 
 // isOlderRelease reports whether a Hello has the form of an older release, which names no process and no address.
-// That is no proof of one: any node falls back to this form if its connection breaks during the handshake.
+// Limit: any node falls back to this form if its connection breaks during the handshake (link/dial.go), and then gets
+// the weaker checks of an older release in moves.go.
 func isOlderRelease(hello link.Hello) bool { return hello.Process == "" }
 
 // ServeRPC reads the request of a call that this node has accepted, and writes the response.
@@ -156,14 +157,16 @@ func (m *Monitor) ServeRPC(ctx context.Context, conn net.Conn, caller link.Hello
 }
 
 // handleRequest decides whether a caller is the member that it claims to be, and returns the response for it.
-// A controller that is refused still gets this node's state. A caller that is no controller gets only the reason.
+// A controller that is refused still gets this node's state, and the checks that it has asked for. A caller that is no
+// controller gets only the reason.
 func (m *Monitor) handleRequest(ctx context.Context, req request, caller link.Hello) response {
-	notAController := caller.Sender.Stranger
-	if notAController != nil {
-		return response{Refusal: notAController.Error()}
+	strangerErr := caller.Sender.Stranger
+	if strangerErr != nil {
+		return response{Refusal: strangerErr.Error()}
 	}
 	if !m.isRunning() {
-		// Restored nodes agree on one of them before their logs are open, so they need each other's rank now.
+		// Restored nodes choose by rank which of them may lead, before their logs are open. undecided has this node's
+		// rank until that choice, and is nil otherwise.
 		rank := m.undecided.Load()
 		return response{NodeState: NodeState{Starting: true, Undecided: rank != nil, Restored: rank}}
 	}

@@ -281,7 +281,7 @@ func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error 
 		return nil
 	}
 
-	// Without --accept-stalls an earlier consent stays. The controller withdraws it when a new goal is added.
+	// This request never has acceptStalls. That withdraws no earlier consent; only a new goal does.
 	request := goalsChange{Limits: c.Limits, Store: true}
 	if changesPause {
 		request.Pause = &c.Pause // It is false with --resume.

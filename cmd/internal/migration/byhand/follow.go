@@ -28,8 +28,8 @@ import (
 const (
 	// followedFile is the file in the copy's directory that stores an observedQuorum.
 	followedFile = "followed.json"
-	// noTimeout lets the fetching wait for a leader for ever. The last controller has no majority, and the operator may be
-	// slow to stop it.
+	// noTimeout lets the fetching wait for a leader for ever. The operator stops the controllers one by one, and may be
+	// slow to stop the last one, which has no majority.
 	noTimeout = 100 * 365 * 24 * time.Hour
 )
 
@@ -39,7 +39,8 @@ type observedQuorum struct {
 	wire.Quorum
 	// Committed is an offset that the high watermark has reached.
 	Committed int64 `json:"committed"`
-	// LeaderLast says that the leader still ran when the others could elect no more.
+	// LeaderLast says that the leader still ran when the others could elect no more. Its directory then has every
+	// committed record, unless the quorum has run again since.
 	LeaderLast bool `json:"leaderLast"`
 }
 
@@ -48,7 +49,8 @@ type observedQuorum struct {
 //   - The copy has every batch, and outlives the process. It helps if all directories are lost.
 //   - The draft and its image have the committed batches. The draft becomes the new directory.
 //
-// It is a RunningCopy that does more in each method of wire.MetadataLog. A second goroutine runs watch, see watch.go.
+// It extends each method of wire.MetadataLog, and passes the call on to RunningCopy, or to the Copy embedded in that if
+// RunningCopy adds nothing. A second goroutine runs watch, see watch.go.
 type follower struct {
 	*logcopy.RunningCopy
 	cmd *In
@@ -159,7 +161,7 @@ func (f *follower) Begin(cluster string) error {
 // Leader implements wire.MetadataLog. It notes the quorum, and takes the defaults of the node's id and address from it.
 func (f *follower) Leader(quorum wire.Quorum) error {
 	f.mu.Lock()
-	// That a leader has stopped last proves nothing once the quorum has run again, or has elected another one.
+	// A quorum that has run again, or has elected another leader, may have commits that the earlier leader lacks.
 	if !f.sawLeader || quorum.Epoch != f.observed.Epoch {
 		f.observed.LeaderLast = false
 	}

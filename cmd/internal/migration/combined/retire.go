@@ -120,8 +120,8 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 			return fmt.Errorf("the last fetch before the election has failed: %w", err)
 		}
 
-		// If this attempt was to finish an earlier retirement, a new leader may have removed that batch in this fetch.
-		// Nothing is left to finish then.
+		// Only an attempt to finish an earlier retirement can cease to be due here. A new leader has then removed that
+		// batch in this fetch, so nothing is left to finish.
 		if !n.attemptDue() {
 			return errors.New("the leader of the combined nodes has changed")
 		}
@@ -171,8 +171,9 @@ type retirement struct {
 	writeFailed bool
 }
 
-// step does what the rules of the term ask for next. It is the stepFunc of the term. overdue says that the brokers
-// have had the time to call. If one has not, the rules ask for another confirmation, a few times at most.
+// step does what the rules of the term ask for next. It is the stepFunc of the term. overdue says that the brokers have
+// had the time to call. If a broker has not, the rules ask for another confirmation, which leaves a voter that does not
+// fetch it too far behind to be elected. After a few confirmations they stop waiting for silent brokers.
 func (r *retirement) step(overdue bool) (done bool, err error) {
 	if r.writeFailed && !overdue {
 		return false, nil // The disk gets another try after a pause, and not after each Fetch of a voter.
