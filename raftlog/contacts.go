@@ -115,7 +115,7 @@ func (n contactNode) Identify(ctx context.Context, address string) (link.Hello, 
 // Members implements contact.Node. It returns the members by the newest configuration. This node has the address that
 // its log has for it, and not the one that it advertises, so that a move shows.
 func (n contactNode) Members() []contact.Member {
-	latest := localNode{n.log}.Latest()
+	latest := localNode(n).Latest()
 
 	var members []contact.Member
 	for _, member := range latest {
@@ -195,5 +195,5 @@ func (n contactNode) Transfer(to raft.ServerID) error {
 	if err != nil {
 		return err
 	}
-	return localNode{n.log}.Transfer(successor)
+	return localNode(n).Transfer(successor)
 }
