@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -215,13 +216,36 @@ func (c *cluster) restartEach(option func(*Config)) {
 	c.converge()
 }
 
+// letLead makes node i the active leader. A transfer may end with another winner, or be followed by another
+// election, so it tries several times.
 func (c *cluster) letLead(i int, among ...int) *node {
-	if l := c.elected(among...); l != c.nodes[i] {
-		if err := (localNode{l.Log}).Transfer(c.nodes[i].self); err != nil {
-			c.t.Fatal(err)
+	c.t.Helper()
+	var err error
+	for range 20 {
+		err = c.tryToLead(i, among)
+		if err == nil {
+			return c.nodes[i]
+		}
+		time.Sleep(50 * time.Millisecond) // virtual
+	}
+	c.t.Fatalf("node %d does not become the leader: %v", i+1, err)
+	return nil
+}
+
+// tryToLead transfers the leadership to node i once, and lets that node take over.
+func (c *cluster) tryToLead(i int, among []int) error {
+	wanted := c.nodes[i]
+	if leader := c.elected(among...); leader != wanted {
+		if err := (localNode{leader.Log}).Transfer(wanted.self); err != nil {
+			return err
 		}
 	}
-	return c.leader(i)
+
+	if c.elected(among...) != wanted {
+		return errors.New("another node leads")
+	}
+	_, err := wanted.takeOver()
+	return err
 }
 
 // runAsStaging runs the copies of nodes 1 and 2 until their terms have outgrown the original's. Node 1 leads.
