@@ -95,18 +95,37 @@ for tries in range(timeout * 10):
         admin.poll(0.1)
 check(sum(o.offset for o in offsets.values()) == records, "offsets", offsets)
 
+
+def subscribe(group, protocol):
+    """Return a consumer that has been assigned partitions, and its first messages.
+
+    If librdkafka drops its connection to the controller while a consumer's first question for
+    metadata is under way there, that consumer does not join its group. A new one then takes its place.
+    """
+    for _ in range(4):
+        assigned = []
+        consumer = Consumer({**common, "group.id": group, "group.protocol": protocol,
+                             "auto.offset.reset": "earliest", "enable.auto.commit": False})
+        consumer.subscribe([topic], on_assign=lambda _, partitions: assigned.extend(partitions))
+        for _ in range(timeout * 2 // 4):
+            messages = consumer.consume(records, timeout=0.5)
+            if assigned or messages:
+                return consumer, messages
+        consumer.close()
+    check(False, protocol, "group got no partitions")
+
+
 for protocol in "classic", "consumer":
     group = name + "-" + protocol
-    consumer = Consumer({**common, "group.id": group, "group.protocol": protocol,
-                         "auto.offset.reset": "earliest", "enable.auto.commit": False})
-    consumer.subscribe([topic])
+    consumer, messages = subscribe(group, protocol)
     seen = set()
     for _ in range(timeout * 2):
-        for message in consumer.consume(records, timeout=0.5):
+        for message in messages:
             check(message.error() is None, "consume", message.error())
             seen.add(message.value())
         if len(seen) == records:
             break
+        messages = consumer.consume(records, timeout=0.5)
     check(len(seen) == records, protocol, "group saw", len(seen), "records")
     committed = consumer.commit(asynchronous=False)
     check(sum(p.offset for p in committed) == records, "committed", committed)
