@@ -25,6 +25,9 @@ type Config struct {
 	HideController bool
 	// Settings has the server properties that decisions about the metadata depend on.
 	Settings plan.Settings
+	// PropertyDefaults has the keys that the node applies, each with its default or "". DescribeConfigs lists them
+	// even if they are not set.
+	PropertyDefaults map[string]string
 	// Clock returns the present time. Nil means the wall clock.
 	Clock func() time.Time
 	// Rand is the source of random choices. Only the run loop uses it. Nil means one that is seeded at random.

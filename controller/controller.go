@@ -39,15 +39,16 @@ import (
 // Tick.
 type Controller struct {
 	// These fields do not change after New and Attach. Config explains most of them.
-	nodeID         int32
-	clusterID      string
-	listenerName   string
-	hideController bool
-	settings       *plan.Settings
-	logger         *slog.Logger
-	clock          func() time.Time
-	onPanic        func(request, principal, host string, value any)
-	log            Log
+	nodeID           int32
+	clusterID        string
+	listenerName     string
+	hideController   bool
+	settings         *plan.Settings
+	propertyDefaults map[string]string
+	logger           *slog.Logger
+	clock            func() time.Time
+	onPanic          func(request, principal, host string, value any)
+	log              Log
 	// ownEndpoints are the endpoints that this process registers. It is nil if it does not register.
 	ownEndpoints []records.VoterEndpoint
 
@@ -105,13 +106,14 @@ type Controller struct {
 func New(cfg Config) *Controller {
 	cfg.setDefaults()
 	c := &Controller{
-		nodeID:         cfg.NodeID,
-		listenerName:   cfg.ListenerName,
-		hideController: cfg.HideController,
-		logger:         cfg.Logger,
-		onPanic:        cfg.OnPanic,
-		clock:          cfg.Clock,
-		settings:       &cfg.Settings,
+		nodeID:           cfg.NodeID,
+		listenerName:     cfg.ListenerName,
+		hideController:   cfg.HideController,
+		logger:           cfg.Logger,
+		onPanic:          cfg.OnPanic,
+		clock:            cfg.Clock,
+		settings:         &cfg.Settings,
+		propertyDefaults: cfg.PropertyDefaults,
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()

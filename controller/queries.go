@@ -94,6 +94,7 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 		HideController:   c.hideController,
 		Properties:       c.settings.Properties,
 		SecretProperties: c.settings.SecretProperties,
+		PropertyDefaults: c.propertyDefaults,
 		TokenKey:         c.settings.TokenKey,
 		Versions:         versionsFor(from),
 	}

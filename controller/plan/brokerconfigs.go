@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -79,8 +80,8 @@ func (v *View) checkConfigNode(node string) *Refusal {
 	return nil
 }
 
-// checkControllerConfigChange refuses a value that a controller would ignore, or that is invalid. Any config can be
-// deleted.
+// checkControllerConfigChange refuses a value that is invalid, or that a controller would ignore although the caller
+// expects an effect. Any config can be deleted.
 func checkControllerConfigChange(node string, change configChange) *Refusal {
 	if change.value == nil {
 		return nil
@@ -91,6 +92,13 @@ func checkControllerConfigChange(node string, change configChange) *Refusal {
 		return refuse(kerr.InvalidConfig, "Node %s is a controller and does not apply %s at run time; "+
 			"replace the store that its properties file names, which it reloads without a restart.",
 			node, configs.Quote(change.key))
+	case isThreadCount(change.key):
+		// A node has no pools of threads to size, so it ignores these keys in its file too. A refusal would only make
+		// automation restart it for nothing.
+		count := configs.Def{Name: change.key, Type: configs.BrokerType(change.key)}
+		if problem := count.Check(*change.value); problem != "" {
+			return refuse(kerr.InvalidConfig, "%s", problem)
+		}
 	case !configs.ControllerApplies(change.key):
 		return refuse(kerr.InvalidConfig, "Node %s is a controller and does not apply %s at run time; "+
 			"set it for a broker or for all brokers, or change the controller's properties file and restart it.",
@@ -105,6 +113,15 @@ func checkControllerConfigChange(node string, change configChange) *Refusal {
 		return refuse(kerr.InvalidConfig, "%s", problem)
 	}
 	return nil
+}
+
+// isThreadCount reports whether a config sizes one of the pools of threads in Apache Kafka.
+func isThreadCount(key string) bool {
+	if configs.BrokerType(key) != kmsg.ConfigTypeInt {
+		return false
+	}
+	endings := []string{".threads", ".thread.pool.size", ".threads.per.data.dir", "num.replica.fetchers"}
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(key, ending) })
 }
 
 // isTLSStoreConfig reports whether a config describes a key store or a trust store, of all listeners or of one.

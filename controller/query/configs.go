@@ -30,8 +30,8 @@ type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 // DescribeConfigs (v1-4) describes the configs of topics, groups, metrics subscriptions and
 // brokers.
 //
-//   - Topics, groups and subscriptions have all their configs listed, brokers only those that are
-//     set.
+//   - Topics, groups and subscriptions have all their configs listed. This node has those that are
+//     set, and those that it applies. The defaults for all brokers have only those that are set.
 //   - A broker knows its own properties alone. Here only this node's can be asked for.
 //   - Synonyms (v1, KIP-226) list the other places of a value, the strongest first.
 //   - Documentation (v3, KIP-569) is always empty.
@@ -214,7 +214,7 @@ func (d *configDescriber) describe(kind int8, name string) ([]describedConfig, *
 // this node's id. For any other name it returns an error with a message, because only that node knows its properties.
 func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.Error, string) {
 	if name == "" {
-		all := brokerConfigs(configs.Layers{Cluster: d.layers.Cluster})
+		all := brokerConfigs(configs.Layers{Cluster: d.layers.Cluster}, nil)
 		d.dropUnwantedSynonyms(all)
 		return all, nil, ""
 	}
@@ -229,7 +229,7 @@ func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.
 			d.query.NodeID, id)
 	}
 
-	all := brokerConfigs(d.layers)
+	all := brokerConfigs(d.layers, d.query.PropertyDefaults)
 	d.dropUnwantedSynonyms(all)
 	return all, nil, ""
 }
@@ -390,9 +390,12 @@ func brokerLayers(layers configs.Layers) [3]brokerLayer {
 	}
 }
 
-// brokerConfigs returns the broker configs that are set in any layer, in the order of their names.
-func brokerConfigs(layers configs.Layers) []describedConfig {
-	ordered := brokerLayers(layers)
+// brokerConfigs returns the broker configs that are set in any layer or are among the defaults, in the order of their
+// names. An empty default stands for none.
+func brokerConfigs(layers configs.Layers, defaults map[string]string) []describedConfig {
+	stronger := brokerLayers(layers)
+	ordered := append(stronger[:], brokerLayer{values: defaults, source: kmsg.ConfigSourceDefaultConfig})
+
 	names := map[string]bool{}
 	for _, layer := range ordered {
 		for name := range layer.values {
@@ -402,19 +405,20 @@ func brokerConfigs(layers configs.Layers) []describedConfig {
 
 	var all []describedConfig
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		all = append(all, brokerConfig(name, ordered[:]))
+		all = append(all, brokerConfig(name, ordered))
 	}
 	return all
 }
 
-// brokerConfig describes a broker config that is set in at least one of the layers. The strongest of these gives its value.
+// brokerConfig describes a broker config that is in at least one of the layers. The strongest of these gives its value.
 func brokerConfig(name string, layers []brokerLayer) describedConfig {
 	sensitive := configs.BrokerSensitive(name)
 
 	var synonyms []synonym
 	for _, layer := range layers {
 		value, ok := layer.values[name]
-		if !ok {
+		lacksDefault := layer.source == kmsg.ConfigSourceDefaultConfig && value == ""
+		if !ok || lacksDefault {
 			continue
 		}
 		s := layer.synonym(name, value)
@@ -424,9 +428,16 @@ func brokerConfig(name string, layers []brokerLayer) describedConfig {
 		synonyms = append(synonyms, s)
 	}
 
-	strongest := synonyms[0]
-	c := newDescribed(name, strongest.Value, strongest.Source, configs.BrokerType(name))
+	c := newDescribed(name, nil, kmsg.ConfigSourceDefaultConfig, configs.BrokerType(name))
 	c.ReadOnly = configs.BrokerReadOnly(name)
+	c.IsSensitive = sensitive
+	if len(synonyms) == 0 {
+		return c // It is not set, and has no default.
+	}
+
+	strongest := synonyms[0]
+	c.Value = strongest.Value
+	c.Source = strongest.Source
 	c.IsSensitive = strongest.Value == nil // Either the config is sensitive, or its layer has marked the value as secret.
 	c.ConfigSynonyms = synonyms
 	return c

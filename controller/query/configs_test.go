@@ -2,6 +2,8 @@ package query
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,8 +139,27 @@ metrics=a,b 7 type 7 [metrics=a,b 7]
 	}
 }
 
-// TestRepeatedResourcesAreDescribedOnce names one group in different ways. Java's AdminClient fails
-// when a response repeats a resource.
+func TestNodeListsTheDefaultsThatItApplies(t *testing.T) {
+	q := configured()
+	q.PropertyDefaults = map[string]string{
+		"delete.topic.enable": "true", "log.dirs": "", "message.max.bytes": "1048588", "node.id": "", "ssl.key.password": "",
+	}
+	keys := slices.Collect(maps.Keys(q.PropertyDefaults))
+
+	const want = `delete.topic.enable=true 5 type 1 read-only [delete.topic.enable=true 5]
+log.dirs=null 5 type 7 read-only
+message.max.bytes=7 2 type 3 [message.max.bytes=7 2] [message.max.bytes=1048588 5]
+node.id=1 4 type 3 read-only [node.id=1 4]
+ssl.key.password=null 5 type 9 sensitive
+`
+	if got := describe(t, q, image.ConfigBroker, "1", keys...); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := describe(t, q, image.ConfigBroker, "", keys...); got != "" {
+		t.Errorf("the defaults for all brokers list those of this node:\n%s", got)
+	}
+}
+
 func TestSecretPropertiesAreNeverDescribed(t *testing.T) {
 	q := configured()
 	q.SecretProperties = map[string]bool{}
@@ -155,6 +176,8 @@ func TestSecretPropertiesAreNeverDescribed(t *testing.T) {
 	}
 }
 
+// TestRepeatedResourcesAreDescribedOnce names one group in different ways. Java's AdminClient fails
+// when a response repeats a resource.
 func TestRepeatedResourcesAreDescribedOnce(t *testing.T) {
 	const a, b = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 	documented := 0

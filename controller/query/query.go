@@ -58,6 +58,8 @@ type Context struct {
 	Properties map[string]string
 	// SecretProperties has the keys of Properties whose values no response may show.
 	SecretProperties map[string]bool
+	// PropertyDefaults has the keys that this node applies, each with its default or "".
+	PropertyDefaults map[string]string
 	// TokenKey is the key of the delegation tokens, see plan.Settings.
 	TokenKey image.Secret
 	// Versions are the supported APIs, in the order of the response.

@@ -4,8 +4,8 @@ package node
 // brokers. Package controller/plan applies those about elections, and this file applies the limits of connections.
 //
 // Other dynamic configs have no effect on a controller, and a request to set one for it is refused. The log can still
-// have some, because a default that brokers need is accepted, and a log from Apache's controllers can hold anything.
-// This file warns of those.
+// have some, because thread counts and the defaults that brokers need are accepted, and a log from Apache's controllers
+// can hold anything. This file warns of those.
 
 import (
 	"context"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller"
@@ -42,19 +43,20 @@ func (n *Node) controllerConfig(
 	settings.Self = registration
 
 	cfg := controller.Config{
-		NodeID:         settings.NodeID,
-		ListenerName:   settings.ListenerName,
-		HideController: !settings.ListController,
-		Lease:          leaseFor(settings.LeaderTimeout),
-		AskBroker:      askBroker,
-		PingRegistered: n.brokerClient.Ping,
-		AskLogDirs:     n.brokerClient.AskLogDirs,
-		AskDisks:       n.brokerClient.AskDisks,
-		AskOffsets:     n.brokerClient.AskOffsets,
-		OlderCluster:   onOlderCluster,
-		Settings:       settings.Settings,
-		Logger:         n.logger,
-		OnPanic:        n.panics.record,
+		NodeID:           settings.NodeID,
+		ListenerName:     settings.ListenerName,
+		HideController:   !settings.ListController,
+		Lease:            leaseFor(settings.LeaderTimeout),
+		AskBroker:        askBroker,
+		PingRegistered:   n.brokerClient.Ping,
+		AskLogDirs:       n.brokerClient.AskLogDirs,
+		AskDisks:         n.brokerClient.AskDisks,
+		AskOffsets:       n.brokerClient.AskOffsets,
+		OlderCluster:     onOlderCluster,
+		Settings:         settings.Settings,
+		PropertyDefaults: config.PropertyDefaults(),
+		Logger:           n.logger,
+		OnPanic:          n.panics.record,
 	}
 	if settings.EarlyFencing {
 		// Without a probe, the controller fences a crashed broker only at the end of its session.
