@@ -15,21 +15,22 @@ var setnsCalls = map[string]uintptr{"amd64": 308, "arm64": 268}
 
 // Listen opens a TCP port in the namespace of a node. The test process accepts its connections.
 func (n *Network) Listen(i int, port uint16) (net.Listener, error) {
+	var listener net.Listener
+	err := InNetworkNamespace(filepath.Join("/run/netns", spaceName(os.Getpid(), i)), func() error {
+		var err error
+		listener, err = net.Listen("tcp4", fmt.Sprint(":", port))
+		return err
+	})
+	return listener, err
+}
+
+// InNetworkNamespace calls f in the network namespace that a file stands for. A socket that f opens stays there.
+// Goroutines that f starts do not run there, so f must not look up names.
+func InNetworkNamespace(file string, f func() error) error {
 	setns, known := setnsCalls[runtime.GOARCH]
 	if !known {
-		return nil, fmt.Errorf("enter a namespace on %s: %w", runtime.GOARCH, errors.ErrUnsupported)
+		return fmt.Errorf("enter a namespace on %s: %w", runtime.GOARCH, errors.ErrUnsupported)
 	}
-	space, err := os.Open(filepath.Join("/run/netns", spaceName(os.Getpid(), i)))
-	if err != nil {
-		return nil, err
-	}
-	defer space.Close()
-	home, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		return nil, err
-	}
-	defer home.Close()
-
 	enter := func(namespace *os.File) error {
 		_, _, errno := syscall.RawSyscall(setns, namespace.Fd(), syscall.CLONE_NEWNET, 0)
 		if errno != 0 {
@@ -38,16 +39,27 @@ func (n *Network) Listen(i int, port uint16) (net.Listener, error) {
 		return nil
 	}
 
-	// A namespace belongs to a thread, and a socket stays in the one in which it was opened.
+	space, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer space.Close()
+	home, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err
+	}
+	defer home.Close()
+
+	// A namespace belongs to a thread.
 	runtime.LockOSThread()
 	if err := enter(space); err != nil {
 		runtime.UnlockOSThread()
-		return nil, err
+		return err
 	}
-	listener, listenErr := net.Listen("tcp4", fmt.Sprint(":", port))
+	result := f()
 	if err := enter(home); err != nil {
-		return nil, err // The thread stays locked, so that no other goroutine runs in the wrong namespace.
+		return err // The thread stays locked, so that no other goroutine runs in the wrong namespace.
 	}
 	runtime.UnlockOSThread()
-	return listener, listenErr
+	return result
 }
