@@ -210,6 +210,7 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
+		v.FreePercent = balancer.FreePercent()
 	}
 	return v
 }

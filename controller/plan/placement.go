@@ -95,6 +95,8 @@ type placementBroker struct {
 	room int
 	// filling says that one of its disks is filling up. Only avoidFullBrokers sets it.
 	filling bool
+	// freePercent is how much of its fullest disk is free. Only avoidFullBrokers sets it.
+	freePercent float64
 
 	fenced bool
 	// inPartition says that it has a replica of the partition that is being placed.

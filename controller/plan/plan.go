@@ -89,6 +89,9 @@ type View struct {
 
 	// Filling has the brokers whose disks are filling up. The placement of new replicas avoids them.
 	Filling map[int32]bool
+	// FreePercent has how much of each broker's fullest disk is free, as far as that is known. A broker in Filling gets
+	// new replicas in proportion to it.
+	FreePercent map[int32]int
 
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial

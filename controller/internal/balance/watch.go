@@ -57,3 +57,7 @@ func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
 // Filling returns the brokers that new partitions should avoid, because a disk of theirs is filling up. The caller must
 // not change the result.
 func (b *Balancer) Filling() map[int32]bool { return b.disks.Filling() }
+
+// FreePercent returns how much of each broker's fullest disk is free, as far as that is known. The caller must not change
+// the result.
+func (b *Balancer) FreePercent() map[int32]int { return b.disks.FreePercent() }

@@ -60,6 +60,8 @@ type DiskMonitor struct {
 	// filling has the brokers that may put a new replica on a disk that is filling up. The writer reads it, so it
 	// needs no lock.
 	filling atomic.Pointer[map[int32]bool]
+	// freePercent has how much is free of the fullest disk on which each broker may put a new replica. The writer reads it too.
+	freePercent atomic.Pointer[map[int32]int]
 }
 
 // brokerDisks is what one process of a broker has reported.
@@ -242,17 +244,25 @@ func (d *brokerDisks) hasAmpleRoom(disk *query.Disk, threshold int) bool {
 // markFilling marks the disks that are filling up, and publishes their brokers for Filling. The caller holds mu.
 func (m *DiskMonitor) markFilling(threshold int) {
 	var filling map[int32]bool
+	freePercent := make(map[int32]int, len(m.brokers))
 	for id, broker := range m.brokers {
 		for i := range broker.disks {
 			disk := &broker.disks[i].status
 			disk.Filling = disk.Percent >= threshold && !broker.hasAmpleRoom(disk, threshold)
 
 			// A cordoned directory gets no new replica, so it is no reason to avoid its broker.
-			if disk.Filling && !disk.Cordoned {
+			if disk.Cordoned {
+				continue
+			}
+			if disk.Filling {
 				goals.Put(&filling, id, true)
+			}
+			if least, known := freePercent[id]; !known || 100-disk.Percent < least {
+				freePercent[id] = 100 - disk.Percent
 			}
 		}
 	}
+	m.freePercent.Store(&freePercent)
 	m.filling.Store(&filling)
 }
 
@@ -273,6 +283,16 @@ func (m *DiskMonitor) Report(threshold int) (all []query.Disk, unchecked map[int
 		}
 	}
 	return all, unchecked
+}
+
+// FreePercent returns for each broker that has told its disks how much is free of the fullest one that may get a new
+// replica. The caller must not change the result.
+func (m *DiskMonitor) FreePercent() map[int32]int {
+	free := m.freePercent.Load()
+	if free == nil {
+		return nil
+	}
+	return *free
 }
 
 // Filling returns the brokers that may put a new replica on a disk that is filling up. The caller must not change
