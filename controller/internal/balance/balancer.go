@@ -35,6 +35,9 @@ import (
 	"yakt/controller/query"
 )
 
+// freeingTime is how long after its move an old replica may take up space. Brokers delete it after a minute by default.
+const freeingTime = 75 * time.Second
+
 // Cluster is what the active controller knows at one time.
 type Cluster = workplan.Cluster
 
@@ -55,6 +58,8 @@ type Balancer struct {
 	workedSincePlan bool
 	// idle says that the latest round had no task or election that could go on, or was waiting for its turn.
 	idle bool
+	// movedAt is when a round last saw a move.
+	movedAt time.Time
 
 	// survey is the latest pass over all partitions, and surveyedAt is when it ended. It is nil before the first round.
 	survey     *workplan.Survey
@@ -91,11 +96,17 @@ type Balancer struct {
 // New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
 func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 	history := newISRHistory(img, now, lagTime)
-	return &Balancer{
+	b := &Balancer{
 		checker:    handoverChecker{history: history},
 		isrHistory: history,
 		policies:   policies.NewEngine(now),
 	}
+
+	// The previous active controller may have ended a move just now.
+	if goals.Read(img).Rebalance {
+		b.movedAt = now
+	}
+	return b
 }
 
 // Round returns the next step towards the goals, or nil if there is nothing to write. look returns the present cluster.
@@ -106,6 +117,10 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 		return nil
 	}
 	s := goals.Read(c.Image)
+
+	if len(s.Moves) > 0 {
+		b.movedAt = c.Now
+	}
 
 	outdated := b.planIsOutdated(&c, s)
 	mayBeFinished := b.idle && b.workedSincePlan && len(s.Moves) == 0
@@ -166,6 +181,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 		sizes := collector.Sizes(c.SizesQuery(workplan.SizesInterval(c.Image), replan))
 		v = c.Survey(s, sizes)
 	}
+	v.MovedLately = c.Now.Sub(b.movedAt).Abs() < freeingTime
 	b.survey = v
 
 	sizesHaveArrived := v.GoesBySizes(s) && !b.plan.Sized
@@ -191,8 +207,8 @@ func (b *Balancer) replan(c *Cluster, s goals.State) {
 	b.workedSincePlan = false
 
 	b.plannedLoads = nil
-	if len(b.plan.Tasks)+len(b.survey.WrongLeader)+len(s.Moves) > 0 {
-		b.plannedLoads, _ = c.Loads(s, b.survey.Sizes, b.plan.Tasks)
+	if len(b.plan.Tasks)+len(b.plan.Later)+len(b.survey.WrongLeader)+len(s.Moves) > 0 {
+		b.plannedLoads, _ = c.Loads(s, b.survey.Sizes, b.plan.AllTasks())
 	}
 }
 
@@ -203,7 +219,7 @@ func planAllGoals(c *Cluster, s goals.State, v *workplan.Survey) workplan.Plan {
 
 // workLeft returns the moves and bytes that remain of a plan.
 func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan) (left goals.Work) {
-	left.Moves, left.Bytes = c.CopiesLeft(s, sizes, work.Tasks)
+	left.Moves, left.Bytes = c.CopiesLeft(s, sizes, work.AllTasks())
 
 	// The plan has no task for a blocked partition, but it is not done either.
 	for _, blocked := range work.Blocked {

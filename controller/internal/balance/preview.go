@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
@@ -47,12 +48,12 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 		Stalling: query.NamedPartitions{First: []query.NamedPartition{}},
 		Offset:   v.cluster.Image.EndOffset(),
 	}
-	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.survey.Sizes, v.plan.Tasks)
+	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.survey.Sizes, v.plan.AllTasks())
 	v.addCopies(&preview)
 	slowedTopics := v.addTasks(&preview, listMoves)
 
 	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
-		preview.Uneven = v.whyBytesStayUneven(preview.Brokers)
+		preview.Uneven = cmp.Or(v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
 	}
 
 	preview.Notes = []string{} // never nil, for JSON
@@ -71,7 +72,7 @@ func (v *previewer) addCopies(preview *query.Preview) {
 	sizes := v.survey.Sizes
 	secondsSending := map[int32]float64{}
 	secondsReceiving := map[int32]float64{}
-	v.cluster.EachCopy(v.state, sizes, v.plan.Tasks, func(from, to int32, bytes int64) {
+	v.cluster.EachCopy(v.state, sizes, v.plan.AllTasks(), func(from, to int32, bytes int64) {
 		preview.Moves++
 		if !preview.Sized {
 			return
@@ -92,13 +93,15 @@ func (v *previewer) addCopies(preview *query.Preview) {
 }
 
 // addTasks counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
-// listMoves it lists all tasks. It returns the topics whose leaders are throttled while they send a new replica.
+// listMoves it lists the tasks. It returns the topics whose leaders are throttled while they send a new replica.
 func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopics []string) {
 	slowed := map[string]bool{}
-	for _, task := range v.plan.Tasks {
+	for _, task := range v.plan.AllTasks() {
 		t, p := v.cluster.Partition(task.Partition)
 		preview.Drops += max(len(task.From)-len(task.To), 0)
-		if listMoves {
+
+		// Kafka's tool starts all moves at once, so a later one could fill a disk.
+		if listMoves && !task.Later {
 			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To}
 			preview.Assignments = append(preview.Assignments, row)
 		}
@@ -119,7 +122,7 @@ func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopi
 // topicsToThrottle returns the sorted names of the topics that get a new replica, now or once they are no longer blocked.
 func (v *previewer) topicsToThrottle() []string {
 	names := map[string]bool{}
-	for _, task := range v.plan.Tasks {
+	for _, task := range v.plan.AllTasks() {
 		if len(task.Added()) > 0 {
 			t, _ := v.cluster.Image.Topic(task.Topic)
 			names[t.Name] = true
@@ -158,6 +161,11 @@ func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
 	}
 	if v.plan.WaitReason != "" {
 		notes = append(notes, v.plan.WaitReason)
+	}
+
+	if len(v.plan.Later) > 0 {
+		notes = append(notes, "Some moves need the room that others free. Brokers delete an old replica only after a minute, "+
+			"so this takes longer than expected. A plan for Kafka's tool leaves those moves out.")
 	}
 
 	// The note advises to drain the missing broker, so it is left out if that is a goal already.
@@ -215,6 +223,19 @@ func brokersWithOwnRate(img *image.Image) (ids []string) {
 	return ids
 }
 
+// noteOnCrampedDisks names the brokers whose disks keep a rebalance from making the cluster even, or returns "".
+func (v *previewer) noteOnCrampedDisks() string {
+	if len(v.plan.Cramped) == 0 {
+		return ""
+	}
+	var ids []string
+	for _, id := range v.plan.Cramped {
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	return fmt.Sprintf("The cluster stays uneven, because these brokers lack the room for an equal share below the disk limit of %d %%: %s.",
+		v.state.DiskLimit(), workplan.JoinFirst(ids))
+}
+
 // whyBytesStayUneven says why a rebalance leaves the bytes of the brokers far apart, or returns "" if it does not.
 func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
 	isDrained := func(load query.BrokerLoad) bool { return v.state.Drain[load.Broker] }
@@ -241,8 +262,6 @@ func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
 	const noSwap = "no swap of two replicas that keeps the counts even comes much closer"
 	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
 	switch {
-	case v.plan.LacksRoom():
-		return "disks lack the room"
 	case emptiestBroker.Cordoned():
 		return fmt.Sprintf("all log directories of broker %d are cordoned", emptiest.Broker)
 	case v.state.Scope != goals.Scope{}:

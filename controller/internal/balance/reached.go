@@ -52,7 +52,8 @@ func (r *round) endReachedFactors() {
 	maps.DeleteFunc(r.step.After.Factors, func(topic records.UUID, _ int) bool { return !unfinished[topic] })
 }
 
-// endReachedRebalance removes the rebalance if its plan is empty, and that shows that the cluster is even.
+// endReachedRebalance removes the rebalance if its plan is empty, and that shows that the cluster is as even as its
+// disks allow.
 func (r *round) endReachedRebalance() {
 	work := &r.balancer.plan
 	nothingIsLeft := work.WaitReason == "" && len(work.Tasks) == 0 && len(r.state.Moves) == 0
@@ -64,8 +65,11 @@ func (r *round) endReachedRebalance() {
 	case r.state.Planned.Sized && !r.sizes.Complete():
 		// The operator has asked for even bytes, and a plan by counts does not show those.
 		r.progress.Reason = noSizesReason(r.sizes)
+	case work.AwaitsSpace:
+		r.progress.Reason = "The rebalance waits a minute for the brokers to delete old replicas, which may make room for further moves."
+		r.taskCounts[awaitingBroker]++
 	case work.LacksRoom():
-		// The plan is empty only because disks are full. Its blocked partition says so.
+		// A partition is in too few racks, or misses another goal, because disks are full. The progress names it.
 	case r.survey.ForeignReassignments > 0:
 		// The plan could not move those partitions.
 		r.progress.Reason = "The rebalance ends when the reassignments of others have ended."

@@ -221,14 +221,10 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 
 // diskLimitFor returns the percentage up to which a move may fill the disks of its target.
 func (r *round) diskLimitFor(m goals.Move) int {
-	switch {
-	case r.state.IsAutomatic(m.Remove):
+	if r.state.IsAutomatic(m.Remove) {
 		return r.state.PolicyLimit()
-	case r.balancer.plan.Shrinking[m.Add]:
-		return hardDiskLimit(r.state) // The target is beyond the limit already, and loses more than it gets.
-	default:
-		return r.state.DiskLimit()
 	}
+	return r.state.DiskLimit()
 }
 
 // throttleListIsFull reports whether another entry might make a topic's list of throttled replicas too long for a config.

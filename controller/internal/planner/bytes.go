@@ -27,6 +27,12 @@ const (
 	minImprovement = 0.05
 )
 
+const (
+	// maxCopiedPerShifted is how many bytes a swap may add to the plan's copies for each byte that it shifts. Two
+	// replicas of nearly the same size are not worth swapping, however far their brokers are from the band.
+	maxCopiedPerShifted = 10
+)
+
 // These limit the work of the search.
 const (
 	// maxRounds is how often each rack is evened out. Between two rounds, replicas are swapped across racks.
@@ -101,8 +107,8 @@ type swapper struct {
 
 	// swapped says that the search has made a swap in this group.
 	swapped bool
-	// noRoomFor is a partition whose swap in this group has failed only for a lack of room, or none.
-	noRoomFor int32
+	// lacksRoom is a broker whose lack of room alone has prevented a swap in this group, or none.
+	lacksRoom int32
 }
 
 // evenEachRack evens out the brokers of each rack among themselves. It reports whether it has swapped replicas.
@@ -125,6 +131,9 @@ func (w *swapper) evenAcrossRacks() (swapped bool) {
 // even evens out the bytes of a group of brokers, by swaps among the eligible slots. It reports whether it
 // has made swaps and kept them.
 func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped bool) {
+	// A small disk cannot reach the mean. If it counted, all others would be above the band, and none would look better
+	// than another.
+	group = slices.DeleteFunc(slices.Clone(group), w.hasSmallDisk)
 	if len(group) < 2 {
 		return false
 	}
@@ -148,10 +157,9 @@ func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped b
 
 	excessAfter := w.excesses(group)
 
-	// If a lack of room has left the group uneven, addLackOfRoom tells the operator, with this partition as the example.
 	stillUneven := slices.Max(excessAfter) >= significant
-	if stillUneven && w.noRoomFor != none {
-		w.partitionBlockingBytes = w.noRoomFor
+	if stillUneven && w.lacksRoom != none {
+		w.brokerBlockingBytes = w.lacksRoom
 	}
 	if !copiesAnyway && largestDrop(excessBefore, excessAfter) < significant {
 		w.undoSwaps()
@@ -165,7 +173,7 @@ func (w *swapper) collectSlots(eligible func(slot int32) bool) {
 	w.slots = w.slots[:0]
 	w.brokersAtStart = w.brokersAtStart[:0]
 	for i, b := range w.planned {
-		if b == none || !w.brokers[b].receives {
+		if b == none || !w.brokers[b].receives || w.hasSmallDisk(b) {
 			continue
 		}
 		slot := int32(i)
@@ -195,7 +203,7 @@ func (w *swapper) meanBytes(group []int32) (mean float64) {
 // at which to search.
 func (w *swapper) prepareSearch(group []int32) []float64 {
 	w.swapped = false
-	w.noRoomFor = none
+	w.lacksRoom = none
 
 	replicas := 0
 	for _, b := range group {
@@ -295,8 +303,8 @@ func (w *swapper) trySwap(slotA, slotB int32) {
 	onA := w.brokers[brokerA].bytes
 	onB := w.brokers[brokerB].bytes
 	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-bytesToB) - w.penalty(onB+bytesToB)
-	profit := gain - w.copyCost(partitionA, brokerA, brokerB) - w.copyCost(partitionB, brokerB, brokerA)
-	if profit < minProfit {
+	cost := w.copyCost(partitionA, brokerA, brokerB) + w.copyCost(partitionB, brokerB, brokerA)
+	if gain-cost < minProfit || cost > maxCopiedPerShifted*math.Abs(float64(bytesToB)) {
 		return
 	}
 
@@ -308,11 +316,11 @@ func (w *swapper) trySwap(slotA, slotB int32) {
 		return
 	}
 	if !w.hasRoomInSwap(partitionA, brokerB, bytesToB) {
-		w.noRoomFor = partitionA
+		w.lacksRoom = brokerB
 		return
 	}
 	if !w.hasRoomInSwap(partitionB, brokerA, -bytesToB) {
-		w.noRoomFor = partitionB
+		w.lacksRoom = brokerA
 		return
 	}
 
@@ -335,19 +343,14 @@ func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
 }
 
 // hasRoomInSwap reports whether a broker can get a partition in a swap that adds netBytes to what it holds.
+// The whole partition has to fit, because it may arrive long before the other one has left and freed its space.
 func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
-	broker := &w.brokers[b]
-
-	// A negative Room means that the broker is over its limit; an unknown Room is math.MaxInt64. Such a broker skips
-	// hasRoom, which would let it take back any partition that the plan has moved off it, and so end as full as before.
-	withinLimit := broker.Room >= 0
-	if withinLimit && w.hasRoom(p, b) {
-		return true
+	// hasRoom alone would let a broker beyond its limit take back what the plan has moved off it.
+	endsBeyondLimit := w.brokers[b].bytes+netBytes > w.brokers[b].capacity
+	if netBytes > 0 && endsBeyondLimit {
+		return false
 	}
-
-	// A broker that ends with less than it has today needs no room, or no swap could relieve a full one. Limit: the
-	// peak is not checked, so its disk can overfill if the new replica arrives before the old one is gone.
-	return broker.bytes+netBytes < broker.originalBytes
+	return w.hasRoom(p, b)
 }
 
 // excess returns how far a broker with these bytes is outside the band, above or below.

@@ -58,8 +58,15 @@ func (c Cluster) after(changes []Change) Cluster {
 	for i := range c.Topics {
 		c.Topics[i].Partitions = slices.Clone(c.Topics[i].Partitions)
 	}
+	before := c.bytesByBroker()
 	for _, change := range changes {
 		c.at(change).Replicas = change.Replicas
+	}
+	after := c.bytesByBroker()
+	for i, b := range c.Brokers {
+		if b.Room != Unknown {
+			c.Brokers[i].Room += int64(before[b.ID] - after[b.ID])
+		}
 	}
 	return c
 }
@@ -161,7 +168,6 @@ func meanOf(bytes map[int32]float64, ids []int32) (mean float64) {
 func plan(t testing.TB, c Cluster) Result {
 	t.Helper()
 	r := Plan(c)
-	before, after := c.bytesByBroker(), c.after(r.Changes).bytesByBroker()
 	received, seen := map[int32]int64{}, map[[2]int32]bool{}
 	for i, change := range r.Changes {
 		old := c.at(change)
@@ -196,7 +202,7 @@ func plan(t testing.TB, c Cluster) Result {
 		seen[[2]int32{change.Topic, change.Partition}] = true
 		for _, id := range added {
 			received[id] += old.Bytes
-			if b := c.broker(id); !b.Open || b.Drain || b.Room != Unknown && received[id] > b.Room && after[id] >= before[id] {
+			if b := c.broker(id); !b.Open || b.Drain || received[id] > b.Room {
 				fail(fmt.Sprintf("overfills broker %d", id))
 			}
 		}

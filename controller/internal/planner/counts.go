@@ -23,7 +23,7 @@ func (s *state) evenCounts() {
 	l := leveler{state: s, offers: make([]offer, len(s.brokers))}
 	for {
 		// Only the last pass, in which nothing moves, shows whether room is what keeps the counts uneven.
-		s.partitionBlockingCounts = none
+		s.brokerBlockingCounts = none
 
 		movedForTopics := l.levelTopics()
 		movedForTotals := l.levelTotals()
@@ -210,7 +210,7 @@ func (l *leveler) giveOne(giver int32) bool {
 			return false
 		}
 
-		slot, tooLarge := l.nextSlotFor(giver, receiver)
+		slot, lacksRoom := l.nextSlotFor(giver, receiver)
 		if slot != none {
 			l.move(slot, receiver)
 			return true
@@ -218,8 +218,8 @@ func (l *leveler) giveOne(giver int32) bool {
 
 		o.ruledOut[receiver] = true
 		rack := l.brokers[receiver].rack
-		if tooLarge != none {
-			l.partitionBlockingCounts = tooLarge
+		if lacksRoom {
+			l.brokerBlockingCounts = receiver
 		} else if rack != l.brokers[giver].rack {
 			// If nothing suits the emptiest broker of another rack, to search for each of the others is
 			// slow and almost always in vain.
@@ -239,9 +239,9 @@ func (l *leveler) emptiestReceiver(giver int32) int32 {
 		candidates = l.racks[l.brokers[giver].rack].receivers
 	}
 
-	// A full broker is searched only to find a partition that shows the lack of room. One such partition is enough.
+	// A full broker is searched only to find out whether room is what is lacking. One such broker is enough.
 	minRoom := int64(math.MinInt64)
-	if l.partitionBlockingCounts != none {
+	if l.brokerBlockingCounts != none {
 		minRoom = max(o.smallestBytes, 1)
 	}
 
@@ -262,10 +262,9 @@ func (l *leveler) emptiestReceiver(giver int32) int32 {
 }
 
 // nextSlotFor advances in the giver's offer to a slot that can move to the receiver. If there is no such slot,
-// it returns none, and with it a partition that only a lack of room has kept from moving, if there is one.
-func (l *leveler) nextSlotFor(giver, receiver int32) (slot, tooLarge int32) {
+// it returns none, and says whether only a lack of room has kept one from moving.
+func (l *leveler) nextSlotFor(giver, receiver int32) (slot int32, lacksRoom bool) {
 	o := &l.offers[giver]
-	tooLarge = none
 
 	// Together with the first step of the loop, this advances by stride on average.
 	o.next += l.rand.IntN(2*o.stride - 1)
@@ -280,12 +279,12 @@ func (l *leveler) nextSlotFor(giver, receiver int32) (slot, tooLarge int32) {
 		if l.forTotals && !l.keepsTopicEven(l.partitions[p].topic, giver, receiver) {
 			continue
 		}
-		if l.hasRoom(p, receiver) {
-			return slot, none
+		if l.hasRoomToEven(p, receiver) {
+			return slot, false
 		}
-		tooLarge = p
+		lacksRoom = true
 	}
-	return none, tooLarge
+	return none, lacksRoom
 }
 
 // keepsTopicEven reports whether a topic is at least as even as before once one of its replicas has moved

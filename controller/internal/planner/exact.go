@@ -213,7 +213,7 @@ func (g *network) visitPartition(node int32) {
 	}
 	replicas := g.plannedReplicas(p)
 	for _, b := range g.racks[r].receivers {
-		if !slices.Contains(replicas, b) && g.hasRoom(p, b) {
+		if !slices.Contains(replicas, b) && g.hasRoomToEven(p, b) {
 			copies := int64(oneIf(g.mustCopy(p, b)))
 			g.relax(node, g.pairNode(g.partitions[p].topic, b), copies)
 		}

@@ -3,7 +3,6 @@ package planner
 // This file builds the planner's state from its input.
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 )
@@ -11,11 +10,11 @@ import (
 // newState returns a state in which the planned placement is that of the cluster.
 func newState(c Cluster) *state {
 	s := &state{
-		cluster:                 c,
-		rand:                    rand.New(rand.NewPCG(1, 2)),
-		focusedTopic:            none,
-		partitionBlockingCounts: none,
-		partitionBlockingBytes:  none,
+		cluster:              c,
+		rand:                 rand.New(rand.NewPCG(1, 2)),
+		focusedTopic:         none,
+		brokerBlockingCounts: none,
+		brokerBlockingBytes:  none,
 	}
 
 	l := loader{state: s, brokerByID: map[int32]int32{}, rackByName: map[string]int32{}}
@@ -63,14 +62,12 @@ func (l *loader) addBroker(input Broker) int32 {
 		l.racks = append(l.racks, rack{})
 	}
 
-	if input.Room == Unknown {
-		input.Room = math.MaxInt64
-	}
+	input.Room = min(input.Room, unlimited)
 	receives := input.Open && !input.Drain && !input.Spare
 
 	b := int32(len(l.brokers))
 	l.brokerByID[input.ID] = b
-	l.brokers = append(l.brokers, broker{Broker: input, rack: r, receives: receives})
+	l.brokers = append(l.brokers, broker{Broker: input, rack: r, receives: receives, ceiling: unlimited})
 	return b
 }
 
@@ -155,6 +152,6 @@ func (s *state) countReplicas() {
 		s.account(s.partitionOf[slot], b, 1)
 	}
 	for b := range s.brokers {
-		s.brokers[b].originalBytes = s.brokers[b].bytes
+		s.brokers[b].capacity = s.brokers[b].bytes + s.brokers[b].Room
 	}
 }

@@ -64,6 +64,12 @@ func (s *state) hasRoom(p, b int32) bool {
 	return s.brokers[b].Room >= needed || !s.mustCopy(p, b)
 }
 
+// hasRoomToEven reports whether the broker may get the partition in order to even out the load.
+func (s *state) hasRoomToEven(p, b int32) bool {
+	staysBelowCeiling := s.brokers[b].bytes+s.partitions[p].bytes <= s.brokers[b].ceiling
+	return s.hasRoom(p, b) && (staysBelowCeiling || !s.mustCopy(p, b))
+}
+
 // keepsSpread reports whether the partition is spread as well as before once the slot has moved to the
 // broker. If it were not, the failure of one broker or one rack would take more of its replicas.
 func (s *state) keepsSpread(slot, to int32) bool {
@@ -79,7 +85,7 @@ func (s *state) keepsSpread(slot, to int32) bool {
 
 // canMove reports whether the slot can move to the broker without harm to its partition or to that broker's disk.
 func (s *state) canMove(slot, to int32) bool {
-	return s.keepsSpread(slot, to) && s.hasRoom(s.partitionOf[slot], to)
+	return s.keepsSpread(slot, to) && s.hasRoomToEven(s.partitionOf[slot], to)
 }
 
 // mayChangeRack reports whether the slot could leave its rack and keep its partition as well spread: a rack

@@ -8,18 +8,23 @@
 //	counts.go    evens out the number of replicas, in each topic and then in total, by direct moves
 //	exact.go     does the same by chains of moves, and with the fewest moves, unless the cluster is huge
 //	bytes.go     swaps replicas, so that the brokers of a rack hold about as many bytes
+//	disks.go     takes replicas off overfull disks, and keeps the steps before it from filling small ones
 //	order.go     orders the replicas of the partitions that have changed
 //	leaders.go   evens out the preferred leaders
 //	changes.go   returns the difference between the copy and the cluster
 //
 // Since the plan is that difference, a replica that several steps have passed on moves only once.
-// The copy is in state.go, and the rules that all steps follow are in moves.go.
+// The copy is in state.go, and the rules that all steps follow are in moves.go. If disks are short of
+// room, stages.go looks ahead at the plans that will follow.
 package planner
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Unknown is the Room of a broker whose disks have not been checked. It counts as unlimited.
-const Unknown = -1
+const Unknown = math.MaxInt64
 
 // Broker is a broker and the goals that name it.
 type Broker struct {
@@ -39,10 +44,11 @@ type Broker struct {
 	// Spare says that other brokers have a rack, and this one has none. It gets only the replicas that no
 	// other broker can take.
 	Spare bool
-	// Room is the bytes that the broker may still receive, or Unknown. Replicas that leave give no
-	// room back, because they may leave later than the others arrive. But a swap that lowers the bytes of
-	// a broker needs no room there.
+	// Room is the bytes that the broker may still receive, or Unknown. It is negative if the broker is beyond its
+	// limit. Replicas that leave give their room only to the changes of Result.Later.
 	Room int64
+	// Overfull says that a rebalance is to take replicas off the broker until it is within its limit.
+	Overfull bool
 }
 
 // Partition is a partition as it will be when its running reassignment has ended.
@@ -117,19 +123,33 @@ type Blocked struct {
 type Result struct {
 	// Changes has at most one change for each partition, in the order in which they should start.
 	Changes []Change
+	// Later has the changes that further plans will find once those before them have freed their room, in that order.
+	// It may name a partition again.
+	Later []Change
 	// Blocked has the partitions that miss a goal even after all changes.
 	Blocked []Blocked
+	// Cramped has the ids of the brokers whose disks keep a rebalance from giving them an equal share, in the order of the input.
+	Cramped []int32
 }
 
 // Plan returns the changes that reach the goals of the cluster: repairs, then the rest of drains and
 // factors, then moves that even out, and last those that only reorder replicas.
 //
 // Apart from the topics that are to be evened out, only drained replicas and the topics with a factor change.
-// If a lack of room leaves the counts or the bytes uneven, one of the partitions that could have moved is blocked.
 func Plan(c Cluster) Result {
+	result, shortOfRoom := planStage(c)
+	if shortOfRoom {
+		result.addLaterStages(c)
+	}
+	return result
+}
+
+// planStage returns the changes that fit the room of today. shortOfRoom says that more room might let a rebalance go further.
+func planStage(c Cluster) (_ Result, shortOfRoom bool) {
 	s := newState(c)
 	blocked := s.placeRequired()
 
+	s.findSmallDisks()
 	s.evenCounts()
 	s.makeExact()
 	if c.Sized {
@@ -138,9 +158,7 @@ func Plan(c Cluster) Result {
 			// A swap can open the way into another rack. If this plan did not take it, the next one would.
 			s.evenCounts()
 		}
-	}
-	if c.Even {
-		blocked = s.addLackOfRoom(blocked)
+		s.relieveOverfull()
 	}
 
 	s.orderReplicas()
@@ -149,23 +167,5 @@ func Plan(c Cluster) Result {
 		s.evenLeaders()
 	}
 
-	return Result{Changes: s.changes(), Blocked: blocked}
-}
-
-// addLackOfRoom adds one partition to the blocked ones if full disks have kept the cluster uneven.
-// Without it, such a rebalance would look as if it had reached its goal.
-func (s *state) addLackOfRoom(blocked []Blocked) []Blocked {
-	// Either partition will do as the example. The constant none is negative, so max prefers a real partition.
-	example := max(s.partitionBlockingCounts, s.partitionBlockingBytes)
-	if example == none {
-		return blocked
-	}
-
-	topic, partition := s.indexesOf(example)
-	for _, b := range blocked {
-		if b.Topic == topic && b.Partition == partition {
-			return blocked
-		}
-	}
-	return append(blocked, Blocked{Topic: topic, Partition: partition, Reason: NoRoom})
+	return Result{Changes: s.changes(), Blocked: blocked, Cramped: s.crampedBrokers()}, c.Even && s.isShortOfRoom()
 }

@@ -147,10 +147,11 @@ func TestRebalanceStopsBeforeADiskFillsAndSaysSo(t *testing.T) {
 	for _, p := range c.partitions {
 		p.Bytes = 10
 	}
-	for _, test := range []struct{ room, moves, blocked int }{{25, 2, 1}, {40, 4, 0}} {
+	c.Brokers[0].Room, c.Brokers[1].Room = 10, 10
+	for _, test := range []struct{ room, moves, cramped int }{{35, 2, 1}, {40, 4, 0}} {
 		c.Brokers[2].Room = int64(test.room)
 		r := plan(t, c)
-		if len(r.Changes) != test.moves || len(r.Blocked) != test.blocked || test.blocked > 0 && r.Blocked[0].Reason != NoRoom {
+		if len(r.Changes) != test.moves || len(r.Cramped) != test.cramped || len(r.Blocked) > 0 {
 			t.Errorf("with room for %d bytes: %+v", test.room, r)
 		}
 	}
@@ -238,20 +239,6 @@ func TestBytesCrossRacksWhereCountsMay(t *testing.T) {
 	}
 	if bytes := c.after(plan(t, c).Changes).bytesByBroker(); bytes[4] < 300 {
 		t.Errorf("the brokers hold %v", bytes)
-	}
-}
-
-func TestFullBrokerIsRelievedOrThePlanSaysWhyNot(t *testing.T) {
-	for _, with := range []states{{1: {full}}, {1: {full}, 2: {full}}} {
-		c := clusterOf("--", with, topicOf(slices.Repeat([][]int32{{1}, {2}}, 4)...))
-		c.Even, c.Sized = true, true
-		for i := range c.Topics[0].Partitions {
-			c.Topics[0].Partitions[i].Bytes = 220 - 219*int64(i%2)
-		}
-		r := plan(t, c)
-		if held := c.after(r.Changes).bytesByBroker()[1]; (held == 442) != (len(with) == 1) || len(r.Blocked) != len(with)-1 {
-			t.Errorf("%d brokers are full: the first keeps %v, with %+v", len(with), held, r)
-		}
 	}
 }
 

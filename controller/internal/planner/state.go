@@ -51,10 +51,10 @@ type state struct {
 	// focusedTopic is the topic that uses sharedCounts now, or none.
 	focusedTopic int32
 
-	// partitionBlockingCounts is a partition that would move to even out the counts if there were room for it, or none.
-	partitionBlockingCounts int32
-	// partitionBlockingBytes is a partition that would move to even out the bytes if there were room for it, or none.
-	partitionBlockingBytes int32
+	// brokerBlockingCounts is a broker that would get a replica to even out the counts if it had room, or none.
+	brokerBlockingCounts int32
+	// brokerBlockingBytes is a broker that would get a replica to even out the bytes if it had room, or none.
+	brokerBlockingBytes int32
 }
 
 // broker is a broker of the input. Its Room shrinks as the plan gives it new replicas.
@@ -66,8 +66,10 @@ type broker struct {
 	receives bool
 	// bytes is how much the broker holds in the plan.
 	bytes int64
-	// originalBytes is how much the broker holds in the cluster.
-	originalBytes int64
+	// capacity is the bytes that the broker can hold within its limit.
+	capacity int64
+	// ceiling is the bytes up to which evening out may fill the broker. It is unlimited unless the disk is small.
+	ceiling int64
 }
 
 type rack struct {

@@ -85,7 +85,12 @@ func (c *Cluster) EachCopy(s goals.State, sizes *brokerinfo.Sizes, tasks []Task,
 		if p == nil {
 			continue
 		}
-		for _, broker := range Without(task.To, p.Replicas...) {
+
+		lacking := Without(task.To, p.Replicas...)
+		if task.Later {
+			lacking = task.Added() // An earlier task may change the partition before this one.
+		}
+		for _, broker := range lacking {
 			yield(p.Leader, broker, sizes.CopySize(task.Partition))
 		}
 	}

@@ -16,8 +16,13 @@ import (
 	"yakt/records"
 )
 
-// maxFullDirNotes limits the full directories that a message names.
-const maxFullDirNotes = 3
+const (
+	// maxFullDirNotes limits the full directories that a message names.
+	maxFullDirNotes = 3
+	// overfullMargin is the percentage points by which a disk must be beyond its limit before a rebalance relieves it.
+	// Without a margin, each write to a disk at its limit would give the rebalance new work, and it would never end.
+	overfullMargin = 2
+)
 
 // Task leads one partition to its new replicas. It takes one move for each replica that the partition gains.
 type Task struct {
@@ -26,6 +31,8 @@ type Task struct {
 	From []int32
 	// To is the list that the partition is to end up with.
 	To []int32
+	// Later says that the task is one of Plan.Later.
+	Later bool
 }
 
 // Added returns the brokers that the task gives a replica.
@@ -56,15 +63,19 @@ func (t Task) IsOnTheWay(replicas []int32) bool {
 type Plan struct {
 	// Tasks has at most one task for each partition, in the order in which they should start.
 	Tasks []Task
+	// Later has the tasks that a rebalance is expected to add once the moves before them have freed their room. They are
+	// only shown, and may name a partition again. A later plan, which sees that room, starts them.
+	Later []Task
 	// Blocked has the partitions that miss a goal even after all tasks.
 	Blocked []Blocked
 	// WaitReason says why a rebalance or a relief has been left out of the plan for now. It is empty if none has.
 	WaitReason string
 	// RackWarnings describes how the tasks spread partitions worse over the racks. It is nil if they do not.
 	RackWarnings []string
-	// Shrinking has the brokers that are beyond the disk limit, and hold fewer bytes after the tasks. Such a broker may
-	// get a small replica in exchange for a large one.
-	Shrinking map[int32]bool
+	// Cramped has the brokers whose disks keep a rebalance from giving them an equal share.
+	Cramped []int32
+	// AwaitsSpace says that disks limit the rebalance while old replicas may still take up space. All its tasks are then in Later.
+	AwaitsSpace bool
 	// Sized says that the plan goes by the sizes of partitions, and not only by their number.
 	Sized bool
 
@@ -94,6 +105,9 @@ func (p Plan) Explain(reason planner.Reason) string {
 	return reasonTexts[reason]
 }
 
+// AllTasks returns the tasks, and after them the later ones.
+func (p Plan) AllTasks() []Task { return append(slices.Clip(p.Tasks), p.Later...) }
+
 // LacksRoom reports whether a partition is blocked because the disks are too full.
 func (p Plan) LacksRoom() bool {
 	return slices.ContainsFunc(p.Blocked, func(b Blocked) bool { return b.Reason == planner.NoRoom })
@@ -111,6 +125,7 @@ func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
 	plan.WaitReason = c.whyRebalanceWaits(s, brokers)
 	closeEmptyBrokers(brokers, v)
 	plan.fullDirNotes = setRooms(brokers, v, diskLimitOfPlan(s, v))
+	markOverfull(brokers, s, v)
 	topics, topicIDs := c.plannerTopics(s, v)
 
 	result := planner.Plan(planner.Cluster{
@@ -120,22 +135,60 @@ func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
 		Sized:   plan.Sized,
 	})
 
-	plan.Tasks = make([]Task, len(result.Changes))
-	for i, change := range result.Changes {
-		plan.Tasks[i] = Task{
-			Partition: goals.Partition{Topic: topicIDs[change.Topic], ID: change.Partition},
-			From:      topics[change.Topic].Partitions[change.Partition].Replicas,
-			To:        change.Replicas,
-		}
-	}
+	plan.Tasks, plan.Later = tasksOf(result, topics, topicIDs)
 	for _, blocked := range result.Blocked {
 		at := goals.Partition{Topic: topicIDs[blocked.Topic], ID: blocked.Partition}
 		plan.Blocked = append(plan.Blocked, Blocked{Partition: at, Reason: blocked.Reason})
 	}
 
-	plan.Shrinking = shrinkingFullBrokers(s, v, plan.Tasks)
+	plan.Cramped = result.Cramped
+	limitedByDisks := len(result.Cramped)+len(result.Later) > 0
+	if limitedByDisks && v.MovedLately {
+		plan.postponeRebalance(s)
+	}
 	plan.RackWarnings = c.RackWarnings(s, plan.Tasks)
 	return plan
+}
+
+// tasksOf returns the tasks for the planner's result. topics is its input, and topicIDs has their ids.
+func tasksOf(result planner.Result, topics []planner.Topic, topicIDs []records.UUID) (tasks, later []Task) {
+	taskOf := func(change planner.Change) Task {
+		partition := &topics[change.Topic].Partitions[change.Partition]
+		at := goals.Partition{Topic: topicIDs[change.Topic], ID: change.Partition}
+		task := Task{Partition: at, From: partition.Replicas, To: change.Replicas}
+		partition.Replicas = change.Replicas // A later task of the partition starts from here.
+		return task
+	}
+
+	tasks = make([]Task, len(result.Changes))
+	for i, change := range result.Changes {
+		tasks[i] = taskOf(change)
+	}
+	for _, change := range result.Later {
+		task := taskOf(change)
+		task.Later = true
+		later = append(later, task)
+	}
+	return tasks, later
+}
+
+// postponeRebalance leaves only the tasks that drains and replication factors need. A rebalance that went on with a
+// part of the room that its moves free would make other moves than its preview has shown.
+func (p *Plan) postponeRebalance(s goals.State) {
+	var required, postponed []Task
+	for _, task := range p.Tasks {
+		drains := slices.ContainsFunc(task.Removed(), func(id int32) bool { return s.Drain[id] })
+		if drains || s.Factors[task.Topic] != 0 {
+			required = append(required, task)
+			continue
+		}
+		task.Later = true
+		postponed = append(postponed, task)
+	}
+
+	p.Tasks = required
+	p.Later = append(postponed, p.Later...)
+	p.AwaitsSpace = true
 }
 
 // whyRebalanceWaits says why a stored rebalance cannot be planned now, or returns "".
@@ -195,7 +248,7 @@ func setRooms(brokers []planner.Broker, v *Survey, limit int) (fullDirNotes []st
 		if room >= v.largest {
 			room *= int64(len(v.Sizes.UsableDirs(b.ID)))
 		}
-		b.Room = max(room-v.Incoming[b.ID], 0)
+		b.Room = room - v.Incoming[b.ID]
 
 		getsReplicas := b.Open && !b.Drain
 		if getsReplicas && room < v.largest && len(fullDirNotes) < maxFullDirNotes {
@@ -203,6 +256,29 @@ func setRooms(brokers []planner.Broker, v *Survey, limit int) (fullDirNotes []st
 		}
 	}
 	return fullDirNotes
+}
+
+// markOverfull marks the brokers from which a rebalance has to take replicas because they are beyond the disk limit.
+func markOverfull(brokers []planner.Broker, s goals.State, v *Survey) {
+	// A disk shows a move only after the old replica is deleted. Until then, each plan would relieve it once more.
+	if v.MovedLately || len(s.Moves)+v.ForeignReassignments > 0 {
+		return
+	}
+
+	limit := diskLimitOfPlan(s, v)
+	for i := range brokers {
+		b := &brokers[i]
+
+		// The planner does not know which of several directories has a replica.
+		dirs := v.Sizes.UsableDirs(b.ID)
+		if len(dirs) != 1 {
+			continue
+		}
+
+		// If other files alone take the disk beyond the limit, even emptying the broker would not help.
+		replicasAreTheCause := dirs[0].RoomBelow(limit)+dirs[0].Held > 0
+		b.Overfull = replicasAreTheCause && dirs[0].Percent() >= limit+overfullMargin
+	}
 }
 
 // plannerTopics returns all topics as the planner needs them, and their ids in the same order.
@@ -238,27 +314,6 @@ func (c *Cluster) plannerTopic(s goals.State, v *Survey, t *image.Topic) planner
 		topic.Partitions[id] = partition
 	}
 	return topic
-}
-
-// shrinkingFullBrokers returns the brokers that have no room below the disk limit, and lose more bytes than they get.
-func shrinkingFullBrokers(s goals.State, v *Survey, tasks []Task) (shrinking map[int32]bool) {
-	gains := map[int32]int64{}
-	for _, task := range tasks {
-		for _, id := range task.Added() {
-			gains[id] += v.Sizes.CopySize(task.Partition)
-		}
-		for _, id := range task.Removed() {
-			gains[id] -= v.Sizes.ReplicaSize(task.Partition, id)
-		}
-	}
-
-	for id, gain := range gains {
-		room, known := v.Sizes.Room(id, s.DiskLimit())
-		if known && room <= 0 && gain < 0 {
-			goals.Put(&shrinking, id, true)
-		}
-	}
-	return shrinking
 }
 
 // BlockedPartitions names the partitions that wait for the reassignment of somebody else, and those that a plan
