@@ -50,7 +50,7 @@ type balancing struct {
 
 // configure prepares the state of a new controller. runInline or runInBackground must follow.
 func (b *balancing) configure(cfg *Config) {
-	b.collector.Client = brokerClient{askLogDirs: cfg.AskLogDirs, askDisks: cfg.AskDisks, askOffsets: cfg.AskOffsets}
+	b.collector.Client = brokerClient{askLogDirs: cfg.AskLogDirs, askDisks: cfg.AskDisks, askMinISR: cfg.AskMinISR, askOffsets: cfg.AskOffsets}
 	b.previewSlot = make(chan struct{}, 1)
 }
 
@@ -83,6 +83,7 @@ func (backgroundRunner) Go(work func())             { go work() }
 type brokerClient struct {
 	askLogDirs func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	askDisks   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	askMinISR  func(context.Context, *image.Broker) (int, error)
 	askOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 }
 
@@ -96,6 +97,12 @@ func (c brokerClient) CanDescribeDisks() bool { return c.askDisks != nil }
 
 func (c brokerClient) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return c.askDisks(ctx, b)
+}
+
+func (c brokerClient) CanDescribeMinISR() bool { return c.askMinISR != nil }
+
+func (c brokerClient) DescribeMinISR(ctx context.Context, b *image.Broker) (int, error) {
+	return c.askMinISR(ctx, b)
 }
 
 func (c brokerClient) ListOffsets(

@@ -78,6 +78,9 @@ type Config struct {
 	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
 	// not watched.
 	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskMinISR asks a broker for the min.insync.replicas in its own file. Its error tells an operator what to change.
+	// With nil, the balancer assumes that the brokers have the value of the controller's settings.
+	AskMinISR func(ctx context.Context, b *image.Broker) (int, error)
 	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
 	// balancer trusts an ISR once it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)

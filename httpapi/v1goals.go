@@ -59,6 +59,9 @@ var _ balancer = (*controller.Controller)(nil)
 // goalsJSON is the response to GET /v1/goals.
 type goalsJSON struct {
 	query.Progress
+	PoliciesPaused    bool      `json:"policiesPaused" doc:"If true, no automatic move starts until the goals are resumed."`
+	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero" doc:"No automatic move starts before this time."`
+
 	Brokers     []query.BrokerLoad `json:"brokers"`
 	Controllers []string           `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
 	Offset      int64              `json:"offset"`
@@ -88,11 +91,14 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	v := s.viewerOf(r)
+	policies := v.policies()
 	result := goalsJSON{
-		Progress:    progress.Visible(v.seesTopic),
-		Brokers:     []query.BrokerLoad{},
-		Controllers: voterAddresses(v.image),
-		Offset:      v.image.EndOffset(),
+		Progress:          progress.Visible(v.seesTopic),
+		PoliciesPaused:    policies.Paused,
+		PoliciesHeldUntil: policies.HeldUntil,
+		Brokers:           []query.BrokerLoad{},
+		Controllers:       voterAddresses(v.image),
+		Offset:            v.image.EndOffset(),
 	}
 	if withBrokers {
 		result.Brokers = orEmpty(b.BrokerLoads())
@@ -142,6 +148,7 @@ type goalsBody struct {
 	Rate         *int64   `json:"rate" doc:"Bytes a second that each broker may receive."`
 	DiskLimit    *int32   `json:"diskLimit" doc:"The percentage of a log directory that moves may fill."`
 	AcceptStalls *bool    `json:"acceptStalls" doc:"Also move partitions that take no writes while they move."`
+	Partial      *bool    `json:"partial" doc:"Accept a drain although some of its partitions cannot move."`
 	Pause        *bool    `json:"pause" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
 	ListMoves    *bool    `json:"listMoves" doc:"List the new replicas of each partition in the response."`
 	Store        *bool    `json:"store" doc:"Unless this is true, the request is only a dry run."`
@@ -170,6 +177,7 @@ func (body goalsBody) toChange() (query.GoalChange, *problem) {
 		Rate:         valueOr(body.Rate, 0),
 		DiskLimit:    int(valueOr(body.DiskLimit, 0)),
 		AcceptStalls: isTrue(body.AcceptStalls),
+		Partial:      isTrue(body.Partial),
 		Pause:        body.Pause,
 		ListMoves:    isTrue(body.ListMoves),
 		Store:        isTrue(body.Store),

@@ -58,7 +58,7 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 		}
 		likeDrain := slices.Contains([]string{"rebalance", "replicas", "demote"}, c.Name)
 		if likeDrain {
-			page.WriteString(" It also takes the flags of [`yakt drain`](#yakt-drain).")
+			page.WriteString(" It also takes the flags of [`yakt drain`](#yakt-drain), apart from `--partial`.")
 		}
 		var rows strings.Builder
 		for _, arg := range c.Positional {

@@ -48,6 +48,8 @@ type GoalChange struct {
 	DiskLimit int
 	// AcceptStalls also allows moves of partitions that take no writes while they move.
 	AcceptStalls bool
+	// Partial stores a drain although some of its partitions cannot move. The others move, and those are listed as blocked.
+	Partial bool
 	// Pause pauses the goals if it is true, and resumes them if it is false. False also confirms the goals after a
 	// restore or a migration. Nil changes neither.
 	Pause *bool

@@ -17,6 +17,7 @@ import (
 // Policies are the rules that operators have given a cluster.
 type Policies struct {
 	Values    map[string]string `json:"values" doc:"Each policy by its name, with a value such as 30m or 85%, or off."`
+	Defaults  map[string]string `json:"defaults" doc:"The value that applies while a policy is off, for those that have one."`
 	Protected []string          `json:"protected" doc:"Names and patterns of the topics that cannot be deleted."`
 	HeldUntil time.Time         `json:"heldUntil,omitzero" doc:"No automatic move starts before this time."`
 	Paused    bool              `json:"paused" doc:"If true, no automatic move starts until the goals are resumed."`
@@ -34,6 +35,13 @@ func PoliciesOf(img *image.Image, now time.Time, visible func(topic string) bool
 		} else {
 			policies.Values[policy.String()] = policy.Text(value)
 		}
+	}
+
+	// The default of warn.above depends on relieve.above.
+	unset := goals.State{Policies: goals.Policies{goals.RelieveAbove: state.Policies[goals.RelieveAbove]}}
+	policies.Defaults = map[string]string{
+		goals.MoveRate.String():  goals.MoveRate.Text(unset.BytesPerSecond()),
+		goals.WarnAbove.String(): goals.WarnAbove.Text(int64(unset.Policies.Threshold())),
 	}
 
 	protected := append([]string{}, goals.Protections(img)...) // The list is never nil, which JSON would show as null.
@@ -89,7 +97,7 @@ type Watch struct {
 	Unchecked map[int32]string `json:"unchecked"`
 	// Threshold is the percentage from which on a disk counts as filling up.
 	Threshold int `json:"threshold"`
-	// Intents are the moves that policies have yet to begin.
+	// Intents are the moves that policies have yet to begin, or cannot go on with.
 	Intents []Intent `json:"intents"`
 	// Outdated has the voters that would not enforce the stored policies as the active controller.
 	Outdated []int32 `json:"outdated"`
@@ -107,7 +115,7 @@ type Disk struct {
 	Cordoned      bool   `json:"cordoned"`
 }
 
-// Intent is a move that a policy has yet to begin.
+// Intent is a move that a policy has yet to begin, or cannot go on with.
 type Intent struct {
 	Policy string `json:"policy"`
 	Broker int32  `json:"broker"`

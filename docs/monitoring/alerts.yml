@@ -110,11 +110,20 @@ groups:
           description: Enlarge it, shorten the retention of large topics, or move replicas away.
       - alert: YaktPolicyHeldBack
         expr: max by (job) (yakt_policy_held_back) > 0
-        for: 15m
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: A policy should repair or relieve a broker, but holds back
           description: yakt status has the reason.
+      - alert: YaktGoalsBlocked
+        expr: >
+          max by (job) (yakt_balancer_blocked_partitions) > 0
+          or max by (job) (yakt_balancer_state{state="blocked"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The balancer cannot reach its goals
+          description: yakt goals names the partitions that cannot move, and says why.
       - alert: YaktCertificateExpires
         expr: yakt_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 5m

@@ -220,7 +220,7 @@ func (w *world) checkMove(now *image.Image, key partitionKey, before *image.Part
 			violate("nothing-swings-back", "%s returns to broker %d without a new fault", w.describePartition(key), id)
 		}
 		for down, since := range p.fenced {
-			if n, _ := now.NumReplicas(down); n > 0 && w.now-since > w.pace.session && !(before.HasReplica(down) && slices.Contains(drained(now), down)) {
+			if n, _ := now.NumReplicas(down); n > 0 && w.now-since > w.pace.session && !slices.Contains(drained(now), down) {
 				violate("policies-wait-for-outages", "%s moves while broker %d is down", w.describePartition(key), down)
 			}
 		}

@@ -51,6 +51,7 @@ func (n *Node) controllerConfig(
 		PingRegistered:   n.brokerClient.Ping,
 		AskLogDirs:       n.brokerClient.AskLogDirs,
 		AskDisks:         n.brokerClient.AskDisks,
+		AskMinISR:        n.brokerClient.AskMinISR,
 		AskOffsets:       n.brokerClient.AskOffsets,
 		OlderCluster:     onOlderCluster,
 		Settings:         settings.Settings,

@@ -4,6 +4,7 @@ package balance
 // action, and apply is what adds it to the step.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,7 +15,7 @@ import (
 // action is the decision about one partition in one round.
 type action struct {
 	kind actionKind
-	// reason is the text for operators, for actionBlock and actionBlockAll.
+	// reason is the text for operators, for actionBlock and actionBlockAll. actionAwaitBroker may have one too.
 	reason string
 	// move is the move to announce or to start.
 	move goals.Move
@@ -62,13 +63,12 @@ func (r *round) apply(p partition, a action) outcome {
 	case actionWait:
 		// There is nothing to add.
 	case actionAwaitBroker:
+		r.progress.Reason = cmp.Or(r.progress.Reason, a.reason)
 		return outcome{status: awaitingBroker}
 	case actionBlock:
 		return outcome{status: blocked, reason: a.reason}
 	case actionBlockAll:
-		if r.progress.Reason == "" {
-			r.progress.Reason = a.reason
-		}
+		r.progress.Reason = cmp.Or(r.progress.Reason, a.reason)
 		return outcome{status: blocked}
 	case actionAnnounce:
 		r.announce(p, a.move)
@@ -100,10 +100,13 @@ func (r *round) start(p partition, m goals.Move) {
 // it takes none, and does not hold up other moves.
 func (r *round) storeAndTakeSlots(p partition, m goals.Move) {
 	r.step.After.Moves[p.at] = m
-	if r.cluster.Live(p.Leader) {
-		slots := r.slotsOf(p)
-		r.sendingSlots[p.Leader] += slots
-		r.receivingSlots[m.Add] += slots
+	if !r.cluster.Live(p.Leader) {
+		return
+	}
+
+	r.allSlots.take(p.Leader, m.Add, r.slotsOf(p))
+	if r.state.IsAutomatic(m.Remove) && !r.stuckRoutes[route{from: m.Remove, to: m.Add}] {
+		r.automaticSlots.take(p.Leader, m.Add, r.slotsOf(p))
 	}
 }
 

@@ -11,6 +11,7 @@
 //	round.go       collects the step of one round
 //	tasks.go       decides which move may start
 //	moves.go       decides the next step of a move that has started; pace.go says why one is slow
+//	automatic.go   what is different for the moves of policies
 //	leaders.go     decides which partitions get another leader without a move
 //	actions.go     applies those decisions to the step
 //	handover.go    the evidence that a replica has its leader's records; isrhistory.go has it without the brokers' help
@@ -46,8 +47,14 @@ type Cluster = workplan.Cluster
 //
 // It never assumes that a step was written. Each round reads from the image how far a task is.
 type Balancer struct {
-	// plan is the present plan. Each round removes the tasks that are over.
+	// plan is the present plan for the goals of operators. Each round removes the tasks that are over.
 	plan workplan.Plan
+	// automatic is the same for the goals of policies. It is made again with each survey.
+	automatic policies.Work
+	// stuck says for some brokers why an automatic move that takes a replica off them was blocked in the latest round.
+	stuck map[int32]string
+	// limitsAreInUse says that the stored rate and limits have applied to the work of an operator's goal.
+	limitsAreInUse bool
 	// plannedState and plannedBrokers are the goals and the brokers that the plan was made for.
 	plannedState   goals.State
 	plannedBrokers []planner.Broker
@@ -56,7 +63,8 @@ type Balancer struct {
 	// workedSincePlan says that something has been done since the plan was made. Only another plan can then show that
 	// the goals are reached.
 	workedSincePlan bool
-	// idle says that the latest round had no task or election that could go on, or was waiting for its turn.
+	// idle says that the latest round had no task of the plan, and no election, that could go on or was waiting for its
+	// turn.
 	idle bool
 	// movedAt is when a round last saw a move.
 	movedAt time.Time
@@ -88,8 +96,7 @@ type Balancer struct {
 
 	// report is the result of the latest round, for other goroutines. It is nil before the first one.
 	report atomic.Pointer[roundReport]
-	// intents is what the policies were about to do at the latest Watch, for other goroutines. It is nil while they
-	// are off.
+	// intents is what the policies were about to do at the latest Watch, for other goroutines. It is nil before the first.
 	intents atomic.Pointer[[]query.Intent]
 }
 
@@ -145,7 +152,8 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	r.checkHandovers(collector)
 	r.endReachedGoals()
 
-	b.idle = r.taskCounts[proceeding] == 0
+	b.idle = r.taskCounts[proceeding] == r.automaticProceeding
+	b.stuck = r.stuck
 	if len(r.step.Changes) > 0 || len(s.Moves) > 0 {
 		b.workedSincePlan = true
 	}
@@ -184,6 +192,9 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	v.MovedLately = c.Now.Sub(b.movedAt).Abs() < freeingTime
 	b.survey = v
 
+	b.automatic = policies.Plan(c, s, v, &b.policies.Setbacks)
+
+	earlierTotals := b.plannedState.Planned
 	sizesHaveArrived := v.GoesBySizes(s) && !b.plan.Sized
 	if replan || sizesHaveArrived {
 		b.replan(c, s)
@@ -196,38 +207,59 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 			v.BlockedTopics[t.ID] = true
 		}
 	}
-	b.workLeft = workLeft(c, s, v.Sizes, b.plan)
+	nameObstacles(c, &b.blocked, b.automatic)
+
+	// A plan that waits has no tasks, which does not mean that they are done.
+	earlier := b.workLeft
+	if earlierTotals != s.Planned {
+		earlier = s.Planned
+	}
+	b.workLeft = workLeft(c, s, v.Sizes, b.plan, b.automatic)
+	if b.plan.WaitReason != "" || b.automatic.WaitReason != "" {
+		b.workLeft.Moves = max(b.workLeft.Moves, earlier.Moves)
+		b.workLeft.Bytes = max(b.workLeft.Bytes, earlier.Bytes)
+	}
+}
+
+// nameObstacles adds the partitions that a repair cannot move to a list.
+func nameObstacles(c *Cluster, list *query.NamedPartitions, automatic policies.Work) {
+	for _, obstacle := range automatic.Obstacles {
+		t, _ := c.Partition(obstacle.Partition)
+		workplan.AddNamed(list, t, obstacle.ID, obstacle.Reason)
+	}
 }
 
 // replan replaces the plan with one for the latest survey.
 func (b *Balancer) replan(c *Cluster, s goals.State) {
-	b.plan = planAllGoals(c, s, b.survey)
+	b.plan = c.Plan(s, b.survey)
 	b.plannedState = s
 	b.plannedBrokers = c.Brokers(s)
 	b.workedSincePlan = false
 
 	b.plannedLoads = nil
-	if len(b.plan.Tasks)+len(b.plan.Later)+len(b.survey.WrongLeader)+len(s.Moves) > 0 {
-		b.plannedLoads, _ = c.Loads(s, b.survey.Sizes, b.plan.AllTasks())
+	tasks := withAutomatic(b.plan, b.automatic).AllTasks()
+	if len(tasks)+len(b.survey.WrongLeader)+len(s.Moves) > 0 {
+		b.plannedLoads, _ = c.Loads(s, b.survey.Sizes, tasks)
 	}
 }
 
-// planAllGoals returns the plan for the goals of operators and of policies together.
-func planAllGoals(c *Cluster, s goals.State, v *workplan.Survey) workplan.Plan {
-	return policies.WithReliefs(c, s, v, c.Plan(s, v))
-}
+// workLeft returns the moves and bytes that remain of a plan, and of the work of the policies.
+func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan, automatic policies.Work) (left goals.Work) {
+	left.Moves, left.Bytes = c.CopiesLeft(s, sizes, withAutomatic(work, automatic).AllTasks())
 
-// workLeft returns the moves and bytes that remain of a plan.
-func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan) (left goals.Work) {
-	left.Moves, left.Bytes = c.CopiesLeft(s, sizes, work.AllTasks())
-
-	// The plan has no task for a blocked partition, but it is not done either.
-	for _, blocked := range work.Blocked {
-		_, p := c.Partition(blocked.Partition)
+	// There is no task for a blocked partition, but it is not done either.
+	addBlocked := func(at goals.Partition) {
+		_, p := c.Partition(at)
 		if p != nil && !p.Reassigning() {
 			left.Moves++
-			left.Bytes += sizes.CopySize(blocked.Partition)
+			left.Bytes += sizes.CopySize(at)
 		}
+	}
+	for _, blocked := range work.Blocked {
+		addBlocked(blocked.Partition)
+	}
+	for _, obstacle := range automatic.Obstacles {
+		addBlocked(obstacle.Partition)
 	}
 	return left
 }

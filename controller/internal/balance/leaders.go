@@ -19,7 +19,7 @@ const checksPerTurn = 4
 func (r *round) moveLeaders() {
 	// A rebalance turns to the leaders only once its replicas have moved.
 	work := &r.balancer.plan
-	replicasAreDone := len(work.Tasks) == 0 && len(r.state.Moves) == 0 && work.WaitReason == ""
+	replicasAreDone := len(work.Tasks) == 0 && !r.hasOperatorsMove() && work.WaitReason == ""
 
 	queue := r.survey.WrongLeader
 	var keepTheirTurn []goals.Partition

@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
 	"yakt/controller/internal/workplan"
 )
 
@@ -23,13 +24,20 @@ const targetDownTimeout = time.Minute
 
 const leaderlessReason = "Its leader does not serve; the move goes on once it has one."
 
-// hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the disk limit
-// to a full disk.
-func hardDiskLimit(s goals.State) int { return (s.DiskLimit() + 100) / 2 }
+// hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk
+// limit to a full disk.
+func (r *round) hardDiskLimit(m goals.Move) int {
+	limit := r.state.DiskLimit()
+	if r.state.IsAutomatic(m.Remove) {
+		limit = r.state.PolicyLimit()
+	}
+	return (limit + 100) / 2
+}
 
 // superviseMoves makes the next step of each stored move. A move that is over is not stored again, so the writer removes
 // its throttle.
 func (r *round) superviseMoves() {
+	wereCopying := r.balancer.copying
 	r.measureMoves()
 
 	// reserved has the brokers that need their whole rate for one move.
@@ -44,7 +52,10 @@ func (r *round) superviseMoves() {
 		o := outcome{status: done}
 		switch m.Stage(p.Partition) {
 		case goals.Announced:
-			r.announced[at] = m // Its task decides whether it starts.
+			// Its task decides whether it starts. One that has just been cancelled has to wait for its turn again.
+			if wereCopying[brokerinfo.ReplicaOf(at, m.Add)] == nil {
+				r.announced[at] = m
+			}
 		case goals.Copying:
 			o = r.superviseCopying(p, m, reserved)
 		case goals.Added:
@@ -65,13 +76,17 @@ func (r *round) superviseMoves() {
 // superviseCopying shows how a move copies, and lets it go on or cancels it. If the move needs the whole rate of its
 // target, it adds that broker to reserved.
 func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]bool) outcome {
-	r.storeAndTakeSlots(p, m)
-
 	progress := r.balancer.copying[brokerinfo.ReplicaOf(p.at, m.Add)]
 	found := r.diagnose(p, m, progress)
 	if found.needsFullRate {
 		progress.needsFullRate = true
 	}
+	isAutomatic := r.state.IsAutomatic(m.Remove)
+	if isAutomatic {
+		r.noteStuck(m, progress, found.problem)
+	}
+
+	r.storeAndTakeSlots(p, m)
 	r.progress.RateNeeded = max(r.progress.RateNeeded, found.rateNeeded)
 	r.showRunning(p, m, found.problem)
 
@@ -79,7 +94,10 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 
 	if progress.needsFullRate && r.cluster.Live(p.Leader) {
 		reserved[m.Add] = true
-		r.receivingSlots[m.Add] = slotsPerBroker
+		r.allSlots.receiving[m.Add] = slotsPerBroker
+		if isAutomatic && progress.stuckSince.IsZero() {
+			r.automaticSlots.receiving[m.Add] = slotsPerBroker
+		}
 	}
 	return o
 }
@@ -92,7 +110,13 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 		return block(leaderlessReason)
 	}
 
-	if r.shouldCancel(p, m, progress, targetIsReserved) && r.cluster.Serves(p.Leader) {
+	unwanted := !workplan.IsWanted(r.state, p.topic, m)
+	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
+	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
+		if !unwanted {
+			r.noteFailure(p, m, failure)
+		}
+
 		// If the new replica has joined the ISR and left it again, its reassignment has ended, and cannot be cancelled.
 		// A handover then takes the replica off the list.
 		if !p.Reassigning() {
@@ -110,18 +134,22 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	return action{kind: actionWait}
 }
 
-// shouldCancel reports whether a move that copies is to be taken back. If a goal still needs it, a later plan has it again.
-func (r *round) shouldCancel(p partition, m goals.Move, progress *moveProgress, targetIsReserved bool) bool {
-	unwanted := !workplan.IsWanted(r.state, p.topic, m)
-	targetIsDown := r.cluster.Now.Sub(progress.targetServedAt) > targetDownTimeout
-
-	room, _ := r.sizes.Room(m.Add, hardDiskLimit(r.state))
-	wouldFillDisk := room < r.sizes.LeftToCopy(p.at, m.Add)
-
-	// Two moves that each need the whole rate of one broker would starve each other.
-	competes := progress.needsFullRate && targetIsReserved
-
-	return unwanted || targetIsDown || wouldFillDisk || competes
+// whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has
+// it again.
+func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, problem string, targetIsReserved bool) string {
+	room, _ := r.sizes.Room(m.Add, r.hardDiskLimit(m))
+	switch {
+	case r.cluster.Now.Sub(progress.targetServedAt) > targetDownTimeout:
+		return fmt.Sprintf("Broker %d, or the log directory of the new replica there, has failed.", m.Add)
+	case room < r.sizes.LeftToCopy(p.at, m.Add):
+		return fmt.Sprintf("It would have filled a disk of broker %d beyond %d %%.", m.Add, r.hardDiskLimit(m))
+	case progress.needsFullRate && targetIsReserved:
+		// Two moves that each need the whole rate of one broker would starve each other.
+		return fmt.Sprintf("It needs the whole rate of broker %d, as another move does.", m.Add)
+	case r.state.IsAutomatic(m.Remove):
+		return r.whyPolicyGivesUp(p, m, progress, problem)
+	}
+	return ""
 }
 
 // superviseAdded makes the second step of a move, or shows why that waits.
@@ -157,17 +185,46 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 		return handOver(p.Leader, workplan.Without(p.Replicas, m.Add))
 	}
 
+	finish := handOver(r.leaderAfter(p, m), m.FinalReplicas)
 	missing := r.missingForDrop(p, m.Remove, m.Add)
-	if missing == goals.None {
-		return handOver(r.cluster.BestLeader(r.state, m.FinalReplicas, p.Partition), m.FinalReplicas)
-	}
-
-	// If the replica that is not in sync is on a broker that is being drained too, it is dropped in place of m.Remove.
-	// So the partition keeps its good copy.
-	if missing != m.Add && r.state.Drain[missing] && !r.paused {
+	switch {
+	case missing == goals.None:
+		return finish
+	case missing == m.Add:
+		return block(waitsToDrop(missing))
+	case r.mayDropInstead(p, m, missing):
 		return handOver(p.Leader, workplan.Without(p.Replicas, missing))
 	}
+
+	// A policy cannot wait for an operator to look at the replica that is not in sync. The end of the move leaves the
+	// partition with as many in sync as it would have had without the move, which is enough if it takes writes with those.
+	concernsPolicy := r.state.IsAutomatic(m.Remove) || r.state.Repair[missing]
+	if concernsPolicy && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas) {
+		return finish
+	}
 	return block(waitsToDrop(missing))
+}
+
+// mayDropInstead reports whether a move may drop the replica on missing, which is not in sync, in place of its source. So the
+// partition keeps its good copy. That broker must be being drained, and if a policy is involved, no rack may be lost.
+func (r *round) mayDropInstead(p partition, m goals.Move, missing int32) bool {
+	if !r.state.Drain[missing] || r.paused {
+		return false
+	}
+	if !r.state.Repair[missing] && !r.state.IsAutomatic(m.Remove) {
+		return true
+	}
+	return policies.KeepsSpread(r.cluster, workplan.Without(p.Replicas, m.Add), missing, m.Add)
+}
+
+// leaderAfter returns the leader that the end of a move gives a partition. An automatic move has no reason to change it,
+// unless it replaces the leader or the preferred one.
+func (r *round) leaderAfter(p partition, m goals.Move) int32 {
+	keepsLeader := m.Remove != p.Leader && m.FinalReplicas[0] == p.Preferred()
+	if keepsLeader && r.state.IsAutomatic(m.Remove) {
+		return p.Leader
+	}
+	return r.cluster.BestLeader(r.state, m.FinalReplicas, p.Partition)
 }
 
 // missingForDrop returns a replica that has to be in sync and serving before the replica on dropped may give way to the one

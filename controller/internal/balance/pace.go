@@ -34,6 +34,8 @@ type moveProgress struct {
 	targetServedAt time.Time
 	// needsFullRate says that the move has fallen behind while it shared the rate. Its target then gets no other move.
 	needsFullRate bool
+	// stuckSince is since when an automatic move has been known not to come closer to its end. It is zero for any other.
+	stuckSince time.Time
 
 	// window is the measurement that is running. Its start is zero if none is.
 	window measurement
@@ -204,8 +206,11 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	// The advice is half as much again as is written, because a move reaches only four fifths of its rate.
 	rateNeeded := max(last.written, r.state.BytesPerSecond()) * 3 / 2
 	mebibytes := (rateNeeded >> 20) + 1
-	problem := fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.%s",
-		m.Add, mebibytes, throttles)
+	command := fmt.Sprintf("yakt goals --rate %dMiB", mebibytes)
+	if r.state.IsAutomatic(m.Remove) && r.state.Rate == 0 {
+		command = fmt.Sprintf("yakt policy set %s=%dMiB", goals.MoveRate, mebibytes)
+	}
+	problem := fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `%s`.%s", m.Add, command, throttles)
 	return diagnosis{problem: problem, rateNeeded: rateNeeded}
 }
 

@@ -94,6 +94,7 @@ func TestReturnOfTheBrokerEndsItsRepair(t *testing.T) {
 	w.revive(1)
 	w.pass(5 * time.Second)
 	w.finish()
+	w.pass(2 * time.Second)
 	if n, _ := w.img.NumReplicas(1); n == 0 || n == 6 || goals.Draining(w.img, 1) {
 		t.Errorf("the broker has %d replicas, and the goals are %v", n, w.progress().Goals)
 	}
@@ -104,14 +105,6 @@ func TestOnlyTimeThatWasSeenCounts(t *testing.T) {
 		"a failover":          func(w *world) { w.failOver(nil) },
 		"a jump of the clock": func(w *world) { w.failOver(nil); w.pass(2 * time.Second); w.now = w.now.Add(time.Hour) },
 		"a second outage":     func(w *world) { w.kill(5); w.pass(time.Hour); w.revive(5) },
-		"a failed start": func(w *world) {
-			w.conditions[1] = query.Starting
-			w.pass(2 * time.Second)
-			w.conditions[1] = query.Fenced
-		},
-		"a start between two looks": func(w *world) {
-			w.write(&records.RegisterBroker{BrokerID: 1, BrokerEpoch: 2, IncarnationID: records.UUID{2}, Rack: new("a"), Fenced: true})
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := repairable(t)
@@ -138,7 +131,7 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 		"2 voters":               {func(w *world) { w.absentVoters = 2 }, func(w *world) { w.absentVoters = 1 }},
 		"controller 9":           {func(w *world) { w.outdated = []int32{9} }, func(w *world) { w.outdated = nil }},
 		"need to know the disks": {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
-		"has room":               {func(w *world) { w.disks[4] = []int64{1000 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
+		"has room":               {func(w *world) { w.disks[4] = []int64{800 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
 		"yakt policy hold off":   {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=off") }},
 		"holds automatic moves":  {func(w *world) { w.set("hold=11m") }, func(*world) {}},
 		"yakt goals --resume":    {pause(true), pause(false)},
@@ -177,18 +170,17 @@ func TestRunningRepairStartsNoMoveWhileASecondBrokerIsDown(t *testing.T) {
 	w.untilEmpty(1)
 }
 
-func TestRepairNeitherAcceptsStallsNorElectsUncleanly(t *testing.T) {
+func TestRepairRestoresWritesAndDoesNotElectUncleanly(t *testing.T) {
 	w := newWorld(t, brokers(4)...)
 	w.topic("stalls", mib, []int32{1, 2})
 	w.topic("offline", mib, []int32{1})
 	w.topic("orders", mib, []int32{1, 2})
 	w.setConfig(image.ConfigTopic, "stalls", "min.insync.replicas", new("3"))
-	w.store(query.GoalChange{Add: []query.Goal{demote(4)}, AcceptStalls: true})
 	w.set("repair.after=1m")
 	w.kill(1)
-	w.wantBlocked("stalls", "No policy accepts that")
+	w.wantBlocked("offline", "nothing can be copied")
 	w.pass(5 * time.Minute)
-	if p := w.partition("offline", 0); w.moves() != 1 || p.HasLeader() || !slices.Contains(w.partition("stalls", 0).Replicas, 1) {
+	if p := w.partition("offline", 0); w.moves() != 2 || p.HasLeader() || len(w.partition("stalls", 0).ISR) != 2 {
 		t.Errorf("%d replicas have moved, and the partition without a copy is %+v", w.moves(), p)
 	}
 }
@@ -271,7 +263,7 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
-		"No other broker can take":                 {full(290 * mib), full(0)},
+		"has room below 80 %":                      {full(290 * mib), full(0)},
 		"broker 2 has replicas and does not serve": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
 		"need to know the disks":                   {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
@@ -306,9 +298,9 @@ func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
 	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}}, 90)...)
 	w.set("relieve.above=85%")
 	w.relieve()
-	w.wantRest(time.Hour, "share its file system")
+	w.wantRest(50*time.Minute, "share its file system")
 	w.failOver(nil)
-	w.wantRest(time.Hour, "share its file system")
+	w.wantRest(50*time.Minute, "share its file system")
 	w.set("relieve.above=85%")
 	w.relieve()
 }

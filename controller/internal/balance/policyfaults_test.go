@@ -66,9 +66,7 @@ func TestReliefWaitsForTheSpaceOfADeletedTopic(t *testing.T) {
 	w := crowded(t)
 	w.set("hold=1h")
 	w.pass(time.Minute)
-	topic, _ := w.img.TopicByName("large")
-	w.write(&records.RemoveTopic{TopicID: topic.ID})
-	w.garbage = append(w.garbage, garbage{1, 300 * mib, w.now.Add(time.Minute)})
+	w.deleteTopic("large")
 	w.set("hold=off")
 	w.pass(10 * time.Minute)
 	if w.moves() > 0 {

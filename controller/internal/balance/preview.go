@@ -109,7 +109,7 @@ func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopi
 			continue
 		}
 
-		if v.cluster.WouldStall(t, p) {
+		if v.cluster.WouldStall(t, p, v.survey.Sizes) {
 			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
 		}
 		if leaderThrottle(v.cluster.Image, partition{Partition: p, at: task.Partition, topic: t}) != "" {

@@ -5,6 +5,7 @@ package balance
 // round has seen never count as reached.
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ func (r *round) finalProgress() query.Progress {
 	progress.Sized = r.sizes.Complete()
 
 	if progress.Reason == "" {
-		progress.Reason = b.plan.WaitReason
+		progress.Reason = cmp.Or(b.plan.WaitReason, b.automatic.WaitReason)
 	}
 	// A plan after a failure may differ from the preview, so the operator may not have seen its warnings.
 	if progress.Reason == "" && len(b.plan.Tasks) > 0 {

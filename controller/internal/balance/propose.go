@@ -8,13 +8,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
+	"yakt/controller/internal/policies"
 	"yakt/controller/internal/workplan"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -54,19 +57,22 @@ func Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange
 	if agrees {
 		s.Planned = goals.Work{Sized: sizes.Complete(), Offset: c.Image.EndOffset()}
 	}
-	work := planAllGoals(&c, s, survey)
+	automatic := policies.Plan(&c, s, survey, new(policies.Setbacks))
+	work := withAutomatic(c.Plan(s, survey), automatic)
 
 	previewed := previewer{cluster: &c, state: s, survey: survey, plan: work}
 	if agrees {
 		previewed.offsetsErr = probeOffsets(&c, collector, survey, work)
 	}
 	preview := previewed.preview(change.ListMoves)
+	nameObstacles(&c, &preview.Blocked, automatic)
+	preview.Notes = append(preview.Notes, notesOnFactors(&c, sizes, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
 		preview.Notes = append(preview.Notes, fmt.Sprintf("This replaces the stored `%s`, with its limits.", replaced))
 	}
 
-	if refusal := checkPossible(&c, s, change.Add, work); refusal != nil {
+	if refusal := checkPossible(&c, s, change, work); refusal != nil {
 		return Proposal{}, refusal
 	}
 	if refusal := checkStalls(s, change, preview.Stalling); refusal != nil {
@@ -76,7 +82,7 @@ func Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange
 	// An undo leaves less work, so it renews the totals too, unless it lacks the sizes that they were made with.
 	lacksAgreedSizes := s.Planned.Sized && !preview.Sized
 	if agrees || (len(change.Undo) > 0 && !lacksAgreedSizes) {
-		s.Planned.Moves = preview.Moves + len(work.Blocked)
+		s.Planned.Moves = preview.Moves + len(work.Blocked) + len(automatic.Obstacles)
 		s.Planned.Bytes = preview.Bytes
 	}
 
@@ -89,8 +95,9 @@ func Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange
 }
 
 // checkPossible refuses new goals that the brokers cannot reach. A partition without a live copy does
-// not count, because it must not keep the others from being repaired.
-func checkPossible(c *Cluster, s goals.State, added []query.Goal, work workplan.Plan) *plan.Refusal {
+// not count, because it must not keep the others from being repaired. Nor does any partition of a partial drain.
+func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work workplan.Plan) *plan.Refusal {
+	added := change.Add
 	addsRebalance := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalRebalance })
 	rackless := query.WithoutRack(c.Image, s.Drain)
 	if addsRebalance && rackless != nil {
@@ -101,7 +108,7 @@ func checkPossible(c *Cluster, s goals.State, added []query.Goal, work workplan.
 	for _, b := range work.Blocked {
 		t, p := c.Partition(b.Partition)
 		concernsPartition := func(g query.Goal) bool {
-			drainsReplica := g.Kind == query.GoalDrain && p.HasReplica(*g.Broker)
+			drainsReplica := g.Kind == query.GoalDrain && !change.Partial && p.HasReplica(*g.Broker)
 			return drainsReplica || g.Topic == t.Name
 		}
 		if b.Reason != planner.NoSource && slices.ContainsFunc(added, concernsPartition) {
@@ -113,8 +120,61 @@ func checkPossible(c *Cluster, s goals.State, added []query.Goal, work workplan.
 	}
 
 	first := impossible.First[0]
-	return refuse(kerr.PolicyViolation, "The goal is impossible for partition %s-%d (%d in all). %s",
+	refusal := refuse(kerr.PolicyViolation, "The goal is impossible for partition %s-%d (%d in all). %s",
 		first.Topic, first.Partition, impossible.Count, first.Reason)
+	drains := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalDrain })
+	if drains && !change.Partial && len(work.Tasks) > 0 {
+		refusal.Message += " To move the partitions that can move, add --partial."
+	}
+	return refusal
+}
+
+// notesOnFactors warns of each new replication factor that is lower than the cluster's rules expect.
+func notesOnFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) (notes []string) {
+	for _, g := range added {
+		if g.Kind != query.GoalReplicas {
+			continue
+		}
+		if lowest := goals.MinFactor.In(c.Image); int64(g.Replicas) < lowest {
+			notes = append(notes, fmt.Sprintf("A replication factor of %d is below the policy %s=%d. The goal is allowed, "+
+				"but no partition can be added to the topic afterwards.", g.Replicas, goals.MinFactor, lowest))
+		}
+		t, _ := c.Image.TopicByName(g.Topic)
+		if note := noteOnMinISR(c, sizes, t, g.Replicas); note != "" {
+			notes = append(notes, note)
+		}
+	}
+	return notes
+}
+
+// noteOnMinISR says what it means for the writes of a topic if its replication factor falls to a number, or returns "".
+func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor int) string {
+	brokers := map[int32]bool{}
+	for _, p := range t.Partitions() {
+		if len(p.Replicas) <= factor {
+			continue
+		}
+		for _, id := range p.Replicas {
+			if c.Live(id) {
+				brokers[id] = true
+			}
+		}
+	}
+	if len(brokers) == 0 {
+		return ""
+	}
+
+	needed, unknownAt := c.NeededInSync(t, sizes, slices.Sorted(maps.Keys(brokers))...)
+	switch {
+	case factor < needed:
+		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that.", needed)
+	case unknownAt != goals.None:
+		return fmt.Sprintf("The factor may fall below min.insync.replicas, which is only in the brokers' files, and %s.",
+			sizes.WhyNoMinISR(unknownAt))
+	case factor == needed && factor > 1:
+		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it then takes no writes with acks=all while any replica is down.", needed)
+	}
+	return ""
 }
 
 // checkStalls refuses to store a new goal that would stop the writes to some partitions, unless the operator accepts that.

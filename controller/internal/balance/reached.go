@@ -16,17 +16,49 @@ func (r *round) endReachedGoals() {
 	// The undo of a demotion is over once its broker has no leader left to get back.
 	maps.DeleteFunc(r.step.After.Return, func(id int32, _ bool) bool { return !r.survey.AwaitsLeaders[id] })
 
-	// Only a plan on which nothing has been done shows all that remains. After any work, the balancer first plans again.
-	if r.paused || r.balancer.workedSincePlan || len(r.step.Changes) > 0 {
+	if r.paused {
 		return
 	}
 
-	r.endGoalsOfGoneBrokers()
-	for _, broker := range policies.ReachedReliefs(r.state, r.balancer.plan) {
+	for _, broker := range policies.ReachedReliefs(r.state, r.balancer.automatic) {
 		r.step.After.EndRelief(broker)
 	}
-	r.endReachedFactors()
-	r.endReachedRebalance()
+
+	// Only a plan on which nothing has been done shows all that remains. After any work, the balancer first plans again.
+	if !r.balancer.workedSincePlan && len(r.step.Changes) == 0 {
+		r.endGoalsOfGoneBrokers()
+		r.endReachedFactors()
+		r.endReachedRebalance()
+	}
+	r.endLimits()
+}
+
+// endLimits removes the rate, the disk limit and the consent to stalls once the work that they were given for is done. A
+// drain that stays stored would otherwise pass them on to goals and policies for which nobody has chosen them.
+func (r *round) endLimits() {
+	b := r.balancer
+	after := &r.step.After
+	switch {
+	case !r.state.HasLimits():
+		b.limitsAreInUse = false
+	case r.survey.OperatorHasWork(*after) || r.hasOperatorsMove():
+		b.limitsAreInUse = true
+	case b.limitsAreInUse || !r.survey.NeedsPlan(*after):
+		// If an operator has set them while only policies had work, they last until that is done.
+		after.Rate = 0
+		after.MaxFillPercent = 0
+		after.AcceptStalls = false
+	}
+}
+
+// hasOperatorsMove reports whether a move is stored that is not automatic.
+func (r *round) hasOperatorsMove() bool {
+	for _, m := range r.state.Moves {
+		if !r.state.IsAutomatic(m.Remove) {
+			return true
+		}
+	}
+	return false
 }
 
 // endGoalsOfGoneBrokers removes the drains and demotions of brokers that are unregistered. The goals of a broker that is
@@ -56,7 +88,7 @@ func (r *round) endReachedFactors() {
 // disks allow.
 func (r *round) endReachedRebalance() {
 	work := &r.balancer.plan
-	nothingIsLeft := work.WaitReason == "" && len(work.Tasks) == 0 && len(r.state.Moves) == 0
+	nothingIsLeft := work.WaitReason == "" && len(work.Tasks) == 0 && !r.hasOperatorsMove()
 	if !r.step.After.Rebalance || !nothingIsLeft {
 		return
 	}

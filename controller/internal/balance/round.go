@@ -84,15 +84,42 @@ type round struct {
 
 	// announced has the stored moves that have not started. One is dropped unless a task starts it in this round.
 	announced map[goals.Partition]goals.Move
-	// sendingSlots and receivingSlots count the slots that each broker has in use.
-	sendingSlots, receivingSlots map[int32]int
+	// allSlots counts the slots of all moves, and automaticSlots those of the automatic moves that are not stuck. An
+	// automatic move waits only for the latter, so that neither an operator's goal nor a stuck move holds it up.
+	allSlots, automaticSlots slotCounts
+	// stuckRoutes has the brokers between which an automatic move is stuck. No further one starts there.
+	stuckRoutes map[route]bool
+	// failedTargets has the brokers to which a move has lately failed.
+	failedTargets map[int32]bool
+	// stuck becomes Balancer.stuck.
+	stuck map[int32]string
 	// policyWaits remembers the answers of policies.WhyMoveWaits, by the broker that would lose a replica.
-	policyWaits map[int32]string
+	policyWaits map[int32]policyWait
 
 	// moveCounts counts the stored moves.
 	moveCounts statusCounts
 	// taskCounts counts the tasks without a running move, and the elections.
 	taskCounts statusCounts
+	// automaticProceeding says how many of the tasks that proceed are those of policies.
+	automaticProceeding int
+}
+
+// slotCounts counts the slots that each broker has in use.
+type slotCounts struct{ sending, receiving map[int32]int }
+
+func newSlotCounts() slotCounts {
+	return slotCounts{sending: map[int32]int{}, receiving: map[int32]int{}}
+}
+
+// take counts the slots of a move from a leader to a target.
+func (s slotCounts) take(leader, target int32, slots int) {
+	s.sending[leader] += slots
+	s.receiving[target] += slots
+}
+
+// haveFree reports whether both brokers of such a move have its slots free.
+func (s slotCounts) haveFree(leader, target int32, slots int) bool {
+	return s.sending[leader]+slots <= slotsPerBroker && s.receiving[target]+slots <= slotsPerBroker
 }
 
 func newRound(b *Balancer, c *Cluster, s goals.State) *round {
@@ -118,8 +145,9 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 		progress:       query.Progress{Blocked: blockedByPlan},
 		changed:        map[goals.Partition]bool{},
 		announced:      map[goals.Partition]goals.Move{},
-		sendingSlots:   map[int32]int{},
-		receivingSlots: map[int32]int{},
+		failedTargets:  b.policies.Setbacks.FailedTargets(),
+		allSlots:       newSlotCounts(),
+		automaticSlots: newSlotCounts(),
 	}
 }
 
@@ -146,8 +174,13 @@ func (r *round) slotsOf(p partition) int { return slotsFor(r.state, r.sizes, r.s
 // count counts the outcome for a partition. If that is blocked for a reason, the progress also names it.
 func (r *round) count(counts *statusCounts, p partition, o outcome) {
 	counts[o.status]++
-	if o.status == blocked && o.reason != "" {
-		workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, o.reason)
+	if o.status != blocked || o.reason == "" {
+		return
+	}
+
+	workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, o.reason)
+	if m, moving := r.step.After.Moves[p.at]; moving && r.state.IsAutomatic(m.Remove) {
+		goals.Put(&r.stuck, m.Remove, o.reason)
 	}
 }
 

@@ -23,23 +23,40 @@ const longestThrottleEntry = len(",2147483647:2147483647")
 const stallReason = "It has fewer replicas than its min.insync.replicas, " +
 	"so it takes no writes with acks=all while it moves."
 
-// advanceTasks makes the next step of each task that can make one, and removes those that are over from the plan.
-func (r *round) advanceTasks() {
-	work := &r.balancer.plan
-
-	// The announced moves come first, because they were given their slots in the round before.
-	for _, task := range work.Tasks {
-		if m, ok := r.announced[task.Partition]; ok {
-			r.startAnnounced(task, m)
-		}
-	}
-
-	work.Tasks = slices.DeleteFunc(work.Tasks, r.advanceTask)
+// task is a task of the plan, or of a policy.
+type task struct {
+	workplan.Task
+	isAutomatic bool
 }
 
-// startAnnounced starts the announced move of a task, if that is still its next step and is still safe. Otherwise the
-// move is not stored again, and the task is treated as any other.
-func (r *round) startAnnounced(task workplan.Task, m goals.Move) {
+// advanceTasks makes the next step of each task that can make one, and removes those that are over.
+func (r *round) advanceTasks() {
+	planned := &r.balancer.plan.Tasks
+	automatic := &r.balancer.automatic.Tasks
+
+	// The announced moves come first, because they were given their slots in the round before. If both an operator and a
+	// policy want one, the operator's consent applies.
+	for _, t := range *planned {
+		r.startAnnounced(task{Task: t})
+	}
+
+	before := r.taskCounts[proceeding]
+	for _, t := range *automatic {
+		r.startAnnounced(task{Task: t, isAutomatic: true})
+	}
+	*automatic = slices.DeleteFunc(*automatic, func(t workplan.Task) bool { return r.advanceTask(task{Task: t, isAutomatic: true}) })
+	r.automaticProceeding = r.taskCounts[proceeding] - before
+
+	*planned = slices.DeleteFunc(*planned, func(t workplan.Task) bool { return r.advanceTask(task{Task: t}) })
+}
+
+// startAnnounced starts the announced move of a task, if it has one that is still its next step and is still safe.
+// Otherwise the move is not stored again, and the task is treated as any other.
+func (r *round) startAnnounced(task task) {
+	m, isAnnounced := r.announced[task.Partition]
+	if !isAnnounced || r.changed[task.Partition] {
+		return
+	}
 	p, exists := r.lookUp(task.Partition)
 	if !exists {
 		return
@@ -50,8 +67,16 @@ func (r *round) startAnnounced(task workplan.Task, m goals.Move) {
 	}
 }
 
+// slotsOfKind returns the slots for which a task has to wait.
+func (r *round) slotsOfKind(task task) slotCounts {
+	if task.isAutomatic {
+		return r.automaticSlots
+	}
+	return r.allSlots
+}
+
 // advanceTask makes the next step of a task if it is its turn, and reports whether the task is over.
-func (r *round) advanceTask(task workplan.Task) (over bool) {
+func (r *round) advanceTask(task task) (over bool) {
 	if _, moving := r.step.After.Moves[task.Partition]; moving {
 		return false
 	}
@@ -76,7 +101,7 @@ func (r *round) advanceTask(task workplan.Task) (over bool) {
 
 // waitsForTurn reports whether the limits of the round leave no place for a task. It is quick, since a plan can have very
 // many tasks, and most of them wait.
-func (r *round) waitsForTurn(task workplan.Task) bool {
+func (r *round) waitsForTurn(task task) bool {
 	if r.changed[task.Partition] || r.isFull() {
 		return true
 	}
@@ -87,7 +112,7 @@ func (r *round) waitsForTurn(task workplan.Task) bool {
 			continue
 		}
 		copies = true
-		if r.receivingSlots[id] < slotsPerBroker {
+		if r.slotsOfKind(task).receiving[id] < slotsPerBroker {
 			hasFreeTarget = true
 		}
 	}
@@ -102,7 +127,7 @@ func (r *round) waitsForTurn(task workplan.Task) bool {
 
 // decideTask returns the next action of a task. announced is the partition's move that was announced in an earlier
 // round, or nil. Only such a move is started.
-func (r *round) decideTask(task workplan.Task, p partition, announced *goals.Move) action {
+func (r *round) decideTask(task task, p partition, announced *goals.Move) action {
 	changedByOthers := p.Reassigning() || !task.IsOnTheWay(p.Replicas)
 	if changedByOthers || slices.Equal(p.Replicas, task.To) {
 		return action{kind: actionDone}
@@ -112,7 +137,11 @@ func (r *round) decideTask(task workplan.Task, p partition, announced *goals.Mov
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
 		return action{kind: actionAwaitBroker}
 	}
-	if reason := r.whyAllWait(p, m); reason != "" {
+	if task.isAutomatic {
+		if a, waits := r.decidePolicyWait(m.Remove); waits {
+			return a
+		}
+	} else if reason := r.whyAllWait(p, m); reason != "" {
 		return action{kind: actionBlockAll, reason: reason}
 	}
 
@@ -126,7 +155,7 @@ func (r *round) decideTask(task workplan.Task, p partition, announced *goals.Mov
 	if m.Add == goals.None {
 		return r.decideWithoutCopy(p, replicas)
 	}
-	return r.decideNewReplica(p, m, announced)
+	return r.decideNewReplica(task, p, m, announced)
 }
 
 // decideWithoutCopy returns the action for a partition that only has to drop replicas or to reorder them.
@@ -148,15 +177,15 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 			return waitsToDrop(id)
 		}
 	}
-	if len(remaining) < r.cluster.TopicMinISR(p.topic, remaining...) {
+	if needed, _ := r.cluster.NeededInSync(p.topic, r.sizes, remaining...); len(remaining) < needed {
 		return "It would have fewer replicas than its min.insync.replicas; lower that first."
 	}
 	return ""
 }
 
 // decideNewReplica returns the action for a move that gives a partition a new replica.
-func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Move) action {
-	if reason := r.whyCopyIsUnsafe(p, m, announced); reason != "" {
+func (r *round) decideNewReplica(task task, p partition, m goals.Move, announced *goals.Move) action {
+	if reason := r.whyCopyIsUnsafe(task, p, m, announced); reason != "" {
 		return block(reason)
 	}
 
@@ -168,33 +197,48 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 		return action{kind: actionStart, move: m}
 	}
 
-	slots := r.slotsOf(p)
-	leaderIsFree := r.sendingSlots[p.Leader]+slots <= slotsPerBroker
-	targetIsFree := r.receivingSlots[m.Add]+slots <= slotsPerBroker
-	if !leaderIsFree || !targetIsFree {
+	routeIsStuck := task.isAutomatic && r.stuckRoutes[route{from: m.Remove, to: m.Add}]
+	if routeIsStuck || !r.slotsOfKind(task).haveFree(p.Leader, m.Add, r.slotsOf(p)) {
 		return action{kind: actionWait}
+	}
+
+	// Brokers that only look as if they shared a disk should not slow an operator's goal down, unless a move has failed.
+	if task.isAutomatic || r.failedTargets[m.Add] {
+		room, _ := r.sizes.Room(m.Add, r.diskLimitFor(task))
+		if room < r.survey.Incoming[m.Add]+r.sizes.SpaceNeeded(p.at)+r.incomingBeside(m.Add) {
+			return r.awaitSharedDisk(m.Add)
+		}
 	}
 	return action{kind: actionAnnounce, move: m}
 }
 
+// awaitSharedDisk returns the action for a move that fits its target only if that shares no disk with the brokers that look
+// alike. The end of their copies will show that.
+func (r *round) awaitSharedDisk(target int32) action {
+	if len(r.state.Moves)+len(r.step.After.Moves) > 0 || r.survey.MovedLately {
+		return action{kind: actionWait}
+	}
+	return block(fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
+		"and there is no room for all of them.", target))
+}
+
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
-func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move) string {
+func (r *round) whyCopyIsUnsafe(task task, p partition, m goals.Move, announced *goals.Move) string {
 	if !r.cluster.Serves(m.Add) {
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
 	}
 
 	// Only an operator may stop a partition's writes, and the consent for another goal does not extend to a policy.
-	if r.cluster.WouldStall(p.topic, p.Partition) {
-		if r.state.IsAutomatic(m.Remove) {
-			return fmt.Sprintf("%s No policy accepts that; to do so, run `yakt drain %d --accept-stalls`.", stallReason, m.Remove)
+	if task.isAutomatic {
+		if reason := policies.WhyMoveMayStall(r.cluster, r.sizes, p.topic, p.Partition, m.Remove); reason != "" {
+			return reason
 		}
-		if !r.state.AcceptStalls {
-			return stallReason + " To accept that, run `yakt goals --accept-stalls`."
-		}
+	} else if r.cluster.WouldStall(p.topic, p.Partition, r.sizes) && !r.state.AcceptStalls {
+		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
 	}
 
 	// Whoever has agreed to a preview with sizes relies on it that no disk is filled.
-	limit := r.diskLimitFor(m)
+	limit := r.diskLimitFor(task)
 	room, roomIsKnown := r.sizes.Room(m.Add, limit)
 	hasSizes := roomIsKnown && r.sizes.Complete()
 	if r.state.Planned.Sized && !hasSizes {
@@ -212,6 +256,9 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 	if announced == nil {
 		needed += r.sizes.SpaceNeeded(p.at)
 	}
+	if room < needed && task.isAutomatic {
+		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space.", m.Add, limit)
+	}
 	if room < needed {
 		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",
 			m.Add, limit)
@@ -219,9 +266,9 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 	return ""
 }
 
-// diskLimitFor returns the percentage up to which a move may fill the disks of its target.
-func (r *round) diskLimitFor(m goals.Move) int {
-	if r.state.IsAutomatic(m.Remove) {
+// diskLimitFor returns the percentage up to which the moves of a task may fill the disks of their targets.
+func (r *round) diskLimitFor(task task) int {
+	if task.isAutomatic {
 		return r.state.PolicyLimit()
 	}
 	return r.state.DiskLimit()
@@ -239,14 +286,11 @@ func noSizesReason(sizes *brokerinfo.Sizes) string {
 		sizes.WhyIncomplete())
 }
 
-// whyAllWait returns a reason for a move to wait that applies to all moves of its kind, or "".
+// whyAllWait returns a reason for an operator's move to wait that applies to all moves of its kind, or "".
 func (r *round) whyAllWait(p partition, m goals.Move) string {
 	// A voter with an older release would misread a move in two steps if it became the active controller.
 	if m.FinalReplicas != nil && len(r.cluster.Outdated) > 0 {
 		return r.cluster.OutdatedVoterNote()
-	}
-	if reason := r.whyPolicyWaits(m.Remove); reason != "" {
-		return reason
 	}
 
 	// While any partition lacks a replica in sync, a move may copy only if it gives such a partition that replica.
@@ -261,20 +305,6 @@ func (r *round) whyAllWait(p partition, m goals.Move) string {
 func (r *round) restoresCopy(p partition, m goals.Move) bool {
 	_, lacksCopy := r.cluster.MissingCopy(p.Partition, goals.None)
 	return lacksCopy && !r.cluster.IsLiveCopy(p.Partition, m.Remove)
-}
-
-// whyPolicyWaits says why no replica may leave a broker now, if only a policy wants that. Otherwise it returns "". It asks
-// the policies only once in a round for each broker.
-func (r *round) whyPolicyWaits(source int32) string {
-	if !r.state.IsAutomatic(source) {
-		return ""
-	}
-	reason, known := r.policyWaits[source]
-	if !known {
-		reason = policies.WhyMoveWaits(r.cluster, r.state, r.survey, r.balancer.plan, source)
-		goals.Put(&r.policyWaits, source, reason)
-	}
-	return reason
 }
 
 // nextMove returns the next move of a partition towards the list to, and its replicas after that move. If there is

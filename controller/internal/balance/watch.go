@@ -24,14 +24,16 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 	threshold := before.Policies.Threshold()
 	b.disks.Poll(collector, brokerinfo.DiskPoll{Image: c.Image, Now: c.Now, Serves: c.Serves, Threshold: threshold})
 
-	if !policies.Active(before) {
-		b.policies.Reset()
-		b.intents.Store(nil)
-		return nil
+	facts := policies.Facts{Cluster: &c, Collector: collector, Work: b.automatic, Stuck: b.stuck}
+	if before.Policies[goals.RelieveAbove] != 0 {
+		facts.Disks, _ = b.disks.Report(threshold)
 	}
-
-	disks, _ := b.disks.Report(threshold)
-	decision := b.policies.Decide(&c, disks, collector)
+	if !before.HasGoal() {
+		// No round runs without a goal, so what the last one has seen is out of date.
+		facts.Work = policies.Work{}
+		facts.Stuck = nil
+	}
+	decision := b.policies.Decide(facts)
 	b.intents.Store(&decision.Intents)
 
 	if decision.Goals.SameGoals(before) {

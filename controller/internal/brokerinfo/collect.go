@@ -122,15 +122,27 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, ea
 		failures:    map[int32]error{},
 	}
 
+	if c.Client.CanDescribeMinISR() {
+		sizes.minISRs = map[int32]minISRAnswer{}
+	}
+	needsMinISRs := c.Client.CanDescribeMinISR() && !hasClusterMinISR(img)
+
 	var asking sync.WaitGroup
 	var adding sync.Mutex
 	for _, id := range brokers {
 		b, _ := img.Broker(id)
 		asking.Go(func() {
 			resp, err := c.Client.DescribeReplicas(ctx, b)
+			minISR := minISRAnswer{err: err}
+			if needsMinISRs && err == nil {
+				minISR = c.askMinISR(ctx, b, now)
+			}
 
 			adding.Lock()
 			defer adding.Unlock()
+			if needsMinISRs {
+				sizes.minISRs[id] = minISR
+			}
 			if err == nil {
 				err = sizes.addAnswer(id, resp)
 			}

@@ -1,13 +1,14 @@
 // Package brokerinfo asks the brokers for what the metadata does not show: how large their replicas are, how full
 // their disks are, and where their logs end. The balancer and the policies decide on these answers.
 //
-// It sends Kafka's DescribeLogDirs (KIP-113, KIP-827) and ListOffsets through a Client. It does not trust an answer:
-// numbers are capped, and a broker is believed only about its own replicas.
+// It sends Kafka's DescribeLogDirs (KIP-113, KIP-827), DescribeConfigs and ListOffsets through a Client. It does not
+// trust an answer: numbers are capped, and a broker is believed only about its own replicas.
 //
 //	collector.go  the Client, and the Collector that all questions go through
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and log directories
 //	sample.go     how far a new replica is behind its leader
+//	minisr.go     asks for the min.insync.replicas in the brokers' files
 //	offsets.go    asks where logs start and end
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
 //	logdirs.go    the limits on what a broker may claim about its log directories
@@ -35,6 +36,11 @@ type Client interface {
 	CanDescribeDisks() bool
 	// DescribeDisks sends DescribeLogDirs for no partition, so the answer has only the sizes of the file systems.
 	DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+
+	// CanDescribeMinISR reports whether DescribeMinISR may be called.
+	CanDescribeMinISR() bool
+	// DescribeMinISR returns the min.insync.replicas in a broker's file, or else its default.
+	DescribeMinISR(ctx context.Context, b *image.Broker) (int, error)
 
 	// ListOffsets sends that request. A client that cannot do so returns ErrNotAsked.
 	ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
@@ -64,6 +70,8 @@ type Collector struct {
 	latest *Sizes
 	// collecting is closed when the running collection of sizes has ended. It is nil while none runs.
 	collecting chan struct{}
+	// minISRs has the latest answer of each broker about its min.insync.replicas.
+	minISRs map[int32]minISRAnswer
 	// offsetFailures has the brokers whose latest ListOffsets has failed.
 	offsetFailures map[int32]offsetFailure
 }

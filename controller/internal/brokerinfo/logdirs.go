@@ -64,6 +64,26 @@ func (d Directory) RoomBelow(percent int) int64 {
 	return d.Free - mustStayFree
 }
 
+// Used returns the bytes of the file system that are in use or reserved.
+func (d Directory) Used() int64 { return d.Total - d.Free }
+
+// BytesAt returns what Used is when the file system is full to a percentage.
+func (d Directory) BytesAt(percent int) int64 { return d.Used() + d.RoomBelow(percent) }
+
+// MayShareFileSystem reports whether two directories may be on one file system or storage pool. No broker says so. But
+// their free space would then differ by at most a twentieth, from the writes between the two answers.
+func (d Directory) MayShareFileSystem(other Directory) bool {
+	larger := max(d.Free, other.Free)
+	smaller := min(d.Free, other.Free)
+	if larger-smaller > larger/20 {
+		return false
+	}
+
+	// Equal disks that are evenly filled look alike. They are not one if that could not hold the replicas of both.
+	holdsBoth := d.Used() >= (d.Held+other.Held)/10*9
+	return d.Total != other.Total || holdsBoth
+}
+
 // percentUsed returns how full a file system is. What it reserves for other users counts as used.
 func percentUsed(total, free int64) int { return int(float64(total-free) * 100 / float64(total)) }
 

@@ -35,6 +35,8 @@ type Sizes struct {
 	allDirs map[int32][]Directory
 	// usableDirs has those of allDirs that can get replicas: their free space is known, and they are not cordoned.
 	usableDirs map[int32][]Directory
+	// minISRs has the answers about min.insync.replicas, if they were needed. It is nil if the client cannot ask for that.
+	minISRs map[int32]minISRAnswer
 }
 
 // topicSizes has the sizes of one topic.
@@ -169,13 +171,13 @@ func (s *Sizes) SizeOnceInSync(at goals.Partition, broker int32) int64 {
 	return copySize
 }
 
-// SizeInDirectory returns the size of a replica, if its broker has reported it in the log directory with a path.
-func (s *Sizes) SizeInDirectory(at goals.Partition, broker int32, path string) (size int64, ok bool) {
+// PathOf returns the path of the log directory in which a broker has reported its replica, or "" if it has not.
+func (s *Sizes) PathOf(at goals.Partition, broker int32) string {
 	report, reported := s.report(at, broker)
-	if !reported || s.allDirs[broker][report.dirIndex].Path != path {
-		return 0, false
+	if !reported {
+		return ""
 	}
-	return report.size, true
+	return s.allDirs[broker][report.dirIndex].Path
 }
 
 // Copied returns how much of a partition's CopySize a broker had.

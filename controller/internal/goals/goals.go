@@ -161,17 +161,17 @@ func (s State) DiskLimit() int {
 }
 
 // PolicyLimit returns the percentage of a log directory that the moves of a policy may fill. It stays below the
-// threshold for a relief. An operator's goal can lower it, but not raise it.
+// threshold for a relief. No goal of an operator changes it.
 func (s State) PolicyLimit() int {
 	limit := defaultDiskLimit
 	if threshold := s.Policies[RelieveAbove]; threshold != 0 {
 		limit = min(limit, int(threshold)-ReliefMargin)
 	}
-	if s.MaxFillPercent != 0 {
-		limit = min(limit, s.MaxFillPercent)
-	}
 	return limit
 }
+
+// HasLimits reports whether an operator has set a rate or a disk limit for the goals, or has accepted stalls.
+func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 || s.AcceptStalls }
 
 // Throttling reports whether moves or throttles remain.
 func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }

@@ -1,20 +1,23 @@
-// Package policies decides when the active controller moves replicas without being asked. A repair drains a broker
-// that has been dead for repair.after. A relief takes replicas off a disk that is fuller than relieve.above.
+// Package policies decides when the active controller moves replicas without being asked, and which. A repair drains a
+// broker that has been dead for repair.after. A relief takes replicas off a disk that is fuller than relieve.above.
 // docs/policies.md describes both.
 //
-// A policy moves nothing itself. It sets a goal as an operator would, after the same preview, and removes the goal when
-// its cause is gone (decision 33). Package balance carries the goal out, and asks WhyMoveWaits before each move.
-// Nothing here writes to the metadata: each decision is a value that the caller may store.
+// A policy moves nothing itself. It sets a goal, and removes the goal when its cause is gone (decision 33). Package
+// balance gets the tasks for those goals from Plan, and asks WhyMoveWaits before it starts each. Nothing here writes to
+// the metadata: each decision is a value that the caller may store.
 //
 //	policies.go     what the policies remember, and one pass over all of them
-//	waits.go        the conditions under which no automatic move may start
-//	repair.go       when a repair begins and ends
-//	relief.go       when a relief begins and ends
-//	reliefmoves.go  which replicas a relief moves, and where
+//	holds.go        the conditions under which no automatic move may start
+//	countdown.go    for how long a broker has been dead; repair.go begins and ends its repair
+//	projection.go   how full a disk is about to be; relief.go begins and ends its relief
+//	moves.go        which partitions may move, and where to
+//	repairmoves.go  the moves of a repair; reliefmoves.go has those of a relief
+//	setbacks.go     the moves and reliefs that have failed
 package policies
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"yakt/controller/internal/brokerinfo"
@@ -33,20 +36,28 @@ const (
 // Engine has what the policies have seen in one term of the active controller. None of it is stored, so a countdown
 // starts again after a failover. Its methods must not be called concurrently.
 type Engine struct {
+	// Setbacks has the moves that have failed. The balancer adds to it.
+	Setbacks Setbacks
+
+	// termStart is when the term began. Anything may have happened just before.
+	termStart time.Time
 	// lastPass is when Decide last ran. It is zero before the first pass.
 	lastPass time.Time
-	// dead is the broker whose countdown to a repair runs.
-	dead deadBroker
 
-	// lastRelief is when a relief last ran. At first it is the start of the term, since one may have ended just before.
-	lastRelief time.Time
+	// countdowns has the brokers that are dead, or have yet to show that they are back.
+	countdowns map[int32]countdown
+
 	// replicaCounts has the number of replicas that each broker had in the last pass.
 	replicaCounts map[int32]int
 	// lastShrink is when that number last fell for each broker.
 	lastShrink map[int32]time.Time
+	// lastRelief is when a relief of each broker last ran.
+	lastRelief map[int32]time.Time
+	// histories has what was seen of each disk that has been full.
+	histories map[diskID]diskHistory
 
-	// previews has the outcome of the recent previews. A preview costs as much as a plan, so it is not repeated in
-	// each pass.
+	// previews has the outcome of the recent previews. A preview lists the replicas of all brokers, so it is not
+	// repeated in each pass.
 	previews map[subject]query.Intent
 	// previewsSince is when previews was last emptied.
 	previewsSince time.Time
@@ -56,35 +67,43 @@ type Engine struct {
 
 // subject is what a preview is about: a dead broker, or one log directory of a broker.
 type subject struct {
-	broker int32
-	// path is empty for a dead broker.
-	path string
+	// diskID has no path for a dead broker.
+	diskID
+	// isDue says that the countdown of a dead broker has ended.
+	isDue bool
 }
 
 // NewEngine returns the engine for a term that begins now.
-func NewEngine(now time.Time) *Engine { return &Engine{lastRelief: now} }
-
-// Active reports whether there is anything to decide: a policy is on that moves replicas, or one has left a goal.
-func Active(s goals.State) bool {
-	return s.Policies.Automatic() || len(s.Repair)+len(s.Relieve)+len(s.Relieved) > 0
-}
-
-// Reset forgets all but the time of the last relief. The caller uses it in place of Decide while no policy is Active.
-func (e *Engine) Reset() { *e = Engine{lastRelief: e.lastRelief} }
+func NewEngine(now time.Time) *Engine { return &Engine{termStart: now} }
 
 // Decision is the result of one pass.
 type Decision struct {
 	// Goals is the state as the policies want it. If it differs from the image, the caller should store it.
 	Goals goals.State
-	// Intents has the repairs and reliefs that have yet to begin, with what they wait for.
+	// Intents has the repairs and reliefs that have yet to begin or cannot go on, with what they wait for.
 	Intents []query.Intent
 }
 
-// Decide makes one pass over the policies, and remembers what it has seen. disks has all disks that the brokers have
-// reported. For a preview, it asks the brokers for their sizes and waits for them.
-func (e *Engine) Decide(c *workplan.Cluster, disks []query.Disk, collector *brokerinfo.Collector) Decision {
-	p := pass{engine: e, cluster: c, collector: collector, disks: disks, state: goals.Read(c.Image)}
-	e.expirePreviews(c, p.state.Policies)
+// Facts is what a pass decides on.
+type Facts struct {
+	Cluster *workplan.Cluster
+	// Disks has all disks that the brokers have reported.
+	Disks []query.Disk
+	// Collector asks the brokers for their sizes. A preview waits for them.
+	Collector *brokerinfo.Collector
+	// Work is the balancer's latest result of Plan.
+	Work Work
+	// Stuck says for some brokers why a move that takes a replica off them does not get on.
+	Stuck map[int32]string
+}
+
+// Decide makes one pass over the policies, and remembers what it has seen.
+func (e *Engine) Decide(facts Facts) Decision {
+	c := facts.Cluster
+	p := pass{Facts: facts, engine: e, state: goals.Read(c.Image)}
+	e.forgetOutdated(c, p.state)
+	e.noteReplicaCounts(c)
+	e.advanceCountdowns(c, p.state)
 
 	p.endRepairs()
 	p.endReliefs()
@@ -95,83 +114,88 @@ func (e *Engine) Decide(c *workplan.Cluster, disks []query.Disk, collector *brok
 	return Decision{Goals: p.state, Intents: p.intents}
 }
 
-// expirePreviews forgets the previews if they are old, or were made under other policies.
-func (e *Engine) expirePreviews(c *workplan.Cluster, policies goals.Policies) {
-	maxAge := basePreviewInterval + workplan.SizesInterval(c.Image)
-	if c.Now.Sub(e.previewsSince).Abs() < maxAge && e.previewPolicies == policies {
-		return
+// forgetOutdated forgets what is too old, or applied to other policies or to brokers that are gone.
+func (e *Engine) forgetOutdated(c *workplan.Cluster, s goals.State) {
+	// A change such as a higher move.rate may be the remedy for the moves that have failed.
+	policiesChanged := e.previewPolicies != s.Policies
+	if policiesChanged {
+		e.Setbacks.failedMoves = nil
 	}
-	e.previews = nil
-	e.previewsSince = c.Now
-	e.previewPolicies = policies
+	e.Setbacks.expire(c.Now, s)
+
+	maps.DeleteFunc(e.histories, func(disk diskID, _ diskHistory) bool {
+		_, registered := c.Image.Broker(disk.broker)
+		return !registered
+	})
+
+	maxAge := basePreviewInterval + workplan.SizesInterval(c.Image)
+	if policiesChanged || c.Now.Sub(e.previewsSince).Abs() >= maxAge {
+		e.previews = nil
+		e.previewsSince = c.Now
+		e.previewPolicies = s.Policies
+	}
+}
+
+// latest returns the time that a map has for a broker, or else the start of the term.
+func (e *Engine) latest(times map[int32]time.Time, broker int32) time.Time {
+	if at, known := times[broker]; known {
+		return at
+	}
+	return e.termStart
 }
 
 // pass is the work of one call of Decide.
 type pass struct {
-	engine    *Engine
-	cluster   *workplan.Cluster
-	collector *brokerinfo.Collector
-	disks     []query.Disk
+	Facts
+	engine *Engine
 
 	// state begins as that of the image, and becomes Decision.Goals.
 	state goals.State
 	// intents becomes Decision.Intents.
 	intents []query.Intent
-	// reliefSurvey is the survey that all previews of reliefs in this pass share. It is nil until one needs it.
-	reliefSurvey *workplan.Survey
 }
 
-// survey looks at all partitions for a state, with the brokers' present sizes.
-func (p *pass) survey(s goals.State) *workplan.Survey {
-	sizes := p.collector.Sizes(p.cluster.SizesQuery(workplan.PreviewSizesAge, true))
-	return p.cluster.Survey(s, sizes)
+// survey looks at all partitions, with the brokers' present sizes.
+func (p *pass) survey() *workplan.Survey {
+	sizes := p.Collector.Sizes(p.Cluster.SizesQuery(workplan.PreviewSizesAge, true))
+	return p.Cluster.Survey(p.state, sizes)
 }
 
-// proposal is the result of a preview. Making one changes nothing; accept applies it.
-type proposal struct {
-	// intent says why the goal cannot be set now. Its Reason is empty if the goal is set, or is no longer needed.
-	intent query.Intent
-	// after is the state with the new goal. It is nil if none is to be set.
-	after *goals.State
-}
-
-// heldBack returns the proposal to set no goal, because something else than a countdown or a deletion is in the way.
-func heldBack(intent query.Intent, reason string) proposal {
+// heldBack returns an intent that does not begin by waiting alone. Operators get a warning with its reason.
+func heldBack(intent query.Intent, reason string) query.Intent {
 	intent.Reason = reason
 	intent.Held = true
-	return proposal{intent: intent}
+	return intent
 }
 
-// accept sets the goal of a proposal, if it has one, and remembers the outcome of its preview.
-func (p *pass) accept(about subject, proposed proposal) {
-	if proposed.after != nil {
-		p.state = *proposed.after
+// showIfWaiting adds an intent to the decision, unless it has no reason or its broker has one of that policy already.
+func (p *pass) showIfWaiting(intent query.Intent) {
+	saysSame := func(other query.Intent) bool {
+		return other.Broker == intent.Broker && other.Policy == intent.Policy && other.Held == intent.Held
 	}
-	goals.Put(&p.engine.previews, about, proposed.intent)
+	if intent.Reason != "" && !slices.ContainsFunc(p.intents, saysSame) {
+		p.intents = append(p.intents, intent)
+	}
 }
 
-// readyForGoal returns a copy of a state to which a preview may add a repair or a relief.
-func readyForGoal(c *workplan.Cluster, s goals.State) goals.State {
-	s.Drain = maps.Clone(s.Drain)
-	s.Repair = maps.Clone(s.Repair)
-	s.Relieve = maps.Clone(s.Relieve)
-	s.Relieved = maps.Clone(s.Relieved)
+// prepareGoal readies the state for a further goal with some work, which it adds to the totals of the progress.
+func (p *pass) prepareGoal(v *workplan.Survey, work Work) {
+	s := &p.state
 
-	// The first goal confirms itself, since it would otherwise count as paused. It never moves without sizes.
+	// The first goal confirms itself, since it would otherwise count as paused.
 	if !s.HasGoal() {
-		s.Confirmed = c.Image.Epoch()
-		s.Planned = goals.Work{Sized: true}
+		s.Confirmed = p.Cluster.Image.Epoch()
+		s.Planned.Sized = true
 	}
-	return s
-}
 
-// plannedWork returns the work of a plan, which is stored with its goals so that the progress has a total.
-func plannedWork(c *workplan.Cluster, s goals.State, v *workplan.Survey, plan workplan.Plan) goals.Work {
-	moves, bytes := c.CopiesLeft(s, v.Sizes, plan.Tasks)
-	return goals.Work{
-		Moves:  moves + len(plan.Blocked),
-		Bytes:  bytes,
-		Sized:  s.Planned.Sized,
-		Offset: c.Image.EndOffset(),
+	// The totals start again once all earlier goals are reached.
+	if !v.NeedsPlan(*s) {
+		s.Planned.Moves = 0
+		s.Planned.Bytes = 0
 	}
+
+	moves, bytes := p.Cluster.CopiesLeft(goals.State{}, v.Sizes, work.Tasks)
+	s.Planned.Moves += moves + len(work.Obstacles)
+	s.Planned.Bytes += bytes
+	s.Planned.Offset = p.Cluster.Image.EndOffset()
 }

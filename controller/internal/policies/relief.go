@@ -1,15 +1,11 @@
 package policies
 
-// This file has the policy relieve.above. When a disk is that full, the policy sets the goal to move just enough
-// replicas off it to bring it goals.ReliefMargin percentage points below the threshold. That goal is called a relief,
-// and one runs at a time. Before it is set, the policy makes a trial plan for it: the preview. For each full disk whose
-// relief has to wait, an intent tells operators why.
+// This file has the policy relieve.above. When a disk is that full, and stays so by its projection, the policy sets the
+// goal to move just enough replicas off it to bring it goals.ReliefMargin percentage points below the threshold. That goal
+// is called a relief. It says how many bytes of replicas may stay, so it also moves what producers add meanwhile.
 //
-// A broker deletes an old replica only a minute after a move (log.segment.delete.delay.ms), and until then its disk is as
-// full as before. A relief that ran until the disk looked better would move far too much. So it fixes at its start how
-// many bytes of replicas may stay, and the usage of the disk decides whether another relief follows.
-//
-// State.Relieve has the relief that runs, under its broker's id. State.Relieved has those that have ended.
+// Each broker has a relief of its own, which waits for no other. State.Relieve has those that run, and State.Relieved
+// those that have ended.
 
 import (
 	"fmt"
@@ -17,17 +13,17 @@ import (
 	"slices"
 	"time"
 
-	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
 
 const (
-	// usualDeletionDelay is how long old replicas usually take to free their space.
-	usualDeletionDelay = 75 * time.Second
-	// maxDeletionDelay is the time after a relief in which its old replicas must have freed their space.
-	maxDeletionDelay = 3 * time.Minute
+	// maxWaitForSpace is how long a disk may stay full while deletions or the moves of others are expected to help.
+	maxWaitForSpace = 3 * time.Minute
+	// futileBackoff is the time after a relief that has freed too little in which no other begins.
+	futileBackoff = 10 * time.Minute
 
 	// marginWhileMoving is how many percentage points below the threshold a disk must be to end its relief while moves
 	// run. Ending it cancels those moves. The margin is wider than goals.ReliefMargin, so that this does not happen when
@@ -35,32 +31,34 @@ const (
 	marginWhileMoving = 4 * goals.ReliefMargin
 	// marginToForget is how many percentage points below the threshold a disk must be until its ended relief is forgotten.
 	marginToForget = goals.ReliefMargin / 2
-
-	// previewBudget limits the work of one pass, counted in partitions. Each preview may look at all partitions, so a
-	// pass makes one preview, and as many more as fit into this budget.
-	previewBudget = 5_000_000
 )
 
-const waitsForDeletion = "It waits until the broker has deleted the replicas that it no longer has."
+const deletionReason = "It waits until the broker has deleted the replicas that it no longer has."
 
-// endReliefs ends the reliefs whose cause is gone or that an operator's goal replaces, and forgets the ended ones
-// whose disks have recovered.
+// waitKind says what is expected to bring a full disk below the threshold without a further relief.
+type waitKind int8
+
+const (
+	waitsForNothing waitKind = iota
+	waitsForDeletions
+	waitsForMoves
+)
+
+func threshold(s goals.State) int { return int(s.Policies[goals.RelieveAbove]) }
+
+// endReliefs ends the reliefs whose cause is gone or that a drain replaces, and forgets the ended ones whose disks have
+// recovered.
 func (p *pass) endReliefs() {
 	s := &p.state
-	if len(s.Relieve) > 0 {
-		p.engine.lastRelief = p.cluster.Now
-	}
-
-	margin := goals.ReliefMargin
-	if len(s.Moves) > 0 {
-		margin = marginWhileMoving
-	}
 	for id, relief := range s.Relieve {
-		replicas, _ := p.cluster.Image.NumReplicas(id)
+		goals.Put(&p.engine.lastRelief, id, p.Cluster.Now)
 
-		// An operator's goal comes first, even a rebalance of a few topics. A disk that stays full is relieved after it.
-		replaced := s.Rebalance || s.Drain[id]
-		if replaced || replicas == 0 || p.causeIsGone(id, relief, margin) {
+		margin := goals.ReliefMargin
+		if hasMoveOff(*s, id) {
+			margin = marginWhileMoving
+		}
+		replicas, _ := p.Cluster.Image.NumReplicas(id)
+		if s.Drain[id] || replicas == 0 || p.causeIsGone(id, relief, margin) {
 			s.EndRelief(id)
 		}
 	}
@@ -71,261 +69,272 @@ func (p *pass) endReliefs() {
 // causeIsGone reports whether a relief is no longer needed: its disk is more than margin percentage points below the
 // threshold, its broker is unregistered, or the policy is off.
 func (p *pass) causeIsGone(broker int32, relief goals.Relief, margin int) bool {
-	threshold := int(p.state.Policies[goals.RelieveAbove])
-	_, registered := p.cluster.Image.Broker(broker)
-	if !registered || threshold == 0 {
+	_, registered := p.Cluster.Image.Broker(broker)
+	if !registered || threshold(p.state) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(p.disks, func(d query.Disk) bool {
-		return d.Broker == broker && d.Path == relief.Dir && d.Percent < threshold-margin
+	return slices.ContainsFunc(p.Disks, func(d query.Disk) bool {
+		return d.Broker == broker && d.Path == relief.Dir && d.Percent < threshold(p.state)-margin
 	})
 }
 
-// ReachedReliefs returns the brokers whose relief has nothing left to do. The balancer must not have begun any task of
-// the plan since it was made, because only a fresh plan shows all that remains.
-func ReachedReliefs(s goals.State, plan workplan.Plan) (brokers []int32) {
-	if plan.WaitReason != "" {
+// ReachedReliefs returns the brokers whose relief has nothing left that it can do. The work must be planned for the state.
+func ReachedReliefs(s goals.State, work Work) (brokers []int32) {
+	if work.WaitReason != "" {
 		return nil
 	}
 	for broker := range s.Relieve {
-		if !losesReplicas(s, plan, broker) {
+		if !work.hasTaskOff(broker) && !hasMoveOff(s, broker) {
 			brokers = append(brokers, broker)
 		}
 	}
 	return brokers
 }
 
-// losesReplicas reports whether a task or a stored move takes a replica off a broker.
-func losesReplicas(s goals.State, plan workplan.Plan, broker int32) bool {
-	for _, task := range plan.Tasks {
-		if slices.Contains(task.Removed(), broker) {
-			return true
-		}
-	}
-	for _, m := range s.Moves {
-		if m.Remove == broker {
-			return true
-		}
-	}
-	return false
-}
-
-// considerReliefs begins the relief of the fullest disk that can be relieved. It adds an intent for each full disk
-// that has to wait.
+// considerReliefs begins the relief of each full disk that needs one. It adds an intent for each that has to wait.
 func (p *pass) considerReliefs() {
-	p.engine.noteReplicaCounts(p.cluster)
 	full := p.fullDisks()
 	if len(full) == 0 {
 		return
 	}
 
-	commonReason := whyNoAutomaticMove(p.cluster, p.state, goals.None, nil)
+	hold := whyNoRelief(p.Cluster, p.state, nil)
+	lacksPreview := func(disk diskID) bool {
+		_, isRecent := p.engine.previews[subject{diskID: disk}]
+		return !isRecent
+	}
+	if hold == "" && slices.ContainsFunc(full, lacksPreview) {
+		p.previewReliefs(full)
+	}
 
-	// This pass may make newPreviews previews. Each adds an entry to engine.previews, and none expires during a pass,
-	// so the budget is spent when that cache has maxPreviews entries.
-	newPreviews := 1 + previewBudget/max(p.cluster.Image.NumPartitions(), 1)
-	maxPreviews := len(p.engine.previews) + newPreviews
 	for _, disk := range full {
-		if _, runs := p.state.Relieve[disk.Broker]; runs {
-			continue
-		}
-
-		intent := query.Intent{Policy: goals.RelieveAbove.String(), Broker: disk.Broker}
-		intent.Reason, intent.Held = p.whyReliefWaits(disk.Broker, commonReason)
-		mayTry := intent.Reason == ""
-		if mayTry {
-			intent = p.tryRelief(intent, disk.Path, maxPreviews)
-		}
-
-		hasWaitToShow := intent.Reason != ""
-		if hasWaitToShow {
-			p.intents = append(p.intents, intent)
+		switch {
+		case p.state.Drain[disk.broker]:
+			// The drain takes all its replicas.
+		case hold != "":
+			p.showIfWaiting(heldBack(reliefOf(disk.broker), hold))
+		case p.Stuck[disk.broker] != "":
+			p.showIfWaiting(heldBack(reliefOf(disk.broker), "A move is stuck. "+p.Stuck[disk.broker]))
+		default:
+			p.showIfWaiting(p.engine.previews[subject{diskID: disk}])
 		}
 	}
 }
 
-// noteReplicaCounts notes which brokers have fewer replicas than in the last pass.
-func (e *Engine) noteReplicaCounts(c *workplan.Cluster) {
-	for b := range c.Image.Brokers() {
-		count, _ := c.Image.NumReplicas(b.ID)
-		previous := e.replicaCounts[b.ID]
-		if count < previous {
-			goals.Put(&e.lastShrink, b.ID, c.Now)
-		}
-		if count != previous {
-			goals.Put(&e.replicaCounts, b.ID, count)
-		}
-	}
+func reliefOf(broker int32) query.Intent {
+	return query.Intent{Policy: goals.RelieveAbove.String(), Broker: broker}
 }
 
-// fullDisks returns the disks that have reached the threshold, the fullest first. It leaves out those of brokers that
-// are being drained anyway.
-func (p *pass) fullDisks() (full []query.Disk) {
-	threshold := int(p.state.Policies[goals.RelieveAbove])
-	if threshold == 0 {
-		return nil
-	}
-	for _, disk := range p.disks {
-		if disk.Percent >= threshold && !p.state.Drain[disk.Broker] {
-			full = append(full, disk)
+// fullDisks returns the disks that have reached the threshold. The wait of any other is over.
+func (p *pass) fullDisks() (full []diskID) {
+	for _, disk := range p.Disks {
+		id := diskID{disk.Broker, disk.Path}
+		if threshold(p.state) > 0 && disk.Percent >= threshold(p.state) {
+			full = append(full, id)
+		} else if history, known := p.engine.histories[id]; known {
+			history.wait = waitsForNothing
+			p.engine.histories[id] = history
 		}
 	}
-	slices.SortStableFunc(full, func(a, b query.Disk) int { return b.Percent - a.Percent })
 	return full
 }
 
-// whyReliefWaits says why a broker's relief is not even previewed now, or returns "". commonReason is the result of
-// whyNoAutomaticMove. isHeldBack becomes Intent.Held, which tells operators that the relief is held back. It is false
-// if the relief only waits for another relief, or for the deletion of replicas.
-func (p *pass) whyReliefWaits(broker int32, commonReason string) (reason string, isHeldBack bool) {
-	if commonReason != "" {
-		return commonReason, true
-	}
-	if p.state.Rebalance {
-		return "It waits for the end of the rebalance.", true
-	}
-
-	// After a move or the deletion of a topic, the disk still shows replicas that are about to go. A relief would
-	// then move replicas for nothing. lastShrink is only in memory, so a new active controller skips this wait.
-	sinceShrink := p.cluster.Now.Sub(p.engine.lastShrink[broker]).Abs()
-	if sinceShrink < usualDeletionDelay {
-		return waitsForDeletion, false
-	}
-
-	if p.waitsForOtherRelief(broker) {
-		return "It waits until the relief of another broker has freed its space.", false
-	}
-	return "", false
-}
-
-// waitsForOtherRelief reports whether another broker's relief runs, or may not have freed its space yet. Two brokers may
-// share a disk, so the relief of one may be enough for both.
-func (p *pass) waitsForOtherRelief(broker int32) bool {
-	running := p.state.Relieve
-	if len(running) > 0 {
-		return true
-	}
-
-	ended := p.state.Relieved
-	if _, hadOwnRelief := ended[broker]; hadOwnRelief {
-		// proposeRelief checks only whether this broker's own relief has freed its space. Limit: the broker does not
-		// wait for the deletions of a later relief of another broker.
-		return false
-	}
-	return len(ended) > 0 && p.deletionsMayBePending()
-}
-
-// deletionsMayBePending reports whether a relief has run so recently that its old replicas may still take their space.
-// A new active controller assumes that a relief has run until its term began.
-func (p *pass) deletionsMayBePending() bool {
-	return p.cluster.Now.Sub(p.engine.lastRelief).Abs() < maxDeletionDelay
-}
-
-// tryRelief previews the relief of a log directory, and sets its goal if nothing is in the way. After a recent preview
-// it only repeats that outcome.
-//
-// The returned intent has a Reason only if there is a wait to tell operators of.
-func (p *pass) tryRelief(intent query.Intent, path string, maxPreviews int) query.Intent {
-	about := subject{broker: intent.Broker, path: path}
-	if recent, ok := p.engine.previews[about]; ok {
-		return recent
-	}
-	if len(p.engine.previews) >= maxPreviews {
-		return intent // The budget is spent, so a later pass tries.
-	}
-
-	if p.reliefSurvey == nil {
-		p.reliefSurvey = p.survey(p.state)
-	}
-	proposed := p.proposeRelief(p.reliefSurvey, intent, path)
-
-	p.accept(about, proposed) // This caches the outcome, and sets the goal if there is one.
-	if proposed.after != nil {
-		// endReliefs notes this time while a relief runs, but a small one may be over before the next pass.
-		p.engine.lastRelief = p.cluster.Now
-	}
-	return proposed.intent
-}
-
-// proposeRelief proposes the relief of a log directory of an intent's broker, if it is still needed and can help.
-func (p *pass) proposeRelief(v *workplan.Survey, intent query.Intent, path string) proposal {
-	s := readyForGoal(p.cluster, p.state)
-	if reason := whyNoAutomaticMove(p.cluster, s, goals.None, v); reason != "" {
-		return heldBack(intent, reason)
-	}
-
-	// The sizes of the survey are newer than the last poll of the disks.
-	threshold := int(s.Policies[goals.RelieveAbove])
-	dir, reported := v.Sizes.Directory(intent.Broker, path)
-	if !reported || dir.Percent() < threshold {
-		return proposal{intent: intent}
-	}
-
-	// If moves free little or no space, further reliefs would empty the broker for nothing. Setting the policy, even to
-	// the same value, forgets the last relief.
-	if lastReliefFreedTooLittle(s, v, intent.Broker) {
-		if p.deletionsMayBePending() {
-			intent.Reason = waitsForDeletion
-			return proposal{intent: intent}
+// previewReliefs looks at the full disks with the brokers' present sizes, sets the goals that can help, and remembers the
+// outcome for each disk.
+func (p *pass) previewReliefs(full []diskID) {
+	e := p.engine
+	v := p.survey()
+	hold := whyNoRelief(p.Cluster, p.state, v)
+	for _, disk := range full {
+		outcome := reliefOf(disk.broker)
+		if hold != "" {
+			outcome = heldBack(outcome, hold)
 		}
-		return heldBack(intent, fmt.Sprintf("The last relief has freed no space. The broker may share its file system with others, "+
-			"or delete late (log.segment.delete.delay.ms). To try again, run `yakt policy set %s=%s`.",
-			goals.RelieveAbove, goals.RelieveAbove.Text(int64(threshold))))
+		goals.Put(&e.previews, subject{diskID: disk}, outcome)
 	}
-	return proposeReliefOf(p.cluster, s, v, intent, dir)
-}
-
-// lastReliefFreedTooLittle reports whether a broker has had a relief, and less than half of the space that it was to
-// free is free yet.
-func lastReliefFreedTooLittle(s goals.State, v *workplan.Survey, broker int32) bool {
-	last, wasRelieved := s.Relieved[broker]
-	if !wasRelieved {
-		return false
+	if hold != "" {
+		return
 	}
-	dir, reported := v.Sizes.Directory(broker, last.Dir)
 
-	// A replica that has moved away leaves Held at once, and adds to Free only when it is deleted. So Free + Held falls
-	// by the bytes that are not deleted yet. Space is the lowest sum at which half of the moved bytes are deleted.
-	freeAndReplicaBytes := dir.Free + dir.Held
-	minFreeAndReplicaBytes := last.Space
-	return reported && freeAndReplicaBytes < minFreeAndReplicaBytes
-}
-
-// proposeReliefOf proposes the goal that brings a directory below the threshold, or as near to that as the other brokers
-// have room. It adds the goal to s, which must come from readyForGoal.
-func proposeReliefOf(c *workplan.Cluster, s goals.State, v *workplan.Survey, intent query.Intent, dir brokerinfo.Directory) proposal {
-	targetPercent := int(s.Policies[goals.RelieveAbove]) - goals.ReliefMargin
-	excess := -dir.RoomBelow(targetPercent)
-
-	// Finding the replicas takes a pass over all partitions, which is of no use if no broker has room.
-	relief := reliefPlanner{cluster: c, state: s, survey: v, source: intent.Broker, dir: dir}
-	targets := relief.findTargets(nil)
-	var replicas []movableReplica
-	replicaBytes := dir.Held
-	if len(targets) > 0 {
-		// Unlike dir.Held, this sum leaves out the replicas that are on their way out already.
-		replicas, replicaBytes = relief.findReplicas(dir.Path)
+	placer := newPlacer(p.Cluster, p.state, v, &e.Setbacks)
+	all := placer.contentsOf(full)
+	for _, disk := range all {
+		history := e.histories[disk.diskID]
+		history.observe(p.Cluster.Now, disk.dir, e.latest(e.lastShrink, disk.broker))
+		goals.Put(&e.histories, disk.diskID, history)
 	}
-	tasks, freed := relief.chooseMoves(replicas, targets, excess)
 
-	if freed <= negligibleBytes(dir) {
-		if replicaBytes <= negligibleBytes(dir) {
-			return heldBack(intent, "Other files than its replicas fill the disk; free some space.")
+	// The fullest disk comes first, and takes its room from the others. The sizes are newer than the poll of the disks.
+	for _, disk := range all {
+		if disk.dir.Percent() >= threshold(p.state) && !p.state.Drain[disk.broker] {
+			e.previews[subject{diskID: disk.diskID}] = p.previewRelief(placer, disk, all)
 		}
-		return heldBack(intent, fmt.Sprintf("No other broker can take its replicas and stay below %d %% of a disk of its own, as racks allow; "+
-			"add a broker, or free some space.", s.PolicyLimit()))
+	}
+}
+
+// previewRelief sets the goal to relieve a disk, if it needs that and it can help. The result has a reason only if there
+// is a wait to tell operators of.
+func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) query.Intent {
+	intent := reliefOf(disk.broker)
+	usage, wait := p.usageToRelieve(disk, p.project(disk, all))
+	running, runs := p.state.Relieve[disk.broker]
+
+	if usage < disk.dir.BytesAt(threshold(p.state)) {
+		if runs && running.Dir == disk.path {
+			placer.relieve(disk, p.leftToRelieve(disk)) // This only takes its room.
+			return intent
+		}
+		return wait
+	}
+	if runs && running.Dir != disk.path && p.Work.hasTaskOff(disk.broker) {
+		intent.Reason = "It waits until the relief of another of its log directories has started its last move."
+		return intent
+	}
+	if wait := p.judgeLastRelief(disk); wait.Reason != "" {
+		return wait
 	}
 
-	// Only as much can leave as the other brokers have room for.
-	bytesToKeep := replicaBytes - min(excess, freed)
+	// If the relief of the disk runs, other files have grown since it began, and it gets a lower aim.
+	alreadyDue := p.leftToRelieve(disk)
+	excess := alreadyDue + usage - disk.dir.BytesAt(threshold(p.state)-goals.ReliefMargin)
+	firstTask := len(placer.work.Tasks)
+	result := placer.relieve(disk, excess)
+	if result.freed <= alreadyDue+negligibleBytes(disk.dir) {
+		return heldBack(intent, p.whyNothingMoves(disk, result))
+	}
 
-	// The relief counts as a success if Free + Held falls by at most half of the moved bytes; see
-	// lastReliefFreedTooLittle.
-	minFreeAndReplicaBytes := dir.Free + dir.Held - freed/2
+	p.beginRelief(placer.survey, disk, min(excess, result.freed), result, placer.work.Tasks[firstTask:])
+	return intent
+}
 
-	goal := goals.Relief{Dir: dir.Path, Keep: bytesToKeep, Space: minFreeAndReplicaBytes}
-	delete(s.Relieved, intent.Broker)
-	goals.Put(&s.Relieve, intent.Broker, goal)
-	s.Planned = plannedWork(c, s, v, workplan.Plan{Tasks: tasks})
-	return proposal{intent: intent, after: &s}
+// usageToRelieve returns the bytes on a disk that a relief has to reckon with. If the disk is only below the threshold by
+// what is about to go away, the intent says so. No such wait is renewed without end.
+func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64, wait query.Intent) {
+	full := disk.dir.BytesAt(threshold(p.state))
+	_, relieves := p.state.Relieve[disk.broker]
+
+	kind := waitsForDeletions
+	switch {
+	case expected.lasting >= full:
+		kind = waitsForNothing
+	case expected.lasting+expected.leaving >= full:
+		kind = waitsForMoves
+	case relieves:
+		kind = waitsForNothing // Its own moves leave files to delete for as long as they run.
+	}
+	waited := p.engine.timeWaited(disk.diskID, kind, p.Cluster.Now)
+	isOverdue := waited > maxWaitForSpace
+
+	wait = reliefOf(disk.broker)
+	switch {
+	case kind == waitsForDeletions && isOverdue:
+		// Files are discarded as fast as they are deleted, so they take their space for good.
+		return expected.lasting + expected.deleting, wait
+	case kind == waitsForDeletions:
+		wait.Reason = deletionReason
+	case kind == waitsForMoves && isOverdue:
+		// Those moves may only be slow, so they are given up on only when the disk is in danger.
+		critical := (threshold(p.state) + 100) / 2
+		if disk.dir.Percent() >= critical {
+			return expected.lasting + expected.leaving, wait
+		}
+		wait = heldBack(wait, fmt.Sprintf("For %s it has waited for reassignments that are moving %s off the disk; check their "+
+			"throttle, or cancel them. At %d %% it moves other replicas.",
+			printed.Roughly(int64(waited/time.Second)), printed.Bytes(expected.leaving), critical))
+	case kind == waitsForMoves:
+		wait.Reason = fmt.Sprintf("It waits for reassignments that are moving %s off the disk.", printed.Bytes(expected.leaving))
+	}
+	return expected.lasting, wait
+}
+
+// timeWaited notes what the relief of a disk waits for, and returns for how long it has done so.
+func (e *Engine) timeWaited(disk diskID, kind waitKind, now time.Time) time.Duration {
+	history := e.histories[disk]
+	if history.wait != kind {
+		history.wait = kind
+		history.waitingSince = now
+		e.histories[disk] = history
+	}
+	return now.Sub(history.waitingSince).Abs()
+}
+
+// judgeLastRelief checks that the last relief of a disk has freed its space. The result has a reason if no other may begin,
+// because further reliefs to the same brokers might empty the broker for nothing. Setting the policy forgets the last one.
+func (p *pass) judgeLastRelief(disk *contents) query.Intent {
+	e := p.engine
+	now := p.Cluster.Now
+	intent := reliefOf(disk.broker)
+	last, hasEnded := p.state.Relieved[disk.broker]
+	if !hasEnded || last.Dir != disk.path {
+		return intent
+	}
+
+	shortfall := last.Space - (disk.dir.Total - e.histories[disk.diskID].otherFiles)
+	isKnown := e.Setbacks.isFutile(disk.broker, last)
+	sinceRelief := now.Sub(e.latest(e.lastRelief, disk.broker)).Abs()
+	sinceShrink := now.Sub(e.latest(e.lastShrink, disk.broker)).Abs()
+
+	// A wrong verdict would let the disk fill up, so the relief gets the benefit of each doubt.
+	switch {
+	case shortfall <= 0:
+		if isKnown {
+			delete(e.Setbacks.futileReliefs, disk.broker) // The broker has only deleted late.
+		}
+		return intent
+	case isKnown:
+		// The verdict stands.
+	case sinceRelief > maxWaitForSpace || shortfall >= 2*last.Bytes:
+		return intent // A loss that shows much later, or far exceeds what has moved, is due to other files.
+	case sinceRelief < deletionDelay:
+		intent.Reason = deletionReason
+		return intent
+	case sinceShrink < deletionDelay:
+		return intent // A topic that has come and gone since may take the space.
+	}
+
+	if now.Sub(e.Setbacks.noteFutile(disk.broker, last, now)).Abs() >= futileBackoff {
+		return intent
+	}
+	return heldBack(intent, p.futileReason())
+}
+
+func (p *pass) futileReason() string {
+	return fmt.Sprintf("The last relief has freed too little space. The broker may share its file system with others, "+
+		"or delete late (log.segment.delete.delay.ms). To try again at once, run `yakt policy set %s=%s`.",
+		goals.RelieveAbove, goals.RelieveAbove.Text(int64(threshold(p.state))))
+}
+
+// whyNothingMoves says why a relief can take no more than a negligible part off a disk.
+func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
+	if _, avoidsTargets := p.engine.Setbacks.futileReliefs[disk.broker]; avoidsTargets {
+		return p.futileReason()
+	}
+	obstacle := result.mainObstacle()
+	if obstacle == "" || disk.staying <= negligibleBytes(disk.dir) {
+		return "Other files than its replicas fill the disk; free some space."
+	}
+	return fmt.Sprintf("Its replicas cannot move. For %s of them, this applies to each partition: %s",
+		printed.Bytes(result.stayingFor[obstacle]), obstacle)
+}
+
+// beginRelief sets the goal that takes some bytes off a disk.
+func (p *pass) beginRelief(v *workplan.Survey, disk *contents, bytes int64, result reliefResult, tasks []workplan.Task) {
+	// Moves leave the space for replicas as it is, if they work. The relief has failed if a third of its bytes is missing.
+	space := disk.dir.Free + disk.dir.Held
+	if history := p.engine.histories[disk.diskID]; history.knowsDepartures() {
+		space = disk.dir.Total - history.otherFiles
+	}
+
+	p.prepareGoal(v, Work{Tasks: tasks})
+	delete(p.state.Relieved, disk.broker)
+	goals.Put(&p.state.Relieve, disk.broker, goals.Relief{
+		Dir:     disk.path,
+		Keep:    disk.staying - bytes,
+		Space:   space - result.freed/3,
+		Bytes:   result.freed,
+		Targets: slices.Sorted(maps.Keys(result.targets)),
+	})
+
+	// endReliefs notes this time while a relief runs, but a small one may be over before the next pass.
+	goals.Put(&p.engine.lastRelief, disk.broker, p.Cluster.Now)
 }

@@ -1,11 +1,11 @@
 package policies
 
-// This file plans a relief: it chooses the replicas that leave a full log directory, and the brokers that get them. It
-// moves as little as it can, fills no other disk beyond the limit for policies, and spreads no partition worse over
-// the racks. The preview of a relief and the balancer's plans both use it.
+// This file plans a relief: it chooses the replicas that leave a full log directory. It moves as little as it can, to the
+// brokers with the largest share of free space, under the rules of moves.go.
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"yakt/controller/image"
@@ -14,225 +14,244 @@ import (
 	"yakt/controller/internal/workplan"
 )
 
-// sameSpaceDivisor says when two directories have about the same free space: they differ by at most a twentieth.
-const sameSpaceDivisor = 20
-
 // negligibleBytes returns a hundredth of a directory's file system. No more than that is not worth a move.
 func negligibleBytes(dir brokerinfo.Directory) int64 { return dir.Total / 100 }
 
-// WithReliefs returns a plan with the tasks of the stored relief before its other tasks. If the relief has to wait, it
-// sets the plan's WaitReason instead.
-func WithReliefs(c *workplan.Cluster, s goals.State, v *workplan.Survey, plan workplan.Plan) workplan.Plan {
-	for broker, goal := range s.Relieve { // There is at most one.
-		canPlan := v.Sizes.Complete() && c.Live(broker) && v.UnderReplicated == 0
-		if !canPlan {
-			plan.WaitReason = whyNoAutomaticMove(c, s, goals.None, v)
-			if plan.WaitReason == "" {
-				plan.WaitReason = v.UnderReplicatedNote()
-			}
-			continue
-		}
-
-		dir, _ := v.Sizes.Directory(broker, goal.Dir)
-		relief := reliefPlanner{cluster: c, state: s, survey: v, source: broker, dir: dir}
-		replicas, held := relief.findReplicas(goal.Dir)
-		excess := held - goal.Keep
-		if excess <= negligibleBytes(dir) {
-			continue
-		}
-
-		replicas = withoutPlanned(replicas, plan.Tasks)
-		tasks, _ := relief.chooseMoves(replicas, relief.findTargets(plan.Tasks), excess)
-		plan.Tasks = append(tasks, plan.Tasks...)
-	}
-	return plan
+// diskID names a log directory of a broker.
+type diskID struct {
+	broker int32
+	path   string
 }
 
-// withoutPlanned removes the replicas whose partitions have a task already, since a partition can have only one.
-func withoutPlanned(replicas []movableReplica, tasks []workplan.Task) []movableReplica {
-	planned := map[goals.Partition]bool{}
-	for _, task := range tasks {
-		planned[task.Partition] = true
-	}
-	return slices.DeleteFunc(replicas, func(r movableReplica) bool { return planned[r.at] })
-}
-
-// reliefPlanner plans the relief of one log directory.
-type reliefPlanner struct {
-	cluster *workplan.Cluster
-	state   goals.State
-	survey  *workplan.Survey
-	// source is the broker to relieve.
-	source int32
-	// dir is its full directory. It is the zero value if the broker has not told the directory's size.
+// contents is a log directory, with what becomes of the replicas in it. All numbers are bytes.
+type contents struct {
+	diskID
 	dir brokerinfo.Directory
+
+	// present is what the replicas that the metadata gives the broker take now.
+	present int64
+	// staying is what those take that are not on their way out, once they have caught up.
+	staying int64
+	// leavingForOthers is what an operator's goal or another tool is moving away.
+	leavingForOthers int64
+	// candidates has the staying replicas that are not empty, and whose partitions the balancer does not move.
+	candidates []candidate
 }
 
-// movableReplica is a replica of the source that a relief may move.
-type movableReplica struct {
+// candidate is a replica that a relief may try to move.
+type candidate struct {
 	at    goals.Partition
 	bytes int64
 }
 
-// findReplicas returns the replicas in the source's directory with a path that can move now, the largest first. held is
-// the bytes of all its replicas, also of those that cannot move, but not of those that are on their way out.
-func (r *reliefPlanner) findReplicas(path string) (movable []movableReplica, held int64) {
-	r.cluster.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		if !p.HasReplica(r.source) {
-			return true
+// contentsOf returns the contents of those of some disks whose size is known, the fullest first.
+func (p *placer) contentsOf(disks []diskID) (all []*contents) {
+	sizes := p.survey.Sizes
+	byDisk := map[diskID]*contents{}
+	brokers := map[int32]bool{}
+	for _, disk := range disks {
+		if dir, reported := sizes.Directory(disk.broker, disk.path); reported {
+			byDisk[disk] = &contents{diskID: disk, dir: dir}
+			brokers[disk.broker] = true
+			all = append(all, byDisk[disk])
 		}
-		at := goals.Partition{Topic: t.ID, ID: id}
-		size, inDirectory := r.survey.Sizes.SizeInDirectory(at, r.source, path)
-		move, moving := workplan.BegunMove(r.state, at, p)
-		if !inDirectory || !slices.Contains(move.Target(p), r.source) {
-			return true
-		}
+	}
+	slices.SortStableFunc(all, func(a, b *contents) int { return b.dir.Percent() - a.dir.Percent() })
 
-		held += size
-		if size > 0 && !moving && r.canMove(t, p) {
-			movable = append(movable, movableReplica{at: at, bytes: size})
+	p.cluster.Image.EachPartition(func(t *image.Topic, id int32, partition *image.Partition) bool {
+		at := goals.Partition{Topic: t.ID, ID: id}
+		for _, broker := range partition.Replicas {
+			if !brokers[broker] {
+				continue
+			}
+			if disk := byDisk[diskID{broker, sizes.PathOf(at, broker)}]; disk != nil {
+				p.addReplica(disk, t, at, partition)
+			}
 		}
 		return true
 	})
-
-	slices.SortStableFunc(movable, func(a, b movableReplica) int { return cmp.Compare(b.bytes, a.bytes) })
-	return movable, held
+	return all
 }
 
-// canMove reports whether a partition has all its replicas in sync, is not being reassigned, and would go on taking
-// writes during a move.
-func (r *reliefPlanner) canMove(t *image.Topic, p *image.Partition) bool {
-	_, lacksCopy := r.cluster.MissingCopy(p, goals.None)
-	return !lacksCopy && !p.Reassigning() && !r.cluster.WouldStall(t, p)
-}
+// addReplica adds the replica of a partition to the contents of its disk.
+func (p *placer) addReplica(disk *contents, t *image.Topic, at goals.Partition, partition *image.Partition) {
+	sizes := p.survey.Sizes
+	size := sizes.ReplicaSize(at, disk.broker)
+	disk.present += size
 
-// target is a broker that may get the replicas of a relief.
-type target struct {
-	id int32
-	// room is the bytes that it can still take, in its directory with the least room.
-	room int64
-	// total is the size of that directory's file system.
-	total int64
-}
-
-// shareLeftAfter returns the room that the target has left once it has got some bytes, as a share of its disk.
-func (t *target) shareLeftAfter(bytes int64) float64 { return float64(t.room-bytes) / float64(t.total) }
-
-// findTargets returns the brokers that can take replicas and stay clearly below the threshold, with the room that
-// some other tasks leave them.
-func (r *reliefPlanner) findTargets(otherTasks []workplan.Task) (targets []target) {
-	// The state is left out, because the survey has already counted the running moves as incoming.
-	promised := map[int32]int64{}
-	r.cluster.EachCopy(goals.State{}, r.survey.Sizes, otherTasks, func(_, to int32, bytes int64) { promised[to] += bytes })
-
-	for _, b := range r.cluster.Brokers(r.state) {
-		dirs := r.survey.Sizes.UsableDirs(b.ID)
-		getsReplicas := b.Open && !b.Drain && !b.Spare
-		if !getsReplicas || len(dirs) == 0 || slices.ContainsFunc(dirs, r.mayShareFileSystem) {
-			continue
-		}
-
-		// The broker chooses the directory itself, so the one with the least room counts.
-		limit := r.state.PolicyLimit()
-		tightest := slices.MinFunc(dirs, func(x, y brokerinfo.Directory) int {
-			return cmp.Compare(x.RoomBelow(limit), y.RoomBelow(limit))
-		})
-		room := tightest.RoomBelow(limit) - r.survey.Incoming[b.ID] - promised[b.ID]
-		if room > 0 {
-			targets = append(targets, target{id: b.ID, room: room, total: tightest.Total})
+	isMoving := p.isMoving(at, partition)
+	move := p.state.Moves[at]
+	leavesByMove := isMoving && move.Remove == disk.broker && !p.cannotEnd(move, t, partition)
+	switch {
+	case leavesByMove && p.state.IsAutomatic(disk.broker):
+		// Such a move is cancelled if it gets stuck, so the relief can rely on it.
+	case leavesByMove || slices.Contains(partition.Removing, disk.broker):
+		disk.leavingForOthers += size
+	default:
+		size = max(size, sizes.SizeOnceInSync(at, disk.broker))
+		disk.staying += size
+		if size > 0 && !isMoving {
+			disk.candidates = append(disk.candidates, candidate{at: at, bytes: size})
 		}
 	}
-	return targets
 }
 
-// mayShareFileSystem reports whether a directory has about as many bytes free as the full one. The two may then be on
-// one file system or storage pool, and a copy would take the last of its space.
-func (r *reliefPlanner) mayShareFileSystem(other brokerinfo.Directory) bool {
-	difference := max(other.Free-r.dir.Free, r.dir.Free-other.Free)
-	return difference <= r.dir.Free/sameSpaceDivisor
+// cannotEnd reports whether a move has copied its replica, but has to keep the old one until another is in sync.
+func (p *placer) cannotEnd(m goals.Move, t *image.Topic, partition *image.Partition) bool {
+	return m.Stage(partition) == goals.Added && !KeepsWrites(p.cluster, p.survey.Sizes, t, partition, m.FinalReplicas)
 }
 
-// chooseMoves returns the tasks that take at least excess bytes off the source, or as many as fit elsewhere. replicas
-// must have the largest first. It uses up the room of the targets.
-func (r *reliefPlanner) chooseMoves(replicas []movableReplica, targets []target, excess int64) (tasks []workplan.Task, freed int64) {
-	chosen := map[goals.Partition]bool{}
-	tryToMove := func(replica movableReplica) {
-		if chosen[replica.at] || freed >= excess {
+// continueReliefs adds the tasks of the stored reliefs. The fullest disk comes first, so it gets the room and the slots.
+func (p *placer) continueReliefs() {
+	var disks []diskID
+	for _, broker := range slices.Sorted(maps.Keys(p.state.Relieve)) {
+		disks = append(disks, diskID{broker, p.state.Relieve[broker].Dir})
+	}
+	if len(disks) == 0 {
+		return
+	}
+
+	for _, disk := range p.contentsOf(disks) {
+		if excess := disk.staying - p.state.Relieve[disk.broker].Keep; excess > negligibleBytes(disk.dir) {
+			p.relieve(disk, excess)
+		}
+	}
+}
+
+// reliefResult is what relieve has achieved.
+type reliefResult struct {
+	// freed is the bytes that its tasks take off the disk.
+	freed int64
+	// targets has the brokers that get them.
+	targets map[int32]bool
+	// stayingFor has the bytes that could not move, by the reason.
+	stayingFor map[string]int64
+}
+
+// mainObstacle returns the reason that keeps the most bytes in place, or "".
+func (r reliefResult) mainObstacle() (main string) {
+	for _, reason := range slices.Sorted(maps.Keys(r.stayingFor)) {
+		if r.stayingFor[reason] > r.stayingFor[main] {
+			main = reason
+		}
+	}
+	return main
+}
+
+// relieve adds the tasks that take at least excess bytes off a disk, or as many as can move.
+func (p *placer) relieve(disk *contents, excess int64) reliefResult {
+	result := reliefResult{targets: map[int32]bool{}, stayingFor: map[string]int64{}}
+	targets := p.reliefTargets(disk)
+
+	tried := map[goals.Partition]bool{}
+	tryToMove := func(replica candidate) {
+		if tried[replica.at] || p.planned[replica.at] || result.freed >= excess {
 			return
 		}
-		if task, ok := r.assignTarget(replica.at, targets); ok {
-			tasks = append(tasks, task)
-			chosen[replica.at] = true
-			freed += replica.bytes
+		tried[replica.at] = true
+
+		chosen, reason := p.moveOff(disk.broker, replica, targets)
+		if chosen == nil {
+			result.stayingFor[reason] += replica.bytes
+			return
 		}
+		result.freed += replica.bytes
+		result.targets[chosen.ID] = true
 	}
 
 	// First go from large to small, but pass over a replica that is larger than necessary while the smaller ones may do.
+	slices.SortStableFunc(disk.candidates, func(a, b candidate) int { return cmp.Compare(b.bytes, a.bytes) })
 	var bytesOfSmaller int64
-	for _, replica := range replicas {
+	for _, replica := range disk.candidates {
 		bytesOfSmaller += replica.bytes
 	}
-	for _, replica := range replicas {
+	for _, replica := range disk.candidates {
 		bytesOfSmaller -= replica.bytes
-		overshoots := freed+replica.bytes > excess
-		smallerSuffice := freed+bytesOfSmaller >= excess
+		overshoots := result.freed+replica.bytes > excess
+		smallerSuffice := result.freed+bytesOfSmaller >= excess
 		if !overshoots || !smallerSuffice {
 			tryToMove(replica)
 		}
 	}
 
-	// Racks or room may have kept some of the smaller ones in place. Then the smallest of the others make up for them.
-	for _, replica := range slices.Backward(replicas) {
+	// Some of the smaller ones may have had to stay. Then the smallest of the others make up for them.
+	for _, replica := range slices.Backward(disk.candidates) {
 		tryToMove(replica)
 	}
-	return tasks, freed
+	return result
 }
 
-// assignTarget returns the task that moves the source's replica of a partition to the best of the targets, and takes
-// its size off that target's room. ok is false if none of them can take it.
-func (r *reliefPlanner) assignTarget(at goals.Partition, targets []target) (_ workplan.Task, ok bool) {
-	_, p := r.cluster.Partition(at)
-	size := r.survey.Sizes.SpaceNeeded(at)
-	best := r.bestTarget(p, size, targets)
-	if best == nil {
-		return workplan.Task{}, false
-	}
-	best.room -= size
+// reliefTargets returns the brokers that may get the replicas of a disk. It leaves out those that may be on the same file
+// system, where a copy would take the last of the space. A full one stays in, because it is the reason to give operators.
+func (p *placer) reliefTargets(disk *contents) []*target {
+	futile := p.setbacks.futileReliefs[disk.broker].targets
 
-	replicas := slices.Clone(p.Replicas)
-	replicas[slices.Index(replicas, r.source)] = best.id
-	return workplan.Task{Partition: at, From: p.Replicas, To: replicas}, true
+	var withRoom, full []*target
+	for _, t := range p.targets {
+		switch {
+		case t.ID == disk.broker:
+		case p.roomForRelief(t) <= 0:
+			full = append(full, t)
+		case !slices.Contains(futile, t.ID) && !slices.ContainsFunc(t.dirs, disk.dir.MayShareFileSystem):
+			withRoom = append(withRoom, t)
+		}
+	}
+
+	// If all disks of a large cluster are full, trying each broker for each replica would take long.
+	const maxFullTargets = 10
+	return append(withRoom, full[:min(len(full), maxFullTargets)]...)
 }
 
-// bestTarget returns the target that has most of its disk left after it has got a replica of a partition, or nil if
-// none may get one.
-func (r *reliefPlanner) bestTarget(p *image.Partition, size int64, targets []target) (best *target) {
-	replicasInRack := map[string]int{}
-	for _, id := range p.Replicas {
-		replicasInRack[r.cluster.Rack(id)]++
-	}
-	sourceRack := r.cluster.Rack(r.source)
-	keepsSpread := func(broker int32) bool {
-		rack := r.cluster.Rack(broker)
-		return rack == sourceRack || replicasInRack[rack] < replicasInRack[sourceRack]
+// tightestDir returns the directory of a target with the least room. The broker chooses the directory itself, so that
+// one counts.
+func (p *placer) tightestDir(t *target) brokerinfo.Directory {
+	limit := p.state.PolicyLimit()
+	return slices.MinFunc(t.dirs, func(a, b brokerinfo.Directory) int { return cmp.Compare(a.RoomBelow(limit), b.RoomBelow(limit)) })
+}
+
+// roomForRelief returns the bytes that a target can take and stay clearly below the threshold.
+func (p *placer) roomForRelief(t *target) int64 {
+	return p.tightestDir(t).RoomBelow(p.state.PolicyLimit()) - t.promised
+}
+
+// moveOff adds the task that moves a replica off a full broker. If it has to stay, moveOff returns nil and the reason.
+func (p *placer) moveOff(source int32, replica candidate, targets []*target) (chosen *target, reason string) {
+	topic, partition := p.cluster.Partition(replica.at)
+	if reason := p.whyReliefLeaves(topic, partition, source); reason != "" {
+		return nil, reason
 	}
 
 	// A demoted broker must not get a replica that it would then have to lead.
-	anotherCanLead := slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != r.source && !r.state.Demote[id] })
-
-	for i := range targets {
-		candidate := &targets[i]
-		if candidate.room < size {
-			continue
-		}
-		if best != nil && candidate.shareLeftAfter(size) <= best.shareLeftAfter(size) {
-			continue
-		}
-
-		wouldLeadDemoted := r.state.Demote[candidate.id] && !anotherCanLead
-		if !p.HasReplica(candidate.id) && !wouldLeadDemoted && keepsSpread(candidate.id) {
-			best = candidate
-		}
+	anotherCanLead := slices.ContainsFunc(partition.Replicas, func(id int32) bool { return id != source && !p.state.Demote[id] })
+	if !anotherCanLead {
+		targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.Demote })
 	}
-	return best
+
+	shareLeft := func(t *target) float64 {
+		return float64(p.roomForRelief(t)-replica.bytes) / float64(p.tightestDir(t).Total)
+	}
+	isBetter := func(a, b *target) bool { return shareLeft(a) > shareLeft(b) }
+	return p.place(replica.at, partition, choice{source: source, targets: targets, room: p.roomForRelief, isBetter: isBetter})
+}
+
+// whyReliefLeaves says why a relief leaves a partition's replica on source alone, or returns "".
+func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, source int32) string {
+	c := p.cluster
+	if reason := p.whyPinned(partition); reason != "" {
+		return reason
+	}
+	if slices.ContainsFunc(partition.Replicas, func(id int32) bool { return !c.Live(id) }) {
+		return "It has a replica on a broker that does not serve, which has to be replaced first."
+	}
+	if reason := WhyMoveMayStall(c, p.survey.Sizes, t, partition, source); reason != "" {
+		return reason
+	}
+
+	// A follower that lags is no obstacle, unless the move could not end without it. The new replica will be in sync.
+	lagging := workplan.Without(workplan.Without(partition.Replicas, partition.ISR...), source)
+	needed, _ := c.NeededInSync(t, p.survey.Sizes, partition.Replicas...)
+	if len(partition.Replicas)-len(lagging) < needed {
+		return "It has fewer replicas in sync than its min.insync.replicas; wait until its followers have caught up."
+	}
+	return ""
 }

@@ -1,158 +1,143 @@
 package policies
 
 // This file has the policy repair.after. Once a broker has been dead for that long, the policy sets the goal to drain
-// it, so that its partitions get their full number of replicas again. The goal ends when the broker returns.
+// it, so that its partitions get their full number of replicas again. The goal ends when the broker is back.
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"yakt/controller/internal/goals"
-	"yakt/controller/internal/planner"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/printed"
 	"yakt/controller/query"
 )
 
-// maxCountedGap limits what the time between two passes adds to a countdown. Neither a stall of this process nor a jump
-// of its clock is time in which it has seen that the broker is dead.
-const maxCountedGap = 3 * Interval
-
-// deadBroker is one process of a broker that is fenced and has replicas.
-type deadBroker struct {
-	// id is None if there is no such broker.
-	id int32
-	// epoch is the broker epoch. It changes when the broker tries to start, which restarts the countdown.
-	epoch int64
-	// seenDead is the time for which the process was seen dead, while no other broker with replicas was fenced.
-	seenDead time.Duration
-}
-
-// isDead reports whether a broker is fenced and sends no heartbeats, or has been unregistered.
-func isDead(c *workplan.Cluster, broker int32) bool {
-	account, registered := c.Accounts[broker]
-	return !registered || account.Condition == query.Fenced
-}
+// usualStartTime is how long a broker may take to start before that is worth a warning, unless repair.after is longer.
+const usualStartTime = 5 * time.Minute
 
 // endRepairs removes the repairs whose broker is back, or all of them if the policy is off.
 func (p *pass) endRepairs() {
-	off := p.state.Policies[goals.RepairAfter] == 0
 	for id := range p.state.Repair {
-		if off || !isDead(p.cluster, id) {
+		if repairAfter(p.state) == 0 || p.needsNoRepair(id) {
 			delete(p.state.Drain, id)
 			delete(p.state.Repair, id)
 		}
 	}
 }
 
-// considerRepairs advances the countdown of a dead broker, and sets the goal to drain it at the end. It adds an intent
-// for each dead broker whose repair has not begun.
-func (p *pass) considerRepairs() {
-	s := p.state
-	fenced := fencedWithReplicas(p.cluster)
-	previous := p.engine.dead
-	p.engine.dead = deadBroker{id: goals.None}
-	if s.Policies[goals.RepairAfter] == 0 {
-		return
+// needsNoRepair reports whether a broker serves again. The end of its repair cancels the running copies, so while there are
+// any, the broker must first show that it lasts. Otherwise a crash loop would throw them away again and again.
+func (p *pass) needsNoRepair(broker int32) bool {
+	if !p.Cluster.Serves(broker) {
+		return false
 	}
+	_, mayCrashAgain := p.engine.countdowns[broker]
+	return !mayCrashAgain || !hasMoveOff(p.state, broker)
+}
 
-	for _, broker := range fenced {
-		if s.Drain[broker.id] || !isDead(p.cluster, broker.id) {
+// hasMoveOff reports whether a stored move takes a replica off a broker.
+func hasMoveOff(s goals.State, broker int32) bool {
+	for _, m := range s.Moves {
+		if m.Remove == broker {
+			return true
+		}
+	}
+	return false
+}
+
+// considerRepairs begins the repair of a broker whose countdown has ended. It adds an intent for each broker whose repair
+// has not begun, or cannot go on.
+func (p *pass) considerRepairs() {
+	for _, broker := range slices.Sorted(maps.Keys(p.engine.countdowns)) {
+		replicas, _ := p.Cluster.Image.NumReplicas(broker)
+		operatorDrains := p.state.Drain[broker] && !p.state.Repair[broker]
+		if replicas == 0 || operatorDrains || p.Cluster.Serves(broker) {
 			continue
 		}
-		// The countdown runs only while one broker is down. After a wider outage, it starts again.
-		if len(fenced) == 1 {
-			broker.seenDead = p.timeSeenDead(broker, previous)
-			p.engine.dead = broker
-		}
-		p.considerRepair(s, broker)
-	}
-}
 
-// fencedWithReplicas returns the fenced brokers that have replicas.
-func fencedWithReplicas(c *workplan.Cluster) (fenced []deadBroker) {
-	for b := range c.Image.Brokers() {
-		replicas, _ := c.Image.NumReplicas(b.ID)
-		if replicas > 0 && b.Fenced {
-			fenced = append(fenced, deadBroker{id: b.ID, epoch: b.Epoch})
+		intent := query.Intent{Policy: goals.RepairAfter.String(), Broker: broker}
+		intent = p.considerRepair(intent, p.engine.countdowns[broker])
+		if intent.Reason != "" || intent.Seconds > 0 {
+			p.intents = append(p.intents, intent)
 		}
 	}
-	return fenced
 }
 
-// timeSeenDead returns for how long a broker has been seen dead. previous is the dead broker of the last pass.
-func (p *pass) timeSeenDead(broker, previous deadBroker) time.Duration {
-	sameProcess := previous.id == broker.id && previous.epoch == broker.epoch
-	if !sameProcess || p.engine.lastPass.IsZero() {
-		return 0
-	}
-	gap := max(p.cluster.Now.Sub(p.engine.lastPass), 0)
-	return previous.seenDead + min(gap, maxCountedGap)
-}
-
-// considerRepair begins the repair of one dead broker, or adds the intent that says what the repair waits for.
-func (p *pass) considerRepair(s goals.State, broker deadBroker) {
-	intent := query.Intent{Policy: goals.RepairAfter.String(), Broker: broker.id}
-	repairAfter := time.Duration(s.Policies[goals.RepairAfter]) * time.Millisecond
-	left := repairAfter - broker.seenDead
-
-	reason := whyNoAutomaticMove(p.cluster, s, broker.id, nil)
-	switch {
-	case reason != "":
-		intent.Reason = reason
-		intent.Held = true
-	case left > 0:
-		intent.Seconds = int64((left + time.Second - 1) / time.Second) // rounded up
-	default:
-		intent = p.tryRepair(intent)
-		if intent.Reason == "" {
-			return // The repair has begun.
-		}
-	}
-	p.intents = append(p.intents, intent)
-}
-
-// tryRepair previews the repair of an intent's broker, and sets its goal if nothing is in the way. It returns the intent
-// with the outcome. After a recent preview it only repeats that outcome.
-func (p *pass) tryRepair(intent query.Intent) query.Intent {
-	about := subject{broker: intent.Broker}
-	if recent, ok := p.engine.previews[about]; ok {
-		return recent
-	}
-
-	s := readyForGoal(p.cluster, p.state)
-	goals.Put(&s.Drain, intent.Broker, true)
-	goals.Put(&s.Repair, intent.Broker, true)
-	proposed := proposeRepair(p.cluster, s, p.survey(s), intent)
-
-	p.accept(about, proposed)
-	return proposed.intent
-}
-
-// proposeRepair proposes the state s, which has the repair of an intent's broker, if its plan makes no partition worse.
-func proposeRepair(c *workplan.Cluster, s goals.State, v *workplan.Survey, intent query.Intent) proposal {
-	if reason := whyNoAutomaticMove(c, s, intent.Broker, v); reason != "" {
+// considerRepair begins the repair of a broker that does not serve, if it is due. It returns the intent with what the
+// repair waits for: a reason, or the rest of its countdown.
+func (p *pass) considerRepair(intent query.Intent, count countdown) query.Intent {
+	broker := intent.Broker
+	if reason := whyNoAutomaticMove(p.Cluster, p.state, broker, nil); reason != "" {
 		return heldBack(intent, reason)
 	}
 
-	plan := WithReliefs(c, s, v, c.Plan(s, v))
-	if reason := whyRepairIsImpossible(c, plan, intent.Broker); reason != "" {
-		return heldBack(intent, reason)
-	}
-	if reason := whyRacksForbidRepair(c, s, plan, intent.Broker); reason != "" {
-		return heldBack(intent, reason)
+	if !isDead(p.Cluster, broker) {
+		if count.starting > max(repairAfter(p.state), usualStartTime) {
+			return heldBack(intent, fmt.Sprintf("Broker %d has run for %s without serving, which pauses its repair; "+
+				"read its log, and stop it if it will not recover.", broker, printed.Roughly(int64(count.starting/time.Second))))
+		}
+		intent.Reason = "The repair pauses while a new process of the broker starts."
+		return intent
 	}
 
-	s.Planned = plannedWork(c, s, v, plan)
-	return proposal{intent: intent, after: &s}
+	if p.state.Repair[broker] {
+		if reason := p.whyRepairIsUnfinished(broker); reason != "" {
+			return heldBack(intent, reason)
+		}
+		return intent
+	}
+
+	left := max(repairAfter(p.state)-count.dead, 0)
+	about := subject{diskID: diskID{broker: broker}, isDue: left == 0}
+	outcome, isRecent := p.engine.previews[about]
+	if !isRecent {
+		outcome = p.previewRepair(intent, about.isDue)
+		goals.Put(&p.engine.previews, about, outcome)
+	}
+	if !outcome.Held {
+		outcome.Seconds = int64((left + time.Second - 1) / time.Second) // rounded up
+	}
+	return outcome
 }
 
-// whyRepairIsImpossible says why a plan cannot move some replica off a broker, or returns "". A partition without a live
-// copy does not count, because it must not keep the others from being repaired.
-func whyRepairIsImpossible(c *workplan.Cluster, plan workplan.Plan, broker int32) string {
-	for _, blocked := range plan.Blocked {
-		_, p := c.Partition(blocked.Partition)
-		if p != nil && p.HasReplica(broker) && blocked.Reason != planner.NoSource {
-			return "At least one of its partitions cannot move. " + plan.Explain(blocked.Reason)
-		}
+// whyRepairIsUnfinished says what keeps a repair that has begun from moving all replicas, or returns "".
+func (p *pass) whyRepairIsUnfinished(broker int32) string {
+	if p.Work.WaitReason != "" {
+		return p.Work.WaitReason
+	}
+	if reason := p.Stuck[broker]; reason != "" {
+		return "A move is stuck. " + reason
+	}
+	if count, example := p.Work.obstaclesOf(broker); count > 0 {
+		return fmt.Sprintf("Some of its partitions cannot move (%d in all); `yakt goals` names them. %s", count, example)
 	}
 	return ""
+}
+
+// previewRepair plans the repair of an intent's broker, and sets its goal if it is due. It also does so if no partition can
+// move at present, because the progress of the goal names them.
+func (p *pass) previewRepair(intent query.Intent, isDue bool) query.Intent {
+	broker := intent.Broker
+	v := p.survey()
+	if reason := whyNoAutomaticMove(p.Cluster, p.state, broker, v); reason != "" {
+		return heldBack(intent, reason)
+	}
+
+	placer := newPlacer(p.Cluster, p.state, v, &p.engine.Setbacks)
+	placer.repair(broker)
+
+	if isDue {
+		p.prepareGoal(v, placer.work)
+		goals.Put(&p.state.Drain, broker, true)
+		goals.Put(&p.state.Repair, broker, true)
+		return intent
+	}
+
+	// A countdown must not promise a repair that can do nothing.
+	if count, example := placer.work.obstaclesOf(broker); count > 0 && len(placer.work.Tasks) == 0 {
+		return heldBack(intent, "None of its partitions can move. "+example)
+	}
+	return intent
 }

@@ -5,6 +5,7 @@
 // a broker, reads a clock or keeps state.
 //
 //	cluster.go  what the active controller knows, and the facts about brokers and partitions that follow from it
+//	minisr.go   how many replicas a partition needs in sync
 //	survey.go   one pass over all partitions; leaders.go says which of them should get another leader
 //	plan.go     passes the cluster to package planner, and turns its result into tasks
 //	racks.go    warns of tasks that spread a partition worse over the racks
@@ -15,11 +16,9 @@ package workplan
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
@@ -116,40 +115,6 @@ func (c *Cluster) MissingCopy(p *image.Partition, added int32) (broker int32, fo
 		}
 	}
 	return goals.None, false
-}
-
-// TopicMinISR returns the min.insync.replicas of a topic. If the topic has none of its own, its leader's applies, so the
-// result is the highest that any of some brokers would use.
-func (c *Cluster) TopicMinISR(t *image.Topic, brokers ...int32) int {
-	if ofTopic := c.configuredMinISR(image.ConfigTopic, t.Name); ofTopic != 0 {
-		return ofTopic
-	}
-
-	highest := c.configuredMinISR(image.ConfigBroker, "") // the default of all brokers
-	if highest == 0 {
-		highest = c.MinISR
-	}
-	for _, id := range brokers {
-		ofBroker := c.configuredMinISR(image.ConfigBroker, strconv.Itoa(int(id)))
-		highest = max(highest, ofBroker)
-	}
-	return highest
-}
-
-// configuredMinISR returns the min.insync.replicas of a config resource, or 0 if it has none.
-func (c *Cluster) configuredMinISR(kind int8, name string) int {
-	value, _ := c.Image.Config(kind, name, configs.MinISR)
-	if value == "" {
-		return 0
-	}
-	n, _ := strconv.Atoi(strings.TrimSpace(value))
-	return n
-}
-
-// WouldStall reports whether a partition takes no writes with acks=all while it gets a new replica. Brokers lower
-// min.insync.replicas to the number of replicas, and a move raises that number at once.
-func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition) bool {
-	return len(p.Replicas) < c.TopicMinISR(t, p.Replicas...)
 }
 
 // Brokers returns the registered brokers and the drained ones as the planner needs them, sorted by id. It leaves their

@@ -68,7 +68,7 @@ type Plan struct {
 	Later []Task
 	// Blocked has the partitions that miss a goal even after all tasks.
 	Blocked []Blocked
-	// WaitReason says why a rebalance or a relief has been left out of the plan for now. It is empty if none has.
+	// WaitReason says why a rebalance has been left out of the plan for now. It is empty if it has not.
 	WaitReason string
 	// RackWarnings describes how the tasks spread partitions worse over the racks. It is nil if they do not.
 	RackWarnings []string
@@ -114,17 +114,17 @@ func (p Plan) LacksRoom() bool {
 }
 
 // Plan plans the drains, the replication factors and the rebalance of a state. The survey must be of the same state.
-// It leaves out reliefs, whose tasks package policies adds.
+// It leaves out repairs and reliefs, which package policies plans.
 func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
 	plan := Plan{Sized: v.GoesBySizes(s)}
-	if !v.NeedsPlan(s) {
+	if !v.OperatorHasWork(s) {
 		return plan
 	}
 
 	brokers := c.Brokers(s)
 	plan.WaitReason = c.whyRebalanceWaits(s, brokers)
-	closeEmptyBrokers(brokers, v)
-	plan.fullDirNotes = setRooms(brokers, v, diskLimitOfPlan(s, v))
+	closeUnplannedDrains(brokers, s, v)
+	plan.fullDirNotes = setRooms(brokers, v, s.DiskLimit())
 	markOverfull(brokers, s, v)
 	topics, topicIDs := c.plannerTopics(s, v)
 
@@ -210,27 +210,16 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 	return ""
 }
 
-// closeEmptyBrokers turns each drain that is reached into a broker that merely gets nothing. The planner evens out
-// the leaders whenever it sees a drain, and one that is reached is no reason to do that again.
-func closeEmptyBrokers(brokers []planner.Broker, v *Survey) {
+// closeUnplannedDrains turns each repair, and each drain that is reached, into a broker that merely gets nothing. The
+// planner evens out the leaders whenever it sees a drain, and neither of these is a reason to do that.
+func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Survey) {
 	for i := range brokers {
 		b := &brokers[i]
-		if b.Drain && !v.Undrained[b.ID] {
+		if b.Drain && (s.Repair[b.ID] || !v.Undrained[b.ID]) {
 			b.Drain = false
 			b.Open = false
 		}
 	}
-}
-
-// diskLimitOfPlan returns the percentage of a disk that a plan may fill. While the dead broker of a repair has replicas,
-// their partitions lack a replica in sync, and other moves wait. So the limit for policies applies to the whole plan.
-func diskLimitOfPlan(s goals.State, v *Survey) int {
-	for id := range s.Repair {
-		if v.Undrained[id] {
-			return s.PolicyLimit()
-		}
-	}
-	return s.DiskLimit()
 }
 
 // setRooms sets the bytes that each broker may receive below a disk limit. It returns descriptions of the first few
@@ -265,7 +254,7 @@ func markOverfull(brokers []planner.Broker, s goals.State, v *Survey) {
 		return
 	}
 
-	limit := diskLimitOfPlan(s, v)
+	limit := s.DiskLimit()
 	for i := range brokers {
 		b := &brokers[i]
 

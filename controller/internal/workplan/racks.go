@@ -1,7 +1,7 @@
 package workplan
 
 // This file compares how a partition is spread over the racks (broker.rack, KIP-36) before and after its task. A plan
-// makes that worse only if a goal leaves no choice. An operator's preview then warns, and a policy does not go ahead.
+// makes that worse only if a goal leaves no choice. An operator's preview then warns.
 
 import (
 	"fmt"

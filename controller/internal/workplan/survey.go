@@ -173,6 +173,16 @@ func (v *Survey) NeedsPlan(s goals.State) bool {
 	return s.Rebalance || len(s.Factors)+len(v.Undrained)+len(s.Relieve) > 0
 }
 
+// OperatorHasWork is NeedsPlan for the goals that no policy has set.
+func (v *Survey) OperatorHasWork(s goals.State) bool {
+	for broker := range v.Undrained {
+		if !s.Repair[broker] {
+			return true
+		}
+	}
+	return s.Rebalance || len(s.Factors) > 0
+}
+
 // GoesBySizes reports whether a plan evens out bytes. The goals must have been previewed with sizes: sizes that arrive
 // after a preview by counts would add moves that the operator has not seen.
 func (v *Survey) GoesBySizes(s goals.State) bool { return s.Planned.Sized && v.Sizes.Complete() }

@@ -53,7 +53,17 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 // a drain.
 func checkGoalsReached(checks *checkList, progress *query.Progress) {
 	summary := "The balancer has reached its goals, and keeps them: " + nameGoals(progress.Goals) + "."
-	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, newRemedy(EndGoals, noNode))
+	fix := newRemedy(EndGoals, noNode)
+	if areAllAutomatic(progress.Goals) {
+		fix = remedy{}.withHint("The drain of a policy ends by itself if its broker returns. " +
+			"If the broker is gone for good, run `yakt unregister ID`.")
+	}
+	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
+}
+
+// areAllAutomatic reports whether policies have set all of some goals. Those cannot be undone.
+func areAllAutomatic(goals []query.Goal) bool {
+	return len(goals) > 0 && !slices.ContainsFunc(goals, func(goal query.Goal) bool { return goal.Policy == "" })
 }
 
 // checkGoalsRunning notes that the balancer is working, and how far it is.
@@ -100,7 +110,11 @@ func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
 	}
 
 	summary = strings.TrimSpace(summary + " " + progress.Reason)
-	checks.add("GOALS_BLOCKED", Warning, found, summary, newRemedy(Unblock, noNode))
+	fix := newRemedy(Unblock, noNode)
+	if areAllAutomatic(progress.Goals) {
+		fix = remedy{}.withHint("Remove the cause, and the policy continues by itself.")
+	}
+	checks.add("GOALS_BLOCKED", Warning, found, summary, fix)
 }
 
 // goalMeanings explains each kind of goal to an operator.

@@ -5,6 +5,7 @@ package health
 // disk. The checks put that controller's report, a query.Watch, into words. See docs/policies.md.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -83,13 +84,16 @@ func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
 	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))
 }
 
-// checkRepairPending notes the dead brokers that will be drained at the end of a countdown. Their intents are the ones
-// that wait for nothing but time, and so have no reason.
+// repairPolicy is the name of the policy that drains dead brokers.
+const repairPolicy = "repair.after"
+
+// checkRepairPending notes the dead brokers that will be drained at the end of a countdown. An intent has a reason while
+// its countdown pauses.
 func checkRepairPending(checks *checkList, watch *query.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
-		if !intent.Held && intent.Reason == "" {
-			found.addNode(kindBroker, intent.Broker, "its replicas begin to move in "+query.Roughly(intent.Seconds))
+		if !intent.Held && intent.Policy == repairPolicy {
+			found.addNode(kindBroker, intent.Broker, cmp.Or(intent.Reason, "its replicas begin to move in "+query.Roughly(intent.Seconds)))
 		}
 	}
 
@@ -97,12 +101,12 @@ func checkRepairPending(checks *checkList, watch *query.Watch) {
 	checks.add("REPAIR_PENDING", Note, found, summary, newRemedy(HoldPolicies, noNode))
 }
 
-// checkReliefPending notes the full brokers for which the policy waits until earlier moves have freed their space.
-// Their intents have a reason to wait, but are not held back: that reason ends by itself.
+// checkReliefPending notes the full brokers for which the policy counts on deletions, or on moves that are running. Such
+// a wait ends by itself, or becomes a warning.
 func checkReliefPending(checks *checkList, watch *query.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
-		if !intent.Held && intent.Reason != "" {
+		if !intent.Held && intent.Policy != repairPolicy {
 			found.addNode(kindBroker, intent.Broker, intent.Reason)
 		}
 	}
@@ -112,8 +116,8 @@ func checkReliefPending(checks *checkList, watch *query.Watch) {
 	checks.add("RELIEF_PENDING", Note, found, summary, remedy{})
 }
 
-// checkPolicyHeldBack warns of brokers that are dead or full, while the policy for that may not act. Waiting alone
-// does not help. The remedy has no steps, and only repeats the first reason.
+// checkPolicyHeldBack warns of brokers that are dead or full, while the policy for that may not act, cannot
+// finish, or has waited for too long. The remedy has no steps, and only repeats the first reason.
 func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
 	var found finding
 	var fix remedy

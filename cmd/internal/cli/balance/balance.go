@@ -29,10 +29,12 @@ const goalsPath = "/v1/goals"
 type Drain struct {
 	Options
 	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of running or dead brokers."`
+	Partial bool    `help:"Move the partitions that can move, even if others cannot."`
 }
 
 // Run implements cli.Command.
 func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	c.partial = c.Partial
 	return c.runForBrokers(ctx, screen, query.GoalDrain, c.Brokers)
 }
 
@@ -99,9 +101,12 @@ type Options struct {
 	Undo bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
 	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions (- is standard output), and change nothing."`
 	Limits
+
+	// partial is the flag --partial, which only a drain has.
+	partial bool
 }
 
-// Limits apply to all goals together, and end with the last one. The fields are both flags and fields of the request.
+// Limits apply to all goals together, and end once the last one is reached. The fields are both flags and fields of the request.
 type Limits struct {
 	Rate         Rate   `json:"rate,omitempty" placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
 	DiskLimit    *int32 `json:"diskLimit" type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
@@ -126,6 +131,8 @@ type goalsChange struct {
 	Undo []query.Goal `json:"undo,omitempty"`
 	// Pause pauses all goals if it is true, and resumes them if it is false. If it is nil, they stay as they are.
 	Pause *bool `json:"pause"`
+	// Partial accepts a drain although some of its partitions cannot move.
+	Partial bool `json:"partial,omitempty"`
 	// ListMoves asks for the new replicas of each partition that would change.
 	ListMoves bool `json:"listMoves"`
 	// Store makes the change take effect. Without it, the controller only answers with a preview.
@@ -179,7 +186,7 @@ func (o *Options) newRequest(goals []query.Goal) (goalsChange, error) {
 		return goalsChange{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
 	}
 
-	request := goalsChange{Limits: o.Limits, ListMoves: wantsPlan, Store: stores}
+	request := goalsChange{Limits: o.Limits, Partial: o.partial, ListMoves: wantsPlan, Store: stores}
 	if o.Undo {
 		request.Undo = goals
 	} else {

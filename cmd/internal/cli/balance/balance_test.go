@@ -183,7 +183,7 @@ func yesWait(o *Options) { o.Yes, o.Wait = true, true }
 func undo(o *Options)    { o.Undo = true }
 
 func (c *cluster) drain(edit func(*Options), ids ...int32) *running {
-	return c.start(&Drain{c.options(edit), ids})
+	return c.start(&Drain{Options: c.options(edit), Brokers: ids})
 }
 
 // history waits until these are the sentences of all events of some types.

@@ -11,7 +11,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -160,39 +159,14 @@ var policyMeanings = map[string]string{
 	"warn.above":                "warn of a disk that is this full",
 }
 
-// The controller applies these defaults while the policies move.rate and warn.above are not set. Its response does not
-// have them.
-const (
-	defaultMoveRate    = "50MiB"
-	defaultWarnPercent = 85
-)
-
 // valueInForce returns the value of a policy as it is printed. The response says "off" for each policy that is not set,
-// but two of them have a default that applies then.
+// but some have a default that applies then.
 func (p *policies) valueInForce(name string) string {
 	value := p.Values[name]
-	if value != "off" {
-		return value
+	if fallback, hasDefault := p.Defaults[name]; hasDefault && value == "off" {
+		return fallback + " (default)"
 	}
-
-	switch name {
-	case "move.rate":
-		return defaultMoveRate + " (default)"
-	case "warn.above":
-		return fmt.Sprintf("%d%% (default)", p.defaultWarnAbove())
-	default:
-		return value
-	}
-}
-
-// defaultWarnAbove returns the percentage at which the controller warns of a disk while warn.above is not set. That is
-// the lower of defaultWarnPercent and relieve.above.
-func (p *policies) defaultWarnAbove() int {
-	relieveAbove, err := strconv.Atoi(strings.TrimSuffix(p.Values["relieve.above"], "%"))
-	if err != nil {
-		return defaultWarnPercent // relieve.above is off.
-	}
-	return min(relieveAbove, defaultWarnPercent)
+	return value
 }
 
 func (p *policies) Text(w io.Writer) {
@@ -206,13 +180,18 @@ func (p *policies) Text(w io.Writer) {
 	}
 
 	cli.Line(w, "Protected topics: %s", cli.List(p.Protected))
-	if !p.HeldUntil.IsZero() {
-		cli.Line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))
-	}
-	if p.Paused {
-		cli.Line(w, "No automatic move starts before `yakt goals --resume`.")
-	}
+	printPolicyHolds(w, p.HeldUntil, p.Paused)
 	for _, note := range p.Notes {
 		cli.Line(w, "\nNote: %s", note)
+	}
+}
+
+// printPolicyHolds says until when no policy starts a move, if an operator has held them off or they are paused.
+func printPolicyHolds(w io.Writer, heldUntil time.Time, paused bool) {
+	if !heldUntil.IsZero() {
+		cli.Line(w, "No automatic move starts before %s.", heldUntil.Local().Format(time.RFC3339))
+	}
+	if paused {
+		cli.Line(w, "No automatic move starts before `yakt goals --resume`.")
 	}
 }

@@ -1,7 +1,6 @@
 package balance
 
 import (
-	"strings"
 	"testing"
 
 	"yakt/cmd/internal/cli/events"
@@ -24,12 +23,15 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&Goals{Flags: c.flags, Limits: Limits{Rate: 1 << 20}}).ends(false, "yakt policy set move.rate=1MiB")
 	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true)
 	c.start(&ShowPolicies{flags}).ends(true, "1h30m", "85% (default)", "50MiB (default)", "before `yakt goals --resume`")
+	c.start(&Goals{Flags: c.flags}).ends(true, "There are no goals.", "before `yakt goals --resume`")
 	c.start(&Goals{Flags: c.flags, Resume: true}).ends(true)
 	c.history("policy",
 		"A policy changed: repair.after = 1h30m.", "A policy changed: relieve.above = 85%.", "A policy changed: move.rate = 1500MB.",
 		"A policy changed: move.rate removed (was 1500MB).", "A policy changed: min.replication.factor = 4.",
 		"A policy changed: paused = true.", "A policy changed: paused = false.")
+	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
 	c.start(&HoldPolicies{flags, "2h"}).ends(true, "No automatic move starts before 2")
+	c.start(&Goals{Flags: c.flags}).ends(true, "No automatic move starts before 2")
 	harness.Eventually(t, patience, "the status", func() error {
 		r := c.start(&status.Status{Flags: c.flags})
 		<-r.ended
@@ -37,31 +39,6 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	})
 	if err := lacks(query.GoalsLeft(c.image())[0], []string{"does not enforce"}); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestPoliciesShowTheDefaultsThatApply(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		values map[string]string
-		want   string
-	}{
-		{map[string]string{"move.rate": "off"}, "move.rate 50MiB (default) what"},
-		{map[string]string{"move.rate": "7MiB"}, "move.rate 7MiB what"},
-		{map[string]string{"repair.after": "off"}, "repair.after off drain"},
-		{map[string]string{"warn.above": "off", "relieve.above": "off"}, "warn.above 85% (default) warn"},
-		{map[string]string{"warn.above": "off", "relieve.above": "90%"}, "warn.above 85% (default) warn"},
-		{map[string]string{"warn.above": "off", "relieve.above": "75%"}, "warn.above 75% (default) warn"},
-		{map[string]string{"warn.above": "95%", "relieve.above": "75%"}, "warn.above 95% warn"},
-	} {
-		var text strings.Builder
-		result := policies{Policies: query.Policies{Values: test.values}}
-		result.Text(&text)
-
-		got := strings.Join(strings.Fields(text.String()), " ")
-		if !strings.Contains(got, test.want) {
-			t.Errorf("%v is printed as %q, want %q in it", test.values, got, test.want)
-		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/escape"
@@ -124,6 +125,9 @@ func (p *preview) printHowToStore(w io.Writer) {
 	if p.Stalling.Count > 0 {
 		flags = append(flags, "--accept-stalls")
 	}
+	if p.options.partial {
+		flags = append(flags, "--partial")
+	}
 	flags = append(flags, "--yes", "--wait")
 	cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(flags...))
 }
@@ -142,6 +146,10 @@ func (o *Options) connectionFlags() (flags []string) {
 // progress is the response of GET /v1/goals.
 type progress struct {
 	query.Progress
+	// PoliciesPaused says that no automatic move starts until the goals are resumed.
+	PoliciesPaused bool `json:"policiesPaused"`
+	// PoliciesHeldUntil is the time before which no automatic move starts. It is zero without a hold.
+	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero"`
 	// Brokers has what each broker holds now, and what it will hold once the goals are reached.
 	Brokers []query.BrokerLoad `json:"brokers"`
 	// Controllers has the addresses of the voters, which the command can ask after a failover.
@@ -157,9 +165,12 @@ type progress struct {
 }
 
 func (p *progress) Text(w io.Writer) {
-	var goals []string
+	var goals, ofOperators []string
 	for _, goal := range p.Goals {
 		goals = append(goals, goal.String())
+		if goal.Policy == "" {
+			ofOperators = append(ofOperators, goal.String())
+		}
 	}
 
 	reached := p.State == query.GoalsReached
@@ -183,12 +194,13 @@ func (p *progress) Text(w io.Writer) {
 	printPartitions(w, "Cannot move now", p.Blocked)
 	printPartitions(w, "Slow or waiting", p.Slow())
 
-	if reached && len(goals) > 0 {
-		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
+	if reached && len(ofOperators) > 0 {
+		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(ofOperators))
 	}
 	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
-		cli.Line(w, "The drain of a policy ends by itself if its broker returns.")
+		cli.Line(w, "\nThe drain of a policy ends by itself if its broker returns. If that is gone for good, run `yakt unregister`.")
 	}
+	printPolicyHolds(w, p.PoliciesHeldUntil, p.PoliciesPaused)
 }
 
 // isDrainByPolicy reports whether a goal is the drain of a dead broker that the controller has set by itself.

@@ -20,19 +20,32 @@ import (
 const maxAbsentVoters = 1
 
 // WhyMoveWaits says why no move may start now that takes a replica off source, a broker that only a policy drains or
-// relieves. plan is the balancer's present plan.
-func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Survey, plan workplan.Plan, source int32) string {
+// relieves. isHold is false if the wait is no fault, because the dead broker may be coming back.
+func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Survey, source int32) (reason string, isHold bool) {
 	if !s.Repair[source] {
-		return whyNoAutomaticMove(c, s, goals.None, v)
+		return whyNoRelief(c, s, v), true
 	}
-	if reason := whyNoAutomaticMove(c, s, source, v); reason != "" {
-		return reason
+	if !isDead(c, source) {
+		return fmt.Sprintf("The repair starts no further move while a new process of broker %d runs.", source), false
 	}
-	return whyRepairStops(c, s, plan, source)
+	return whyNoAutomaticMove(c, s, source, v), true
 }
 
-// whyNoAutomaticMove checks the conditions that apply to repairs and reliefs alike. dead is the broker of a repair,
-// which alone may be down, or None.
+// whyNoRelief checks the conditions of a relief. One broker may be down if it is being drained: it is then known to be
+// gone, and a partition that cannot leave it would otherwise hold all reliefs back for ever. v may be nil.
+func whyNoRelief(c *workplan.Cluster, s goals.State, v *workplan.Survey) string {
+	for _, id := range slices.Sorted(maps.Keys(s.Drain)) {
+		replicas, _ := c.Image.NumReplicas(id)
+		hasReplicas := replicas > 0 || (v != nil && slices.Contains(v.Unregistered, id))
+		if hasReplicas && !c.Serves(id) {
+			return whyNoAutomaticMove(c, s, id, v)
+		}
+	}
+	return whyNoAutomaticMove(c, s, goals.None, v)
+}
+
+// whyNoAutomaticMove checks the conditions that apply to repairs and reliefs alike. dead is the one broker that may be
+// down, or None.
 //
 // v may be nil, which saves a survey. The check then misses brokers that are no longer registered, and sizes that are
 // incomplete.
@@ -46,12 +59,19 @@ func whyNoAutomaticMove(c *workplan.Cluster, s goals.State, dead int32, v *workp
 	if reason := whyBrokersAreUnfit(c, dead, v); reason != "" {
 		return reason
 	}
-
-	// Without sizes, nothing would keep a move from filling a disk.
-	if v != nil && !v.Sizes.Complete() {
-		return fmt.Sprintf("Automatic moves need to know the disks, but %s.", v.Sizes.WhyIncomplete())
+	if v == nil {
+		return ""
 	}
-	return ""
+	return whySizesAreUnfit(v)
+}
+
+// whySizesAreUnfit checks that all live brokers have told their sizes. Otherwise nothing would keep a move from filling
+// a disk.
+func whySizesAreUnfit(v *workplan.Survey) string {
+	if v.Sizes.Complete() {
+		return ""
+	}
+	return fmt.Sprintf("Automatic moves need to know the disks, but %s.", v.Sizes.WhyIncomplete())
 }
 
 // whyOperatorHolds checks that the policies are neither paused nor held off.
@@ -94,46 +114,6 @@ func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Survey) str
 			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and does not serve; "+
 				"start it, or move or delete its partitions.", b.ID)
 		}
-	}
-	return ""
-}
-
-// whyRepairStops checks a repair that has begun. Its broker must still be dead, and the present plan, which may differ
-// from the preview, must spread no partition worse. Partitions that can no longer move do not stop the others.
-func whyRepairStops(c *workplan.Cluster, s goals.State, plan workplan.Plan, broker int32) string {
-	if !isDead(c, broker) {
-		return fmt.Sprintf("Broker %d is back.", broker)
-	}
-
-	// The rack of a broker is in its registration. Without it, the loss of a rack would go unnoticed.
-	_, registered := c.Image.Broker(broker)
-	if !registered && usesRacks(c) {
-		return fmt.Sprintf("The rack of broker %d is unknown since it was unregistered; to go on, run `yakt drain %[1]d`.", broker)
-	}
-	return whyRacksForbidRepair(c, s, plan, broker)
-}
-
-// usesRacks reports whether any registered broker has a rack.
-func usesRacks(c *workplan.Cluster) bool {
-	registeredBrokers := slices.Collect(maps.Keys(c.Accounts)) // Each of them has an account of its condition.
-	return c.NumRacks(registeredBrokers) > 0
-}
-
-// whyRacksForbidRepair checks that a plan spreads no partition of a broker worse over the racks. Only an operator may
-// accept that. The tasks of other partitions belong to an operator's goals, and do not count.
-func whyRacksForbidRepair(c *workplan.Cluster, s goals.State, plan workplan.Plan, broker int32) string {
-	if plan.RackWarnings == nil {
-		return ""
-	}
-
-	var own []workplan.Task
-	for _, task := range plan.Tasks {
-		if slices.Contains(task.From, broker) {
-			own = append(own, task)
-		}
-	}
-	if warnings := c.RackWarnings(s, own); warnings != nil {
-		return fmt.Sprintf("%s To accept that, run `yakt drain %d`.", warnings[0], broker)
 	}
 	return ""
 }

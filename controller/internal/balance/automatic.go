@@ -1,0 +1,126 @@
+package balance
+
+// This file has what a round does differently for the moves of policies. Nobody watches those, so they must get on by
+// themselves: they wait for no goal of an operator, and one that is stuck is cancelled, so that the policy can try
+// elsewhere. Package policies chooses them.
+//
+// A stored move does not say who has asked for it. It counts as automatic if a policy takes replicas off its source.
+
+import (
+	"slices"
+	"time"
+
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
+	"yakt/controller/internal/workplan"
+)
+
+const (
+	// standstillTimeout is how long an automatic move may be known to gain nothing until it is cancelled.
+	standstillTimeout = time.Minute
+	// fallingBehindTimeout is the same for one that copies, but more slowly than producers write. That may be a burst.
+	fallingBehindTimeout = 5 * time.Minute
+)
+
+// route is the two brokers of a move.
+type route struct{ from, to int32 }
+
+// policyWait is an answer of policies.WhyMoveWaits.
+type policyWait struct {
+	reason string
+	isHold bool
+}
+
+// decidePolicyWait returns the action for an automatic move that may not start now. waits is false if it may. It asks the
+// policies only once in a round for each source.
+func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
+	wait, known := r.policyWaits[source]
+	if !known {
+		wait.reason, wait.isHold = policies.WhyMoveWaits(r.cluster, r.state, r.survey, source)
+		goals.Put(&r.policyWaits, source, wait)
+	}
+
+	if wait.isHold {
+		return action{kind: actionBlockAll, reason: wait.reason}, wait.reason != ""
+	}
+	return action{kind: actionAwaitBroker, reason: wait.reason}, true
+}
+
+// noteStuck notes whether an automatic move gets on. problem says why it is slow, if it is.
+func (r *round) noteStuck(m goals.Move, progress *moveProgress, problem string) {
+	if problem == "" || progress.lastPace.catchesUp {
+		progress.stuckSince = time.Time{}
+		return
+	}
+	if progress.stuckSince.IsZero() {
+		progress.stuckSince = r.cluster.Now
+	}
+	goals.Put(&r.stuckRoutes, route{from: m.Remove, to: m.Add}, true)
+}
+
+// whyPolicyGivesUp says why an automatic move that copies is to be cancelled, or returns "".
+func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgress, problem string) string {
+	if !progress.stuckSince.IsZero() {
+		timeout := fallingBehindTimeout
+		if progress.lastPace.gained == 0 {
+			timeout = standstillTimeout
+		}
+		if r.cluster.Now.Sub(progress.stuckSince) > timeout {
+			return problem
+		}
+	}
+
+	// The dead broker may have returned, or somebody has raised min.insync.replicas. The new replica is then all that keeps
+	// the partition from taking writes.
+	old := workplan.Without(p.Replicas, m.Add)
+	needed, _ := r.cluster.NeededInSync(p.topic, r.sizes, p.Leader)
+	allOldAreInSync := len(workplan.Without(old, p.ISR...)) == 0
+	if allOldAreInSync && len(old) < needed && !r.state.AcceptStalls {
+		return stallReason
+	}
+	return ""
+}
+
+// noteFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
+func (r *round) noteFailure(p partition, m goals.Move, cause string) {
+	r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)
+	r.balancer.surveyedAt = time.Time{}
+}
+
+// incomingBeside returns the bytes that are on their way to other brokers which may share a file system with a broker.
+// Each of those reports the same free space, so moves that fit one by one could fill it together.
+func (r *round) incomingBeside(broker int32) (bytes int64) {
+	for other, incoming := range r.survey.Incoming {
+		if other == broker || !r.cluster.Live(other) {
+			continue
+		}
+		for _, dir := range r.sizes.UsableDirs(other) {
+			if slices.ContainsFunc(r.sizes.UsableDirs(broker), dir.MayShareFileSystem) {
+				bytes += incoming
+				break
+			}
+		}
+	}
+	return bytes
+}
+
+// withAutomatic returns a plan with the tasks of the policies before its own. A partition can have only one task, and that
+// of a policy starts first.
+func withAutomatic(plan workplan.Plan, automatic policies.Work) workplan.Plan {
+	if len(automatic.Tasks) == 0 {
+		return plan
+	}
+
+	taken := map[goals.Partition]bool{}
+	for _, task := range automatic.Tasks {
+		taken[task.Partition] = true
+	}
+	tasks := slices.Clone(automatic.Tasks)
+	for _, task := range plan.Tasks {
+		if !taken[task.Partition] {
+			tasks = append(tasks, task)
+		}
+	}
+	plan.Tasks = tasks
+	return plan
+}

@@ -1,0 +1,285 @@
+package policies
+
+// This file has the rules for all automatic moves: which partitions may move, and where to. No operator has seen a
+// preview, so such a move must leave its partition no worse. It replaces one replica in its place in the list, which keeps
+// the preferred leader unless that is the replica that moves. It keeps the spread over the racks, and stops no writes.
+//
+// Each partition is judged by itself, so one that cannot move holds up no other. The balancer plans again after each
+// survey, which lets the moves follow disks that grow and moves that fail.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/planner"
+	"yakt/controller/internal/workplan"
+)
+
+// Work is what the stored repairs and reliefs have to do.
+type Work struct {
+	// Tasks has at most one task for each partition, in the order in which they should start. Each replaces one replica.
+	Tasks []workplan.Task
+	// Obstacles has the partitions that a repair cannot move. A relief takes other partitions instead.
+	Obstacles []Obstacle
+	// WaitReason says why nothing could be planned. It is empty otherwise.
+	WaitReason string
+}
+
+// Obstacle is a partition whose replica cannot leave a broker.
+type Obstacle struct {
+	goals.Partition
+	Source int32
+	// Reason names no topic, so that anybody who may see the brokers may read it.
+	Reason string
+}
+
+// obstaclesOf counts the partitions that cannot leave a broker, and returns the reason of the first.
+func (w Work) obstaclesOf(broker int32) (count int, example string) {
+	for _, obstacle := range slices.Backward(w.Obstacles) {
+		if obstacle.Source == broker {
+			count++
+			example = obstacle.Reason
+		}
+	}
+	return count, example
+}
+
+// hasTaskOff reports whether a task takes a replica off a broker.
+func (w Work) hasTaskOff(broker int32) bool {
+	return slices.ContainsFunc(w.Tasks, func(task workplan.Task) bool { return slices.Contains(task.Removed(), broker) })
+}
+
+// Plan plans the stored reliefs and repairs. Reliefs come first, since they are small, and a full disk stops its broker.
+func Plan(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setbacks) Work {
+	var dead []int32
+	for _, id := range slices.Sorted(maps.Keys(s.Repair)) {
+		if v.Undrained[id] {
+			dead = append(dead, id)
+		}
+	}
+	if len(dead)+len(s.Relieve) == 0 {
+		return Work{}
+	}
+	if reason := whySizesAreUnfit(v); reason != "" {
+		return Work{WaitReason: reason}
+	}
+
+	p := newPlacer(c, s, v, setbacks)
+	p.continueReliefs()
+	for _, id := range dead {
+		p.repair(id)
+	}
+	return p.work
+}
+
+// placer chooses the targets of automatic moves, and keeps account of the room that they take.
+type placer struct {
+	cluster  *workplan.Cluster
+	state    goals.State
+	survey   *workplan.Survey
+	setbacks *Setbacks
+
+	// targets has the brokers that may get replicas.
+	targets []*target
+	// work is the result.
+	work Work
+	// planned has the partitions that have a task in it.
+	planned map[goals.Partition]bool
+}
+
+// target is a broker that may get replicas.
+type target struct {
+	planner.Broker
+	// dirs has the log directories in which it may put them.
+	dirs []brokerinfo.Directory
+	// promised is the bytes that it is about to get, which its disks do not show yet.
+	promised int64
+	// replicas counts its replicas, with the planned ones.
+	replicas int
+	// hasFailed says that a move to it has lately failed, so that other targets come first.
+	hasFailed bool
+}
+
+// newPlacer returns a placer whose work has the moves that are announced. They keep their targets, because they are
+// throttled for those.
+func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setbacks) *placer {
+	p := &placer{cluster: c, state: s, survey: v, setbacks: setbacks, planned: map[goals.Partition]bool{}}
+
+	failed := setbacks.FailedTargets()
+	for _, b := range c.Brokers(s) {
+		dirs := v.Sizes.UsableDirs(b.ID)
+		if b.Open && !b.Drain && len(dirs) > 0 {
+			replicas, _ := c.Image.NumReplicas(b.ID)
+			p.targets = append(p.targets,
+				&target{Broker: b, dirs: dirs, promised: v.Incoming[b.ID], replicas: replicas, hasFailed: failed[b.ID]})
+		}
+	}
+
+	for _, at := range slices.SortedFunc(maps.Keys(s.Moves), goals.Partition.Compare) {
+		m := s.Moves[at]
+		_, partition := c.Partition(at)
+		if partition == nil || !s.IsAutomatic(m.Remove) || !partition.HasReplica(m.Remove) {
+			continue
+		}
+		// A move that has just been cancelled looks like one that is announced.
+		if m.Stage(partition) == goals.Announced && setbacks.whyBacksOff(at, m.Add, c.Now) == "" {
+			p.addTask(at, partition, m.Remove, m.Add)
+		}
+	}
+	return p
+}
+
+// addTask adds the task that gives a target the place of the source in a partition's list.
+func (p *placer) addTask(at goals.Partition, partition *image.Partition, source, target int32) {
+	replicas := slices.Clone(partition.Replicas)
+	replicas[slices.Index(replicas, source)] = target
+	p.work.Tasks = append(p.work.Tasks, workplan.Task{Partition: at, From: partition.Replicas, To: replicas})
+	p.planned[at] = true
+}
+
+// isMoving reports whether a partition has a task already, or a move of the balancer.
+func (p *placer) isMoving(at goals.Partition, partition *image.Partition) bool {
+	_, begun := workplan.BegunMove(p.state, at, partition)
+	return begun || p.planned[at]
+}
+
+// whyPinned says why no policy may move a replica of a partition, wherever to, or returns "".
+func (p *placer) whyPinned(partition *image.Partition) string {
+	switch {
+	case partition.Reassigning():
+		return "Another reassignment runs; wait for it, or cancel it."
+	case !p.cluster.Live(partition.Leader):
+		return "All its in-sync replicas are on brokers that do not serve, so nothing can be copied; `yakt status` says why."
+	}
+	return ""
+}
+
+// choice has what a repair and a relief do differently when they choose a target.
+type choice struct {
+	// source is the broker that loses the replica.
+	source int32
+	// targets has the brokers to choose from.
+	targets []*target
+	// room returns the bytes that a target can still take.
+	room func(*target) int64
+	// isBetter reports whether a should get the replica rather than b, if the rules allow both.
+	isBetter func(a, b *target) bool
+}
+
+// place adds the task that moves the source's replica of a partition to the best target. If no target may get it, place
+// returns nil and the reason.
+func (p *placer) place(at goals.Partition, partition *image.Partition, ch choice) (best *target, reason string) {
+	size := p.survey.Sizes.SpaceNeeded(at)
+	sourceHasRack := p.cluster.Rack(ch.source) != ""
+
+	var refused refusals
+	for _, t := range ch.targets {
+		if partition.HasReplica(t.ID) || (best != nil && !ch.prefers(t, best)) {
+			continue
+		}
+
+		// A broker without a rack may stand beside any other replica.
+		if (t.Spare && sourceHasRack) || !KeepsSpread(p.cluster, partition.Replicas, ch.source, t.ID) {
+			refused.forRack = true
+		} else if ch.room(t) < size {
+			refused.forRoom = t
+		} else if cause := p.setbacks.whyBacksOff(at, t.ID, p.cluster.Now); cause != "" {
+			refused.failure = cause
+		} else {
+			best = t
+		}
+	}
+	if best == nil {
+		return nil, p.explain(refused, ch.source)
+	}
+
+	best.promised += size
+	best.replicas++
+	p.addTask(at, partition, ch.source, best.ID)
+	return best, ""
+}
+
+// prefers reports whether a should get a replica rather than b.
+func (ch choice) prefers(a, b *target) bool {
+	if a.hasFailed != b.hasFailed {
+		return b.hasFailed
+	}
+	return ch.isBetter(a, b)
+}
+
+// refusals says why the brokers that lack a replica of a partition may not get one.
+type refusals struct {
+	// forRack says that one would spread the partition worse.
+	forRack bool
+	// forRoom is one that lacks the room, or nil.
+	forRoom *target
+	// failure is the cause for which the move to one has failed, or "".
+	failure string
+}
+
+// explain returns the reason of the broker that came closest to getting the replica.
+func (p *placer) explain(refused refusals, source int32) string {
+	switch {
+	case refused.failure != "":
+		return "Its move has failed, and is tried again later. " + refused.failure
+	case refused.forRoom != nil:
+		return fmt.Sprintf("No broker that could take it has room below %d %% of its disk; add one, or free some space.%s",
+			p.state.PolicyLimit(), p.survey.Sizes.DescribeFullest(refused.forRoom.ID))
+	case refused.forRack:
+		return fmt.Sprintf("It would be in fewer racks, or less evenly spread over them; add or start a broker in the rack %.100q, "+
+			"or see what `yakt drain %d` would do.", p.cluster.Rack(source), source)
+	default:
+		return "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor."
+	}
+}
+
+// KeepsSpread reports whether some replicas are spread at least as well over the racks once the one on source has moved
+// to target. If they were not, the failure of one rack would take more of them.
+func KeepsSpread(c *workplan.Cluster, replicas []int32, source, target int32) bool {
+	sourceRack := c.Rack(source)
+	targetRack := c.Rack(target)
+	return sourceRack == targetRack || numInRack(c, replicas, targetRack) < numInRack(c, replicas, sourceRack)
+}
+
+func numInRack(c *workplan.Cluster, brokers []int32, rack string) (n int) {
+	for _, id := range brokers {
+		if c.Rack(id) == rack {
+			n++
+		}
+	}
+	return n
+}
+
+// WhyMoveMayStall says why a partition may take no writes with acks=all while a move replaces its replica on source, or
+// returns "". Brokers lower min.insync.replicas to the number of replicas, and a move raises that number at once.
+func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topic, p *image.Partition, source int32) string {
+	// A partition with a dead replica has too few in sync for that lowering to help, so its move changes nothing.
+	if !c.Live(source) {
+		return ""
+	}
+
+	needed, unknownAt := c.NeededInSync(t, sizes, p.Replicas...)
+	switch {
+	case unknownAt != goals.None:
+		return fmt.Sprintf("A move might stop its writes, because its min.insync.replicas is only in the brokers' files, and %s. "+
+			"Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(unknownAt))
+	case len(p.Replicas) < needed:
+		return "It has fewer replicas than its min.insync.replicas, so it would take no writes with acks=all while it moves. " +
+			"No policy accepts that; lower that config, or run `yakt replicas`."
+	}
+	return ""
+}
+
+// KeepsWrites reports whether a partition is known to take writes with acks=all if it is reduced to some of its replicas.
+func KeepsWrites(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topic, p *image.Partition, remaining []int32) bool {
+	inSync := slices.DeleteFunc(slices.Clone(remaining), func(id int32) bool { return !c.IsServingCopy(p, id) })
+	if len(inSync) == len(remaining) {
+		return true
+	}
+	needed, unknownAt := c.NeededInSync(t, sizes, inSync...)
+	return unknownAt == goals.None && len(inSync) >= max(needed, 1)
+}

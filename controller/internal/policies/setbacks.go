@@ -1,0 +1,106 @@
+package policies
+
+// This file remembers what has failed, so that the policies try again later, and elsewhere. Without that, a move would be
+// cancelled and started again without end, and each attempt would leave a partial copy on its target for another minute.
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+)
+
+const (
+	// firstBackoff is how long a partition is kept off a broker to which its move has failed. Each further failure doubles
+	// that, up to maxBackoff.
+	firstBackoff = 2 * time.Minute
+	maxBackoff   = 16 * time.Minute
+	// setbackLifetime is how long a failure is remembered.
+	setbackLifetime = time.Hour
+)
+
+// Setbacks has the recent failures. The zero value has none.
+type Setbacks struct {
+	// failedMoves has the latest failure to give a broker a replica.
+	failedMoves map[brokerinfo.Replica]failedMove
+	// futileReliefs has, by its broker, each relief that has not freed its space.
+	futileReliefs map[int32]futileRelief
+}
+
+// failedMove is a move that was cancelled although its goal still needs it.
+type failedMove struct {
+	at      time.Time
+	backoff time.Duration
+	// cause is the text for operators.
+	cause string
+}
+
+// futileRelief is a relief whose moves have freed too little space.
+type futileRelief struct {
+	// noticedAt is when that was first seen.
+	noticedAt time.Time
+	// space is its goals.Relief.Space, which tells it from a later relief.
+	space int64
+	// targets has the brokers that have got its replicas, or those of futile reliefs before it.
+	targets []int32
+}
+
+// NoteFailure notes that the move of a partition to a target is cancelled for a cause. It may be told so several times.
+func (s *Setbacks) NoteFailure(at goals.Partition, target int32, cause string, now time.Time) {
+	if s.whyBacksOff(at, target, now) != "" {
+		return
+	}
+	replica := brokerinfo.ReplicaOf(at, target)
+	backoff := min(max(2*s.failedMoves[replica].backoff, firstBackoff), maxBackoff)
+	goals.Put(&s.failedMoves, replica, failedMove{at: now, backoff: backoff, cause: cause})
+}
+
+// whyBacksOff returns the cause for which the move of a partition to a target has failed, or "" if it may be tried.
+func (s *Setbacks) whyBacksOff(at goals.Partition, target int32, now time.Time) string {
+	failure, failed := s.failedMoves[brokerinfo.ReplicaOf(at, target)]
+	if !failed || now.Sub(failure.at).Abs() >= failure.backoff {
+		return ""
+	}
+	return failure.cause
+}
+
+// FailedTargets returns the brokers to which a move has lately failed.
+func (s *Setbacks) FailedTargets() map[int32]bool {
+	targets := map[int32]bool{}
+	for replica := range s.failedMoves {
+		targets[replica.Broker] = true
+	}
+	return targets
+}
+
+// noteFutile notes that a relief of a broker has freed too little space, and returns when that was first noticed.
+func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) time.Time {
+	if s.isFutile(broker, relief) {
+		return s.futileReliefs[broker].noticedAt
+	}
+	targets := slices.Concat(s.futileReliefs[broker].targets, relief.Targets)
+	slices.Sort(targets)
+	goals.Put(&s.futileReliefs, broker, futileRelief{noticedAt: now, space: relief.Space, targets: slices.Compact(targets)})
+	return now
+}
+
+// isFutile reports whether noteFutile has been told of a relief.
+func (s *Setbacks) isFutile(broker int32, relief goals.Relief) bool {
+	known, ok := s.futileReliefs[broker]
+	return ok && known.space == relief.Space
+}
+
+// expire forgets the failures that are old, and the futile reliefs that a state no longer has.
+func (s *Setbacks) expire(now time.Time, state goals.State) {
+	maps.DeleteFunc(s.failedMoves, func(_ brokerinfo.Replica, failure failedMove) bool {
+		return now.Sub(failure.at).Abs() > setbackLifetime
+	})
+	maps.DeleteFunc(s.futileReliefs, func(broker int32, relief futileRelief) bool {
+		_, runs := state.Relieve[broker]
+		_, hasEnded := state.Relieved[broker]
+		isKnown := runs || hasEnded
+		return !isKnown || now.Sub(relief.noticedAt).Abs() > setbackLifetime
+	})
+}
