@@ -76,7 +76,7 @@ func (v *View) newACL(c *kmsg.CreateACLsRequestCreation) *records.AccessControlE
 
 // noAuthorizer refuses changes of ACLs that nothing would check.
 func noAuthorizer() *Refusal {
-	return refuse(kerr.SecurityDisabled, "No Authorizer is configured; set authorizer.class.name to use ACLs.")
+	return refuse(kerr.SecurityDisabled, "No Authorizer is configured on the controllers; set their authorizer.class.name to use ACLs.")
 }
 
 // checkACL refuses an ACL that could never apply. As in Apache Kafka, the operation need not exist

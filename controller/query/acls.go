@@ -22,7 +22,7 @@ func DescribeACLs(q *Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	}
 
 	if q.Authorizer == nil {
-		return refuse(kerr.SecurityDisabled, "No Authorizer is configured, so there are no ACLs.")
+		return refuse(kerr.SecurityDisabled, "No Authorizer is configured on the controllers, so there are no ACLs.")
 	}
 	filter := access.Filter{
 		ResourceType:        req.ResourceType,
