@@ -7,6 +7,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"yakt/controller/events"
@@ -68,6 +69,7 @@ func (l historyLookup) UncleanElections(since time.Time) []events.Event {
 	defer cancel()
 
 	elections, _ := events.UncleanElections(ctx, l.history, since) // After an error it has merely found fewer.
+	elections = slices.DeleteFunc(elections, func(e events.Event) bool { return followsAddedDisk(ctx, l.history, e) })
 	for i, event := range elections {
 		elections[i] = l.redacted(event)
 	}

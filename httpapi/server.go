@@ -31,6 +31,7 @@
 //	v1policies.go      /v1/policies
 //	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	historylookup.go   finds the events that those answers quote
+//	addeddisks.go      leaves out the elections that only look unclean because of an added disk
 //	events.go eventstream.go    /v1/events, as pages and as server-sent events
 //	eventviewer.go     which events a caller may see
 //	classic.go         the rows of the fourteen routes outside /v1
