@@ -81,6 +81,8 @@ type session struct {
 	identity *sasl.Identity
 	// identityMechanism is the mechanism with which the client has proved that.
 	identityMechanism string
+	// identityExchange is the exchange in which it has done so. It is nil for a login after LoginMagic.
+	identityExchange *sasl.Exchange
 }
 
 // newSession returns the session for a connection, or nil if the connection has no SASL. It continues a
@@ -191,6 +193,7 @@ func (s *session) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRe
 // accept ends a successful exchange, and stores its identity. As in Kafka, a client that authenticates again
 // must keep its principal and its mechanism.
 func (s *session) accept(identity *sasl.Identity) error {
+	exchange := s.exchange
 	s.exchange = nil
 
 	if s.identity != nil {
@@ -202,6 +205,7 @@ func (s *session) accept(identity *sasl.Identity) error {
 
 	s.identity = identity
 	s.identityMechanism = s.exchangeMechanism
+	s.identityExchange = exchange
 	return nil
 }
 
@@ -269,6 +273,7 @@ func (c *conn) answerSASL(next call, req kmsg.Request) {
 	}
 	c.caller.Principal = identity.Principal
 	c.caller.Token = identity.Token
+	c.caller.exchange = c.session.identityExchange
 	c.caller.Controller = false // A login within Kafka's protocol never counts as that of a controller.
 
 	// After its first login, the client moves from the new connections of the Mux to those of the Server. If

@@ -20,6 +20,7 @@ import (
 
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
+	"yakt/wire/ssl"
 )
 
 // readBufferSize is the size of the buffer through which each connection reads.
@@ -81,6 +82,8 @@ type conn struct {
 	caller Caller
 	// session is the state of SASL. It is nil if the connection needs no SASL.
 	session *session
+	// kafkaNode says that the client's latest SASL request was like those of Apache's brokers and controllers.
+	kafkaNode bool
 	// authTimer closes the connection unless the client authenticates in time. It is nil once the client
 	// has done so, or if it does not have to.
 	authTimer *time.Timer
@@ -146,6 +149,9 @@ func newConn(s *Server, netConn net.Conn) *conn {
 		},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	if peer.Encrypted {
+		c.caller.tls, _ = muxConnOf(netConn).Conn.(*ssl.Conn)
+	}
 
 	if !c.mustAuthenticate() {
 		c.takeSlot()
@@ -257,7 +263,8 @@ func (c *conn) logClose() {
 		c.server.counters.malformed.Add(1)
 		log.Warn("connection closed: invalid request", "peer", peer, "err", reason)
 	case isAuthFailure(reason):
-		log.Warn(authFailedMessage, "peer", peer, "err", reason)
+		log.Warn(authFailedMessage, "peer", peer, "principal", c.claimedPrincipal(), "err", reason)
+		c.reportFailedLogin(reason)
 	case errors.Is(reason, errNoRoom):
 		log.Warn("connection closed: no memory for request", "peer", peer, "err", reason)
 	case errors.Is(reason, errUnread):

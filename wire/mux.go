@@ -119,6 +119,8 @@ type MuxConfig struct {
 	MaxWaiting int
 	// Logger gets the reasons why connections were closed. The default discards everything.
 	Logger *slog.Logger
+	// OnFailedLogin gets each refusal of TLS, and of a login within Kafka's protocol. It may be nil, and must not block.
+	OnFailedLogin func(FailedLogin)
 }
 
 // NewMux starts to accept connections from l, and owns l from now on.
@@ -145,12 +147,13 @@ func NewMux(l net.Listener, config MuxConfig) *Mux {
 }
 
 // Add accepts connections from another port too, and owns l from now on. config must have the name and
-// the security of that port; its Deadline, MaxWaiting and Logger are ignored. The connections appear at
-// the listeners of m and count towards the same limits. Connections of raft are closed there. Call Add
-// before any other method.
+// the security of that port; its Deadline, MaxWaiting, Logger and OnFailedLogin are ignored. The
+// connections appear at the listeners of m and count towards the same limits. Connections of raft are
+// closed there. Call Add before any other method.
 func (m *Mux) Add(l net.Listener, config MuxConfig) {
 	config.Deadline = m.config.Deadline
 	config.Logger = m.log
+	config.OnFailedLogin = m.config.OnFailedLogin
 
 	other := &Mux{
 		listener:   l,
@@ -267,6 +270,8 @@ func (m *Mux) start(netConn net.Conn) {
 		raw:     netConn,
 		waiting: m.waiting.Add(netConn, evict),
 		peer:    m.newPeer(netConn.RemoteAddr()),
+
+		onFailedLogin: m.config.OnFailedLogin,
 	}
 
 	m.goroutines.Go(func() {
@@ -309,6 +314,7 @@ func (m *Mux) drop(c *muxConn, reason error) {
 		return // An eviction or Mux.Close has closed the connection, and the error only follows from that.
 	}
 	c.Close()
+	c.reportFailedTLS(reason)
 
 	peer := c.RemoteAddr()
 	switch {
@@ -419,7 +425,7 @@ func (m *Mux) listenerFor(first []byte) (*protocolListener, error) {
 	case startsHTTPMethod(first[0]):
 		return m.http, nil
 	case first[0] == tlsHandshake:
-		return nil, frame.Malformed("first byte 0x16 starts a TLS handshake, and this port has no TLS")
+		return nil, errUnexpectedTLS
 	default:
 		return nil, frame.Malformed(fmt.Sprintf("first bytes %q", first))
 	}

@@ -105,6 +105,8 @@ type muxConn struct {
 	// unconsumed has the bytes that the Mux has looked at, and that Read has yet to return.
 	unconsumed []byte
 	peer       Peer
+	// onFailedLogin is MuxConfig.OnFailedLogin, and may be nil.
+	onFailedLogin func(FailedLogin)
 }
 
 // Read returns the first bytes before it reads from the network.

@@ -178,6 +178,9 @@ func (c *conn) dispatch(request []byte) error {
 		return c.refuseVersion(header, served)
 	}
 	if c.mustAuthenticate() && !allowedBeforeAuth(header.Key) {
+		if c.awaitsFirstLogin() {
+			c.reportFailedLogin(errMissingSASL)
+		}
 		return frame.Malformed(apiName(header.Key) + " before SASL authentication, or after the session expired")
 	}
 
@@ -198,9 +201,13 @@ func (c *conn) dispatch(request []byte) error {
 	next.header = header
 	next.memory = memory
 
-	if c.session != nil && isSASL(header.Key) {
-		c.answerSASL(next, req)
-		return nil
+	if isSASL(header.Key) {
+		c.kafkaNode = isFromKafkaNode(header)
+		if c.session != nil {
+			c.answerSASL(next, req)
+			return nil
+		}
+		c.reportFailedLogin(errUnexpectedSASL)
 	}
 
 	finish, ready, err := c.tryBegin(req)

@@ -7,6 +7,7 @@
 //	handshake.go          TLS handshakes, with limits on their processor time and bytes
 //	plaintext.go          connections without TLS on a port that has it
 //	authentication.go     SASL, before or within Kafka's protocol
+//	logins.go             reports failed logins, and logins that would not work again
 //	server.go             Server: its configuration, its APIs and versions, its connections, shutdown
 //	conn.go               one connection: its state, and how it ends
 //	read.go               receives its requests
@@ -58,7 +59,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/connlimit"
+	"yakt/wire/sasl"
 	"yakt/wire/shares"
+	"yakt/wire/ssl"
 )
 
 // Anonymous is the principal of a connection without authentication.
@@ -85,6 +88,10 @@ type Caller struct {
 	// slot counts the connection towards Config.MaxConnections. It is nil while the sender has yet to
 	// authenticate.
 	slot *connlimit.Conn
+	// exchange is the sender's latest login by SASL within Kafka's protocol, or nil.
+	exchange *sasl.Exchange
+	// tls is the connection's TLS, or nil.
+	tls *ssl.Conn
 }
 
 // Keep marks the connection of the request as that of a broker, so that it is not evicted when there are too

@@ -1,6 +1,7 @@
 // Package sasl authenticates clients by Kafka's SASL mechanisms, message by message.
 //
 //	sasl.go        the server: mechanisms, identities, refusals
+//	exchange.go    whose credential a client has used, and whether that has changed since
 //	plain.go       PLAIN
 //	scram.go       SCRAM-SHA-256 and SCRAM-SHA-512, for users and delegation tokens
 //	bearer.go      OAUTHBEARER, with tokens in the form of JWT
@@ -210,6 +211,11 @@ type Exchange struct {
 	next step
 	// done is set after the first success or error. An exchange therefore allows one guess of a password.
 	done bool
+
+	// scram is the state of the exchange if its mechanism is SCRAM, and nil otherwise.
+	scram *scramExchange
+	// plainPrincipal is the existing user that a message of PLAIN has named, or empty.
+	plainPrincipal string
 }
 
 // step answers a message of the client, like Exchange.Next.
@@ -223,12 +229,17 @@ func (s *Server) Begin(mechanism string) (x *Exchange, ok bool) {
 
 	switch mechanism {
 	case Plain:
-		return &Exchange{next: s.answerPlain}, true
+		x = new(Exchange)
+		x.next = func(ctx context.Context, message []byte) ([]byte, *Identity, error) {
+			x.plainPrincipal = s.plainPrincipalOf(message)
+			return s.answerPlain(ctx, message)
+		}
+		return x, true
 	case OAuthBearer:
 		return &Exchange{next: s.answerBearer}, true
 	default: // New accepts no other mechanisms than the two of SCRAM.
 		exchange := &scramExchange{server: s, mechanism: mechanism}
-		return &Exchange{next: exchange.next}, true
+		return &Exchange{next: exchange.next, scram: exchange}, true
 	}
 }
 

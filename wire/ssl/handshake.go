@@ -29,6 +29,19 @@ type Conn struct {
 	// clientCAs is only set for a SASLServer with a trust store. Its handshake accepts any certificate, so Principal
 	// has to verify that against these CAs.
 	clientCAs *trustAnchors
+	// verifier is the server whose handshake has verified the client's certificate. It is nil if none has.
+	verifier *TLS
+}
+
+// RecheckClient returns an error if the server would now refuse the certificate with which the client has connected,
+// as after its expiry or the removal of its CA.
+func (c *Conn) RecheckClient() error {
+	chain := c.ConnectionState().PeerCertificates
+	if c.verifier == nil || len(chain) == 0 {
+		return nil
+	}
+	trusted := c.verifier.refreshStores().trustStore.trusted
+	return trusted.verify(chain, x509.ExtKeyUsageClientAuth, anyHostName)
 }
 
 // Principal returns the principal of the peer's certificate, or an empty string without one. For a
@@ -81,6 +94,9 @@ func (t *TLS) Server(ctx context.Context, accepted net.Conn) (*Conn, error) {
 
 	if t.side == SASLServer {
 		conn.clientCAs = stores.trustStore.trusted
+	}
+	if t.verifiesClients() {
+		conn.verifier = t
 	}
 	return conn, nil
 }
