@@ -41,6 +41,12 @@ type (
 	NodeFacts = health.Node
 	// StrangerFacts describes a process that has the ids of a member, but is refused at its address.
 	StrangerFacts = health.Stranger
+	// FailedLoginFacts describes logins that keep failing at a member.
+	FailedLoginFacts = health.FailedLogin
+	// BrokerLoginFacts describes the latest successful login of a broker at a member.
+	BrokerLoginFacts = health.BrokerLogin
+	// RefusedTopicFacts describes an internal topic that a member keeps refusing to create.
+	RefusedTopicFacts = health.RefusedTopic
 )
 
 // maxCanStopIDs limits the nodes that one request to /v1/can-stop may name.

@@ -95,6 +95,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Panics:         n.panics.recent(),
 	}
 	n.addImpairments(&facts)
+	n.addRefusals(&facts)
 
 	facts.Active = n.controller.Active()
 	if facts.Active {
@@ -113,7 +114,6 @@ func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
 	facts.Uncalled = standing.Uncalled
 	facts.Unheard = standing.Unheard
 	facts.Differing = standing.Differing
-	facts.Refused = n.controller.RefusedBrokers()
 	facts.Unresolved = n.unresolvedVoters()
 
 	if err := n.security.CheckOwnCredential(); err != nil {
@@ -128,6 +128,15 @@ func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
 			n.settings.Advertise, listedIn)
 	}
 	facts.Strangers = n.describeRefusedPeers(standing)
+}
+
+// addRefusals adds what this node keeps refusing, and the logins of the brokers that it has accepted.
+func (n *Node) addRefusals(facts *httpapi.NodeFacts) {
+	refusedRequests := n.refusals.RefusedBrokers(n.controller.WaitingBrokers())
+	facts.Refused = append(n.controller.RefusedBrokers(), refusedRequests...)
+	facts.RefusedTopics = n.refusals.RefusedTopics()
+	facts.FailedLogins = n.refusals.FailedLogins()
+	facts.BrokerLogins = n.refusals.BrokerLogins(context.Background()) // The lookups of users do not wait.
 }
 
 // unresolvedVoters returns the other voters whose host names this node cannot resolve, with the reasons.

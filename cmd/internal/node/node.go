@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/httpapi"
@@ -106,6 +107,8 @@ type Node struct {
 	loggedErrors atomic.Uint64
 	// panics reports the panics that requests have caused.
 	panics *panicRecorder
+	// refusals has the logins and the requests of brokers that this node keeps refusing.
+	refusals *refusals.Recorder
 	// droppedLines is Options.DroppedLines, and may be nil.
 	droppedLines func() uint64
 

@@ -14,6 +14,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/metrics"
+	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
 	"yakt/httpapi"
 	"yakt/records"
@@ -32,7 +33,8 @@ const (
 // n.serveKafka is called.
 func (n *Node) openServers() {
 	settings := &n.settings
-	n.mux = newMux(n.ports.first, settings, n.security, n.logger)
+	n.refusals = refusals.New(n.controller.Image, n.logger)
+	n.mux = newMux(n.ports.first, settings, n.security, n.logger, n.refusals.LoginFailed)
 	for i, listener := range n.security.Others {
 		n.mux.Add(n.ports.others[i], wire.MuxConfig{
 			Name:           listener.ListenerName,
@@ -43,7 +45,7 @@ func (n *Node) openServers() {
 		})
 	}
 
-	n.kafkaServer = newKafkaServer(*settings, Handler(n), n.logger, n.panics)
+	n.kafkaServer = newKafkaServer(*settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
 	n.serveKafka = sync.OnceFunc(func() {
 		go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }()
 	})
@@ -52,8 +54,11 @@ func (n *Node) openServers() {
 }
 
 // newMux serves the first listener. It also gives the TLS of each listener its logger, and lowers
-// settings.MaxConnections if the process may not open enough files.
-func newMux(port net.Listener, settings *config.Settings, secure *security.Node, logger *slog.Logger) *wire.Mux {
+// settings.MaxConnections if the process may not open enough files. onFailedLogin may be nil.
+func newMux(
+	port net.Listener, settings *config.Settings, secure *security.Node, logger *slog.Logger,
+	onFailedLogin func(wire.FailedLogin),
+) *wire.Mux {
 	for _, listener := range secure.All() {
 		if listener.TLS != nil {
 			listener.TLS.Logger = logger
@@ -74,6 +79,7 @@ func newMux(port net.Listener, settings *config.Settings, secure *security.Node,
 		AcceptPlaintext: settings.AcceptPlaintext,
 		CleartextPlain:  settings.CleartextPlain(),
 		User:            secure.User(),
+		OnFailedLogin:   onFailedLogin,
 	})
 }
 
@@ -140,7 +146,7 @@ func StandIn(
 		return err
 	}
 	secure.SASL = nil
-	mux := newMux(port, &settings, secure, logger)
+	mux := newMux(port, &settings, secure, logger, nil)
 	defer mux.Close()
 	mux.HTTP().Close()
 	mux.Raft().Close()

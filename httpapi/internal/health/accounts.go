@@ -8,7 +8,6 @@ package health
 // the image and the other controllers know.
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -167,13 +166,9 @@ func (c *cluster) observedCondition(b *image.Broker) query.Condition {
 // findSharedAddresses returns the active brokers that advertise the address of another broker or of a controller,
 // with that address. Clients reach only one of the two nodes.
 func (c *cluster) findSharedAddresses() map[int32]string {
-	// Addresses count as equal whatever their case, their brackets and their name for the local host.
-	spellings := strings.NewReplacer("[", "", "]", "", "localhost:", "127.0.0.1:")
-	normalize := func(address string) string { return spellings.Replace(strings.ToLower(address)) }
-
 	ofController := map[string]bool{}
 	for _, m := range c.facts.Members {
-		ofController[normalize(m.Address)] = true
+		ofController[normalizeAddress(m.Address)] = true
 	}
 
 	shared := map[int32]string{}
@@ -183,8 +178,8 @@ func (c *cluster) findSharedAddresses() map[int32]string {
 			continue
 		}
 		for _, endpoint := range b.EndPoints {
-			address := fmt.Sprintf("%.255s:%d", endpoint.Host, endpoint.Port)
-			key := normalize(address)
+			address := addressOf(endpoint)
+			key := normalizeAddress(address)
 
 			other, taken := brokerAt[key]
 			if taken && other != b.ID {
@@ -197,6 +192,14 @@ func (c *cluster) findSharedAddresses() map[int32]string {
 		}
 	}
 	return shared
+}
+
+// addressSpellings removes the differences between addresses that lead to the same place.
+var addressSpellings = strings.NewReplacer("[", "", "]", "", "localhost:", "127.0.0.1:")
+
+// normalizeAddress makes addresses equal whatever their case, their brackets and their name for the local host.
+func normalizeAddress(address string) string {
+	return addressSpellings.Replace(strings.ToLower(address))
 }
 
 // isRegistered reports whether the image has a broker with this id. A partition may name one that it has not.
@@ -304,6 +307,11 @@ func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
 		return
 	}
 
+	// Neither a start nor a repair of the network helps a broker that cannot log in.
+	_, lockedOut := c.logins.lockedOut[broker]
+	if lockedOut && (action == Start || action == Reconnect) {
+		action = FixLogin
+	}
 	fix.add(action, kindBroker, broker)
 
 	// A controlled shutdown cannot end before the other brokers have learned of it, so those that lack metadata

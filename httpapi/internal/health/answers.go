@@ -29,6 +29,9 @@
 //	network.go         the addresses of controllers, and their calls to each other
 //	credentials.go     the certificates and passwords of controllers
 //	brokers.go         brokers
+//	logins.go          whether brokers can log in
+//	registrations.go   their listeners, addresses, cordons and features
+//	internaltopics.go  the topics that they create for themselves
 //	partitions.go      partitions
 //	goals.go           the balancer
 //	policies.go        the brokers' disks, and what policies are about to do
@@ -87,6 +90,9 @@ type Report struct {
 	Disks       []query.Disk `json:"disks" doc:"These are the log directories that the brokers report, sorted by broker."`
 	Counts      Counts       `json:"counts"`
 	Partitions  []Partition  `json:"partitions" doc:"These partitions are in trouble. The worst come first."`
+
+	MetadataVersion string           `json:"metadataVersion" doc:"This names the level of metadata.version. It is empty without metadata."`
+	Features        map[string]int16 `json:"features" doc:"These are the levels of the features that are on, by name."`
 }
 
 // Check is what one check has found, with its remedy. Total counts all objects, and Objects lists the first ones.
@@ -132,8 +138,8 @@ type Broker struct {
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal"`
-	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time or a goal."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature"`
+	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic or a feature."`
 	Detail string `json:"detail"`
 }
 

@@ -34,6 +34,9 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	fix := c.remedyForBrokers(found.ids)
 	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`. " +
 		"The drain needs --yes, and enough other brokers for all replicas."
+	if len(c.logins.ofUnknownBrokers) > 0 {
+		fix.hint = "If a process runs, it may be the one that BROKER_LOGIN_FAILED finds. " + fix.hint
+	}
 	checks.add("BROKER_FENCED", Warning, found, found.subjectWith("is", "are")+" fenced.", fix)
 }
 
@@ -177,7 +180,7 @@ func (c *cluster) checkRefusedBrokers(checks *checkList) {
 		found.addNode(kindBroker, refusal.ID, detail)
 	}
 
-	summary := found.subjectWith("is", "are") + " refused, and cannot join the cluster."
+	summary := found.subjectWith("is", "are") + " refused by the controllers."
 	checks.add("BROKER_REFUSED", Warning, found, summary, found.remedyForAll(FixBroker))
 }
 

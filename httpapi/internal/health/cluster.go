@@ -40,6 +40,9 @@ type cluster struct {
 	// sharedAddresses has the brokers that advertise the address of another node, with that address.
 	sharedAddresses map[int32]string
 
+	// logins has the results of classifyLogins, which also runs before any check.
+	logins loginFindings
+
 	// scan fills the following fields, so they only cover the partitions that it was given.
 
 	// scanned iterates over the partitions that the answer is about. Without a scan, those are all partitions.
@@ -90,6 +93,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	}
 
 	c.classifyBrokers()
+	c.classifyLogins()
 	c.marginOf = query.Margins(img, c.unusableBrokers)
 	return c
 }

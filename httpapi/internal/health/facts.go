@@ -100,6 +100,12 @@ type Node struct {
 	Strangers []Stranger `json:"strangers"`
 	// Refused has the brokers that the node has lately refused.
 	Refused []query.RefusedBroker `json:"refused"`
+	// RefusedTopics has the internal topics that the node keeps refusing to create.
+	RefusedTopics []RefusedTopic `json:"refusedTopics"`
+	// FailedLogins has the logins that keep failing at the node.
+	FailedLogins []FailedLogin `json:"failedLogins"`
+	// BrokerLogins has the latest login of each broker whose heartbeats the node has accepted, in whichever term.
+	BrokerLogins map[int32]BrokerLogin `json:"brokerLogins"`
 
 	// Only the active controller reports the following.
 
@@ -131,6 +137,45 @@ type Stranger struct {
 	Why string `json:"why"`
 	// Edit is the change of the refusing node's settings that would admit the process. It is empty if none would.
 	Edit string `json:"edit"`
+}
+
+// RefusedTopic is the latest of a series of refusals to create an internal topic.
+type RefusedTopic struct {
+	Topic string `json:"topic"`
+	// Broker has asked for the topic.
+	Broker int32 `json:"broker"`
+	// Reason has the name of Kafka's error, a colon and the message.
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+	// Offset is where the metadata ended at that time.
+	Offset int64 `json:"offset"`
+}
+
+// FailedLogin is the latest of a series of failed logins from one host. Only the host is proved.
+type FailedLogin struct {
+	Host string `json:"host"`
+	// Principal is the user of the logins. It is empty unless that user exists.
+	Principal string `json:"principal"`
+	// Broker is the registered broker that the client id names, or nil. No client id is sent with a broker's password.
+	Broker *int32 `json:"broker"`
+	// KafkaNode says that the client behaves as only the nodes of Apache Kafka do.
+	KafkaNode bool `json:"kafkaNode"`
+	// TLS says that the failure came before any request, so that it could be that of any program on the host.
+	TLS    bool      `json:"tls"`
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+}
+
+// BrokerLogin describes the connection on which a broker has sent its latest heartbeat to a controller.
+type BrokerLogin struct {
+	Host      string `json:"host"`
+	Principal string `json:"principal"`
+	// Since is the time of the first heartbeat on that connection.
+	Since time.Time `json:"since"`
+	// Outdated says why the password or the certificate of the login may not work again. It is empty if it would.
+	Outdated string `json:"outdated,omitzero"`
+	// UserDeleted says that the reason is the deletion of the user.
+	UserDeleted bool `json:"userDeleted,omitzero"`
 }
 
 // History looks up the past, as the functions with the same names in package events do. It returns no errors: a

@@ -28,6 +28,13 @@ const (
 	FixCredential    Action = "fix-credential"
 	CheckDisk        Action = "check-disk"
 	FixBroker        Action = "fix-broker"
+	FixLogin         Action = "fix-login"
+	FixLoginAtHost   Action = "fix-login-at-host"
+	AllowTopic       Action = "allow-topic"
+	AlignListeners   Action = "align-listeners"
+	RemoveBroker     Action = "remove-broker"
+	Uncordon         Action = "uncordon"
+	UpgradeFeatures  Action = "upgrade-features"
 	ReturnDisk       Action = "return-disk"
 	Start            Action = "start"
 	Reconnect        Action = "reconnect"
@@ -93,7 +100,17 @@ var sentences = []struct {
 	{RepairCalls, "Let NODES and the other controllers connect to each other in both directions: " +
 		"check credentials, DNS and firewalls. Stop no other controller until then."},
 	{CheckDisk, "Check the disk and the load of NODES."},
-	{FixBroker, "Correct the settings of NODES as the reason says, or stop the process."},
+	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
+		`see "Change the brokers' password" in docs/security.md.`},
+	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
+	{FixBroker, "Correct what the reason names for NODES, or stop the process."},
+	{AllowTopic, "Remove the cause that the reason names. The brokers then create the topic by themselves."},
+	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
+		"listener.security.protocol.map of NODES, and restart what you change."},
+	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +
+		"Otherwise change advertised.listeners before the next start."},
+	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES."},
+	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the process with it and ask again: " +
 		"that disk may have all records. The offline partitions are no reason against this restart, " +
 		"although `yakt can-stop` lists them. Accept an unclean election only if the disk is gone, or has not helped."},

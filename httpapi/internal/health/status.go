@@ -5,6 +5,7 @@ package health
 
 import (
 	"fmt"
+	"maps"
 
 	"yakt/controller/image"
 )
@@ -18,11 +19,15 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 
 	report := Report{
 		ClusterID:   f.ClusterID,
+		Features:    maps.Collect(img.Features()),
 		Source:      c.facts.Source,
 		Controllers: c.listControllers(),
 		Brokers:     c.listBrokers(),
 		Disks:       c.listDisks(),
 		Counts:      Counts{Brokers: img.NumBrokers(), Topics: img.NumTopics(), Partitions: img.NumPartitions()},
+	}
+	if version := img.MetadataVersion(); version.Known() {
+		report.MetadataVersion = version.String()
 	}
 	report.Partitions, report.Counts.Troubled = worstPartitions(partitions.groups.troubled())
 	for _, b := range report.Brokers {
@@ -40,6 +45,9 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 			counted(len(f.Members), "controller"),
 			counted(report.Counts.Brokers, "broker"),
 			counted(report.Counts.Partitions, "partition"))
+		if c.allAreCordoned() {
+			report.Summary += " " + allCordonedSummary
+		}
 	} else {
 		report.Summary = report.Checks[0].Summary
 	}
@@ -70,6 +78,12 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkUncleanElections(&checks)
 	c.checkLostMetadata(&checks)
 
+	// Do the controllers keep refusing something? That is the cause if the same broker does not serve, so it comes first.
+	c.checkBrokerLoginsFail(&checks)
+	c.checkRefusedBrokers(&checks)
+	c.checkOutdatedLogins(&checks)
+	c.checkClientLoginsFail(&checks)
+
 	// Do the brokers serve?
 	c.checkFencedBrokers(&checks)
 	c.checkUnfencedBrokers(&checks)
@@ -88,11 +102,16 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// Do the partitions have their replicas, and are those well placed?
 	checkPartitionStates(&checks, &partitions.groups)
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
+	c.checkRefusedTopics(&checks)
 	c.checkRacks(&checks)
 	c.checkUnevenBrokers(&checks, partitions)
 
-	// Does a broker try in vain to join?
-	c.checkRefusedBrokers(&checks)
+	// Will clients trip over something that the brokers have registered?
+	c.checkListenersDiffer(&checks)
+	c.checkLocalAddresses(&checks)
+	c.checkReusedAddresses(&checks)
+	c.checkCordons(&checks)
+	c.checkFeaturesBehind(&checks)
 
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)

@@ -206,6 +206,9 @@ func (r report) Text(w io.Writer) {
 	if hasMetadata {
 		r.printCounts(w)
 	}
+	if r.MetadataVersion != "" { // An earlier release does not report it.
+		cli.Line(w, "metadata:    metadata.version %s", r.MetadataVersion)
+	}
 	printDisks(w, r.Disks)
 	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
 }

@@ -1,0 +1,244 @@
+package refusals
+
+// This file looks at the responses that brokers get, and counts the refusals that will not end by themselves.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/query"
+	"yakt/httpapi"
+	"yakt/wire"
+)
+
+// noEpoch stands for the broker epoch of a request that names none.
+const noEpoch = -1
+
+// internalTopics has the topics that brokers create for themselves when they first need them.
+var internalTopics = []string{
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
+}
+
+// requestKey names one kind of request of one process. The epoch tells two processes with the same id apart.
+type requestKey struct {
+	broker int32
+	epoch  int64
+	host   string
+	api    kmsg.Key
+}
+
+// Watch returns a handler that passes each request to next, and shows the responses for brokers to the Recorder.
+func (r *Recorder) Watch(next wire.Handler) wire.Handler { return watcher{Handler: next, recorder: r} }
+
+// watcher is the handler that Watch returns.
+type watcher struct {
+	wire.Handler
+	recorder *Recorder
+}
+
+// Begin implements wire.Handler.
+func (w watcher) Begin(
+	ctx context.Context, from wire.Caller, req kmsg.Request,
+) (finish func() (kmsg.Response, error), ready bool) {
+	nextFinish, ready := w.Handler.Begin(ctx, from, req)
+	id, epoch := w.recorder.senderOf(from, req)
+	if id < 0 {
+		return nextFinish, ready
+	}
+
+	key := requestKey{broker: id, epoch: epoch, host: from.Host, api: kmsg.Key(req.Key())}
+	return w.recorder.watchResponse(from, key, nextFinish), ready
+}
+
+// senderOf returns the broker that has sent a request, and the epoch that it names. It returns noBroker for the
+// requests of clients, and for those whose refusals the controller lists itself.
+func (r *Recorder) senderOf(from wire.Caller, req kmsg.Request) (id int32, epoch int64) {
+	switch req := req.(type) {
+	case *kmsg.BrokerHeartbeatRequest:
+		return req.BrokerID, req.BrokerEpoch
+	case *kmsg.AlterPartitionRequest:
+		return req.BrokerID, req.BrokerEpoch
+	case *kmsg.AllocateProducerIDsRequest:
+		return req.BrokerID, req.BrokerEpoch
+	case *kmsg.AssignReplicasToDirsRequest:
+		return req.BrokerID, req.BrokerEpoch
+	case *kmsg.EnvelopeRequest, *kmsg.CreateTopicsRequest:
+		return r.registeredBroker(from.ClientID), noEpoch // A broker's client id is its node id.
+	}
+	return noBroker, noEpoch
+}
+
+// watchResponse wraps the function that returns the response for a broker.
+func (r *Recorder) watchResponse(
+	from wire.Caller, key requestKey, finish func() (kmsg.Response, error),
+) func() (kmsg.Response, error) {
+	return func() (kmsg.Response, error) {
+		resp, err := finish()
+		r.noteResponse(from, key, resp)
+		return resp, err
+	}
+}
+
+// forwardedResponse is the response to an envelope whose request has run.
+type forwardedResponse interface {
+	// Forwarded returns the response for the broker's client.
+	Forwarded() kmsg.Response
+}
+
+// noteResponse takes the response to a broker's request, which may be nil.
+func (r *Recorder) noteResponse(from wire.Caller, key requestKey, resp kmsg.Response) {
+	switch resp := resp.(type) {
+	case *kmsg.BrokerHeartbeatResponse:
+		r.noteErrorCode(from, key, resp.ErrorCode)
+		if resp.ErrorCode == 0 {
+			r.noteHeartbeat(from, key.broker, key.epoch)
+		}
+	case *kmsg.AlterPartitionResponse:
+		r.noteErrorCode(from, key, resp.ErrorCode)
+	case *kmsg.AllocateProducerIDsResponse:
+		r.noteErrorCode(from, key, resp.ErrorCode)
+	case *kmsg.AssignReplicasToDirsResponse:
+		r.noteErrorCode(from, key, resp.ErrorCode)
+	case *kmsg.EnvelopeResponse:
+		r.noteErrorCode(from, key, resp.ErrorCode)
+	case *kmsg.CreateTopicsResponse:
+		for _, topic := range resp.Topics {
+			r.noteTopic(key.broker, topic)
+		}
+	case forwardedResponse:
+		r.noteErrorCode(from, key, 0)
+		r.noteForwarded(key.broker, resp.Forwarded())
+	}
+}
+
+// noteErrorCode counts the refusal of a whole request. A success ends the refusals of that kind of request.
+func (r *Recorder) noteErrorCode(from wire.Caller, key requestKey, code int16) {
+	if code == 0 {
+		r.endRefusals(key)
+		return
+	}
+	reason := r.explain(from, key, code)
+	if reason == "" {
+		return
+	}
+
+	r.mu.Lock()
+	shouldLog := r.requests.add(key, refusal{reason: reason, offset: r.image().EndOffset()})
+	r.mu.Unlock()
+
+	if shouldLog {
+		r.logger.Warn("broker refused", "broker", key.broker, "host", key.host, "err", reason)
+	}
+}
+
+// endRefusals forgets the refusals of the kind of request that has just succeeded.
+func (r *Recorder) endRefusals(key requestKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.requests.byKey, key)
+}
+
+// explain returns the reason for an error code, with what to do about it. It returns "" for errors that pass, or that
+// another check reports.
+func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string {
+	b, registered := r.image().Broker(key.broker)
+	staleHeartbeat := code == kerr.StaleBrokerEpoch.Code && key.api == kmsg.BrokerHeartbeat
+
+	switch {
+	case code == kerr.ClusterAuthorizationFailed.Code && registered:
+		return fmt.Sprintf("CLUSTER_AUTHORIZATION_FAILED: %.200s may not send %s; allow it ClusterAction on the cluster, "+
+			"or add it to super.users.", from.Principal, key.api.Name())
+	case code == kerr.PrincipalDeserializationFailure.Code:
+		return "PRINCIPAL_DESERIALIZATION_FAILURE: The requests that it forwards for clients have a principal in an " +
+			"unknown format; let its principal.builder.class serialize as Kafka's default one does."
+	case staleHeartbeat && registered && key.epoch < b.Epoch:
+		return fmt.Sprintf("STALE_BROKER_EPOCH: Its heartbeats have epoch %d, but another process has registered this id "+
+			"with epoch %d; stop the one that is not to have the id, and restart the other if it is fenced.",
+			key.epoch, b.Epoch)
+	case staleHeartbeat:
+		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone; restart it, so that it registers " +
+			"again. If the controllers were restored, read docs/recovery.md first."
+	}
+	return ""
+}
+
+// RefusedBrokers returns the brokers whose requests this node keeps refusing, unless their id has registered since.
+// It leaves out the waiting brokers, which know lost records: a restart is the wrong remedy for those.
+func (r *Recorder) RefusedBrokers(waiting []int32) []query.RefusedBroker {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	img := r.image()
+	var all []query.RefusedBroker
+	for _, s := range r.requests.current() {
+		b, registered := img.Broker(s.key.broker)
+		registeredSince := registered && b.Epoch >= s.latest.offset
+		if registeredSince || slices.Contains(waiting, s.key.broker) {
+			continue
+		}
+		all = append(all, query.RefusedBroker{ID: s.key.broker, Host: s.key.host, Reason: s.latest.reason, Time: s.lastAt})
+	}
+	return all
+}
+
+// noteForwarded looks for internal topics in the response to a forwarded request. Tiered storage creates its topic
+// in that way. A permission that the broker's client lacks is no fault of the cluster.
+func (r *Recorder) noteForwarded(broker int32, resp kmsg.Response) {
+	created, ok := resp.(*kmsg.CreateTopicsResponse)
+	if !ok {
+		return
+	}
+	for _, topic := range created.Topics {
+		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code {
+			r.noteTopic(broker, topic)
+		}
+	}
+}
+
+// noteTopic counts the refusal of an internal topic.
+func (r *Recorder) noteTopic(broker int32, topic kmsg.CreateTopicsResponseTopic) {
+	if !slices.Contains(internalTopics, topic.Topic) {
+		return
+	}
+	err := kerr.TypedErrorForCode(topic.ErrorCode)
+	switch err {
+	case nil, kerr.TopicAlreadyExists, kerr.NotController, kerr.RequestTimedOut, kerr.ThrottlingQuotaExceeded:
+		return
+	}
+
+	message := err.Description
+	if topic.ErrorMessage != nil {
+		message = *topic.ErrorMessage
+	}
+	reason := fmt.Sprintf("%s: %.400s", err.Message, message)
+
+	r.mu.Lock()
+	shouldLog := r.topics.add(topic.Topic, refusal{reason: reason, broker: broker, offset: r.image().EndOffset()})
+	r.mu.Unlock()
+
+	if shouldLog {
+		r.logger.Warn("internal topic refused", "topic", topic.Topic, "broker", broker, "err", reason)
+	}
+}
+
+// RefusedTopics returns the internal topics that this node keeps refusing to create.
+func (r *Recorder) RefusedTopics() []httpapi.RefusedTopicFacts {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	var all []httpapi.RefusedTopicFacts
+	for _, s := range r.topics.current() {
+		all = append(all, httpapi.RefusedTopicFacts{
+			Topic:  s.key,
+			Broker: s.latest.broker,
+			Reason: s.latest.reason,
+			Time:   s.lastAt,
+			Offset: s.latest.offset,
+		})
+	}
+	return all
+}

@@ -1,0 +1,272 @@
+package health
+
+// This file checks whether brokers can log in at the controllers.
+//
+// An open connection outlives its password and its certificate. So a broker with an outdated one works until it or the
+// active controller restarts, and is then locked out. A login that fails names no broker id. It counts as that of a
+// broker only if more than the host fits, so that a client with a wrong password raises no warning.
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+)
+
+// loginFindings has what all controllers together know about logins.
+type loginFindings struct {
+	// ofBroker has the latest successful login of each broker that a controller has seen.
+	ofBroker map[int32]BrokerLogin
+	// lockedOut has the registered brokers whose logins fail.
+	lockedOut map[int32]reportedFailure
+	// ofUnknownBrokers has the failures that come from a broker, but fit no registered one that is in trouble.
+	ofUnknownBrokers []reportedFailure
+	// ofClients has all other failures.
+	ofClients []reportedFailure
+}
+
+// reportedFailure is a series of failed logins, with the controller that has refused them.
+type reportedFailure struct {
+	FailedLogin
+	controller int32
+}
+
+// describe says who has failed, where, when and why.
+func (f reportedFailure) describe() string {
+	as := ""
+	if f.Principal != "" {
+		as = " as " + f.Principal
+	}
+	return fmt.Sprintf("logins%s from %s fail at controller %d, last at %s: %s",
+		as, f.Host, f.controller, timeText(f.Time), f.Reason)
+}
+
+// classifyLogins finds the brokers to which the failed logins belong. It needs the results of classifyBrokers.
+func (c *cluster) classifyLogins() {
+	c.logins = loginFindings{ofBroker: c.latestBrokerLogins(), lockedOut: map[int32]reportedFailure{}}
+
+	for _, failure := range c.failedLogins() {
+		if c.hasSucceededSince(failure.FailedLogin) {
+			continue
+		}
+
+		fitsBroker := false
+		for b := range c.img.Brokers() {
+			if c.isLockedOutBy(b, failure.FailedLogin) {
+				c.logins.lockedOut[b.ID] = failure
+				fitsBroker = true
+			}
+		}
+
+		switch {
+		case fitsBroker:
+		case failure.KafkaNode:
+			c.logins.ofUnknownBrokers = append(c.logins.ofUnknownBrokers, failure)
+		default:
+			c.logins.ofClients = append(c.logins.ofClients, failure)
+		}
+	}
+}
+
+// latestBrokerLogins joins the controllers' reports. After a failover, only the former leader knows the login of a
+// broker that cannot reach the new one.
+func (c *cluster) latestBrokerLogins() map[int32]BrokerLogin {
+	latest := map[int32]BrokerLogin{}
+	for _, node := range c.reports() {
+		for id, login := range node.BrokerLogins {
+			if login.Since.After(latest[id].Since) {
+				latest[id] = login
+			}
+		}
+	}
+
+	// A broker that serves is connected to the active controller, whatever the clocks of the others say.
+	for id, login := range c.active.BrokerLogins {
+		if c.brokerConditions[id].Serves() {
+			latest[id] = login
+		}
+	}
+	return latest
+}
+
+// failedLogins returns the failures of all controllers, sorted by host. A client may try several controllers, so only
+// the latest report of each source stays.
+func (c *cluster) failedLogins() []reportedFailure {
+	var all []reportedFailure
+	for id, node := range c.reports() {
+		for _, failure := range node.FailedLogins {
+			all = append(all, reportedFailure{FailedLogin: failure, controller: id})
+		}
+	}
+
+	slices.SortFunc(all, func(a, b reportedFailure) int {
+		latestFirst := b.Time.Compare(a.Time)
+		return cmp.Or(strings.Compare(a.source(), b.source()), latestFirst)
+	})
+	return slices.CompactFunc(all, func(a, b reportedFailure) bool { return a.source() == b.source() })
+}
+
+// source returns a text that is the same for the failures of one sender, at whichever controller.
+func (f FailedLogin) source() string {
+	text := fmt.Sprint(f.Host, " ", f.Principal, " ", f.KafkaNode, f.TLS)
+	if f.Broker != nil {
+		text += fmt.Sprint(" ", *f.Broker)
+	}
+	return text
+}
+
+// hasSucceededSince reports whether a broker that fits a failure has logged in after it. If the failures were those of
+// another process on the same host, the next one brings them back.
+func (c *cluster) hasSucceededSince(failure FailedLogin) bool {
+	for id, login := range c.logins.ofBroker {
+		if login.Host == failure.Host && login.Since.After(failure.Time) && c.resemblesBroker(id, failure) {
+			return true
+		}
+	}
+	return false
+}
+
+// isLockedOutBy reports whether a failure is that of a broker. One that serves with a valid login is not affected, even
+// if another process on its host fails.
+func (c *cluster) isLockedOutBy(b *image.Broker, failure FailedLogin) bool {
+	if b.Manual() || !c.resemblesBroker(b.ID, failure) {
+		return false
+	}
+
+	login := c.logins.ofBroker[b.ID]
+	inTrouble := c.notKnownToServe(b.ID) || login.Outdated != ""
+	atItsHost := login.Host == failure.Host || advertisesHost(b, failure.Host)
+	return inTrouble && (atItsHost || failure.Broker != nil)
+}
+
+// resemblesBroker reports whether a failed login could be that of a broker, apart from its host.
+func (c *cluster) resemblesBroker(id int32, failure FailedLogin) bool {
+	if failure.Broker != nil {
+		return *failure.Broker == id
+	}
+	hasItsUser := failure.Principal != "" && failure.Principal == c.logins.ofBroker[id].Principal
+	return failure.KafkaNode || failure.TLS || hasItsUser
+}
+
+// advertisesHost reports whether a listener of a broker has an IP address. The checks resolve no names.
+func advertisesHost(b *image.Broker, ip string) bool {
+	wanted, err := netip.ParseAddr(ip)
+	if err != nil {
+		return false
+	}
+
+	for _, endpoint := range b.EndPoints {
+		advertised, _ := netip.ParseAddr(endpoint.Host) // A name gives the zero value, which equals no address.
+		bothLocal := wanted.IsLoopback() && isLocalHost(endpoint.Host)
+		if advertised == wanted || bothLocal {
+			return true
+		}
+	}
+	return false
+}
+
+// checkBrokerLoginsFail warns of brokers that cannot log in, whether they have ever registered or not.
+func (c *cluster) checkBrokerLoginsFail(checks *checkList) {
+	var found finding
+	for b := range c.img.Brokers() {
+		if failure, lockedOut := c.logins.lockedOut[b.ID]; lockedOut {
+			found.addNode(kindBroker, b.ID, failure.describe())
+		}
+	}
+	summary := found.subjectWith("cannot", "cannot") + " log in at the controllers."
+	fix := found.remedyForAll(FixLogin)
+
+	for _, failure := range c.logins.ofUnknownBrokers {
+		found.add("address", failure.Host, failure.describe())
+		fix.add(FixLoginAtHost, noNode)
+	}
+	if len(found.ids) == 0 {
+		summary = "A broker cannot log in at the controllers."
+	}
+	checks.add("BROKER_LOGIN_FAILED", Warning, found, summary, fix)
+}
+
+// checkOutdatedLogins finds the brokers that are connected with a credential that has changed since. That is only a
+// note, because the broker may have the new certificate, or the same password may have been set again. But no password
+// works for a user that was deleted.
+func (c *cluster) checkOutdatedLogins(checks *checkList) {
+	var found finding
+	severity := Note
+	for b := range c.img.Brokers() {
+		login := c.logins.ofBroker[b.ID]
+		_, lockedOut := c.logins.lockedOut[b.ID]
+		if login.Outdated == "" || b.Fenced || lockedOut {
+			continue
+		}
+
+		found.addNode(kindBroker, b.ID, login.describeOutdated())
+		if login.UserDeleted {
+			severity = Warning
+		}
+	}
+
+	summary := found.subjectWith("is", "are") + " connected with an outdated credential, and may be unable to log in again."
+	fix := found.remedyForAll(FixLogin).withHint("Until then, a change of the active controller may fence a broker.")
+	checks.add("BROKER_LOGIN_OUTDATED", severity, found, summary, fix)
+}
+
+// describeOutdated says what has happened to the credential of a login.
+func (l BrokerLogin) describeOutdated() string {
+	return fmt.Sprintf("since it has logged in as %s: %s", l.Principal, l.Outdated)
+}
+
+// checkClientLoginsFail notes the logins that keep failing, but affect no broker as far as the controllers can tell.
+func (c *cluster) checkClientLoginsFail(checks *checkList) {
+	var found finding
+	for _, failure := range c.logins.ofClients {
+		found.add("address", failure.Host, failure.describe())
+	}
+
+	summary := "Logins at the controllers keep failing."
+	checks.add("LOGINS_FAILING", Note, found, summary, newRemedy(FixLoginAtHost, noNode))
+}
+
+// checkStopNeedsLogin warns if a stop forces a broker to log in again, and there is evidence that it cannot. That holds
+// for the brokers that stop, and for all that run if the active controller stops. The answer is not no, because the
+// operator may already have corrected the broker's files, which no controller can see.
+func (c *cluster) checkStopNeedsLogin(checks *checkList, controllers, brokers []int32) {
+	leaderStops := slices.Contains(controllers, c.facts.LeaderID)
+
+	var found finding
+	for b := range c.img.Brokers() {
+		logsInAgain := slices.Contains(brokers, b.ID) || (leaderStops && !b.Fenced)
+		if !logsInAgain {
+			continue
+		}
+		if doubt := c.doubtAboutLogin(b); doubt != "" {
+			found.addNode(kindBroker, b.ID, doubt)
+		}
+	}
+
+	summary := found.subjectWith("may", "may") + " be unable to log in again."
+	fix := found.remedyForAll(FixLogin)
+	fix.hint = "Once a broker's files are right, this check is no reason against the restart of that broker."
+	checks.add("STOP_NEEDS_LOGIN", Warning, found, summary, fix)
+}
+
+// doubtAboutLogin returns the evidence that a broker could not log in again, or "".
+func (c *cluster) doubtAboutLogin(b *image.Broker) string {
+	if failure, lockedOut := c.logins.lockedOut[b.ID]; lockedOut {
+		return failure.describe()
+	}
+	login := c.logins.ofBroker[b.ID]
+	if login.Outdated != "" && !b.Fenced {
+		return login.describeOutdated()
+	}
+
+	// The active controller accepts this broker, but another one may not, as while their users of PLAIN differ.
+	for _, failure := range c.logins.ofUnknownBrokers {
+		if failure.Host == login.Host && failure.Principal == login.Principal {
+			return failure.describe()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,225 @@
+package health
+
+// This file checks what the registrations of the brokers show that clients will trip over: listeners that differ,
+// addresses that lead elsewhere, cordons, and features that are off. Each of these can be intended, so all are notes.
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// securityProtocols has the names of Kafka's security protocols, by their numbers.
+var securityProtocols = map[int16]string{0: "PLAINTEXT", 1: "SSL", 2: "SASL_PLAINTEXT", 3: "SASL_SSL"}
+
+// listenerGroup has the brokers' listeners with one name. A client that bootstraps at one of them gets the others.
+type listenerGroup struct {
+	// name is cut to a length that fits into a sentence.
+	name string
+	// ofBroker has the listener of each broker that has one with this name.
+	ofBroker map[int32]records.Endpoint
+}
+
+// brokersWhere returns the ids of the brokers whose listener meets a condition, in ascending order.
+func (g listenerGroup) brokersWhere(condition func(records.Endpoint) bool) []int32 {
+	var ids []int32
+	for id, endpoint := range g.ofBroker {
+		if condition(endpoint) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// commonProtocol returns the security protocol that most of the listeners have. Among equals it is the lowest.
+func (g listenerGroup) commonProtocol() int16 {
+	counts := map[int16]int{}
+	for _, endpoint := range g.ofBroker {
+		counts[endpoint.SecurityProtocol]++
+	}
+	protocols := slices.Sorted(maps.Keys(counts))
+	return slices.MaxFunc(protocols, func(a, b int16) int { return counts[a] - counts[b] })
+}
+
+// advertisedBrokers returns the brokers that clients are told of, without those that have no process.
+func (c *cluster) advertisedBrokers() []*image.Broker {
+	var brokers []*image.Broker
+	for b := range c.img.Brokers() {
+		if !b.Fenced && !b.Manual() {
+			brokers = append(brokers, b)
+		}
+	}
+	return brokers
+}
+
+// groupListeners returns the listeners of some brokers, in the order of their names.
+func groupListeners(brokers []*image.Broker) []listenerGroup {
+	byName := map[string]map[int32]records.Endpoint{}
+	for _, b := range brokers {
+		for _, endpoint := range b.EndPoints {
+			if byName[endpoint.Name] == nil {
+				byName[endpoint.Name] = map[int32]records.Endpoint{}
+			}
+			byName[endpoint.Name][b.ID] = endpoint
+		}
+	}
+
+	var groups []listenerGroup
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		groups = append(groups, listenerGroup{name: fmt.Sprintf("%.100s", name), ofBroker: byName[name]})
+	}
+	return groups
+}
+
+// checkListenersDiffer notes the brokers that lack a listener of the others, or have another protocol under its name.
+func (c *cluster) checkListenersDiffer(checks *checkList) {
+	var found finding
+	brokers := c.advertisedBrokers()
+	for _, group := range groupListeners(brokers) {
+		protocol := group.commonProtocol()
+		models := group.brokersWhere(func(e records.Endpoint) bool { return e.SecurityProtocol == protocol })
+		others := nameAll(kindBroker, models)
+
+		for _, b := range brokers {
+			endpoint, hasListener := group.ofBroker[b.ID]
+			switch {
+			case !hasListener:
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("it lacks the listener %s of %s", group.name, others))
+			case endpoint.SecurityProtocol != protocol:
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("its listener %s uses %s, but that of %s uses %s",
+					group.name, securityProtocols[endpoint.SecurityProtocol], others, securityProtocols[protocol]))
+			}
+		}
+	}
+
+	summary := "The brokers' listeners differ. Clients of such a listener cannot use the partitions that " +
+		nameAny(kindBroker, found.ids) + " leads."
+	checks.add("LISTENERS_DIFFER", Note, found, summary, found.remedyForAll(AlignListeners))
+}
+
+// checkLocalAddresses notes the brokers that advertise the local host on a listener where others have a real address.
+// If all brokers do so, the listener is meant for clients on the same machine.
+func (c *cluster) checkLocalAddresses(checks *checkList) {
+	var found finding
+	for _, group := range groupListeners(c.advertisedBrokers()) {
+		local := group.brokersWhere(func(e records.Endpoint) bool { return isLocalHost(e.Host) })
+		if len(local) == len(group.ofBroker) {
+			continue
+		}
+		for _, id := range local {
+			found.addNode(kindBroker, id, fmt.Sprintf("its listener %s has %s", group.name, addressOf(group.ofBroker[id])))
+		}
+	}
+
+	summary := found.subjectWith("advertises", "advertise") + " an address that clients on other machines cannot reach."
+	checks.add("BROKER_ADDRESS_LOCAL", Note, found, summary, found.remedyForAll(FixAddress))
+}
+
+// isLocalHost reports whether each client would take a host for its own machine.
+func isLocalHost(host string) bool {
+	if strings.EqualFold(host, "localhost") {
+		return true
+	}
+	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	return err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+}
+
+// addressOf returns the host and port of a listener. The broker has chosen the host, so its length is limited.
+func addressOf(endpoint records.Endpoint) string {
+	return fmt.Sprintf("%.255s:%d", endpoint.Host, endpoint.Port)
+}
+
+// checkReusedAddresses notes the fenced brokers at whose address a broker with another id runs. That happens when a
+// machine is set up again under a new id. The old id keeps its replicas, and the new broker does not take them over.
+func (c *cluster) checkReusedAddresses(checks *checkList) {
+	runningAt := map[string]int32{}
+	for _, b := range c.advertisedBrokers() {
+		for _, endpoint := range b.EndPoints {
+			runningAt[normalizeAddress(addressOf(endpoint))] = b.ID
+		}
+	}
+
+	var found finding
+	for b := range c.img.Brokers() {
+		if !b.Fenced {
+			continue
+		}
+		for _, endpoint := range b.EndPoints {
+			address := addressOf(endpoint)
+			if successor, taken := runningAt[normalizeAddress(address)]; taken {
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("broker %d runs at its address %s", successor, address))
+				break
+			}
+		}
+	}
+
+	summary := found.subjectWith("seems", "seem") + " to have been replaced under a new id, which inherits no replicas."
+	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, found.remedyForAll(RemoveBroker))
+}
+
+// checkCordons notes the brokers that get no new replicas, because all their log directories are cordoned (KIP-1066).
+func (c *cluster) checkCordons(checks *checkList) {
+	found := c.findBrokers((*image.Broker).Cordoned)
+
+	summary := found.subjectWith("is cordoned, and gets", "are cordoned, and get") + " no new replicas."
+	if c.allAreCordoned() {
+		summary = allCordonedSummary
+	}
+	checks.add("BROKERS_CORDONED", Note, found, summary, found.remedyForAll(Uncordon))
+}
+
+// allCordonedSummary describes a cluster for which allAreCordoned holds.
+const allCordonedSummary = "No topic can be created, because all running brokers are cordoned."
+
+// allAreCordoned reports whether there are unfenced brokers, and each of them is cordoned.
+func (c *cluster) allAreCordoned() bool {
+	anyRuns := false
+	for b := range c.img.Brokers() {
+		if b.Fenced {
+			continue
+		}
+		if !b.Cordoned() {
+			return false
+		}
+		anyRuns = true
+	}
+	return anyRuns
+}
+
+// checkFeaturesBehind notes the features that are below the level of a new cluster with this metadata.version. An
+// upgrade of metadata.version alone leaves them there, and clients that need one are refused.
+func (c *cluster) checkFeaturesBehind(checks *checkList) {
+	var found finding
+	var flags []string
+	for _, feature := range records.FeatureDefaults(c.img.MetadataVersion()) {
+		level := c.img.FeatureLevel(feature.Name)
+		if level >= feature.Level || !c.allBrokersSupport(feature) {
+			continue
+		}
+		found.add("feature", feature.Name, fmt.Sprintf("its level is %d, and the default is %d", level, feature.Level))
+		flags = append(flags, fmt.Sprintf("--feature %s=%d", feature.Name, feature.Level))
+	}
+
+	summary := fmt.Sprintf("%s %s behind metadata.version %v.",
+		counted(found.total, "feature"), plural(found.total, "lags", "lag"), c.img.MetadataVersion())
+	fix := newRemedy(UpgradeFeatures, noNode)
+	fix.hint = "For all of them, its arguments are `upgrade " + strings.Join(flags, " ") + "`."
+	checks.add("FEATURES_BEHIND", Note, found, summary, fix)
+}
+
+// allBrokersSupport reports whether there are brokers, and each has registered a feature with this level.
+func (c *cluster) allBrokersSupport(feature *records.FeatureLevel) bool {
+	hasLevel := func(r records.FeatureRange) bool { return r.Name == feature.Name && r.Max >= feature.Level }
+	for b := range c.img.Brokers() {
+		if !slices.ContainsFunc(b.Features, hasLevel) {
+			return false
+		}
+	}
+	return c.img.NumBrokers() > 0
+}
