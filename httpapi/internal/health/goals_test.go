@@ -78,7 +78,9 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 		}, OK, "GOALS_REACHED", ""},
 		{func(w *world) {
 			fill(w, 40)
-			w.replay(&records.RegisterBroker{BrokerID: 105, IncarnationID: records.UUID{2}, Rack: new("own")})
+			racked := registration(105, listener("", "localhost", 0))
+			racked.Rack = new("own")
+			w.replay(racked)
 			w.balancer(query.GoalsReached)
 		}, OK, "BROKER_WITHOUT_RACK", "Brokers 101, 102, 103 and 104 have no rack"},
 	} {

@@ -210,7 +210,8 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
 		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
 		{func(w *world) { w.advertise(105, "127.0.0.1", 101) }, Warning, "BROKER_ADDRESS_SHARED", "Brokers 101 and 105"},
-		{func(w *world) { w.advertise(105, "localhost", 101); w.fence(true, 105) }, Warning, "BROKER_FENCED", "105"},
+		{func(w *world) { w.advertise(105, "localhost", 101); w.fence(true, 105) },
+			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "105"},
 		{func(w *world) { w.Members[1].Address = "localhost:105" }, Warning, "BROKER_ADDRESS_SHARED", "Broker 105"},
 		{func(w *world) {
 			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, FailedDirs: 1}
