@@ -68,6 +68,8 @@ type placementPool struct {
 	unfencedByRack []int
 	// drained counts the brokers that the pool lacks only because they are being drained.
 	drained int
+	// cordonAdvice names the brokers that it lacks because they are cordoned. It is empty if there are none.
+	cordonAdvice string
 }
 
 // placementBroker is a broker that can take replicas, with the counts that decide which ones it gets.
@@ -112,6 +114,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 		imageOffset:    img.EndOffset(),
 		brokers:        make([]placementBroker, 0, img.NumBrokers()),
 		unfencedByRack: []int{0},
+		cordonAdvice:   goals.CordonAdvice(img),
 	}
 	draining := goals.OfBrokers(img).Drain
 	racks := rackNumbering{named: map[string]int32{}}
@@ -187,13 +190,16 @@ func (pool *placementPool) checkFactor(factor int) *Refusal {
 	tooFewBrokers := factor > len(pool.brokers)
 
 	switch {
+	case pool.cordonAdvice != "" && (noLeader || tooFewBrokers):
+		return refuse(kerr.InvalidReplicationFactor,
+			"The replication factor is %d, but too few running brokers can take new replicas. %s", factor, pool.cordonAdvice)
 	case pool.drained > 0 && (noLeader || tooFewBrokers):
 		return refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but too few brokers can take new replicas during the drain of %s; "+
 				"start more brokers or undo the drain.", factor, amount(pool.drained, "broker"))
 	case noLeader:
 		return refuse(kerr.InvalidReplicationFactor,
-			"All brokers are fenced, shutting down or have only cordoned log directories; start another broker.")
+			"All brokers are fenced or shutting down; start another broker.")
 	case tooFewBrokers:
 		return refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but only %s can take new replicas; lower it or start more brokers.",

@@ -122,6 +122,7 @@ func TestCordonedBrokerGetsNoReplica(t *testing.T) {
 	w.topic("orders", mib, []int32{1}, []int32{1}, []int32{2})
 	dirs := []records.UUID{{7, 7}}
 	w.write(&records.BrokerRegistrationChange{BrokerID: 3, BrokerEpoch: 1, LogDirs: dirs, CordonedLogDirs: dirs})
+	w.wantRefusal(add(factor("orders", 3)), "broker 3 are cordoned")
 	w.store(add(drain(1)))
 	w.finish()
 	w.wantReplicas(0, 3, 0)

@@ -81,6 +81,8 @@ type Plan struct {
 
 	// fullDirNotes describes the log directories of a few brokers that lack the room for the largest partition.
 	fullDirNotes []string
+	// cordonAdvice names the brokers that take no replica because they are cordoned. It is empty if there are none.
+	cordonAdvice string
 }
 
 // Blocked is a partition that cannot reach a goal.
@@ -99,10 +101,16 @@ var reasonTexts = map[planner.Reason]string{
 
 // Explain returns the text for a partition that is blocked for a reason.
 func (p Plan) Explain(reason planner.Reason) string {
+	text := reasonTexts[reason]
 	if reason == planner.NoRoom {
-		return reasonTexts[reason] + strings.Join(p.fullDirNotes, "")
+		text += strings.Join(p.fullDirNotes, "")
 	}
-	return reasonTexts[reason]
+
+	lacksTarget := reason != planner.NoSource
+	if lacksTarget && p.cordonAdvice != "" {
+		text += " " + p.cordonAdvice
+	}
+	return text
 }
 
 // AllTasks returns the tasks, and after them the later ones.
@@ -122,6 +130,7 @@ func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
 	}
 
 	brokers := c.Brokers(s)
+	plan.cordonAdvice = goals.CordonAdvice(c.Image)
 	plan.WaitReason = c.whyRebalanceWaits(s, brokers)
 	closeUnplannedDrains(brokers, s, v)
 	plan.fullDirNotes = setRooms(brokers, v, s.DiskLimit())
