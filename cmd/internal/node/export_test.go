@@ -6,6 +6,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
+	"yakt/httpapi"
 )
 
 // For the tests that run nodes with cmdtest, which imports this package.
@@ -18,6 +19,8 @@ var (
 const HealthPortOffset = healthPortOffset
 
 func (n *Node) Logger() *slog.Logger { return n.logger }
+
+func (n *Node) OwnFacts() httpapi.NodeFacts { return n.ownFacts() }
 
 // MustRegister reports whether a new process of this node would register.
 func (n *Node) MustRegister() (bool, error) {
