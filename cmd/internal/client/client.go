@@ -9,6 +9,7 @@
 //	describe.go       finds the leader, and asks it for the state of the quorum
 //	view.go           reads a response to DescribeQuorum
 //	quorum.go         the state of the quorum as a value
+//	roles.go          what one controller says about itself
 //	stops.go          whether each member is safe to stop
 //
 // A BrokerClient is how a controller talks to brokers:

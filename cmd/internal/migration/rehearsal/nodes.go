@@ -61,16 +61,64 @@ func (r *Report) checkReleases() {
 	}
 }
 
+// findFormerBrokers asks each voter that is registered as a broker whether it still is one. The registration stays when
+// a combined node becomes a controller of its own.
+func (r *Report) findFormerBrokers(ctx context.Context, from *client.Client) {
+	if r.image == nil || r.migrated {
+		return
+	}
+
+	// The requests get a timeout of their own, since the trial migration may have used up that of ctx.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout/2)
+	defer cancel()
+	voters := r.quorum.Voters()
+	isFormer := peers.All(voters, func(voter client.Member) bool {
+		broker, isRegistered := r.image.Broker(voter.ID)
+		if !isRegistered || !broker.Fenced || len(voter.Endpoints) == 0 {
+			return false
+		}
+		isBroker, err := from.IsAlsoBroker(ctx, voter.Address(), voter.ID)
+		return err == nil && !isBroker
+	})
+
+	for i, voter := range voters {
+		if isFormer[i] {
+			r.formerBrokers = append(r.formerBrokers, voter)
+		}
+	}
+}
+
 // checkCombined finds voters that are brokers too. They migrate in another way, by an election among them. That needs
 // all voters to be combined nodes, and the properties file of one of them.
 func (r *Report) checkCombined() {
-	var combined []int32
+	// A controller of YAKt cannot have the id of a broker, and the checks below would take these voters for combined nodes.
+	for _, voter := range r.formerBrokers {
+		r.addProblem("node %d is only a controller, but is still registered as a broker. Move its replicas to other brokers, "+
+			"if it has any, and run `kafka-cluster.sh unregister --bootstrap-controller %s --id %[1]d`", voter.ID, voter.Address())
+	}
+	if len(r.formerBrokers) > 0 {
+		return
+	}
+
+	var combined, fenced []int32
 	for _, voter := range r.quorum.Voters() {
-		if _, isBroker := r.image.Broker(voter.ID); isBroker {
-			combined = append(combined, voter.ID)
+		broker, isBroker := r.image.Broker(voter.ID)
+		if !isBroker {
+			continue
+		}
+		combined = append(combined, voter.ID)
+		if broker.Fenced {
+			fenced = append(fenced, voter.ID)
 		}
 	}
 	r.combined = len(combined) > 0
+
+	// A voter that is stopped, or does not tell its roles, may be a former broker as well.
+	var ifFormer string
+	if len(fenced) > 0 {
+		ifFormer = fmt.Sprintf(". If the nodes %v are no longer brokers, remove those registrations instead, with "+
+			"`kafka-cluster.sh unregister` while Apache's controllers run", fenced)
+	}
 
 	// The settings have Beside if they come from the file of a broker.
 	hasBrokersFile := r.hasUsableSettings() && r.settings.applied.Beside != nil
@@ -80,9 +128,10 @@ func (r *Report) checkCombined() {
 		r.addProblem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
 	case r.combined && len(combined) < len(r.quorum.Voters()):
 		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
-			"with `kafka-metadata-quorum.sh`", combined)
+			"with `kafka-metadata-quorum.sh`%s", combined, ifFormer)
 	case r.combined && hasControllersFile:
-		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md", combined)
+		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md%s",
+			combined, ifFormer)
 	}
 }
 

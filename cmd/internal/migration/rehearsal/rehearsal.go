@@ -53,6 +53,8 @@ type Report struct {
 	migrated bool
 	// combined says that voters of that quorum are brokers too.
 	combined bool
+	// formerBrokers has the voters that are registered as brokers, but say that they are only controllers.
+	formerBrokers []client.Member
 	// image is the metadata at the end of the log. It is nil if YAKt cannot read the log.
 	image *image.Image
 
@@ -104,6 +106,7 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 			"keep Apache's controllers and report this line", err)
 	}
 
+	r.findFormerBrokers(ctx, from)
 	r.checkImage()
 	r.checkVoters(ctx)
 	return r, nil

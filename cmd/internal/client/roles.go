@@ -1,0 +1,83 @@
+package client
+
+// This file asks one controller about itself, rather than about its quorum. A migration needs that, because the metadata
+// log does not tell whether one of Apache's controllers is also a broker, or has begun a cluster of its own.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// expectedID finds the node id in the message with which Apache's controller refuses to describe another node.
+var expectedID = regexp.MustCompile(`expected (\d+)`)
+
+// IsAlsoBroker reports whether Apache's controller at an address, which has this node id, has the role of a broker too.
+// It needs the permission DESCRIBE_CONFIGS.
+func (c *Client) IsAlsoBroker(ctx context.Context, addr string, id int32) (bool, error) {
+	resource, err := c.describeRoles(ctx, addr, id)
+	if err != nil {
+		return false, err
+	}
+	if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
+		return false, err
+	}
+	if len(resource.Configs) != 1 || resource.Configs[0].Value == nil {
+		return false, fmt.Errorf("%s does not tell its process.roles", addr)
+	}
+	return strings.Contains(*resource.Configs[0].Value, "broker"), nil
+}
+
+// NodeIDAt returns the node id of Apache's controller at an address. One that has had no leader since its start tells
+// that only when it is asked for the configs of another node. It needs the permission DESCRIBE_CONFIGS.
+func (c *Client) NodeIDAt(ctx context.Context, addr string) (int32, error) {
+	resource, err := c.describeRoles(ctx, addr, unknown)
+	if err != nil {
+		return unknown, err
+	}
+
+	var match []string
+	if resource.ErrorMessage != nil {
+		match = expectedID.FindStringSubmatch(*resource.ErrorMessage)
+	}
+	if match == nil {
+		return unknown, fmt.Errorf("%s does not tell its node id", addr)
+	}
+	id, err := strconv.ParseInt(match[1], 10, 32)
+	return int32(id), err
+}
+
+// describeRoles asks the controller at an address for the process.roles of a node.
+func (c *Client) describeRoles(ctx context.Context, addr string, id int32) (*kmsg.DescribeConfigsResponseResource, error) {
+	req := &kmsg.DescribeConfigsRequest{
+		Version: 4,
+		Resources: []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			ResourceName: strconv.Itoa(int(id)),
+			ConfigNames:  []string{"process.roles"},
+		}},
+	}
+	resp, err := c.Request(ctx, addr, req)
+	if err != nil {
+		return nil, err
+	}
+
+	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
+	if len(resources) != 1 {
+		return nil, errors.New("the response to DescribeConfigs does not describe the node")
+	}
+	return &resources[0], nil
+}
+
+// QuorumLedAt returns the quorum that the controller at an address leads itself. It returns nil if that controller does
+// not lead, or does not answer.
+func (c *Client) QuorumLedAt(ctx context.Context, addr string) *Quorum {
+	view, _ := ViewOf(c.Request(ctx, addr, NewDescribeQuorum()))
+	return view.Quorum
+}
