@@ -32,7 +32,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	n.background.Go(func() { n.rememberAddress(ctx) })
 	if settings.Beside != nil { // The node runs beside combined nodes, which must learn where the controllers are.
 		caller := combined.Caller{Cluster: n.log.ClusterID(), Security: n.security}
-		n.background.Go(func() { caller.Announce(ctx, settings.Beside.Servers, n.controller, n.voters) })
+		n.background.Go(func() { caller.Announce(ctx, settings.Beside.Servers, n.controller, n.voters, n.logger) })
 	}
 
 	// These keep the certificates and the keys for OAUTHBEARER up to date, and notice ACLs without an authorizer.

@@ -32,6 +32,16 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 		return nil, err
 	}
 
+	if !c.Yes {
+		return c.askQuorum(ctx, cluster, screen)
+	}
+	return reportInterruption(ctx, "hand-back", func(ctx context.Context) (cli.Result, error) {
+		return c.askQuorum(ctx, cluster, screen)
+	})
+}
+
+// askQuorum lets the quorum rehearse, and with --yes hand back.
+func (c *Out) askQuorum(ctx context.Context, cluster *client.Client, screen io.Writer) (cli.Result, error) {
 	answer, err := handback.Start(ctx, cluster, c.Yes)
 	if err != nil {
 		return nil, err
@@ -69,9 +79,11 @@ func awaitHandBack(ctx context.Context, cluster *client.Client, answer handback.
 	// The entry lists the next voters. If the node that has answered is not among them, they are the combined nodes.
 	result.Combined = !lastEntry.Lists(answer.Self.ID)
 	if result.Combined {
-		if err := handback.AwaitCombined(ctx, cluster); err != nil {
+		notes, err := handback.AwaitCombined(ctx, cluster)
+		if err != nil {
 			return nil, err
 		}
+		result.Notes = append(result.Notes, notes...)
 		return result, nil
 	}
 

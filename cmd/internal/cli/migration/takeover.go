@@ -35,10 +35,16 @@ func (c *TakeOver) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 
-	question := combined.Check
-	if c.Yes {
-		question = combined.Commit
+	if !c.Yes {
+		return askToTakeOver(ctx, cluster, combined.Check)
 	}
+	return reportInterruption(ctx, "take-over", func(ctx context.Context) (cli.Result, error) {
+		return askToTakeOver(ctx, cluster, combined.Commit)
+	})
+}
+
+// askToTakeOver asks a node to check, or to take over too, and waits for the outcome.
+func askToTakeOver(ctx context.Context, cluster *client.Client, question combined.Question) (cli.Result, error) {
 	addr, plan, err := combined.Ask(ctx, cluster, question)
 	if err != nil {
 		return nil, err
@@ -47,9 +53,10 @@ func (c *TakeOver) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	// There is no plan if YAKt has taken over already. The command then reports that, with or without --yes.
 	if plan != nil {
 		if !plan.Ready {
-			return checkedTakeOver{plan}, errors.New("YAKt cannot take over yet; nothing has changed")
+			return checkedTakeOver{plan}, errors.New("YAKt cannot take over yet; nothing has changed\n" +
+				"`yakt migrate status` has the next step")
 		}
-		if !c.Yes {
+		if question == combined.Check {
 			return checkedTakeOver{plan}, nil
 		}
 	}

@@ -7,6 +7,7 @@ package combined
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
@@ -24,10 +25,12 @@ import (
 //
 // The addresses must come from this node's own file, so that a copy of a cluster cannot reach its
 // original. Every node announces, because the leader's file may no longer have them.
-func (c Caller) Announce(ctx context.Context, addrs []string, node *controller.Controller, voters func() []records.Voter) {
+func (c Caller) Announce(
+	ctx context.Context, addrs []string, node *controller.Controller, voters func() []records.Voter, logger *slog.Logger,
+) {
 	var announcing sync.WaitGroup
 	for _, addr := range addrs {
-		a := announcer{caller: c, node: node, voters: voters}
+		a := announcer{caller: c, node: node, voters: voters, logger: logger.With("address", addr)}
 		announcing.Go(func() { c.repeat(ctx, addr, fastPollInterval, a.announce) })
 	}
 	announcing.Wait()
@@ -40,11 +43,14 @@ type announcer struct {
 	node *controller.Controller
 	// voters returns the voters of YAKt's quorum, with their addresses.
 	voters func() []records.Voter
+	logger *slog.Logger
 
 	// checkedEpoch is the epoch of YAKt's leader when the combined node was last asked whom it follows.
 	checkedEpoch int32
 	// checkedAt is when that was.
 	checkedAt time.Time
+	// warned says that the log has a warning of the combined node's own leader, and that it has had one ever since.
+	warned bool
 }
 
 // announce tells the combined node the leader if it does not know it. It asks at once after an election, and
@@ -69,6 +75,13 @@ func (a *announcer) announce(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
+	_, apacheLeads := img.Broker(itsLeader)
+	if apacheLeads && !a.warned {
+		a.logger.Warn("a combined node follows one of Apache's controllers, and not YAKt", "leader", itsLeader,
+			"advice", "it may have lost its directory; `yakt migrate status` has the next step")
+	}
+	a.warned = apacheLeads
+
 	lacksLeader := itsEpoch < epoch || (itsEpoch == epoch && itsLeader < 0)
 	if !lacksLeader || !sharesHistory(img, itsLeader, itsEpoch) {
 		return nil

@@ -20,7 +20,11 @@ import (
 	"yakt/wire"
 )
 
-var errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot ask it")
+var (
+	errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot ask it")
+	errFormattedAgain    = errors.New("the combined nodes have lost their directories, or were formatted again")
+	errNothingToFinish   = errors.New("the combined nodes have no leader, but no take-over has begun; wait until they elect one")
+)
 
 // A ballot is one election. Its connections are opened beforehand, so that the votes take only one round trip. In that
 // short time the voters rarely get a record that the candidate lacks, which would make them refuse it.
@@ -92,6 +96,24 @@ func (b *ballot) close() {
 func (b *ballot) hasLeader() bool {
 	return slices.ContainsFunc(b.conns, func(c voterConn) bool { return c.leader == c.voter.ID })
 }
+
+// checkSameHistory returns an error if the voters have forgotten the last epoch of the candidate's log. A majority has
+// elected the leader of that epoch, so each majority has a voter that knows it, unless their directories are new. Such
+// voters would elect any log, and then mix it with their own.
+func (b *ballot) checkSameHistory(logEpoch int32) error {
+	if b.majorityHasNone(func(c voterConn) bool { return c.epoch >= logEpoch }) {
+		return errFormattedAgain
+	}
+	return nil
+}
+
+// majorityHasNone reports whether a majority of the voters has answered, and none of them meets a condition.
+func (b *ballot) majorityHasNone(condition func(voterConn) bool) bool {
+	return election.Majority(len(b.conns), len(b.voters)) && !slices.ContainsFunc(b.conns, condition)
+}
+
+// mayBeRetired reports whether the voter can have elected a node of YAKt.
+func (c voterConn) mayBeRetired() bool { return election.MayBeRetired(c.epoch) }
 
 // win asks for votes for a log that ends at a position, in an epoch above lastEpoch. As soon as a majority has granted
 // its vote, it returns the new epoch and the ids of those voters.

@@ -6,18 +6,20 @@
 // it as the only voter. Then it writes its own data directory from the mirror, and YAKt's other nodes join it.
 // Package election has the rules, and decision 35 the reasons.
 //
-//	combined.go  a waiting node: its start, its end, and how it follows the log and watches its peers
-//	status.go    what that node tells others about itself
-//	mirror.go    its copy of the log, whose end is also in memory
-//	rehearse.go  the rehearsal on each node
-//	check.go     the checks before the election
-//	retire.go    the election, the retirement of the voters, and the new data directory
-//	giveback.go  the way back
-//	command.go   the side of `yakt migrate take-over`
-//	term.go      one epoch as the leader of the old voters, in either direction
-//	ballot.go    one election among the old voters, in either direction
-//	voters.go    the requests of Apache's Raft
-//	announce.go  keeps the former voters with YAKt's leader
+//	combined.go    a waiting node: its start, its end, and how it follows the log
+//	join.go        when it joins a peer that has taken over
+//	status.go      what that node tells others about itself
+//	mirror.go      its copy of the log, whose end is also in memory
+//	rehearse.go    the rehearsal on each node
+//	check.go       the checks before the election
+//	retire.go      the election, the retirement of the voters, and the new data directory
+//	giveback.go    the way back
+//	unregister.go  the removal of YAKt's registrations after that
+//	command.go     the side of `yakt migrate take-over`
+//	term.go        one epoch as the leader of the old voters, in either direction
+//	ballot.go      one election among the old voters, in either direction
+//	voters.go      the requests of Apache's Raft
+//	announce.go    keeps the former voters with YAKt's leader
 package combined
 
 import (
@@ -42,7 +44,6 @@ import (
 	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
-	"yakt/records"
 )
 
 const (
@@ -283,7 +284,6 @@ func (n *Node) fetch(ctx context.Context) error {
 	n.publish()
 	if err != nil {
 		n.update(func(s *sharedState) {
-			s.fetchTried = true
 			s.fetchErr = fmt.Errorf("this node cannot follow the metadata log: %w", err)
 		})
 	}
@@ -308,44 +308,6 @@ func (n *Node) caughtUp() (stopFetching bool) {
 	}
 
 	unusable := n.mirror.checkUsable()
-	n.update(func(s *sharedState) {
-		s.fetchTried = true
-		s.fetchErr = unusable
-	})
+	n.update(func(s *sharedState) { s.fetchErr = unusable })
 	return n.attemptDue()
-}
-
-// awaitQuorum returns true once the peer at an address continues this cluster's log, or false if ctx ends first.
-func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
-	var pause time.Duration
-	for peers.Pause(ctx, pause) {
-		asking, cancel := context.WithTimeout(ctx, voterTimeout)
-		peer, _ := takeover.Ask(asking, n.security.Newcomer(), addr, false) // A peer that fails is asked again.
-		cancel()
-		if mayJoin(n.snapshot(), peer) {
-			return true
-		}
-
-		// A peer that is taking over cannot serve until a majority has joined it.
-		pause = pollInterval
-		if peer.Combined != nil && peer.Combined.Step != "" {
-			pause = fastPollInterval
-		}
-	}
-	return false
-}
-
-// mayJoin reports whether a peer runs the quorum that continues the log which this node follows.
-func mayJoin(own sharedState, peer takeover.Status) bool {
-	if peer.Role != takeover.Running || peer.Cluster == "" {
-		return false
-	}
-	if own.cluster != "" && own.cluster != peer.Cluster {
-		return false
-	}
-
-	// A peer that has missed that the log was given back to Apache still runs, in an epoch far below Apache's. To join
-	// it would revive a log that the cluster has left. This node knows Apache's epoch only once it has tried to fetch.
-	peerIsOutdated := own.epoch-peer.Epoch >= records.RestoredGap
-	return own.fetchTried && !peerIsOutdated
 }

@@ -3,12 +3,26 @@ package combined
 // This file is the side of the command `yakt migrate take-over`, which talks to a node that waits beside combined nodes.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
+	"time"
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
+	"yakt/controller/query"
+)
+
+const (
+	// resignTimeout is how long a leader of Apache may still claim to lead, after a take-over during which it was cut
+	// off. With Kafka's defaults it resigns after three seconds.
+	resignTimeout = 5 * time.Second
+	// describeTimeout limits one search for YAKt's leader.
+	describeTimeout = 5 * time.Second
 )
 
 // Ask lets the first server that waits beside combined nodes answer a question, and returns its address.
@@ -50,13 +64,14 @@ func findNode(ctx context.Context, cluster *client.Client) (addr string, status 
 	return addr, status, err
 }
 
-// Await returns YAKt's quorum once it has a leader, or the reason why the node at an address has not won.
+// Await returns YAKt's quorum once it runs the cluster, or the reason why the node at an address has not taken over.
 func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Quorum, error) {
 	const advice = "`yakt migrate status` has the next step"
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
 	why := "does not answer" // This is the last thing that was seen of the node, for the error after a timeout.
+	var apacheLedSince time.Time
 	for {
 		status, err := takeover.Ask(ctx, cluster.Caller(), addr, false)
 		switch {
@@ -67,13 +82,22 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 			why = "does not answer"
 
 		case status.Role == takeover.Running:
-			winner := *cluster
-			winner.Servers = []string{addr}
-			quorum, err := winner.DescribeOnce(ctx)
-			if err == nil {
-				return quorum, nil
+			seen := observe(ctx, cluster, addr, status.Combined)
+			if client.Ended(ctx) {
+				break // The requests were cut short, so they show nothing.
 			}
-			why = "has retired the old voters, and waits for a majority of YAKt's nodes"
+			why = seen.whatIsMissing()
+			if why == "" {
+				return seen.yakt, nil
+			}
+
+			if seen.apache == nil {
+				apacheLedSince = time.Time{}
+			} else if apacheLedSince.IsZero() {
+				apacheLedSince = time.Now()
+			} else if time.Since(apacheLedSince) > resignTimeout {
+				return nil, fmt.Errorf("YAKt does not run the cluster, because %s %s\n%s", addr, why, advice)
+			}
 
 		case status.Combined.Step != "":
 			why = status.Combined.Step
@@ -87,4 +111,52 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 		}
 		peers.Pause(ctx, client.RetryPause)
 	}
+}
+
+// leaders has the quorum of each side, as its leader describes it. One without a leader is nil.
+type leaders struct{ yakt, apache *client.Quorum }
+
+// observe asks for the leader of YAKt's node at an address, and asks its combined nodes whether one of them leads.
+func observe(ctx context.Context, cluster *client.Client, addr string, known *takeover.Combined) leaders {
+	var seen leaders
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, voterTimeout)
+		defer cancel()
+		ledAt := func(addr string) *client.Quorum {
+			if !security.IsApache(ctx, addr, cluster.TLS) {
+				return nil
+			}
+			return cluster.QuorumLedAt(ctx, addr)
+		}
+		seen.apache = cmp.Or(peers.All(known.Addresses(), ledAt)...)
+	})
+
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	winner := *cluster
+	winner.Servers = []string{addr}
+	if quorum, err := winner.DescribeOnce(ctx, query.StopRisksTag); err == nil { // With this tag, the leader marks the brokers.
+		seen.yakt = quorum
+	}
+
+	asking.Wait()
+	return seen
+}
+
+// whatIsMissing returns nothing if YAKt runs the cluster, and otherwise the rest of a sentence about the node.
+//
+// A leader of YAKt is not enough. Its directories may have outlasted those of the combined nodes, which are then a new
+// cluster with the same id.
+func (l leaders) whatIsMissing() string {
+	follows := func(m client.Member) bool { return m.Broker != nil && m.Lag >= 0 }
+	switch {
+	case l.apache != nil:
+		return fmt.Sprintf("has the log of an earlier take-over, while the combined node %d leads another one", l.apache.Leader)
+	case l.yakt == nil:
+		return "has retired the old voters, and waits for a majority of YAKt's nodes"
+	case !slices.ContainsFunc(l.yakt.Members, follows):
+		return "has a leader, but no broker follows it"
+	}
+	return ""
 }

@@ -131,6 +131,8 @@ type Courier struct {
 	// tail is the end of the log that the combined nodes are to get. It is nil if this node has missed a part of
 	// it. Such a node is never a candidate, and only waits for another one to succeed.
 	tail *tail
+	// apache is the quorum that continues the log, as its leader has last described it. It is nil until there is one.
+	apache *client.Quorum
 }
 
 // NewCourier reads the log of a stopped node. The settings must have the advertised address.
@@ -227,7 +229,10 @@ func (c *Courier) findApacheLeader(ctx context.Context) (found bool) {
 	describeQuorum := func(ctx context.Context, v records.Voter) *client.Quorum {
 		resp, err := peers.Request(ctx, c.caller.dial, c.caller.addrOf(v), peers.ClientID, client.NewDescribeQuorum())
 		view, _ := client.ViewOf(resp, err)
-		return view.Quorum // This is nil unless the voter leads.
+		if view.Quorum != nil { // The voter leads.
+			view.Quorum.LeaderAddr = c.caller.addrOf(v)
+		}
+		return view.Quorum
 	}
 
 	voters := c.voters()
@@ -238,6 +243,7 @@ func (c *Courier) findApacheLeader(ctx context.Context) (found bool) {
 		}
 
 		q.Cluster = c.caller.Cluster
+		c.apache = q
 		if leader, ok := q.LeaderAt(c.caller.Security.ListenerName); ok {
 			c.signpost.Follow(leader)
 		}
@@ -257,6 +263,12 @@ func (c *Courier) deliver(ctx context.Context) error {
 
 	if c.takenOverAgain(b) {
 		return nil
+	}
+	// The voters' epoch may be any of YAKt's, but it is never below that of their retirement.
+	if continuation := datadir.LastContinuation(c.image()); continuation != nil {
+		if err := b.checkSameHistory(continuation.LastEpoch); err != nil {
+			return err
+		}
 	}
 	if b.hasLeader() {
 		return errUnreachableLeader // An election would only depose that leader.

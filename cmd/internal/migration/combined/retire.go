@@ -78,6 +78,9 @@ func (n *Node) takeOver(ctx context.Context) error {
 	}
 
 	position := n.mirror.tail.last()
+	if err := b.checkSameHistory(position.Epoch); err != nil {
+		return err
+	}
 	epochToExceed := position.Epoch
 	epoch, granted, err := b.win(ctx, epochToExceed, position)
 	if err != nil {
@@ -112,6 +115,12 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 	// Without the leader's newest records this node would lose, and its election would only depose that leader.
 	if !followsLeader && b.hasLeader() {
 		return errors.Join(errUnreachableLeader, whyNotFollowing)
+	}
+
+	// Only a leader can show that the mirror has the voters' log, and not that of a cluster before they were formatted
+	// again. So unless an earlier attempt keeps them from electing one, the node waits for that.
+	if !followsLeader && b.majorityHasNone(voterConn.mayBeRetired) {
+		return errNothingToFinish
 	}
 
 	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.

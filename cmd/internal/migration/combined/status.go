@@ -27,8 +27,6 @@ type sharedState struct {
 	// finished says that Run has returned.
 	finished bool
 
-	// fetchTried says that a fetch from Apache's leader has caught up or failed. So epoch is as new as it can be.
-	fetchTried bool
 	// fetchErr says why the copy is not up to date or cannot be continued. It is nil if all is well.
 	fetchErr error
 	// rehearsalErr says why the last rehearsal has failed, or that none has ended yet. It is nil after a good one.
@@ -131,6 +129,7 @@ func (n *Node) brokersAmong(voters []records.Voter) []records.Voter {
 func Describe(s config.Settings, former []records.Voter) *takeover.Combined {
 	c := &takeover.Combined{
 		Peers:     yaktNodes(s),
+		Servers:   s.Beside.Servers,
 		Listeners: map[int32][]string{s.Beside.NodeID: s.Beside.Listeners},
 	}
 	for _, v := range former {

@@ -105,6 +105,10 @@ func Majority(n, all int) bool { return 2*n > all }
 // that voters reach with elections of their own while they are cut off from the candidate.
 const epochHeadroom = 100
 
+// MayBeRetired reports whether a voter in this epoch can have elected a node of YAKt. One that was formatted again
+// starts far below that.
+func MayBeRetired(voterEpoch int32) bool { return voterEpoch > epochHeadroom }
+
 var (
 	// ErrTooFew means that a node cannot be a candidate, because it has reached too few voters to win.
 	ErrTooFew = errors.New("no majority of the voters answers")

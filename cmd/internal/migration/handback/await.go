@@ -107,8 +107,8 @@ func pollNode(ctx context.Context, cluster *client.Client, voter records.Voter, 
 }
 
 // AwaitCombined asks the nodes until one has seen that the combined nodes, which are both broker and controller,
-// lead again.
-func AwaitCombined(ctx context.Context, cluster *client.Client) error {
+// lead again. It returns that node's notes for the operator.
+func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
@@ -128,7 +128,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) error {
 		}
 		for answer := range peers.Staggered(ctx, &cluster.Servers, noHeadStart, askState) {
 			if answer.Self.State == HandedBack {
-				return nil
+				return answer.Self.Notes, nil
 			}
 			if answer.Entry != nil {
 				problems := strings.Join(answer.Self.Problems, "; ")
@@ -137,7 +137,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) error {
 		}
 
 		if !peers.Pause(ctx, client.RetryPause) {
-			return fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
+			return nil, fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
 		}
 	}
 }

@@ -85,9 +85,13 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answ
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
 
-	voters := records.ParseHandBack(answer.Entry).Last.KRaftVoters().Voters
-	refusals := peers.All(voters, func(voter records.Voter) error {
+	last := records.ParseHandBack(answer.Entry)
+	areCombined := !last.Lists(answer.Self.ID)
+	refusals := peers.All(last.Last.KRaftVoters().Voters, func(voter records.Voter) error {
 		addr := peers.AddrOf(voter)
+		if areCombined {
+			addr = leaderKnownAt(ctx, cluster, addr)
+		}
 		peer, _ := AskNode(ctx, cluster, addr, Rehearse) // A node that fails shows no later quorum.
 		if peer.Plan == nil {
 			return nil
@@ -96,6 +100,18 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answ
 			"nothing has changed, so repeat the command with --server %[2]s", answer.Self.ID, addr)
 	})
 	return cmp.Or(refusals...) // The first one is enough.
+}
+
+// leaderKnownAt returns the address of the leader that a combined node follows, or its own if it knows none. YAKt never
+// runs at the address of such a node, so only that leader can show a later take-over.
+func leaderKnownAt(ctx context.Context, cluster *client.Client, addr string) string {
+	node := *cluster
+	node.Servers = []string{addr}
+	quorum, err := node.DescribeOnce(ctx)
+	if err != nil {
+		return addr
+	}
+	return quorum.LeaderAddr
 }
 
 // AskNode is Ask for a command. Its error says what else runs at the address.

@@ -40,6 +40,8 @@ type Stopped struct {
 	logger    *slog.Logger
 	// state is what the node reports to others. It is never nil after NewStopped.
 	state atomic.Pointer[Node]
+	// leftToDo has the steps that remain for the operator after a hand-back to combined nodes.
+	leftToDo []string
 }
 
 // NewStopped makes a first attempt to finish a hand-back.
@@ -59,7 +61,7 @@ func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
 func (s *Stopped) finish() {
 	err := s.steps.Finish()
 
-	node := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir}
+	node := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir, Notes: s.leftToDo}
 	if s.steps.Empty {
 		node.Notes = []string{"it had missed the end of the log, so Apache's controller copies the rest from its leader"}
 	}
@@ -112,6 +114,10 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	if toCombinedNodes {
 		theyLead := courier.Run(ctx, s.noteNoLeader)
 		if theyLead {
+			s.leftToDo = courier.Unregister(ctx)
+			for _, step := range s.leftToDo {
+				s.logger.Warn("a step of the hand-back is left", "step", step)
+			}
 			s.finish()
 		}
 	}

@@ -58,6 +58,9 @@ type Status struct {
 type Combined struct {
 	// Nodes are the combined nodes.
 	Nodes []agreement.Voter `json:"nodes"`
+	// Servers are the controllers' addresses in the node's file. Nodes is empty until the node has read its log, and
+	// these then stand for it. Older releases show none.
+	Servers []string `json:"servers,omitempty"`
 	// Peers are YAKt's nodes, beginning with the one that answers.
 	Peers []agreement.Voter `json:"peers"`
 	// Listeners has, by the id of a combined node, the lines about listeners that its file needs as a plain broker.
@@ -69,6 +72,19 @@ type Combined struct {
 	Failure string `json:"failure,omitempty"`
 	// Retired says that the node's copy of the log ends with the records that retire the old voters.
 	Retired bool `json:"retired,omitempty"`
+}
+
+// Addresses returns the addresses of the combined nodes, as far as the node knows them.
+func (c *Combined) Addresses() []string {
+	if len(c.Nodes) == 0 {
+		return c.Servers
+	}
+
+	var addrs []string
+	for _, node := range c.Nodes {
+		addrs = append(addrs, node.Address)
+	}
+	return addrs
 }
 
 // Answer returns the handler of Question. It calls changed if the caller has news. An unauthenticated caller gets
