@@ -271,7 +271,9 @@ var mayImport = map[string][]string{
 	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
-	"cmd/internal/migration/survey":    {"client", "config", "migration/agreement", "migration/handback", "migration/takeover"},
+	"cmd/internal/migration/survey": {
+		"client", "config", "migration/agreement", "migration/combined", "migration/handback", "migration/takeover",
+	},
 	"cmd/internal/migration/byhand": {
 		"client", "config", "datadir", "progress", "security",
 		"migration/leftovers", "migration/logcopy", "migration/oldcontrollers", "migration/takeover",

@@ -1,28 +1,19 @@
 package survey
 
 // A combined node is both broker and controller. Such nodes are not replaced in a migration: YAKt's nodes start beside
-// them, and take over by an election. This file recognizes them in a survey, and chooses the operator's next step for
-// such a cluster. See docs/migration-combined.md.
+// them, and take over by an election. This file recognizes them in a survey. See docs/migration-combined.md.
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/peers"
+	"yakt/records"
 )
-
-// describeConfigsVersion is the version of the request that asks one of Apache's controllers for its roles.
-const describeConfigsVersion = 4
-
-// lastResortBeside ends the steps that may not lead on.
-const lastResortBeside = `If that does not help, see "When the election cannot finish" in docs/migration-combined.md.`
 
 // addCombined takes the answer of a node beside combined nodes, and adds the nodes of both kinds that it knows.
 func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
@@ -31,8 +22,21 @@ func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
 		s.add(node.ID, node.Address)
 	}
 
+	// A node without a leader, or without a log, knows the combined nodes only from its file.
+	var fromFile []string
+	if len(answer.Nodes) == 0 {
+		fromFile = answer.Servers
+	}
+	for _, addr := range fromFile {
+		s.add(unknownID, addr)
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.besideAnswers = true
+	for _, addr := range fromFile {
+		s.fileAddrs[addr] = true
+	}
 	for _, node := range answer.Nodes {
 		s.combined[node.ID] = true
 	}
@@ -43,19 +47,28 @@ func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
 }
 
 // markCombined recognizes the combined nodes. If there are any, it also drops the addresses that are left from earlier
-// take-overs.
-func (s *survey) markCombined(ctx context.Context) {
+// take-overs. active is the role of the leader, or empty.
+func (s *survey) markCombined(ctx context.Context, active takeover.Role) {
 	anyCombined := false
 	for _, c := range s.found {
-		c.Combined = s.combined[c.NodeID]
-		if !c.Combined && c.Runs == takeover.Apache && c.NodeID >= 0 {
-			c.Combined = s.isAlsoBroker(ctx, c)
-		}
+		c.Combined = s.isCombined(ctx, c, active)
 		if c.Combined {
 			anyCombined = true
 		}
 	}
-	if !anyCombined {
+	if !anyCombined && !s.besideAnswers {
+		return
+	}
+
+	// All voters of a combined node are combined nodes, also those that do not answer.
+	for _, c := range s.found {
+		if anyCombined && active == takeover.Apache && c.Votes && c.Runs == agreement.Silent {
+			c.Combined = true
+		}
+	}
+
+	// Without a leader and without a node of YAKt, nobody can tell which of the silent addresses the cluster needs.
+	if active == "" && !s.besideAnswers {
 		return
 	}
 
@@ -68,35 +81,70 @@ func (s *survey) markCombined(ctx context.Context) {
 	})
 }
 
-// isAlsoBroker asks one of Apache's controllers for its process.roles. That needs the permission DESCRIBE_CONFIGS.
-// Without an answer it returns false.
-func (s *survey) isAlsoBroker(ctx context.Context, c *Controller) (isBroker bool) {
-	req := &kmsg.DescribeConfigsRequest{
-		Version: describeConfigsVersion,
-		Resources: []kmsg.DescribeConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeBroker,
-			ResourceName: strconv.Itoa(int(c.NodeID)),
-			ConfigNames:  []string{"process.roles"},
-		}},
+// isCombined reports whether a controller is a combined node. It adds the node id of one that has not told it yet.
+func (s *survey) isCombined(ctx context.Context, c *Controller, active takeover.Role) bool {
+	if s.combined[c.NodeID] {
+		return true
+	}
+	isInFile := s.fileAddrs[c.Address] && !s.yaktAddrs[c.Address]
+	if c.Runs != takeover.Apache {
+		return isInFile && c.Runs == agreement.Silent && active == ""
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
-	resp, err := s.cluster.Request(ctx, c.Address, req)
-	if err != nil {
-		return false
+
+	// Under a leader, an address without an id is only the second name of a controller.
+	id := c.NodeID
+	if id < 0 && active == "" {
+		id, _ = s.cluster.NodeIDAt(ctx, c.Address) // It stays negative after a failure.
+	}
+	if id < 0 {
+		return isInFile
 	}
 
-	for _, resource := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		for _, roles := range resource.Configs {
-			isBroker = roles.Value != nil && strings.Contains(*roles.Value, "broker")
-		}
+	isBroker, err := s.cluster.IsAlsoBroker(ctx, c.Address, id)
+	if err != nil {
+		return isInFile
+	}
+	if isBroker {
+		c.NodeID = id
 	}
 	return isBroker
 }
 
+// markOtherLeaders finds the combined nodes that lead, although a node of YAKt has a later log than theirs. A take-over
+// lets the epoch jump, and a hand-back lets it jump again. So such a leader is from before both, or from a new cluster.
+func (s *survey) markOtherLeaders(ctx context.Context) {
+	var yaktEpoch int32
+	var running []*Controller
+	for _, c := range s.found {
+		switch {
+		case c.Runs == takeover.Running || c.Runs == agreement.HandingBack:
+			yaktEpoch = max(yaktEpoch, c.facts.Epoch)
+		case c.Runs == takeover.Apache && c.Combined:
+			running = append(running, c)
+		}
+	}
+	if yaktEpoch < records.RestoredGap {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
+	defer cancel()
+	leadsAnotherLog := peers.All(running, func(c *Controller) bool {
+		quorum := s.cluster.QuorumLedAt(ctx, c.Address)
+		return quorum != nil && yaktEpoch-quorum.Epoch >= records.RestoredGap
+	})
+	for i, c := range running {
+		c.leadsAnotherLog = leadsAnotherLog[i]
+	}
+}
+
 // describeCombined completes a report with what it says about combined nodes.
 func (s *survey) describeCombined(r *Report) {
+	r.besideAnswers = s.besideAnswers
+	r.hasCombined = s.besideAnswers
 	for _, c := range r.Controllers {
 		if !c.Combined {
 			continue
@@ -105,6 +153,9 @@ func (s *survey) describeCombined(r *Report) {
 		if c.Votes && c.facts.Follows { // The leader lists such a node only as a voter, but its broker follows too.
 			r.Followed = append(r.Followed, c.NodeID)
 		}
+	}
+	if r.Active == takeover.Apache {
+		r.leftRegistered = s.leftRegistered(r)
 	}
 	if r.Active != takeover.Running {
 		return
@@ -122,10 +173,19 @@ func (s *survey) describeCombined(r *Report) {
 		}
 	}
 	for i, c := range r.Controllers {
-		if c.Combined && c.Runs == takeover.Apache {
+		if c.Combined && c.Runs == takeover.Apache && !c.leadsAnotherLog {
 			r.Controllers[i].PlainBroker = s.plainBrokerLines(c.NodeID, voterAddrs)
 		}
 	}
+}
+
+// leftRegistered returns the sorted ids of the registered controllers that neither vote, nor run Apache's controller.
+func (s *survey) leftRegistered(r *Report) []int32 {
+	ids := slices.Sorted(maps.Keys(s.registered))
+	return slices.DeleteFunc(ids, func(id int32) bool {
+		_, isInUse := r.find(func(c Controller) bool { return c.NodeID == id && (c.Votes || c.Runs == takeover.Apache) })
+		return isInUse
+	})
 }
 
 // plainBrokerLines returns the changes of its properties file that make a combined node a plain broker of YAKt's voters.
@@ -140,117 +200,4 @@ func (s *survey) plainBrokerLines(id int32, voterAddrs []string) []string {
 	return append(lines,
 		"controller.quorum.bootstrap.servers="+strings.Join(voterAddrs, ","),
 		"# remove controller.quorum.voters and controller.quorum.auto.join.enable")
-}
-
-// nextBeside is NextStep for combined nodes, and YAKt's nodes beside them. The most urgent step comes first.
-func (r *Report) nextBeside() (step string, complete bool) {
-	_, hasHandedBack := r.findYAKtNode(agreement.HandedBack)
-	if hasHandedBack && r.Active == takeover.Apache {
-		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, " +
-			"restart each that has handed back.", false
-	}
-	if step, ok := r.nextForAbsentNode(); ok {
-		return step, false
-	}
-
-	// A hand-back or a take-over that is under way only needs time.
-	if _, ok := r.findYAKtNode(agreement.HandingBack); ok {
-		return "Keep YAKt's nodes running until the combined nodes have a leader; see the lines above.", false
-	}
-	if c, ok := r.find(func(c Controller) bool { return c.takingOver }); ok {
-		return fmt.Sprintf("Wait until node %d has taken over; see its line above. %s", c.NodeID, lastResortBeside), false
-	}
-
-	withLog, anyHasLog := r.findYAKtNode(takeover.Running)
-	switch {
-	case r.Active == takeover.Running:
-		return r.nextAfterTakeOver()
-	case anyHasLog && r.Active == takeover.Apache:
-		return fmt.Sprintf("The combined nodes lead, and node %d has missed the hand-back. Stop it, or let it reach "+
-			"them, and it hands back too.", withLog.NodeID), false
-	case anyHasLog:
-		return stepTexts[agreement.Recover], false
-	}
-	return r.nextBeforeTakeOver(), false
-}
-
-// nextForAbsentNode returns the step for a node of either kind that is down or cut off, if there is one.
-func (r *Report) nextForAbsentNode() (step string, found bool) {
-	combined, isAbsent := r.find(func(c Controller) bool {
-		isCutOff := r.Active != "" && !c.facts.Follows
-		return c.Combined && (c.Runs != takeover.Apache || isCutOff)
-	})
-	switch {
-	case isAbsent && combined.Runs == takeover.Apache && r.Active == takeover.Running:
-		return fmt.Sprintf("Node %d runs, but does not follow; restore the network to it. If all combined nodes were formatted "+
-			"again, they are a new cluster: then stop YAKt's nodes, and empty their directories.", combined.NodeID), true
-	case isAbsent:
-		return fmt.Sprintf("Start node %d, or restore the network to it.", combined.NodeID), true
-	}
-
-	if down, ok := r.findYAKtNode(agreement.Silent); ok {
-		return fmt.Sprintf("Start YAKt's node at %s with the same flags and directory as before, or restore the "+
-			"network to it.", down.Address), true
-	}
-	return "", false
-}
-
-// nextBeforeTakeOver returns the next step while no node of YAKt has a log of its own.
-func (r *Report) nextBeforeTakeOver() string {
-	candidate, anyWaits := r.findYAKtNode(takeover.Waiting)
-	if !anyWaits {
-		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the " +
-			"combined nodes, as in docs/migration-combined.md, and ask one of them for the status."
-	}
-
-	// The node with the newest copy of the log has the best chance in the election.
-	for _, c := range r.Controllers {
-		if c.Runs == takeover.Waiting && c.facts.Epoch > candidate.facts.Epoch {
-			candidate = c
-		}
-	}
-	command := "yakt migrate take-over --server " + candidate.Address
-
-	if r.Active == "" {
-		return fmt.Sprintf("If the combined nodes elect no leader within seconds, run `%s --yes`. %s", command, lastResortBeside)
-	}
-	if blocked, ok := r.find(func(c Controller) bool { return c.facts.Blocks }); ok {
-		return fmt.Sprintf("Node %d is not ready; see its line above.", blocked.NodeID)
-	}
-	return fmt.Sprintf("Run `%s`, and then the same with --yes.", command)
-}
-
-// nextAfterTakeOver returns the next step while YAKt leads. The migration is complete once all of its nodes vote, all
-// brokers follow, and no combined node is left.
-func (r *Report) nextAfterTakeOver() (step string, complete bool) {
-	var stillCombined []int32
-	for _, c := range r.Controllers {
-		if c.Combined {
-			stillCombined = append(stillCombined, c.NodeID)
-		} else if !c.Votes {
-			return strings.ReplaceAll(stepTexts[agreement.AwaitVote], "{node}", strconv.Itoa(int(c.NodeID))), false
-		}
-	}
-
-	step, complete = r.nextForBrokers()
-	if !complete || len(stillCombined) == 0 {
-		return step, complete
-	}
-	return fmt.Sprintf("YAKt runs the cluster. These nodes are still combined, which keeps the way back open: %s. Once you "+
-		"stay with YAKt, restart one after the other with the lines above, and keep its old file. "+
-		"Any other broker needs the new addresses first.", idList(stillCombined)), false
-}
-
-// find returns the first controller that meets a condition.
-func (r *Report) find(condition func(Controller) bool) (Controller, bool) {
-	i := slices.IndexFunc(r.Controllers, condition)
-	if i < 0 {
-		return Controller{}, false
-	}
-	return r.Controllers[i], true
-}
-
-// findYAKtNode returns the first controller with a role, among those that are no combined nodes.
-func (r *Report) findYAKtNode(role takeover.Role) (Controller, bool) {
-	return r.find(func(c Controller) bool { return !c.Combined && c.Runs == role })
 }

@@ -53,3 +53,30 @@ func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
 		t.Errorf("got %q", step)
 	}
 }
+
+func TestNextStepBesideCombinedNodes(t *testing.T) {
+	follows := agreement.Controller{Follows: true}
+	idle := Controller{NodeID: 1, Runs: takeover.Apache, Combined: true}
+	leading := Controller{NodeID: 1, Runs: takeover.Apache, Combined: true, Votes: true, Leads: true, facts: follows}
+	down := Controller{NodeID: -1, Address: "kafka:9093", Runs: agreement.Silent, Combined: true}
+	withLog := Controller{NodeID: 11, Runs: takeover.Running}
+	stopped := Controller{NodeID: 12, Address: "yakt:9094", Runs: agreement.Silent}
+	withCopy := Controller{NodeID: 13, Address: "yakt:9094", Runs: takeover.Waiting, facts: agreement.Controller{Epoch: 1}}
+	handedBack := Controller{NodeID: 11, Runs: agreement.HandedBack}
+
+	for want, r := range map[string]Report{
+		"Start YAKt's node at yakt:9094":        {Controllers: []Controller{down, withLog, stopped}},
+		"Start the combined node at kafka:9093": {Controllers: []Controller{down, withLog, withCopy}},
+		"Wait until YAKt's nodes have a leader": {Controllers: []Controller{idle, withLog, withCopy}},
+		"take-over --server yakt:9094 --yes":    {Controllers: []Controller{idle, withCopy}},
+		"YAKt's nodes have handed back":         {Controllers: []Controller{idle, handedBack}},
+		"node 11 has missed the hand-back":      {Controllers: []Controller{leading, withLog}, Active: takeover.Apache},
+		"The brokers 1 know records":            {Controllers: []Controller{idle, withLog}, Active: takeover.Running, Lost: []int32{1}},
+	} {
+		r.hasCombined = true
+		r.besideAnswers = true
+		if step, complete := r.NextStep(); complete || !strings.Contains(step, want) {
+			t.Errorf("got %q, want %q", step, want)
+		}
+	}
+}

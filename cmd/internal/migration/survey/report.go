@@ -33,6 +33,10 @@ type Report struct {
 
 	// hasCombined says that some controllers are combined nodes, which migrate in another way.
 	hasCombined bool
+	// besideAnswers says that a node of YAKt beside them has answered.
+	besideAnswers bool
+	// leftRegistered has the controllers that are still registered with the combined nodes' leader, but not its voters.
+	leftRegistered []int32
 }
 
 // Controller is the state of one address.
@@ -57,6 +61,8 @@ type Controller struct {
 	facts agreement.Controller
 	// takingOver says that the node has begun to take over from combined nodes.
 	takingOver bool
+	// leadsAnotherLog says that a combined node leads a log that is older than the one of YAKt's nodes.
+	leadsAnotherLog bool
 }
 
 // report asks the leader, and the voters that only it knows, and returns the result of the survey.
@@ -72,7 +78,8 @@ func (s *survey) report(ctx context.Context) *Report {
 		s.askAll(ctx)
 	}
 
-	s.markCombined(ctx)
+	s.markCombined(ctx, r.Active)
+	s.markOtherLeaders(ctx)
 	r.Controllers = s.uniqueControllers()
 	r.markFollowers(members)
 	s.describeCombined(r)
@@ -90,13 +97,13 @@ func (s *survey) findLeader(ctx context.Context) (*client.Quorum, takeover.Role)
 		return s.describeAt(ctx, takeover.Apache), takeover.Apache
 	}
 	quorum := s.describeAt(ctx, takeover.Running)
-	if quorum != nil || len(s.combined) == 0 {
+	if quorum != nil || !s.besideAnswers {
 		return quorum, takeover.Running
 	}
 
 	// The exception is a node beside combined nodes that has missed the hand-back, after which one of them leads.
 	quorum = s.describeAt(ctx, takeover.Apache)
-	if quorum != nil && s.combined[quorum.Leader] {
+	if quorum != nil && slices.Contains(s.addresses(takeover.Apache), quorum.LeaderAddr) {
 		return quorum, takeover.Apache
 	}
 	return nil, ""

@@ -4,7 +4,8 @@
 //	survey.go    finds all controllers, starting from a few addresses, and asks what runs there
 //	report.go    the result, with what the active controller says about voters and brokers
 //	nextstep.go  the words for the next step, which package agreement chooses
-//	combined.go  all that is different for combined nodes, which are both broker and controller
+//	combined.go  recognizes combined nodes, which are both broker and controller
+//	beside.go    the next step for those, and for YAKt's nodes beside them
 package survey
 
 import (
@@ -50,6 +51,12 @@ type survey struct {
 	combined map[int32]bool
 	// yaktAddrs has the addresses that a node beside combined nodes lists as YAKt's nodes, in its flag -e.
 	yaktAddrs map[string]bool
+	// fileAddrs has the controllers' addresses in the file of such a node, if it does not know the combined nodes yet.
+	fileAddrs map[string]bool
+	// besideAnswers says that a node of YAKt has answered which runs beside combined nodes.
+	besideAnswers bool
+	// registered has the ids of the controllers that are registered, according to Apache's controllers.
+	registered map[int32]bool
 	// listeners has the lines about listeners that each combined node needs as a plain broker, by node id.
 	listeners map[int32][]string
 }
@@ -57,11 +64,13 @@ type survey struct {
 // newSurvey returns a survey that knows the servers of a client, and has not asked them yet.
 func newSurvey(cluster *client.Client) *survey {
 	s := &survey{
-		cluster:   cluster,
-		found:     map[string]*Controller{},
-		combined:  map[int32]bool{},
-		yaktAddrs: map[string]bool{},
-		listeners: map[int32][]string{},
+		cluster:    cluster,
+		found:      map[string]*Controller{},
+		combined:   map[int32]bool{},
+		yaktAddrs:  map[string]bool{},
+		fileAddrs:  map[string]bool{},
+		registered: map[int32]bool{},
+		listeners:  map[int32][]string{},
 	}
 	for _, addr := range cluster.Servers {
 		s.add(unknownID, addr)
@@ -176,6 +185,9 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 		registered, _ := s.cluster.Controllers(ctx, addr) // If this one fails, the others name the rest.
 		for id, registeredAddr := range registered {
 			s.add(id, registeredAddr)
+			s.mu.Lock()
+			s.registered[id] = true
+			s.mu.Unlock()
 		}
 	case takeover.Waiting:
 		c.facts.Blocks = status.WhyNot != ""
@@ -208,8 +220,10 @@ func (s *survey) askHandedBack(ctx context.Context, c *Controller) {
 		s.add(voter.ID, peers.AddrOf(voter))
 		s.mu.Lock()
 		s.combined[voter.ID] = areCombined
+		s.besideAnswers = s.besideAnswers || areCombined
 		s.mu.Unlock()
 	}
+	c.facts.Epoch = last.Last.LeaderEpoch()
 
 	if answer.Self.State == handback.HandedBack {
 		c.Runs = agreement.HandedBack
