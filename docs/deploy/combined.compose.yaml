@@ -7,7 +7,19 @@ x-yakt: &yakt
   environment:
     YAKT_TAKE_OVER: "true"
 
+# A broker needs its controllers to shut down cleanly, so Compose has to stop Kafka first. Kafka must not wait until YAKt is
+# healthy, because before the take-over YAKt only is once Kafka runs.
+x-kafka: &kafka
+  depends_on:
+    yakt-1: {condition: service_started}
+    yakt-2: {condition: service_started}
+    yakt-3: {condition: service_started}
+
 services:
+  kafka-1: *kafka
+  kafka-2: *kafka
+  kafka-3: *kafka
+
   yakt-1:
     <<: *yakt
     extends: {file: docker-compose.yml, service: kafka-1}
