@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -176,6 +177,30 @@ func TestStatusWithoutALeaderFitsCombinedNodes(t *testing.T) {
 	first.continueLog(t)
 	first.start(t, kafka, first, second)
 	awaitStep(t, second.addr, "Brokers that follow YAKt")
+}
+
+func TestCopyOfACombinedNodeIsContinuedWithoutSealingTheOthers(t *testing.T) {
+	t.Parallel()
+	log := newCluster(t, &records.RegisterController{ControllerID: 1}).Log
+	takenOver, err := records.Restoration{Time: time.Now(), LastEpoch: 1}.Batches(log[0].EndOffset(), 10_000_000, 11)
+	mustWork(t, err)
+	voters := records.NewBatchBuilder(takenOver[0].EndOffset(), 10_000_000, 0)
+	mustWork(t, voters.AddControl(&records.KRaftVoters{Voters: []records.Voter{{ID: 11}}}))
+
+	dir := filepath.Join(t.TempDir(), "copy")
+	copied, err := migrate.OpenCopy(dir, cmdtest.SomeClusterID)
+	mustWork(t, err)
+	mustWork(t, copied.Append(slices.Concat(log[0], takenOver[0], voters.Batch())))
+	mustWork(t, copied.Close())
+	identity := "version=1\nnode.id=1\ncluster.id=" + cmdtest.SomeClusterID + "\n"
+	mustWork(t, os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(identity), 0o600))
+
+	var page strings.Builder
+	yakt := newBesideNode(t, 11)
+	mustWork(t, cmdtest.Execute(t, &In{Dir: dir, DataDir: yakt.dir, NodeID: &yakt.id, Advertise: yakt.addr, Yes: true}, &page))
+	if text := page.String(); !strings.Contains(text, "seal nothing else") || strings.Contains(text, "OLD-DIR") {
+		t.Error(text)
+	}
 }
 
 func TestStatusNamesTheRegistrationsThatAWayBackHasLeft(t *testing.T) {

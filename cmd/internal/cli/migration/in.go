@@ -122,6 +122,7 @@ func (c *In) migrateOrUndo(ctx context.Context, job *byhand.In) (cli.Result, err
 		Lossy:   outcome.Lossy,
 		Warning: outcome.Warning,
 		logs:    outcome.Logs,
+		beside:  outcome.BesideCombined,
 	}
 	for _, old := range outcome.Logs {
 		result.Sealed = append(result.Sealed, old.Dir())
@@ -170,6 +171,8 @@ type continued struct {
 
 	// logs has the logs in the old directories.
 	logs []*migrate.Apache
+	// beside says that YAKt's nodes run beside combined nodes. Those are brokers, so nobody may be told to seal them.
+	beside bool
 }
 
 // endsWithRetirement reports whether a log ends with a take-over from combined nodes that has not finished. Those nodes
@@ -197,13 +200,18 @@ func (c continued) Text(w io.Writer) {
 			"Start YAKt's nodes as before, with --take-over, and seal nothing else.")
 		return
 	}
-	fmt.Fprintf(w, `.
+
+	if c.beside {
+		fmt.Fprintln(w, ".\nStart YAKt's nodes as before, the others with empty directories, and seal nothing else.")
+	} else {
+		fmt.Fprintf(w, `.
 FILE is the properties file of the old controller. Start the node now:
   yakt server -i %d -a %s -d %s --config FILE
 On each of the other controllers:
   yakt migrate seal OLD-DIR
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
 `, c.NodeID, query.ShellWord(c.Addr), query.ShellWord(c.DataDir))
+	}
 
 	// The directory of a broker has been sealed like the others, but the broker has to start on it again.
 	for _, old := range c.logs {

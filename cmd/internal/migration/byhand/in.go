@@ -58,6 +58,8 @@ type Outcome struct {
 	Lossy bool
 	// Warning tells the operator what to check if the log is not proven complete.
 	Warning string
+	// BesideCombined says that the log is the copy of a combined node, which YAKt has taken over from before.
+	BesideCombined bool
 
 	// Copy is the directory with the copy of the log. It is only set while the old controllers run.
 	Copy string
@@ -188,7 +190,8 @@ func (c *In) moveStopped(f *follower) (_ Outcome, err error) {
 	if err := c.write(chosen, img); err != nil {
 		return Outcome{}, err
 	}
-	return Outcome{Logs: logs, Lossy: chosen.lossy, Warning: chosen.warning()}, nil
+	wasTakenOver := datadir.LastContinuation(img) != nil && oldcontrollers.IsRetiredCombinedNode(img, chosen.log.Node)
+	return Outcome{Logs: logs, Lossy: chosen.lossy, Warning: chosen.warning(), BesideCombined: wasTakenOver}, nil
 }
 
 // imageAtEnd checks a log, and returns the metadata at its end. If a follower has prepared a draft of this log, it only

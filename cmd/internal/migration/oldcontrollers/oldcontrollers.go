@@ -52,7 +52,7 @@ func Note(dir string, img *image.Image, node int32) error {
 
 	old := note{Until: time.Now().Add(watchPeriod).UTC().Truncate(time.Second)}
 	for controller := range img.Controllers() {
-		if isRetiredCombinedNode(img, controller.ControllerID) {
+		if IsRetiredCombinedNode(img, controller.ControllerID) {
 			continue
 		}
 		for _, endpoint := range controller.EndPoints {
@@ -62,9 +62,9 @@ func Note(dir string, img *image.Image, node int32) error {
 	return migrate.WriteNote(filepath.Join(dir, noteFile), old)
 }
 
-// isRetiredCombinedNode reports whether a controller is a broker too, and the voters in the log leave it out. Such a node
+// IsRetiredCombinedNode reports whether a controller is a broker too, and the voters in the log leave it out. Such a node
 // goes on running after the migration, and cannot be elected, so it deserves no warning.
-func isRetiredCombinedNode(img *image.Image, id int32) bool {
+func IsRetiredCombinedNode(img *image.Image, id int32) bool {
 	_, isBroker := img.Broker(id)
 	_, votes := img.Voters().Address(id)
 	logNamesVoters := img.Voters() != nil // That of a static quorum does not.
