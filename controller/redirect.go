@@ -11,6 +11,8 @@ package controller
 //     quorum, such as a removed one, also does so after a response that lists brokers.
 //   - A leader that has lost its majority ends the connections of brokers that fetch
 //     (internal/observers).
+//   - A node that refuses a client's change with NOT_CONTROLLER ends the connection too. Otherwise librdkafka and
+//     aiokafka would send their changes to a former leader until their metadata expires, after five minutes.
 //
 // Metadata and FindCoordinator may also ask for a missing topic that only a broker can create. Package referrals then
 // repeats the request at a broker, or else has the client turn to one.
@@ -33,6 +35,18 @@ const maxLeaderWait = 3 * time.Second
 
 // errAskAnotherNode ends a connection after its response, so that the client asks another node.
 var errAskAnotherNode = errors.New("controller: ask another node")
+
+// errFindController ends the connection of a client whose change this node cannot make. The client may have sent more
+// changes already. They get their refusals too, so that the client need not wonder whether they were made.
+var errFindController = findControllerError{}
+
+// findControllerError is the type of errFindController.
+type findControllerError struct{}
+
+func (findControllerError) Error() string { return "controller: find the active controller" }
+
+// CloseWhenIdle tells a wire.Server to answer the requests that are under way before it closes the connection.
+func (findControllerError) CloseWhenIdle() {}
 
 // redirectIf returns the answer with a response. If disconnect is set, the connection ends after it.
 func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {

@@ -141,3 +141,30 @@ func respond(t *testing.T, c *Controller, req kmsg.Request) (kmsg.Response, erro
 	finish, _ := c.Begin(t.Context(), access.Caller{}, req)
 	return finish()
 }
+
+// TestFormerLeaderSendsOnlyClientsAway has the refusals that a node gives after a transfer. A broker looks for the
+// active controller by itself, so it keeps its connection.
+func TestFormerLeaderSendsOnlyClientsAway(t *testing.T) {
+	c, l := start(t)
+	register(t, c, 101)
+	if _, err := respond(t, c, createTopics("before")); err != nil {
+		t.Fatal("the leader ends the connection:", err)
+	}
+	l.depose()
+	onLoop(c, c.leadershipChanged)
+
+	resp, err := respond(t, c, createTopics("after"))
+	if code := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code != kerr.NotController.Code {
+		t.Errorf("the client gets the error %d", code)
+	}
+	if _, waits := err.(interface{ CloseWhenIdle() }); !waits {
+		t.Errorf("the client's connection must end once it is idle, but the error is %v", err)
+	}
+
+	for _, req := range []kmsg.Request{createTopics("internal"), forward(createTopics("forwarded"))} {
+		finish, _ := c.Begin(t.Context(), access.Caller{ClientID: "101"}, req)
+		if resp, err := finish(); resp == nil || err != nil {
+			t.Errorf("%T of a broker: response %v, error %v", req, resp, err)
+		}
+	}
+}

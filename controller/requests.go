@@ -41,24 +41,29 @@ func (c *Controller) Begin(
 	finishAnswer, ready := c.begin(ctx, from, req)
 
 	// Even an answer that is ready may wait for the brokers. A standby's refusal does not.
-	awaitsBrokers := c.awaitsBrokers(from, req)
-	if ready && awaitsBrokers && c.Active() {
+	isClientChange := c.isClientChange(from, req)
+	if ready && isClientChange && c.Active() {
 		ready = false
 	}
 
 	finish = func() (kmsg.Response, error) {
 		a, err := finishAnswer()
-		if awaitsBrokers {
-			c.awaitBrokersForDirectRequest(ctx, a.end)
+		if !isClientChange {
+			return a.response, err
 		}
+		if a.notController {
+			return a.response, errFindController
+		}
+
+		c.awaitBrokersForDirectRequest(ctx, a.end)
 		return a.response, err
 	}
 	return finish, ready
 }
 
-// awaitsBrokers reports whether a request is a client's change. Its response waits until the brokers
+// isClientChange reports whether a request is a client's change. Its response waits until the brokers
 // have fetched the change, because the client reads from them (docs/decisions/0029-read-your-writes.md).
-func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
+func (c *Controller) isClientChange(from access.Caller, req kmsg.Request) bool {
 	// The changes that clients make are those that brokers may forward for them.
 	row, ok := apis[req.Key()]
 	if !ok || row.plan == nil || !row.forwardable {

@@ -94,18 +94,22 @@ type conn struct {
 
 	// inFlight is the number of requests that have begun, and whose response has not been sent yet.
 	inFlight atomic.Int32
+	// awaitsRequest is set while the reader waits for the first byte of a request.
+	awaitsRequest atomic.Bool
 	// draining is set once the reader must accept no further request.
 	draining atomic.Bool
 	// lastProgress is the connlimit.Uptime when a large response began, or when the peer last read a part
 	// of it. unreadResponses finds the slowest peer by it.
 	lastProgress atomic.Int64
 
-	// The next two fields belong to the goroutine that is answering a call. There is one at a time.
+	// The next three fields belong to the goroutine that is answering a call. There is one at a time.
 
 	// writeDeadline limits how long the peer may take to read a part of a response.
 	writeDeadline deadline
 	// responseBuffer is the memory of the last response, kept for the next one.
 	responseBuffer []byte
+	// inFarewell is set once the connection is to end when it is idle, see farewell.go.
+	inFarewell bool
 
 	// mu guards the fields below.
 	mu sync.Mutex

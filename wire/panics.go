@@ -58,7 +58,7 @@ func (c *conn) tryFinish(current *call) (_ kmsg.Response, err error) {
 
 // tryRespond waits for the response of a call and encodes it, see call.respond. It returns an error in place
 // of a panic.
-func (c *conn) tryRespond(current *call) (_ frame.Response, isLast bool, err error) {
+func (c *conn) tryRespond(current *call) (_ frame.Response, endReason, err error) {
 	defer c.catchPanic(current.header.Key, &err)
 	return current.respond(c.responseBuffer)
 }

@@ -45,7 +45,9 @@ func (c *conn) awaitFrame() error {
 		if err := c.setReadTimeout(c.server.config.IdleTimeout); err != nil {
 			return err
 		}
+		c.awaitsRequest.Store(true)
 		_, err := c.reader.Peek(1)
+		c.awaitsRequest.Store(false)
 		if err == nil {
 			break
 		}

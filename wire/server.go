@@ -12,6 +12,7 @@
 //	conn.go               one connection: its state, and how it ends
 //	read.go               receives its requests
 //	write.go              sends its responses, in order
+//	farewell.go           ends it without cutting off a request
 //	limits.go             the limits of connections, some of which change at run time
 //	decode.go             from a frame to a kmsg request, within a memory limit
 //	panics.go             a panic of the Handler fails only its request
@@ -116,6 +117,8 @@ type Handler interface {
 	// server then saves time and may call finish before it reads the next request.
 	//
 	// An error closes the connection. If finish also returns a response, the server sends it first.
+	// If that error has a method CloseWhenIdle(), the server also answers the requests that the client
+	// has sent meanwhile, for at most two seconds.
 	// ctx ends with the connection, or when Shutdown stops waiting; finish must return then. The
 	// server skips finish if the client's credential has been revoked.
 	Begin(ctx context.Context, from Caller, req kmsg.Request) (

@@ -82,7 +82,7 @@ func (c *conn) writeLoop() {
 // answer waits for the response of a call and sends it. It closes the connection if either fails. Two
 // goroutines never run it at once, because the reader only does while no other request is in progress.
 func (c *conn) answer(current *call) {
-	out, isLast, err := c.tryRespond(current)
+	out, endReason, err := c.tryRespond(current)
 	if err == nil {
 		err = c.send(out)
 		current.timing.markSent()
@@ -90,8 +90,8 @@ func (c *conn) answer(current *call) {
 	if err != nil {
 		c.closeWith(err)
 	}
-	if isLast {
-		c.drain()
+	if endReason != nil {
+		c.endAfterResponse(endReason)
 	}
 
 	if cap(out.Head) <= maxKeptBuffer {
@@ -103,9 +103,8 @@ func (c *conn) answer(current *call) {
 }
 
 // respond waits for the response, encodes it into the memory of buf, and releases the memory of the request.
-// isLast says that the Handler has returned an error beside the response, so that the connection has to
-// end after it.
-func (c *call) respond(buf []byte) (out frame.Response, isLast bool, err error) {
+// endReason is the error that the Handler has returned beside the response, if any. The connection then has to end.
+func (c *call) respond(buf []byte) (out frame.Response, endReason, err error) {
 	defer c.memory.release()
 
 	resp := c.resp
@@ -117,15 +116,15 @@ func (c *call) respond(buf []byte) (out frame.Response, isLast bool, err error) 
 		if handlerErr == nil {
 			handlerErr = errors.New("no response")
 		}
-		return frame.Response{}, false, &handlerError{header: c.header, err: handlerErr}
+		return frame.Response{}, nil, &handlerError{header: c.header, err: handlerErr}
 	}
 
 	c.timing.markAnswered(resp)
 	out, err = frame.EncodeResponse(buf, c.header, resp)
 	if err != nil {
-		return frame.Response{}, false, &handlerError{header: c.header, err: err}
+		return frame.Response{}, nil, &handlerError{header: c.header, err: err}
 	}
-	return out, handlerErr != nil, nil
+	return out, handlerErr, nil
 }
 
 // send writes an encoded response to the network.
