@@ -26,7 +26,11 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	var fix remedy
 	for _, m := range c.facts.Members {
 		if m.votes() && !m.Reachable {
-			found.addNode(kindController, m.ID, m.Address+": "+m.Silence)
+			detail := m.Address + ": " + m.Silence
+			if c.isUnresolved(m.ID) {
+				detail += "; its name does not resolve, which is normal only for a stopped container"
+			}
+			found.addNode(kindController, m.ID, detail)
 			c.addControllerStep(&fix, m)
 		}
 	}

@@ -42,6 +42,8 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Warning, "CREDENTIAL_REFUSED CONTROLLER_CUT_OFF" + next, "servers only"},
 		{func(_ *world, _, n *Node) { n.Unresolved = map[int32]string{1: "lookup c1: no such host"} },
 			Warning, "NAME_UNRESOLVED", "lookup c1"},
+		{func(w *world, n, _ *Node) { n.Unresolved = map[int32]string{3: "lookup c3: no such host"}; w.down(3) },
+			Warning, "CONTROLLER_DOWN" + next, "its name does not resolve"},
 		{func(_ *world, _, n *Node) { n.Panics = "Metadata" }, Warning, "REQUEST_PANICKED", "in the log of controller 3"},
 		{func(_ *world, n, _ *Node) { n.Strangers = mover }, OK, "CONTROLLER_COPY", "new:1"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },

@@ -115,17 +115,32 @@ func describeRefusal(refusedBy int32, stranger Stranger) string {
 
 // checkUnresolvedNames warns of controllers that cannot resolve the host name of another one. Such a node uses the
 // last IP address that has worked, but forgets that when it restarts.
+//
+// Docker removes the name of a stopped container, and Kubernetes that of a pod without an address. So the name of a
+// controller that is down shows no fault of DNS. checkControllersDown reports it instead.
 func (c *cluster) checkUnresolvedNames(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {
-		for _, reason := range byNode(node.Unresolved) {
-			found.addNode(kindController, id, reason)
+		for target, reason := range byNode(node.Unresolved) {
+			if c.seemsToRun(target) {
+				found.addNode(kindController, id, reason)
+			}
 		}
 	}
 
 	summary := found.subjectWith("cannot", "cannot") + " resolve the name of another controller."
 	fix := found.remedyForAll(RepairDNS).withHint("Until then, a node uses the last IP address that has worked.")
 	checks.add("NAME_UNRESOLVED", Warning, found, summary, fix)
+}
+
+// isUnresolved reports whether any node cannot resolve the host name of a controller.
+func (c *cluster) isUnresolved(id int32) bool {
+	for _, node := range c.reports() {
+		if node.Unresolved[id] != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // checkCutOff warns of controllers that cannot call another one. Changes may go on over the leader's open connections,
