@@ -23,6 +23,9 @@ type Config struct {
 	// HideController leaves the active controller out of the nodes that clients are told of. They see a
 	// broker as the controller instead, which forwards their requests.
 	HideController bool
+	// ClientListeners has the names of the brokers' listeners that clients are sent to. For a broker with none of
+	// them, the controller chooses.
+	ClientListeners []string
 	// Settings has the server properties that decisions about the metadata depend on.
 	Settings plan.Settings
 	// PropertyDefaults has the keys that the node applies, each with its default or "". DescribeConfigs lists them
@@ -65,12 +68,16 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// PingRegistered checks whether a broker runs that has not found a new active controller yet. It calls
-	// answered later if the broker answers at one of its listeners; a proxy or another broker must not count.
-	// It must not block. Without it and PingBroker, a broker has one session to find a new active controller.
-	PingRegistered func(ctx context.Context, b *image.Broker, answered func())
+	// PingRegistered checks whether a broker runs that may be unable to reach this controller. It calls answered
+	// later if the broker answers at one of its listeners; a proxy or another broker must not count. proved says
+	// that the answer has shown the broker's identity. It must not block. Without it and PingBroker, each broker
+	// is fenced after one session.
+	PingRegistered func(ctx context.Context, b *image.Broker, answered func(proved bool))
 	// PingBroker is used if PingRegistered is nil. It gets only the listeners, so it cannot check who answers.
 	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
+	// CutOff reports whether calls between this node and a majority of the voters fail in either direction. A silent
+	// broker is then pinged before it is fenced. It must not block, and may be nil.
+	CutOff func() bool
 
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer knows no sizes, and works by counts of replicas.
@@ -103,7 +110,7 @@ func (cfg *Config) setDefaults() {
 }
 
 // ping returns the function that pings a broker, or nil if there is none.
-func (cfg *Config) ping() func(context.Context, *image.Broker, func()) {
+func (cfg *Config) ping() func(context.Context, *image.Broker, func(proved bool)) {
 	if cfg.PingRegistered != nil {
 		return cfg.PingRegistered
 	}
@@ -112,7 +119,7 @@ func (cfg *Config) ping() func(context.Context, *image.Broker, func()) {
 	if pingListeners == nil {
 		return nil
 	}
-	return func(ctx context.Context, b *image.Broker, answered func()) {
-		pingListeners(ctx, liveness.Endpoints(b), answered)
+	return func(ctx context.Context, b *image.Broker, answered func(proved bool)) {
+		pingListeners(ctx, liveness.Endpoints(b), func() { answered(false) })
 	}
 }

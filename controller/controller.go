@@ -43,6 +43,7 @@ type Controller struct {
 	clusterID        string
 	listenerName     string
 	hideController   bool
+	clientListeners  []string
 	settings         *plan.Settings
 	propertyDefaults map[string]string
 	logger           *slog.Logger
@@ -109,6 +110,7 @@ func New(cfg Config) *Controller {
 		nodeID:           cfg.NodeID,
 		listenerName:     cfg.ListenerName,
 		hideController:   cfg.HideController,
+		clientListeners:  cfg.ClientListeners,
 		logger:           cfg.Logger,
 		onPanic:          cfg.OnPanic,
 		clock:            cfg.Clock,
@@ -167,6 +169,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Active:         c.Active,
 		Probe:          cfg.ProbeBroker,
 		Ping:           cfg.ping(),
+		CutOff:         cfg.CutOff,
 	})
 }
 

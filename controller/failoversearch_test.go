@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -62,5 +64,113 @@ func TestStallOfTheNewControllerEndsNoSearch(t *testing.T) {
 		onLoop(s.c, func() { time.Sleep(testSession) })
 		s.pass(time.Second)
 		searching.wantFenced(false)
+	})
+}
+
+// pingedSite is a controller with three brokers, whose answers to pings prove who they are.
+type pingedSite struct {
+	*site
+	a, b, c *brokerProcess
+	// dead has the ids of the brokers that do not answer.
+	dead sync.Map
+	// unproven has the ids of the brokers whose answers prove nothing.
+	unproven sync.Map
+	// cutOff says that the other controllers cannot call this one.
+	cutOff atomic.Bool
+}
+
+func inPingedSite(t *testing.T, test func(*pingedSite)) {
+	p := new(pingedSite)
+	configure := func(cfg *Config) {
+		cfg.CutOff = p.cutOff.Load
+		cfg.PingRegistered = func(_ context.Context, b *image.Broker, answered func(bool)) {
+			_, dead := p.dead.Load(b.ID)
+			_, unproven := p.unproven.Load(b.ID)
+			if !dead {
+				go answered(!unproven)
+			}
+		}
+	}
+	inSite(t, configure, func(s *site) {
+		p.site = s
+		p.a = s.startBroker(11, "")
+		p.b = s.startBroker(12, "")
+		p.c = s.startBroker(13, "")
+		test(p)
+	})
+}
+
+// passHearing lets time pass, in which only these brokers send heartbeats.
+func (p *pingedSite) passHearing(d time.Duration, heard ...*brokerProcess) {
+	for end := time.Now().Add(d); time.Now().Before(end); p.pass(tickInterval) {
+		for _, b := range heard {
+			b.beat(nil)
+		}
+	}
+}
+
+// oneSession is just enough time for a silent broker to be fenced.
+const oneSession = testSession + 2*tickInterval
+
+func TestOnlyAProvenBrokerMayWaitForNewAddresses(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		p.dead.Store(p.a.id, true)
+		p.unproven.Store(p.b.id, true)
+		p.l.lead(2)
+
+		p.pass(oneSession)
+		p.a.wantFenced(true)
+		p.b.wantFenced(false)
+		p.pass(2 * testSession)
+		p.b.wantFenced(true)
+
+		p.pass(80*time.Second - 3*testSession)
+		p.c.wantFenced(false)
+		p.pass(10 * time.Second)
+		p.c.wantFenced(true)
+	})
+}
+
+func TestLongWaitEndsWhenAnotherServerAnswers(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		p.l.lead(2)
+		p.pass(4 * testSession)
+		p.unproven.Store(p.a.id, true)
+		p.pass(oneSession)
+		p.a.wantFenced(true)
+		p.b.wantFenced(false)
+	})
+}
+
+func TestControllerThatHearsNobodyFencesOnlyTheDead(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		p.dead.Store(p.a.id, true)
+		p.pass(oneSession)
+		p.a.wantFenced(true)
+		p.b.wantFenced(false)
+		p.c.wantFenced(false)
+
+		// The fault ends, and the brokers return one by one.
+		p.passHearing(testSession, p.b)
+		p.c.wantFenced(false)
+		p.passHearing(testSession, p.b, p.c)
+
+		// Its next silence is the broker's own fault.
+		p.passHearing(oneSession, p.b)
+		p.c.wantFenced(true)
+	})
+}
+
+func TestControllerThatIsCutOffFencesOnlyTheDead(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		p.cutOff.Store(true)
+		p.dead.Store(p.a.id, true)
+		p.passHearing(oneSession, p.c) // The firewall lets this one pass.
+		p.a.wantFenced(true)
+		p.b.wantFenced(false)
+
+		p.passHearing(90*time.Second, p.c)
+		p.b.wantFenced(true)
+		p.c.wantFenced(false)
 	})
 }

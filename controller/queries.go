@@ -89,6 +89,7 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 		Listener:         listener.name,
 		OnlyListener:     listener.additional,
 		SecurityProtocol: listener.protocol,
+		ClientListeners:  c.clientListeners,
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
 		OwnEndpoints:     c.ownEndpoints,
 		HideController:   c.hideController,

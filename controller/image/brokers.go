@@ -38,6 +38,19 @@ type Broker struct {
 	// last offset of the checkpoint instead. A broker that has read up to it knows its
 	// registration.
 	RegistrationOffset int64
+
+	// firstEndPoint is the index in EndPoints of the listener that the broker has registered first.
+	firstEndPoint int
+}
+
+// EndPointsByPreference returns EndPoints, but beginning with the one that the broker has registered first. Apache's
+// brokers put their inter-broker listener there. The caller must not change the list.
+func (b *Broker) EndPointsByPreference() []records.Endpoint {
+	first := b.firstEndPoint
+	if first == 0 {
+		return b.EndPoints
+	}
+	return slices.Concat(b.EndPoints[first:first+1], b.EndPoints[:first], b.EndPoints[first+1:])
 }
 
 // Manual reports whether a person or a script registered the broker. Such a broker has no process,
@@ -91,11 +104,14 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 		fail(r, offset, "broker id %d", r.BrokerID)
 	}
 
+	endPoints := sortedEndpoints(r.EndPoints)
+	first := slices.IndexFunc(endPoints, func(e records.Endpoint) bool { return e.Name == r.EndPoints[0].Name })
+
 	e.head.brokers.set(o, r.BrokerID, &Broker{
 		ID:                   r.BrokerID,
 		Epoch:                r.BrokerEpoch,
 		IncarnationID:        r.IncarnationID,
-		EndPoints:            sortedEndpoints(r.EndPoints),
+		EndPoints:            endPoints,
 		Features:             sortedFeatures(r.Features),
 		Rack:                 r.Rack,
 		Fenced:               r.Fenced,
@@ -104,6 +120,7 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 		CordonedLogDirs:      r.CordonedLogDirs,
 		IsMigratingZkBroker:  r.IsMigratingZkBroker,
 		RegistrationOffset:   offset,
+		firstEndPoint:        max(first, 0), // A broker may have no listeners.
 	})
 }
 
@@ -179,7 +196,7 @@ func (b *Broker) record(level records.MetadataVersion) *records.RegisterBroker {
 		BrokerID:             b.ID,
 		IncarnationID:        b.IncarnationID,
 		BrokerEpoch:          b.Epoch,
-		EndPoints:            b.EndPoints,
+		EndPoints:            b.EndPointsByPreference(),
 		Features:             b.Features,
 		Rack:                 b.Rack,
 		Fenced:               b.Fenced,
@@ -199,7 +216,7 @@ func (b *Broker) record(level records.MetadataVersion) *records.RegisterBroker {
 }
 
 // sortedEndpoints returns a copy of the list, sorted by name and without unknown tags. It never returns
-// nil. The order in a record has no meaning, because Apache Kafka treats the list as a map.
+// nil. Apache Kafka treats the list as a map, so its snapshots have any order.
 func sortedEndpoints(list []records.Endpoint) []records.Endpoint {
 	list = append([]records.Endpoint{}, list...)
 	for i := range list {

@@ -1,6 +1,6 @@
 package query
 
-// This file chooses the brokers and controllers that a response lists, and the endpoint of each for the client that asks.
+// This file chooses the brokers and controllers that a response lists. endpoints.go chooses among a broker's listeners.
 // Unlike Apache's controllers, YAKt also answers ordinary clients, and lists the active controller beside the brokers
 // for them (decision 2).
 
@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"slices"
 
-	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -37,21 +36,6 @@ func indexOfNode(nodes []node, id int32) int {
 
 // hasNode reports whether one of the nodes has this id.
 func hasNode(nodes []node, id int32) bool { return indexOfNode(nodes, id) >= 0 }
-
-// brokerEndpoint returns the endpoint of a broker for clients of this node. That is the first one
-// with the same security protocol, which these clients can use, and otherwise the first one. A
-// registration does not tell which listener is meant for clients.
-func (q *Context) brokerEndpoint(b *image.Broker) (records.Endpoint, bool) {
-	for _, e := range b.EndPoints {
-		if e.SecurityProtocol == q.SecurityProtocol {
-			return e, true
-		}
-	}
-	if len(b.EndPoints) > 0 {
-		return b.EndPoints[0], true
-	}
-	return records.Endpoint{}, false
-}
 
 // brokers returns the registered brokers that have an endpoint, in the order of their ids.
 func (q *Context) brokers(withFenced bool) []node {

@@ -4,6 +4,7 @@
 // There is one file for each domain, and a few that all of them use:
 //
 //	nodes.go        the brokers and controllers, with their endpoints for clients
+//	endpoints.go    chooses the listener of a broker for a client
 //	permissions.go  checks the permissions of the caller
 //	size.go         limits the size of a response
 //	encoded.go      joins topics that are already encoded
@@ -45,6 +46,8 @@ type Context struct {
 	OnlyListener bool
 	// SecurityProtocol is the number that records use for the protocol of that listener. 0 is PLAINTEXT.
 	SecurityProtocol int16
+	// ClientListeners has the names of the brokers' listeners that are meant for clients of this node. It may be empty.
+	ClientListeners []string
 	// Voters returns the voters as raft knows them. The image has none in a cluster without a
 	// KRaftVoters record. Few queries need them.
 	Voters func() []records.Voter

@@ -29,7 +29,7 @@ func DiffImages(a, b *image.Image) string {
 	compare("kraft.version", a.KRaftVersion(), b.KRaftVersion())
 	compare("voters", a.Voters(), b.Voters())
 	compare("in a transaction", a.InTransaction(), b.InTransaction())
-	first, second := slices.Collect(a.Records()), slices.Collect(b.Records())
+	first, second := comparableRecords(a), comparableRecords(b)
 	if !slices.EqualFunc(first, second, sameRecord) {
 		lines = append(lines, diffRecords(first, second)...)
 	}
@@ -37,6 +37,19 @@ func DiffImages(a, b *image.Image) string {
 		lines = append(lines[:maxDifferences], fmt.Sprintf("and %d more", len(lines)-maxDifferences))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// comparableRecords returns the records of an image, with the listeners of brokers in the order of their names.
+// Apache's snapshots do not keep the order in which they were registered.
+func comparableRecords(img *image.Image) []records.Record {
+	all := slices.Collect(img.Records())
+	for _, record := range all {
+		if registration, ok := record.(*records.RegisterBroker); ok {
+			byName := func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) }
+			registration.EndPoints = slices.SortedStableFunc(slices.Values(registration.EndPoints), byName)
+		}
+	}
+	return all
 }
 
 // sameRecord reports whether two records are equal. An image may have millions of partitions, and

@@ -1,7 +1,7 @@
 package client
 
-// This file finds out whether a broker runs, although it sends no heartbeats to this controller. After a failover, a
-// broker may need longer than its session to find the new active controller. While it answers a ping, it is not fenced.
+// This file finds out whether a broker runs, although it sends no heartbeats to this controller. After a fault of the
+// controllers, a broker may need longer than its session to reach the active one. While it answers a ping, it is not fenced.
 //
 // Both mistakes do harm. If a running broker fails the ping, it is fenced without need. If another server answers for a
 // dead one, the partitions of that broker wait longer for new leaders.
@@ -40,17 +40,17 @@ type pong struct {
 }
 
 // Ping returns at once, and calls answered later if the broker runs. It implements controller.Config.PingRegistered.
-func (bc *BrokerClient) Ping(ctx context.Context, b *image.Broker, answered func()) {
+func (bc *BrokerClient) Ping(ctx context.Context, b *image.Broker, answered func(proved bool)) {
 	go func() {
-		if bc.Runs(ctx, b) {
-			answered()
+		if runs, proved := bc.Runs(ctx, b); runs {
+			answered(proved)
 		}
 	}()
 }
 
 // Runs pings all listeners of a broker at the same time, and reports whether the broker answers at one of them. An
 // answer that proves the broker's identity decides at once. One without proof counts unless another one disputes it.
-func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
+func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) (runs, proved bool) {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 
@@ -67,12 +67,12 @@ func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
 		select {
 		case p := <-arriving:
 			if p.who == expectedBroker {
-				return true
+				return true, true
 			}
 			pongs = append(pongs, p)
 		case <-disputeWindowOver:
 			if hasUndisputedAnswer(pongs) {
-				return true
+				return true, false
 			}
 		}
 
@@ -81,7 +81,7 @@ func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
 			disputeWindowOver = time.After(disputeWindow)
 		}
 	}
-	return hasUndisputedAnswer(pongs)
+	return hasUndisputedAnswer(pongs), false
 }
 
 // hasUndisputedAnswer reports whether any of these answers without proof counts as the broker's. An answer is disputed

@@ -16,9 +16,9 @@ import (
 // wantRuns pings a broker. A missing answer is tried again, because the machine may stall.
 func wantRuns(t *testing.T, l *client.BrokerClient, b *image.Broker, want bool) {
 	t.Helper()
-	got := l.Runs(t.Context(), b)
+	got, _ := l.Runs(t.Context(), b)
 	if want && !got {
-		got = l.Runs(t.Context(), b)
+		got, _ = l.Runs(t.Context(), b)
 	}
 	if got != want {
 		t.Errorf("the broker counts as running: %v, expected %v", got, want)
@@ -108,7 +108,7 @@ func TestPingWithoutProofCountsUnlessSomethingSpeaksAgainstIt(t *testing.T) {
 
 	// Another server has the host. The stall of a machine may make it answer too late to object, but not each time.
 	takenOver := brokerAt(unproven, stranger)
-	if l.Runs(t.Context(), takenOver) {
+	if runs, _ := l.Runs(t.Context(), takenOver); runs {
 		wantRuns(t, l, takenOver, false)
 	}
 

@@ -40,6 +40,14 @@ func parseHealth(text string) (string, error) {
 	return text, err
 }
 
+// parseListenerName reads the name of a listener. It refuses an address, which people take from advertised.listeners.
+func parseListenerName(entry string) (string, error) {
+	if strings.ContainsAny(entry, ":/ ") {
+		return "", fmt.Errorf("%q is not the name of a listener; use only the name, such as EXTERNAL", entry)
+	}
+	return entry, nil
+}
+
 // parseVoter reads an entry of controller.quorum.voters, which is ID@HOST:PORT.
 func parseVoter(entry string) (raftlog.Peer, error) { return ParsePeer(entry, "@") }
 

@@ -66,6 +66,8 @@ type Settings struct {
 	Health string
 	// ListController includes the active controller in the metadata for clients.
 	ListController bool
+	// ClientListeners has the names of the brokers' listeners that clients are sent to. It may be empty.
+	ClientListeners []string
 	// EarlyFencing fences a broker as soon as its process has ended, and not only at the end of its session.
 	EarlyFencing bool
 	LogLevel     string

@@ -156,6 +156,9 @@ func listenerSection(s *Settings) section {
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: boolean(&s.ListController), Default: "true",
 			Meaning: "Include the active controller in the metadata for clients."},
+		{Key: "yakt.client.listener.names", Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
+			DefaultNote: "usually the brokers' inter-broker listener",
+			Meaning:     "The brokers' listeners for [clients of this node](configuration.md#clients-of-a-controller)."},
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
 		{Key: "socket.request.max.bytes", Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",

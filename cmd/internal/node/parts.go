@@ -46,6 +46,8 @@ func (n *Node) controllerConfig(
 		NodeID:           settings.NodeID,
 		ListenerName:     settings.ListenerName,
 		HideController:   !settings.ListController,
+		ClientListeners:  settings.ClientListeners,
+		CutOff:           func() bool { return !n.log.Standing().Connected },
 		Lease:            leaseFor(settings.LeaderTimeout),
 		AskBroker:        askBroker,
 		PingRegistered:   n.brokerClient.Ping,

@@ -28,6 +28,7 @@ func (t *Tracker) FenceDue(now time.Time) {
 		}
 	}
 
+	t.excuseSilence(head, now)
 	for _, b := range t.updateSessions(head, now) {
 		if !b.Fenced {
 			t.Expired.Add(1)
@@ -62,8 +63,8 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 	return waitEnded
 }
 
-// updateSessions begins a session for each unfenced broker that has none, and pings those that this node has not
-// heard yet. It returns the brokers to fence because their sessions have ended. A broker that was fenced for its
+// updateSessions begins a session for each unfenced broker that has none, and pings those that may be unable to
+// reach this node. It returns the brokers to fence because their sessions have ended. A broker that was fenced for its
 // shutdown is fenced again then, as in Apache Kafka.
 func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*image.Broker) {
 	t.mu.Lock()
@@ -84,7 +85,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*i
 				s.lastContact = now
 			}
 
-			// After a failover, a healthy broker may need longer than a session to find this node.
+			// After a fault of the controllers, a healthy broker may need longer than a session to reach this node.
 			t.pingIfUnheard(b, s, now)
 			if t.stillSearching(s, now) {
 				continue

@@ -12,7 +12,7 @@
 //	proofs.go        which other brokers were alive after that crash
 //	fencing.go       fences a broker after its session
 //	earlyfencing.go  fences it at once after a crash
-//	searching.go     more time for a broker that still looks for a new active controller
+//	searching.go     more time for a running broker whose silence is this node's fault
 //	deferred.go      the replicas in new log directories whose assignments have to wait
 //	refused.go       the brokers that cannot join
 //
@@ -54,8 +54,10 @@ type Config struct {
 	// controller.Config.ProbeBroker. With nil, early fencing is off.
 	Probe func(ctx context.Context, addr string, done func(reached string, err error))
 	// Ping calls answered later if the broker itself answers at one of its listeners; see
-	// controller.Config.PingRegistered. With nil, a broker has one session to find a new active controller.
-	Ping func(ctx context.Context, b *image.Broker, answered func())
+	// controller.Config.PingRegistered. With nil, each broker is fenced after one session.
+	Ping func(ctx context.Context, b *image.Broker, answered func(proved bool))
+	// CutOff reports whether calls between this node and the other controllers fail. It may be nil.
+	CutOff func() bool
 }
 
 // Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick, FenceDue and

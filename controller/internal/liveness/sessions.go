@@ -42,7 +42,7 @@ type session struct {
 	// failedDirs has the ids of the failed log directories, from the latest heartbeat that named any.
 	failedDirs [][16]byte
 
-	// pings shows whether the broker runs, as long as it has sent no heartbeat to this node.
+	// pings shows whether the broker runs, while it may be unable to reach this node.
 	pings pings
 	// activity shows whether the broker serves.
 	activity activity
@@ -108,6 +108,7 @@ func (t *Tracker) Heartbeat(
 		s.lastContact = now
 		s.host = host
 	}
+	s.pings.excused = false
 	if published >= 0 {
 		s.metadataOffset = published
 		s.publishedAllFetched = progress.fetchedEnd >= 0 && published >= progress.fetchedEnd-1
@@ -181,6 +182,7 @@ func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
 		postpone(&s.activity.unconfirmedFetch.at, by, now)
 		postpone(&s.activity.expectedSince, by, now)
 		postpone(&s.pings.answered, by, now)
+		postpone(&s.pings.proved, by, now)
 	}
 }
 

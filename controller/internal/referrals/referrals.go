@@ -256,9 +256,10 @@ func plaintextEndpoints(img *image.Image) (endpoints []records.Endpoint, anyRunn
 		}
 		anyRunning = true
 
-		first := slices.IndexFunc(b.EndPoints, isPlaintext)
+		listeners := b.EndPointsByPreference() // The first one is for other brokers, so this node probably reaches it too.
+		first := slices.IndexFunc(listeners, isPlaintext)
 		if first >= 0 {
-			endpoints = append(endpoints, b.EndPoints[first])
+			endpoints = append(endpoints, listeners[first])
 		}
 	}
 	return endpoints, anyRunning
