@@ -50,7 +50,12 @@ type balancing struct {
 
 // configure prepares the state of a new controller. runInline or runInBackground must follow.
 func (b *balancing) configure(cfg *Config) {
-	b.collector.Client = brokerClient{askLogDirs: cfg.AskLogDirs, askDisks: cfg.AskDisks, askMinISR: cfg.AskMinISR, askOffsets: cfg.AskOffsets}
+	b.collector.Client = brokerClient{
+		askLogDirs: cfg.AskLogDirs,
+		askDisks:   cfg.AskDisks,
+		askMinISR:  cfg.AskMinISR,
+		askOffsets: cfg.AskOffsets,
+	}
 	b.previewSlot = make(chan struct{}, 1)
 }
 
@@ -182,7 +187,7 @@ func (c *Controller) cluster() balance.Cluster {
 		Image:        img,
 		Now:          c.clock(),
 		MinISR:       int(c.settings.MinISR),
-		Outdated:     c.votersBelow(img, goals.Level),
+		Outdated:     c.votersBelow(img, goals.PoliciesLevel),
 		AbsentVoters: c.absentVoters(),
 	}
 }

@@ -99,6 +99,44 @@ func TestGoalsWaitUntilEveryVoterKnowsThem(t *testing.T) {
 	}
 }
 
+func TestExemptionsWaitUntilEveryVoterKnowsThem(t *testing.T) {
+	c, l := start(t)
+	l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
+	awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
+	register := func(level int16) {
+		registration := registrationOf(2)
+		registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: level}}
+		handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
+	}
+	change := func(change plan.PolicyChange) *plan.Refusal {
+		done := make(chan *plan.Refusal, 1)
+		c.ChangePolicies(t.Context(), script, change, func(refusal *plan.Refusal) { done <- refusal })
+		return <-done
+	}
+	exempt := plan.PolicyChange{Exempt: []string{"orders"}}
+
+	register(goals.PoliciesLevel)
+	if refusal := change(plan.PolicyChange{Set: map[string]string{"repair.after": "30m"}}); refusal != nil {
+		t.Fatal(refusal)
+	}
+	if refusal := change(exempt); refusal == nil || !strings.Contains(refusal.Message, "Controller 2") {
+		t.Fatalf("with an older release in the quorum: %v", refusal)
+	}
+
+	register(goals.ExemptionsLevel)
+	if refusal := change(exempt); refusal != nil || len(c.Watched().WithoutExemptions) > 0 {
+		t.Fatalf("after the upgrade: %v, %+v", refusal, c.Watched())
+	}
+
+	register(goals.PoliciesLevel)
+	if watch := c.Watched(); len(watch.WithoutExemptions) != 1 {
+		t.Errorf("after a downgrade, the watch is %+v", watch)
+	}
+	if refusal := change(plan.PolicyChange{Unexempt: exempt.Exempt}); refusal != nil {
+		t.Errorf("the exemption cannot be lifted: %v", refusal)
+	}
+}
+
 func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	c, _ := start(t)
 	registerManually(t, c, 11, 11)

@@ -6,6 +6,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -68,12 +69,10 @@ func (c *Controller) proposeGoals(
 		return balance.Proposal{}, refusal
 	}
 
-	select {
-	case c.balancing.previewSlot <- struct{}{}:
-		defer func() { <-c.balancing.previewSlot }()
-	case <-ctx.Done():
-		return balance.Proposal{}, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
+	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+		return balance.Proposal{}, refusal
 	}
+	defer c.balancing.endPreview()
 
 	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
 	cluster := c.cluster()
@@ -93,6 +92,18 @@ func (c *Controller) proposeGoals(
 	}
 	return proposal, nil
 }
+
+// beginPreview waits until no other preview is under way. Unless it returns a refusal, endPreview must follow.
+func (b *balancing) beginPreview(ctx context.Context) *plan.Refusal {
+	select {
+	case b.previewSlot <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
+	}
+}
+
+func (b *balancing) endPreview() { <-b.previewSlot }
 
 // checkMayChangeGoals makes the checks of a change that need no plan.
 func (c *Controller) checkMayChangeGoals(from access.Caller, change query.GoalChange) *plan.Refusal {
@@ -158,9 +169,33 @@ func (c *Controller) ChangePolicies(
 	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
 ) {
 	// The plan returns this refusal only if the change sets a policy, so that one can always be turned off.
-	votersRefusal := c.checkVotersKnow(c.Image(), "policies", goals.Level)
+	votersRefusal := c.checkVotersKnow(c.Image(), "policies", goals.PoliciesLevel)
+	if len(change.Exempt) > 0 {
+		votersRefusal = c.checkVotersKnow(c.Image(), "exemptions", goals.ExemptionsLevel)
+	}
 	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, votersRefusal) }
 	c.storeOperatorChange(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
+}
+
+// TryPolicies returns what the policies would do under some assumptions, and changes nothing. It costs as much as the
+// preview of a goal, so the caller needs the same permissions on the cluster.
+func (c *Controller) TryPolicies(
+	ctx context.Context, from access.Caller, assumed query.TrialAssumptions,
+) (query.PolicyTrial, *plan.Refusal) {
+	if refusal := c.checkMayChangeGoals(from, query.GoalChange{}); refusal != nil {
+		return query.PolicyTrial{}, refusal
+	}
+	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+		return query.PolicyTrial{}, refusal
+	}
+	defer c.balancing.endPreview()
+
+	balancer := c.balancing.balancer.Load()
+	cluster := c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return query.PolicyTrial{}, errNotController
+	}
+	return balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
 }
 
 // storeOperatorChange runs an operator's change of the goals or the policies on the writer. respond gets the refusal, or
@@ -195,7 +230,13 @@ func (c *Controller) Watched() *query.Watch {
 		return nil
 	}
 	img := c.Image()
-	return balancer.Watched(img, c.votersBelow(img, goals.Level))
+	watch := balancer.Watched(img, c.votersBelow(img, goals.PoliciesLevel))
+
+	older := c.votersBelow(img, goals.ExemptionsLevel)
+	if len(older) > 0 && goals.Read(img).Exemptions != nil {
+		watch.WithoutExemptions = slices.DeleteFunc(older, func(id int32) bool { return slices.Contains(watch.Outdated, id) })
+	}
+	return watch
 }
 
 // GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the

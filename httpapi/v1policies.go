@@ -29,9 +29,15 @@ func (s *Server) policyRoutes() []route {
 	}, {
 		method:      "POST",
 		pattern:     "/v1/policies",
-		summary:     "Change policies, protect topics, or hold automatic moves off",
+		summary:     "Change policies, protect or exempt topics, or hold automatic moves off",
 		description: "It needs Alter and AlterConfigs on the cluster. It changes all or nothing, and is safe to repeat.",
 		change:      changeBy(s.changePolicies),
+	}, {
+		method:      "POST",
+		pattern:     "/v1/policies/try",
+		summary:     "Show what the policies would do, and change nothing",
+		description: "It needs Alter and AlterConfigs on the cluster. A policy for moves that is off counts as on.",
+		change:      changeBy(s.tryPolicies),
 	}}
 }
 
@@ -42,9 +48,18 @@ type policyChanger interface {
 	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
 }
 
-var _ policyChanger = (*controller.Controller)(nil)
+// policyTrier is the same for a trial.
+type policyTrier interface {
+	// TryPolicies returns what the policies would do under some assumptions.
+	TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal)
+}
 
-// policiesJSON is the response of both routes.
+var (
+	_ policyChanger = (*controller.Controller)(nil)
+	_ policyTrier   = (*controller.Controller)(nil)
+)
+
+// policiesJSON is the response of GET and POST /v1/policies.
 type policiesJSON struct {
 	query.Policies
 	Notes  []string `json:"notes" doc:"Warnings about a change, such as a pattern that matches no topic."`
@@ -71,12 +86,14 @@ type policiesBody struct {
 	Set       configValues `json:"set" doc:"New values by policy name. The value off or null turns a policy off."`
 	Protect   patternList  `json:"protect" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
 	Unprotect patternList  `json:"unprotect" doc:"Names and patterns to remove, written exactly as they were protected."`
+	Exempt    patternList  `json:"exempt" doc:"Topics that no policy may move: names, or patterns with * and ?."`
+	Unexempt  patternList  `json:"unexempt" doc:"Names and patterns to remove, written exactly as they were exempted."`
 	Hold      *string      `json:"hold" doc:"A time such as 2h in which no automatic move starts, or off to end it."`
 }
 
 // toChange returns the change in the controller's terms.
 func (body policiesBody) toChange() (plan.PolicyChange, *problem) {
-	values, p := body.Set.texts()
+	values, p := policyValues(body.Set)
 	if p != nil {
 		return plan.PolicyChange{}, p
 	}
@@ -86,15 +103,28 @@ func (body policiesBody) toChange() (plan.PolicyChange, *problem) {
 	}
 
 	change := plan.PolicyChange{
-		Set:       map[string]string{},
+		Set:       values,
 		Protect:   body.Protect,
 		Unprotect: body.Unprotect,
+		Exempt:    body.Exempt,
+		Unexempt:  body.Unexempt,
 		Hold:      valueOr(body.Hold, ""),
 	}
-	for name, value := range values {
-		change.Set[name] = valueOr(value, "off")
-	}
 	return change, nil
+}
+
+// policyValues returns the policies of a body as people write them.
+func policyValues(set configValues) (map[string]string, *problem) {
+	texts, p := set.texts()
+	if p != nil {
+		return nil, p
+	}
+
+	values := map[string]string{}
+	for name, text := range texts {
+		values[name] = valueOr(text, "off")
+	}
+	return values, nil
 }
 
 // changePolicies makes a change, all or nothing, and returns the policies after it.
@@ -108,14 +138,14 @@ func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJS
 		return policiesJSON{}, p
 	}
 
-	protectedBefore := s.viewerOf(r.Request).policies().Protected
+	before := s.viewerOf(r.Request).policies().Policies
 	if err := commitPolicyChange(r, changer, change); err != nil {
 		return policiesJSON{}, err
 	}
 
 	after := s.viewerOf(r.Request)
 	result := after.policies()
-	result.Notes = after.policyNotes(body, protectedBefore)
+	result.Notes = after.policyNotes(body, before)
 	return result, nil
 }
 
@@ -138,19 +168,49 @@ func commitPolicyChange(r *changeRequest, changer policyChanger, change plan.Pol
 }
 
 // policyNotes returns what the caller may have overlooked in a change that the viewer's image contains.
-// protectedBefore has the visible names and patterns that were protected before it.
-func (v viewer) policyNotes(body policiesBody, protectedBefore []string) []string {
+// before has the visible policies before it.
+func (v viewer) policyNotes(body policiesBody, before query.Policies) []string {
 	changedPolicies := slices.Collect(maps.Keys(body.Set))
-	notes := query.PolicyNotes(v.image, changedPolicies, v.visiblePatterns(body.Protect))
+	notes := query.PolicyNotes(v.image, changedPolicies, v.visiblePatterns(slices.Concat(body.Protect, body.Exempt)))
 
 	// The caller may believe that it has lifted the protection of a topic that another pattern protects.
 	for _, pattern := range v.visiblePatterns(body.Unprotect) {
-		if !slices.Contains(protectedBefore, pattern) {
+		if !slices.Contains(before.Protected, pattern) {
 			notes = append(notes, quoted(pattern)+" was not in the list of protected names and patterns. "+
 				"If another entry protects it, it stays protected.")
 		}
 	}
+	for _, pattern := range v.visiblePatterns(body.Unexempt) {
+		if !slices.Contains(before.Exempt, pattern) {
+			notes = append(notes, quoted(pattern)+" was not in the list of exempt names and patterns. "+
+				"If another entry exempts it, it stays exempt.")
+		}
+	}
 	return notes
+}
+
+// trialBody is the body of POST /v1/policies/try.
+type trialBody struct {
+	Set  configValues `json:"set" doc:"Other values to try, by policy name."`
+	Dead idList       `json:"dead" doc:"Brokers that count as dead."`
+}
+
+// tryPolicies returns what the policies would do.
+func (s *Server) tryPolicies(r *changeRequest, body trialBody) (query.PolicyTrial, error) {
+	trier, ok := s.config.Controller.(policyTrier)
+	if !ok {
+		return query.PolicyTrial{}, lacksMethod("TryPolicies")
+	}
+	values, p := policyValues(body.Set)
+	if p != nil {
+		return query.PolicyTrial{}, p
+	}
+
+	trial, refusal := trier.TryPolicies(r.ctx, r.caller, query.TrialAssumptions{Set: values, Dead: body.Dead})
+	if refusal != nil {
+		return query.PolicyTrial{}, kafkaProblem(refusal.Err, refusal.Message)
+	}
+	return trial.Visible(s.viewerOf(r.Request).seesTopic), nil
 }
 
 // visiblePatterns returns those of some names and patterns that the caller may describe. A note about any other could

@@ -31,6 +31,8 @@ const (
 	confirmedKey = "confirmed"
 	// protectName is the name of the value that has a pattern of protected topics, in a PolicyChanged.
 	protectName = "protect"
+	// exemptName is the same for topics that are exempt from automatic moves.
+	exemptName = "exempt"
 )
 
 // limitNames has the limits that apply to all goals. It maps each key, without the prefix, to its name in requests.
@@ -97,8 +99,8 @@ func eventOfDeletedKey(before *image.Image, r *records.Config, later []records.R
 	return drainReachedEvent(before, r, later)
 }
 
-// policyValue returns the change of a policy that a record makes, as people write it. That includes the protection of
-// topics, and whether the policies are paused. It returns false for any other record.
+// policyValue returns the change of a policy that a record makes, as people write it. That includes the protection and
+// exemption of topics, and whether the policies are paused. It returns false for any other record.
 func policyValue(before *image.Image, r *records.Config, request string) (Value, bool) {
 	if policy, ok := goals.PolicyOf(r.Name); ok {
 		format := func(stored string) string { return policy.Text(policy.Decode(stored)) }
@@ -111,8 +113,13 @@ func policyValue(before *image.Image, r *records.Config, request string) (Value,
 		return changedValue(before, r, protectName, format), true
 	}
 
+	if pattern, ok := goals.ExemptionOf(r.Name); ok {
+		format := func(string) string { return pattern }
+		return changedValue(before, r, exemptName, format), true
+	}
+
 	// An operator pauses the policies by deleting their confirmation, and resumes them by storing it.
-	if r.Name != keyPrefix+goals.PolicyConfirmed || request != operatorRequest {
+	if !goals.IsPolicyConfirmation(r.Name) || request != operatorRequest {
 		return Value{}, false
 	}
 	paused := r.Value == nil

@@ -25,12 +25,15 @@ type PolicyChange struct {
 	Set map[string]string
 	// Protect and Unprotect add and remove protections. Each element is the name of a topic, or a pattern with * and ?.
 	Protect, Unprotect []string
+	// Exempt and Unexempt add and remove exemptions from automatic moves, in the same form.
+	Exempt, Unexempt []string
 	// Hold says for how long no automatic move starts, such as "2h". The value "off" ends a hold, and "" leaves it.
 	Hold string
 }
 
 const (
-	// maxProtections limits the protected names and patterns together, in the cluster and in one request.
+	// maxProtections limits the protected names and patterns together, in the cluster and in one request. The same limits
+	// apply to exemptions.
 	maxProtections = 2000
 	// maxPatterns limits the patterns among them, because each deleted topic is matched against each pattern.
 	maxPatterns = 100
@@ -52,7 +55,7 @@ func ChangePolicies(v *View, c PolicyChange, unenforceable *Refusal) Result {
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
-	protectionRecs, refused := v.protectionRecords(c)
+	_, protectionRecs, refused := protections.records(goals.Protections(v.Image), c.Protect, c.Unprotect)
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
@@ -64,14 +67,15 @@ func ChangePolicies(v *View, c PolicyChange, unenforceable *Refusal) Result {
 	return Result{Records: recs}
 }
 
-// setsPolicy reports whether a record of ChangePolicies stores a value. The time at which a hold ends does not count.
+// setsPolicy reports whether a record of ChangePolicies stores a value. The time at which a hold ends does not count, nor
+// does the confirmation, which moves to another key when the last exemption is removed.
 func setsPolicy(rec records.Record) bool {
 	config := rec.(*records.Config)
 	policy, _ := goals.PolicyOf(config.Name)
-	return config.Value != nil && policy != goals.HoldUntil
+	return config.Value != nil && policy != goals.HoldUntil && !goals.IsPolicyConfirmation(config.Name)
 }
 
-// policyRecords returns the records for the fields Set and Hold of a change.
+// policyRecords returns the records for the fields Set, Hold, Exempt and Unexempt of a change.
 func (v *View) policyRecords(change PolicyChange) ([]records.Record, *Refusal) {
 	state := goals.Read(v.Image)
 	before := state.Policies // This copies the array.
@@ -104,7 +108,12 @@ func (v *View) policyRecords(change PolicyChange) ([]records.Record, *Refusal) {
 		state.PolicyConfirmed = v.Image.Epoch()
 	}
 
-	var recs []records.Record
+	exempt, recs, refused := exemptions.records(state.Exemptions, change.Exempt, change.Unexempt)
+	if refused != nil {
+		return nil, refused
+	}
+	state.Exemptions = exempt
+
 	for policy, value := range state.Policies {
 		if value != before[policy] {
 			recs = append(recs, goals.Policy(policy).Record(value))
@@ -131,44 +140,56 @@ func (v *View) endOfHold(hold string) (int64, *Refusal) {
 	return v.Now.Add(duration).UnixMilli(), nil
 }
 
-// protectionRecords returns the records for the fields Protect and Unprotect of a change. An entry that is in both ends
-// up protected.
-func (v *View) protectionRecords(change PolicyChange) ([]records.Record, *Refusal) {
-	if len(change.Protect)+len(change.Unprotect) > maxProtections {
-		return nil, tooManyProtections()
+// topicList is a kind of stored list of names and patterns.
+type topicList struct {
+	// adjective says what the topics of the list are.
+	adjective string
+	// record returns the record that adds or removes an entry.
+	record func(entry string, on bool) records.Record
+}
+
+var (
+	protections = topicList{adjective: "protected", record: goals.Protect}
+	exemptions  = topicList{adjective: "exempt", record: goals.Exempt}
+)
+
+// records returns the records that add entries to a stored list and remove others, and the list after them. An entry that
+// is in both ends up in the list.
+func (l topicList) records(stored, add, remove []string) (after []string, recs []records.Record, _ *Refusal) {
+	if len(add)+len(remove) > maxProtections {
+		return nil, nil, l.tooLong()
 	}
-	for _, entry := range slices.Concat(change.Protect, change.Unprotect) {
+	for _, entry := range slices.Concat(add, remove) {
 		if !goals.IsPattern(entry) { // A plain name passes too.
-			return nil, refuse(kerr.InvalidRequest, "%.300q is neither the name of a topic nor a pattern; "+
+			return nil, nil, refuse(kerr.InvalidRequest, "%.300q is neither the name of a topic nor a pattern; "+
 				"in a pattern, * stands for any text and ? for one character.", entry)
 		}
 	}
 
-	var recs []records.Record
-	protected := goals.Protections(v.Image)
-	for _, entry := range change.Unprotect {
-		i := slices.Index(protected, entry)
+	after = slices.Clone(stored)
+	for _, entry := range remove {
+		i := slices.Index(after, entry)
 		if i >= 0 {
-			protected = slices.Delete(protected, i, i+1)
-			recs = append(recs, goals.Protect(entry, false))
+			after = slices.Delete(after, i, i+1)
+			recs = append(recs, l.record(entry, false))
 		}
 	}
-	for _, entry := range change.Protect {
-		if !slices.Contains(protected, entry) {
-			protected = append(protected, entry)
-			recs = append(recs, goals.Protect(entry, true))
+	for _, entry := range add {
+		if !slices.Contains(after, entry) {
+			after = append(after, entry)
+			recs = append(recs, l.record(entry, true))
 		}
 	}
 
-	if len(protected) > maxProtections || len(newProtection(protected).patterns) > maxPatterns {
-		return nil, tooManyProtections()
+	if len(after) > maxProtections || len(newProtection(after).patterns) > maxPatterns {
+		return nil, nil, l.tooLong()
 	}
-	return recs, nil
+	return after, recs, nil
 }
 
-func tooManyProtections() *Refusal {
-	return refuse(kerr.InvalidRequest, "At most %d names can be protected, and %d of them may be patterns.",
-		maxProtections, maxPatterns)
+func (l topicList) tooLong() *Refusal {
+	return refuse(kerr.InvalidRequest, "At most %d names can be %s, and %d of them may be patterns.",
+		maxProtections, l.adjective, maxPatterns)
 }
 
 // protection has the topics that cannot be deleted.

@@ -19,6 +19,7 @@ type Policies struct {
 	Values    map[string]string `json:"values" doc:"Each policy by its name, with a value such as 30m or 85%, or off."`
 	Defaults  map[string]string `json:"defaults" doc:"The value that applies while a policy is off, for those that have one."`
 	Protected []string          `json:"protected" doc:"Names and patterns of the topics that cannot be deleted."`
+	Exempt    []string          `json:"exempt" doc:"Names and patterns of the topics that no policy moves."`
 	HeldUntil time.Time         `json:"heldUntil,omitzero" doc:"No automatic move starts before this time."`
 	Paused    bool              `json:"paused" doc:"If true, no automatic move starts until the goals are resumed."`
 }
@@ -47,6 +48,9 @@ func PoliciesOf(img *image.Image, now time.Time, visible func(topic string) bool
 	protected := append([]string{}, goals.Protections(img)...) // The list is never nil, which JSON would show as null.
 	policies.Protected = slices.DeleteFunc(protected, func(pattern string) bool { return !visible(pattern) })
 
+	exempt := append([]string{}, state.Exemptions...)
+	policies.Exempt = slices.DeleteFunc(exempt, func(pattern string) bool { return !visible(pattern) })
+
 	if state.Policies.HoldLeft(now) > 0 {
 		policies.HeldUntil = time.UnixMilli(state.Policies[goals.HoldUntil]).UTC()
 	}
@@ -57,7 +61,8 @@ func PoliciesOf(img *image.Image, now time.Time, visible func(topic string) bool
 const shortRepairDelay = 5 * time.Minute
 
 // PolicyNotes returns what an operator may have overlooked in a change. set has the names of the policies that the change
-// has set, and protected the names and patterns of the topics that it has protected. The image includes the change.
+// has set, and protected the names and patterns of the topics that it has protected or exempted. The
+// image includes the change.
 func PolicyNotes(img *image.Image, set, protected []string) []string {
 	notes := []string{}
 	values := goals.ReadPolicies(img)
@@ -101,6 +106,8 @@ type Watch struct {
 	Intents []Intent `json:"intents"`
 	// Outdated has the voters that would not enforce the stored policies as the active controller.
 	Outdated []int32 `json:"outdated"`
+	// WithoutExemptions has the other voters that do not know the stored exemptions, and so would pause automatic moves.
+	WithoutExemptions []int32 `json:"withoutExemptions"`
 }
 
 // Disk is the file system of a broker's log directory.

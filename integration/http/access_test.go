@@ -120,6 +120,8 @@ var routes = map[string]struct {
 	"GET /v1/policies":  {url: "/v1/policies"},
 	"POST /v1/policies": {url: "/v1/policies", body: `{"unprotect":["t"]}`},
 
+	"POST /v1/policies/try": {url: "/v1/policies/try", body: `{}`},
+
 	"GET /v1/events":      {url: "/v1/events"},
 	"GET /v1/health":      {url: "/v1/health"},
 	"GET /v1/why/{topic}": {url: "/v1/why/t"},

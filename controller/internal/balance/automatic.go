@@ -16,10 +16,12 @@ import (
 )
 
 const (
-	// standstillTimeout is how long an automatic move may be known to gain nothing until it is cancelled.
+	// standstillTimeout is how long an automatic move may be known to gain nothing, or to crawl, until it is cancelled.
 	standstillTimeout = time.Minute
 	// fallingBehindTimeout is the same for one that copies, but more slowly than producers write. That may be a burst.
 	fallingBehindTimeout = 5 * time.Minute
+	// crawlTime is how long a move that is far below its rate may still need, before another target is worth a try.
+	crawlTime = 5 * time.Minute
 )
 
 // route is the two brokers of a move.
@@ -47,8 +49,17 @@ func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 }
 
 // noteStuck notes whether an automatic move gets on. problem says why it is slow, if it is.
-func (r *round) noteStuck(m goals.Move, progress *moveProgress, problem string) {
-	if problem == "" || progress.lastPace.catchesUp {
+func (r *round) noteStuck(p partition, m goals.Move, progress *moveProgress, problem string) {
+	isStuck := problem != "" && !progress.lastPace.catchesUp
+	if problem != "" && r.crawls(p, m, progress.lastPace) {
+		goals.Put(&r.stuck, m.Remove, problem)
+
+		// All brokers may be that slow. So a move is given up only early, and not for a target that was the second choice.
+		isYoung := r.cluster.Now.Sub(progress.firstSeen) < crawlTime && r.sizes.Copied(p.at, m.Add) < r.sizes.LeftToCopy(p.at, m.Add)
+		isStuck = isYoung && !progress.isSecondChoice
+	}
+
+	if !isStuck {
 		progress.stuckSince = time.Time{}
 		return
 	}
@@ -58,11 +69,17 @@ func (r *round) noteStuck(m goals.Move, progress *moveProgress, problem string) 
 	goals.Put(&r.stuckRoutes, route{from: m.Remove, to: m.Add}, true)
 }
 
+// crawls reports whether a move comes closer to its end, but would need more than crawlTime at its pace.
+func (r *round) crawls(p partition, m goals.Move, last *pace) bool {
+	reachable := max(last.gained-last.written, 0) * int64(crawlTime/time.Second)
+	return last.catchesUp && reachable < r.sizes.LeftToCopy(p.at, m.Add)
+}
+
 // whyPolicyGivesUp says why an automatic move that copies is to be cancelled, or returns "".
 func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgress, problem string) string {
 	if !progress.stuckSince.IsZero() {
 		timeout := fallingBehindTimeout
-		if progress.lastPace.gained == 0 {
+		if progress.lastPace.gained == 0 || progress.lastPace.catchesUp {
 			timeout = standstillTimeout
 		}
 		if r.cluster.Now.Sub(progress.stuckSince) > timeout {

@@ -17,7 +17,7 @@
 //	handover.go    the evidence that a replica has its leader's records; isrhistory.go has it without the brokers' help
 //	reached.go     removes the goals that are reached
 //	progress.go    tells operators how far the goals are
-//	watch.go       polls the disks, and runs the policies
+//	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
 //	elections.go   the same evidence for an operator's elections; unclean.go finds the best log for an unclean one
 package balance
 
@@ -51,7 +51,7 @@ type Balancer struct {
 	plan workplan.Plan
 	// automatic is the same for the goals of policies. It is made again with each survey.
 	automatic policies.Work
-	// stuck says for some brokers why an automatic move that takes a replica off them was blocked in the latest round.
+	// stuck says for some brokers why an automatic move that takes a replica off them was blocked or crawled in the latest round.
 	stuck map[int32]string
 	// limitsAreInUse says that the stored rate and limits have applied to the work of an operator's goal.
 	limitsAreInUse bool
@@ -98,6 +98,8 @@ type Balancer struct {
 	report atomic.Pointer[roundReport]
 	// intents is what the policies were about to do at the latest Watch, for other goroutines. It is nil before the first.
 	intents atomic.Pointer[[]query.Intent]
+	// policyMemory is a copy of what the policies had seen at that time, from which each trial starts. Nobody changes it.
+	policyMemory atomic.Pointer[policies.Engine]
 }
 
 // New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
@@ -108,6 +110,7 @@ func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 		isrHistory: history,
 		policies:   policies.NewEngine(now),
 	}
+	b.policyMemory.Store(b.policies.ForTrial())
 
 	// The previous active controller may have ended a move just now.
 	if goals.Read(img).Rebalance {

@@ -83,7 +83,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 	}
 	isAutomatic := r.state.IsAutomatic(m.Remove)
 	if isAutomatic {
-		r.noteStuck(m, progress, found.problem)
+		r.noteStuck(p, m, progress, found.problem)
 	}
 
 	r.storeAndTakeSlots(p, m)

@@ -29,12 +29,16 @@ const (
 
 // moveProgress is what the balancer has seen of a move that copies.
 type moveProgress struct {
+	// firstSeen is when the move was first seen to copy.
+	firstSeen time.Time
+	// isSecondChoice says that another move to its target had lately failed by then.
+	isSecondChoice bool
 	// targetServedAt is when the target last served with the new replica's directory online, or else when the move was
 	// first seen.
 	targetServedAt time.Time
 	// needsFullRate says that the move has fallen behind while it shared the rate. Its target then gets no other move.
 	needsFullRate bool
-	// stuckSince is since when an automatic move has been known not to come closer to its end. It is zero for any other.
+	// stuckSince is since when an automatic move has been known not to get on. It is zero for any other.
 	stuckSince time.Time
 
 	// window is the measurement that is running. Its start is zero if none is.
@@ -80,7 +84,7 @@ func (r *round) measureMoves() {
 		newReplica := brokerinfo.ReplicaOf(at, m.Add)
 		progress := r.balancer.copying[newReplica]
 		if progress == nil {
-			progress = &moveProgress{targetServedAt: r.cluster.Now}
+			progress = &moveProgress{firstSeen: r.cluster.Now, isSecondChoice: r.failedTargets[m.Add], targetServedAt: r.cluster.Now}
 		}
 		r.measure(p, m, progress)
 		copying[newReplica] = progress

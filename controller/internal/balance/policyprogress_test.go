@@ -142,6 +142,23 @@ func TestStuckMoveIsMadeElsewhereAndHoldsUpNoOtherDisk(t *testing.T) {
 	w.finish()
 }
 
+func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
+	for _, hasOtherTarget := range []bool{true, false} {
+		w := newWorld(t, brokers(3)...)
+		w.disks[1], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}
+		w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}}, 9)...)
+		w.slow[2] = 150 << 10
+		limit := 5 * time.Minute
+		if !hasOtherTarget {
+			w.otherFiles[3] = 790 * mib
+			limit = 20 * time.Minute
+		}
+		w.set("relieve.above=85%")
+		w.within(2*time.Minute, "a warning", func() bool { return w.warns("gains only") })
+		w.within(limit, "the relief", func() bool { return w.moves() == 1 })
+	}
+}
+
 func TestFullestDiskGetsTheLastRoom(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}, []int64{200 * mib}

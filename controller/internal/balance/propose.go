@@ -167,12 +167,14 @@ func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor in
 	needed, unknownAt := c.NeededInSync(t, sizes, slices.Sorted(maps.Keys(brokers))...)
 	switch {
 	case factor < needed:
-		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that.", needed)
+		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that.",
+			needed)
 	case unknownAt != goals.None:
 		return fmt.Sprintf("The factor may fall below min.insync.replicas, which is only in the brokers' files, and %s.",
 			sizes.WhyNoMinISR(unknownAt))
 	case factor == needed && factor > 1:
-		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it then takes no writes with acks=all while any replica is down.", needed)
+		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it then takes no writes with acks=all while any replica is down.",
+			needed)
 	}
 	return ""
 }

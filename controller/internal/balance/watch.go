@@ -8,6 +8,7 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/policies"
+	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
 
@@ -24,7 +25,8 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 	threshold := before.Policies.Threshold()
 	b.disks.Poll(collector, brokerinfo.DiskPoll{Image: c.Image, Now: c.Now, Serves: c.Serves, Threshold: threshold})
 
-	facts := policies.Facts{Cluster: &c, Collector: collector, Work: b.automatic, Stuck: b.stuck}
+	sizes := func() *brokerinfo.Sizes { return collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, true)) }
+	facts := policies.Facts{Cluster: &c, Sizes: sizes, Work: b.automatic, Stuck: b.stuck}
 	if before.Policies[goals.RelieveAbove] != 0 {
 		facts.Disks, _ = b.disks.Report(threshold)
 	}
@@ -35,6 +37,7 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 	}
 	decision := b.policies.Decide(facts)
 	b.intents.Store(&decision.Intents)
+	b.policyMemory.Store(b.policies.ForTrial())
 
 	if decision.Goals.SameGoals(before) {
 		return nil

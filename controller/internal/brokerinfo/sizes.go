@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -219,6 +220,18 @@ func (s *Sizes) Directory(broker int32, path string) (_ Directory, ok bool) {
 		}
 	}
 	return Directory{}, false
+}
+
+// Disks returns the log directories whose size is known, as DiskMonitor reports them but without its judgements.
+func (s *Sizes) Disks() (all []query.Disk) {
+	for _, broker := range s.asked {
+		for _, d := range s.allDirs[broker] {
+			if d.hasSize() {
+				all = append(all, query.Disk{Broker: broker, Path: d.Path, TotalBytes: d.Total, FreeBytes: d.Free, Percent: d.Percent()})
+			}
+		}
+	}
+	return all
 }
 
 // UsableDirs returns the log directories in which a broker may put a new replica. The caller must not change them.

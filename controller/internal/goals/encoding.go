@@ -94,6 +94,11 @@ func (s *State) Decode(key, value string) {
 		return
 	}
 
+	if pattern, ok := ExemptionOf(key); ok {
+		s.Exemptions = append(s.Exemptions, pattern)
+		return
+	}
+
 	_, isProtection := ProtectionOf(key)
 	name, ours := strings.CutPrefix(key, prefix)
 	if !ours || isProtection {
@@ -101,8 +106,10 @@ func (s *State) Decode(key, value string) {
 	}
 
 	switch name {
-	case PolicyConfirmed:
-		scan(value, "%d", &s.PolicyConfirmed)
+	case PolicyConfirmed, PolicyConfirmedExempting:
+		var epoch int32
+		scan(value, "%d", &epoch)
+		s.PolicyConfirmed = max(s.PolicyConfirmed, epoch)
 	case "even":
 		s.Rebalance = true
 	case "even.in":
@@ -186,6 +193,14 @@ func (s State) Records(img *image.Image) (recs []records.Record) {
 	before := Read(img).encode()
 	after := s.encode()
 
+	// An earlier release may have left the confirmation under the other key, or under both.
+	for _, key := range []string{PolicyConfirmed, PolicyConfirmedExempting} {
+		delete(before, key)
+		if value, stored := img.Config(image.ConfigBroker, Resource, prefix+key); stored {
+			before[key] = value
+		}
+	}
+
 	for _, key := range slices.Sorted(maps.Keys(before)) {
 		if _, stays := after[key]; !stays {
 			recs = append(recs, record(prefix+key, "", false))
@@ -219,7 +234,7 @@ func (s State) encode() map[string]string {
 		s.encodeSettings(configs)
 	}
 	if s.Policies.Automatic() && s.PolicyConfirmed != 0 {
-		configs[PolicyConfirmed] = fmt.Sprint(s.PolicyConfirmed)
+		configs[s.policyConfirmedKey()] = fmt.Sprint(s.PolicyConfirmed)
 	}
 
 	for at, m := range s.Moves {

@@ -8,7 +8,7 @@
 //	encoding.go  reads the state from the configs, and writes it as records
 //	move.go      one move of a replica, and its stages
 //	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
-//	scope.go     the topics that a rebalance covers
+//	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
 //	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
@@ -32,8 +32,11 @@ const (
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
 	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
-	// knows no Scope. One below level 3 knows no policies.
-	Level = 3
+	// knows no Scope.
+	Level = 4
+	// PoliciesLevel is the first level that knows policies, and ExemptionsLevel the first that knows State.Exemptions.
+	PoliciesLevel   = 3
+	ExemptionsLevel = 4
 	// None stands for no broker.
 	None = -1
 )
@@ -69,6 +72,9 @@ type State struct {
 
 	// Policies has the cluster's policies. Records does not write them; Policy.Record does.
 	Policies Policies
+	// Exemptions has the names and patterns of the topics that no policy may move, in order. Records does not write them;
+	// Exempt does.
+	Exemptions []string
 	// PolicyConfirmed is to the policies that move replicas what Confirmed is to the goals.
 	PolicyConfirmed int32
 
@@ -132,7 +138,7 @@ func (s State) HasGoal() bool {
 
 // SameGoals reports whether two states differ at most in their moves and throttles.
 func (s State) SameGoals(o State) bool {
-	if s.Policies != o.Policies {
+	if s.Policies != o.Policies || !slices.Equal(s.Exemptions, o.Exemptions) {
 		return false
 	}
 	return maps.Equal(s.withoutMoves().encode(), o.withoutMoves().encode())

@@ -56,6 +56,8 @@ const (
 
 	// defaultWarnAbove is the percentage from which on a disk counts as filling up, unless a policy sets another.
 	defaultWarnAbove = 85
+	// MaxRelieveAbove is the highest value of relieve.above.
+	MaxRelieveAbove = 98
 	// LongestWait limits repair.after, and the time for which automatic moves are held off.
 	LongestWait = 30 * 24 * time.Hour
 )
@@ -67,7 +69,7 @@ var definitions = [numPolicies]struct {
 	least, most int64
 }{
 	RepairAfter:   {"repair.after", duration, time.Second.Milliseconds(), LongestWait.Milliseconds()},
-	RelieveAbove:  {"relieve.above", percent, 10, 98},
+	RelieveAbove:  {"relieve.above", percent, 10, MaxRelieveAbove},
 	WarnAbove:     {"warn.above", percent, 10, 99},
 	MoveRate:      {"move.rate", rate, printed.MinRate, printed.MaxRate},
 	MinFactor:     {"min.replication.factor", number, 1, math.MaxInt16},
@@ -165,11 +167,11 @@ func ReadPolicies(img *image.Image) (all Policies) {
 	return all
 }
 
-// HasPolicies reports whether an image has any policy or protection. A hold alone does not count.
+// HasPolicies reports whether an image has any policy, protection or exemption. A hold alone does not count.
 func HasPolicies(img *image.Image) bool {
 	all := ReadPolicies(img)
 	all[HoldUntil] = 0
-	return all != Policies{} || Protections(img) != nil
+	return all != Policies{} || Protections(img) != nil || Read(img).Exemptions != nil
 }
 
 // Automatic reports whether a policy is on that moves replicas.

@@ -89,6 +89,8 @@ type placer struct {
 	work Work
 	// planned has the partitions that have a task in it.
 	planned map[goals.Partition]bool
+	// exempt remembers for each topic that was looked at whether it is exempt, since there may be many patterns.
+	exempt map[string]bool
 }
 
 // target is a broker that may get replicas.
@@ -121,8 +123,8 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks 
 
 	for _, at := range slices.SortedFunc(maps.Keys(s.Moves), goals.Partition.Compare) {
 		m := s.Moves[at]
-		_, partition := c.Partition(at)
-		if partition == nil || !s.IsAutomatic(m.Remove) || !partition.HasReplica(m.Remove) {
+		topic, partition := c.Partition(at)
+		if partition == nil || !s.IsAutomatic(m.Remove) || !partition.HasReplica(m.Remove) || p.isExempt(topic) {
 			continue
 		}
 		// A move that has just been cancelled looks like one that is announced.
@@ -147,9 +149,21 @@ func (p *placer) isMoving(at goals.Partition, partition *image.Partition) bool {
 	return begun || p.planned[at]
 }
 
+// isExempt reports whether an operator has exempted a topic from automatic moves.
+func (p *placer) isExempt(t *image.Topic) bool {
+	exempt, known := p.exempt[t.Name]
+	if !known {
+		exempt = p.state.IsExempt(t.Name)
+		goals.Put(&p.exempt, t.Name, exempt)
+	}
+	return exempt
+}
+
 // whyPinned says why no policy may move a replica of a partition, wherever to, or returns "".
-func (p *placer) whyPinned(partition *image.Partition) string {
+func (p *placer) whyPinned(t *image.Topic, partition *image.Partition) string {
 	switch {
+	case p.isExempt(t):
+		return "Its topic is exempt from automatic moves; move it with a goal of your own, or run `yakt policy exempt --undo`."
 	case partition.Reassigning():
 		return "Another reassignment runs; wait for it, or cancel it."
 	case !p.cluster.Live(partition.Leader):

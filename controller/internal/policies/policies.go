@@ -39,6 +39,9 @@ type Engine struct {
 	// Setbacks has the moves that have failed. The balancer adds to it.
 	Setbacks Setbacks
 
+	// skipsCountdowns says that a dead broker is due for its repair at once, as in a trial.
+	skipsCountdowns bool
+
 	// termStart is when the term began. Anything may have happened just before.
 	termStart time.Time
 	// lastPass is when Decide last ran. It is zero before the first pass.
@@ -76,6 +79,21 @@ type subject struct {
 // NewEngine returns the engine for a term that begins now.
 func NewEngine(now time.Time) *Engine { return &Engine{termStart: now} }
 
+// ForTrial returns an engine that knows what this one has seen of disks and failures, and does not wait for countdowns. The
+// two share nothing that either changes. ForTrial only reads, so several goroutines may call it on an engine that is not used
+// otherwise.
+func (e *Engine) ForTrial() *Engine {
+	return &Engine{
+		Setbacks:        Setbacks{failedMoves: maps.Clone(e.Setbacks.failedMoves), futileReliefs: maps.Clone(e.Setbacks.futileReliefs)},
+		skipsCountdowns: true,
+		termStart:       e.termStart,
+		lastShrink:      maps.Clone(e.lastShrink),
+		lastRelief:      maps.Clone(e.lastRelief),
+		histories:       maps.Clone(e.histories),
+		previewPolicies: e.previewPolicies,
+	}
+}
+
 // Decision is the result of one pass.
 type Decision struct {
 	// Goals is the state as the policies want it. If it differs from the image, the caller should store it.
@@ -89,8 +107,8 @@ type Facts struct {
 	Cluster *workplan.Cluster
 	// Disks has all disks that the brokers have reported.
 	Disks []query.Disk
-	// Collector asks the brokers for their sizes. A preview waits for them.
-	Collector *brokerinfo.Collector
+	// Sizes returns the brokers' present sizes. It may wait for them, so only a preview calls it.
+	Sizes func() *brokerinfo.Sizes
 	// Work is the balancer's latest result of Plan.
 	Work Work
 	// Stuck says for some brokers why a move that takes a replica off them does not get on.
@@ -156,10 +174,10 @@ type pass struct {
 }
 
 // survey looks at all partitions, with the brokers' present sizes.
-func (p *pass) survey() *workplan.Survey {
-	sizes := p.Collector.Sizes(p.Cluster.SizesQuery(workplan.PreviewSizesAge, true))
-	return p.Cluster.Survey(p.state, sizes)
-}
+func (p *pass) survey() *workplan.Survey { return p.Cluster.Survey(p.state, p.Sizes()) }
+
+// stuckPrefix comes before a reason of Facts.Stuck.
+const stuckPrefix = "The move of a partition is stuck, or very slow. "
 
 // heldBack returns an intent that does not begin by waiting alone. Operators get a warning with its reason.
 func heldBack(intent query.Intent, reason string) query.Intent {

@@ -114,7 +114,7 @@ func (p *pass) considerReliefs() {
 		case hold != "":
 			p.showIfWaiting(heldBack(reliefOf(disk.broker), hold))
 		case p.Stuck[disk.broker] != "":
-			p.showIfWaiting(heldBack(reliefOf(disk.broker), "A move is stuck. "+p.Stuck[disk.broker]))
+			p.showIfWaiting(heldBack(reliefOf(disk.broker), stuckPrefix+p.Stuck[disk.broker]))
 		default:
 			p.showIfWaiting(p.engine.previews[subject{diskID: disk}])
 		}
@@ -312,6 +312,9 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 	obstacle := result.mainObstacle()
 	if obstacle == "" || disk.staying <= negligibleBytes(disk.dir) {
 		return "Other files than its replicas fill the disk; free some space."
+	}
+	if result.skipsShared {
+		obstacle += " Brokers that report the same free space are left out, because they may share its file system."
 	}
 	return fmt.Sprintf("Its replicas cannot move. For %s of them, this applies to each partition: %s",
 		printed.Bytes(result.stayingFor[obstacle]), obstacle)

@@ -126,6 +126,8 @@ type reliefResult struct {
 	targets map[int32]bool
 	// stayingFor has the bytes that could not move, by the reason.
 	stayingFor map[string]int64
+	// skipsShared says that a broker with room was no target, because it may be on the same file system.
+	skipsShared bool
 }
 
 // mainObstacle returns the reason that keeps the most bytes in place, or "".
@@ -141,7 +143,8 @@ func (r reliefResult) mainObstacle() (main string) {
 // relieve adds the tasks that take at least excess bytes off a disk, or as many as can move.
 func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 	result := reliefResult{targets: map[int32]bool{}, stayingFor: map[string]int64{}}
-	targets := p.reliefTargets(disk)
+	targets, skipsShared := p.reliefTargets(disk)
+	result.skipsShared = skipsShared
 
 	tried := map[goals.Partition]bool{}
 	tryToMove := func(replica candidate) {
@@ -183,7 +186,7 @@ func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 
 // reliefTargets returns the brokers that may get the replicas of a disk. It leaves out those that may be on the same file
 // system, where a copy would take the last of the space. A full one stays in, because it is the reason to give operators.
-func (p *placer) reliefTargets(disk *contents) []*target {
+func (p *placer) reliefTargets(disk *contents) (_ []*target, skipsShared bool) {
 	futile := p.setbacks.futileReliefs[disk.broker].targets
 
 	var withRoom, full []*target
@@ -192,14 +195,16 @@ func (p *placer) reliefTargets(disk *contents) []*target {
 		case t.ID == disk.broker:
 		case p.roomForRelief(t) <= 0:
 			full = append(full, t)
-		case !slices.Contains(futile, t.ID) && !slices.ContainsFunc(t.dirs, disk.dir.MayShareFileSystem):
+		case slices.ContainsFunc(t.dirs, disk.dir.MayShareFileSystem):
+			skipsShared = true
+		case !slices.Contains(futile, t.ID):
 			withRoom = append(withRoom, t)
 		}
 	}
 
 	// If all disks of a large cluster are full, trying each broker for each replica would take long.
 	const maxFullTargets = 10
-	return append(withRoom, full[:min(len(full), maxFullTargets)]...)
+	return append(withRoom, full[:min(len(full), maxFullTargets)]...), skipsShared
 }
 
 // tightestDir returns the directory of a target with the least room. The broker chooses the directory itself, so that
@@ -237,7 +242,7 @@ func (p *placer) moveOff(source int32, replica candidate, targets []*target) (ch
 // whyReliefLeaves says why a relief leaves a partition's replica on source alone, or returns "".
 func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, source int32) string {
 	c := p.cluster
-	if reason := p.whyPinned(partition); reason != "" {
+	if reason := p.whyPinned(t, partition); reason != "" {
 		return reason
 	}
 	if slices.ContainsFunc(partition.Replicas, func(id int32) bool { return !c.Live(id) }) {

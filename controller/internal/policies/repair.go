@@ -90,6 +90,9 @@ func (p *pass) considerRepair(intent query.Intent, count countdown) query.Intent
 	}
 
 	left := max(repairAfter(p.state)-count.dead, 0)
+	if p.engine.skipsCountdowns {
+		left = 0
+	}
 	about := subject{diskID: diskID{broker: broker}, isDue: left == 0}
 	outcome, isRecent := p.engine.previews[about]
 	if !isRecent {
@@ -108,7 +111,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 		return p.Work.WaitReason
 	}
 	if reason := p.Stuck[broker]; reason != "" {
-		return "A move is stuck. " + reason
+		return stuckPrefix + reason
 	}
 	if count, example := p.Work.obstaclesOf(broker); count > 0 {
 		return fmt.Sprintf("Some of its partitions cannot move (%d in all); `yakt goals` names them. %s", count, example)

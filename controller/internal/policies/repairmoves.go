@@ -34,7 +34,7 @@ func (p *placer) repair(dead int32) {
 	countsByTopic := map[string]map[int32]int{}
 	for _, lost := range p.lostReplicas(dead) {
 		topic, partition := c.Partition(lost.at)
-		reason := p.whyPinned(partition)
+		reason := p.whyPinned(topic, partition)
 		if rackIsUnknown {
 			reason = fmt.Sprintf("The rack of broker %d is unknown since it was unregistered; to go on, run `yakt drain %[1]d`.", dead)
 		}

@@ -79,8 +79,11 @@ func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
 	for _, id := range watch.Outdated {
 		found.addNode(kindController, id, "as the active controller, it would delete protected topics and ignore limits")
 	}
+	for _, id := range watch.WithoutExemptions {
+		found.addNode(kindController, id, "it knows no exemptions, so as the active controller it would pause all automatic moves")
+	}
 
-	summary := found.subjectWith("runs", "run") + " a release without policies."
+	summary := found.subjectWith("runs", "run") + " a release that does not know all stored policies."
 	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))
 }
 

@@ -25,9 +25,11 @@ const policiesPath = "/v1/policies"
 
 // Policy groups the commands below `yakt policy`.
 type Policy struct {
-	Show ShowPolicies `cmd:"" default:"withargs" help:"Show what is in force. This is the default."`
-	Set  SetPolicies  `cmd:"" help:"Set policies, or turn them off."`
-	Hold HoldPolicies `cmd:"" help:"Start no automatic move for some time, as during planned work."`
+	Show   ShowPolicies `cmd:"" default:"withargs" help:"Show what is in force. This is the default."`
+	Set    SetPolicies  `cmd:"" help:"Set policies, or turn them off."`
+	Try    TryPolicies  `cmd:"" help:"Show what the policies would do now, or if a broker died. Nothing changes."`
+	Exempt ExemptTopics `cmd:"" help:"Keep the policies from moving some topics."`
+	Hold   HoldPolicies `cmd:"" help:"Start no automatic move for some time, as during planned work."`
 }
 
 // PolicyFlags are the flags of each command for policies.
@@ -57,8 +59,20 @@ func (*SetPolicies) Help() string {
 
 // Run implements cli.Command.
 func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	set, err := parseValues(c.Values)
+	if err != nil {
+		return nil, err
+	}
+	if len(set) == 0 {
+		return nil, errors.New("no policy is named; add one such as repair.after=30m")
+	}
+	return c.send(ctx, &policyChange{Set: set})
+}
+
+// parseValues returns the values of arguments such as repair.after=30m, by the name of their policy.
+func parseValues(args []string) (map[string]string, error) {
 	set := map[string]string{}
-	for _, pair := range cli.Entries(c.Values...) {
+	for _, pair := range cli.Entries(args...) {
 		name, value, hasValue := strings.Cut(pair, "=")
 		_, repeated := set[name]
 		if !hasValue || repeated {
@@ -66,11 +80,26 @@ func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 		}
 		set[name] = value
 	}
+	return set, nil
+}
 
-	if len(set) == 0 {
-		return nil, errors.New("no policy is named; add one such as repair.after=30m")
+// ExemptTopics keeps the policies from moving some topics.
+type ExemptTopics struct {
+	PolicyFlags
+	Topics []string `arg:"" name:"TOPIC" help:"Names, in which * stands for any text and ? for one character."`
+	Undo   bool     `help:"Lift the exemption of exactly these names and patterns."`
+}
+
+// Run implements cli.Command.
+func (c *ExemptTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	topics := cli.Entries(c.Topics...)
+	if len(topics) == 0 {
+		return nil, errors.New("no topic is named")
 	}
-	return c.send(ctx, &policyChange{Set: set})
+	if c.Undo {
+		return c.send(ctx, &policyChange{Unexempt: topics})
+	}
+	return c.send(ctx, &policyChange{Exempt: topics})
 }
 
 // HoldPolicies keeps the policies from starting moves for some time.
@@ -111,6 +140,10 @@ type policyChange struct {
 	Protect []string `json:"protect,omitempty"`
 	// Unprotect has names and patterns whose protection ends.
 	Unprotect []string `json:"unprotect,omitempty"`
+	// Exempt has names and patterns of topics that no policy may move any more.
+	Exempt []string `json:"exempt,omitempty"`
+	// Unexempt has names and patterns whose exemption ends.
+	Unexempt []string `json:"unexempt,omitempty"`
 	// Hold is the time for which no automatic move starts, as the operator has typed it.
 	Hold *string `json:"hold,omitempty"`
 }
@@ -177,6 +210,7 @@ func (p *policies) Text(w io.Writer) {
 		}
 		cli.Line(table, "")
 		table.Flush()
+		cli.Line(w, "Exempt from automatic moves: %s", cli.List(p.Exempt))
 	}
 
 	cli.Line(w, "Protected topics: %s", cli.List(p.Protected))

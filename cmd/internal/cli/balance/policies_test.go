@@ -29,6 +29,11 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 		"A policy changed: repair.after = 1h30m.", "A policy changed: relieve.above = 85%.", "A policy changed: move.rate = 1500MB.",
 		"A policy changed: move.rate removed (was 1500MB).", "A policy changed: min.replication.factor = 4.",
 		"A policy changed: paused = true.", "A policy changed: paused = false.")
+	c.start(&ExemptTopics{flags, []string{"ord*", "odrers"}, false}).ends(true, "automatic moves: odrers, ord*", "odrers matches no topic")
+	c.start(&ExemptTopics{flags, []string{"odrers", "orders"}, true}).ends(true, "automatic moves: ord*\n", "was not in the list")
+	c.start(&TryPolicies{PolicyFlags: flags}).ends(true, "would move nothing", "Nothing has changed.")
+	c.start(&TryPolicies{PolicyFlags: flags, Dead: []int32{999}}).ends(false, "999 is not registered")
+	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"relieve.above=200%"}}).ends(false, "is no value")
 	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
 	c.start(&HoldPolicies{flags, "2h"}).ends(true, "No automatic move starts before 2")
 	c.start(&Goals{Flags: c.flags}).ends(true, "No automatic move starts before 2")

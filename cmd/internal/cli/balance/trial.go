@@ -1,0 +1,92 @@
+package balance
+
+// This file has `yakt policy try`, which shows what the policies would do and changes nothing.
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"yakt/cmd/internal/cli"
+	"yakt/controller/query"
+)
+
+// trialPath is the route of the HTTP API that tries the policies (POST).
+const trialPath = policiesPath + "/try"
+
+// TryPolicies shows what the policies would do.
+type TryPolicies struct {
+	PolicyFlags
+	Values []string `arg:"" optional:"" sep:"none" name:"NAME=VALUE" help:"Other values to try, such as relieve.above=70%."`
+	Dead   []int32  `placeholder:"BROKER" help:"Assume that these brokers have died."`
+}
+
+// Help implements kong.HelpProvider.
+func (*TryPolicies) Help() string {
+	return "A policy that is off counts as on, and the countdown of a dead broker as ended. Nothing changes."
+}
+
+// trialRequest is the body of POST /v1/policies/try.
+type trialRequest struct {
+	// Set has other values of some policies, by name.
+	Set map[string]string `json:"set,omitempty"`
+	// Dead has the brokers that count as dead.
+	Dead []int32 `json:"dead,omitempty"`
+}
+
+// Run implements cli.Command.
+func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	set, err := parseValues(c.Values)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+
+	result := new(trial)
+	if err := cluster.Change(ctx, "POST", trialPath, trialRequest{Set: set, Dead: c.Dead}, result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// trial is the response of /v1/policies/try.
+type trial struct{ query.PolicyTrial }
+
+func (t *trial) Text(w io.Writer) {
+	if len(t.Goals) == 0 {
+		cli.Line(w, "The policies would move nothing.")
+	} else {
+		t.printWork(w)
+	}
+
+	for _, wait := range t.Waits {
+		cli.Line(w, "\n%s would wait with broker %d: %s", wait.Policy, wait.Broker, wait.Reason)
+	}
+	for _, note := range t.Notes {
+		cli.Line(w, "\nNote: %s", note)
+	}
+	cli.Line(w, "\nNothing has changed.")
+}
+
+// printWork prints the goals of the policies, and what they would move.
+func (t *trial) printWork(w io.Writer) {
+	var goals []string
+	for _, goal := range t.Goals {
+		goals = append(goals, goal.String())
+	}
+	cli.Line(w, "Goals:             %s", cli.List(goals))
+	cli.Line(w, "Replicas to copy:  %d", t.Moves)
+	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", query.BytesText(t.Bytes), query.BytesText(t.Rate))
+	printBrokers(w, t.Brokers, t.Bytes > 0)
+
+	moves := query.NamedPartitions{Count: t.Moves}
+	for _, move := range t.First {
+		text := fmt.Sprintf("%s from broker %d to broker %d", query.BytesText(move.Bytes), move.From, move.To)
+		moves.First = append(moves.First, query.NamedPartition{Topic: move.Topic, Partition: move.Partition, Reason: text})
+	}
+	printPartitions(w, "Would move", moves)
+	printPartitions(w, "Could not move", t.Blocked)
+}

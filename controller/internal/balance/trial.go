@@ -1,0 +1,175 @@
+package balance
+
+// This file shows an operator what the policies would do, for `yakt policy try`. It changes a private copy of the metadata:
+// it sets the policies, and fences the broker that is to be dead, with the same plans that the writer runs. It then lets the
+// policies decide and plan as they do each second. Only the countdown of a repair is skipped.
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
+	"yakt/controller/internal/workplan"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+const (
+	// maxTrialMoves limits the moves that a trial lists. It only counts the others.
+	maxTrialMoves = 1000
+	// assumedRepairAfter turns repair.after on for a trial. Its length makes no difference there.
+	assumedRepairAfter = "30m"
+)
+
+// Try returns what the policies would do now, under some assumptions. It changes nothing. The caller has checked the
+// operator's permissions.
+func (b *Balancer) Try(
+	c Cluster, settings plan.Settings, collector *brokerinfo.Collector, assumed query.TrialAssumptions,
+) (query.PolicyTrial, *plan.Refusal) {
+	// The brokers are asked about the real cluster, because the balancer uses the same answers.
+	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, true))
+	disks := sizes.Disks()
+
+	settings.Authorizer = nil
+	copied := scratch{Cluster: c, settings: &settings}
+	notes, refusal := copied.turnPoliciesOn(assumed.Set)
+	if refusal != nil {
+		return query.PolicyTrial{}, refusal
+	}
+	for _, id := range assumed.Dead {
+		if refusal := copied.kill(id); refusal != nil {
+			return query.PolicyTrial{}, refusal
+		}
+		disks = slices.DeleteFunc(disks, func(d query.Disk) bool { return d.Broker == id })
+	}
+	if !sizes.Complete() {
+		notes = append(notes, fmt.Sprintf("No policy moves anything, because %s.", sizes.WhyIncomplete()))
+	}
+
+	engine := b.policyMemory.Load().ForTrial()
+	facts := policies.Facts{Cluster: &copied.Cluster, Disks: disks, Sizes: func() *brokerinfo.Sizes { return sizes }}
+	decision := engine.Decide(facts)
+	copied.write(decision.Goals.Records(copied.Image))
+
+	trial := describeTrial(&copied.Cluster, sizes, &engine.Setbacks)
+	trial.Waits = append([]query.Intent{}, decision.Intents...)
+	trial.Notes = notes
+	trial.Offset = c.Image.EndOffset()
+	return trial, nil
+}
+
+// scratch is a copy of the cluster that a trial may change.
+type scratch struct {
+	Cluster
+	settings *plan.Settings
+}
+
+// run runs all steps of a plan on the copy.
+func (s *scratch) run(decide func(*plan.View) plan.Result) *plan.Refusal {
+	for decide != nil {
+		result := decide(&plan.View{
+			Image:      s.Image,
+			Now:        s.Now,
+			NextOffset: s.Image.EndOffset(),
+			Settings:   s.settings,
+			Rand:       rand.New(rand.NewPCG(0, 0)),
+			Impaired:   func(id int32) bool { return !s.Live(id) },
+		})
+		if result.Refusal != nil {
+			return result.Refusal
+		}
+		s.write(result.Records)
+		decide = result.Rest
+	}
+	return nil
+}
+
+// write applies records to the copy.
+func (s *scratch) write(recs []records.Record) {
+	edit := s.Image.Edit()
+	for i, r := range recs {
+		edit.Replay(r, s.Image.EndOffset()+int64(i))
+	}
+	s.Image = edit.Image()
+}
+
+// turnPoliciesOn sets the policies that the operator has named. It also turns on each policy for moves that is off and was
+// not named, and returns a note about that. The result is never nil without a refusal.
+func (s *scratch) turnPoliciesOn(named map[string]string) (notes []string, _ *plan.Refusal) {
+	set := func(values map[string]string) *plan.Refusal {
+		return s.run(func(v *plan.View) plan.Result { return plan.ChangePolicies(v, plan.PolicyChange{Set: values}, nil) })
+	}
+	if refusal := set(named); refusal != nil {
+		return nil, refusal
+	}
+
+	inForce := goals.ReadPolicies(s.Image)
+	isLeftOff := func(policy goals.Policy) bool {
+		_, isNamed := named[policy.String()]
+		return inForce[policy] == 0 && !isNamed
+	}
+
+	notes = []string{}
+	assumed := map[string]string{}
+	if isLeftOff(goals.RepairAfter) {
+		assumed[goals.RepairAfter.String()] = assumedRepairAfter
+		notes = append(notes, fmt.Sprintf("%s is off; this is what it would do if it were on.", goals.RepairAfter))
+	}
+	if isLeftOff(goals.RelieveAbove) {
+		threshold := goals.RelieveAbove.Text(int64(min(inForce.Threshold(), goals.MaxRelieveAbove)))
+		assumed[goals.RelieveAbove.String()] = threshold
+		notes = append(notes, fmt.Sprintf("%s is off; this is what it would do at %s.", goals.RelieveAbove, threshold))
+	}
+	return notes, set(assumed)
+}
+
+// kill makes a broker dead in the copy.
+func (s *scratch) kill(broker int32) *plan.Refusal {
+	if _, registered := s.Image.Broker(broker); !registered {
+		return refuseUnknownBroker(broker)
+	}
+	s.Accounts = maps.Clone(s.Accounts)
+	s.Accounts[broker] = query.Account{Condition: query.Fenced}
+	return s.run(func(v *plan.View) plan.Result { return plan.FenceBroker(v, broker) })
+}
+
+// describeTrial plans the goals that the policies have in a cluster, and describes the moves that no hold keeps from
+// starting.
+func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setbacks) query.PolicyTrial {
+	s := goals.Read(c.Image)
+	survey := c.Survey(s, sizes)
+	work := policies.Plan(c, s, survey, setbacks)
+
+	trial := query.PolicyTrial{
+		Goals:   slices.DeleteFunc(query.Goals(c.Image), func(g query.Goal) bool { return g.Policy == "" }),
+		Rate:    s.BytesPerSecond(),
+		First:   []query.PlannedMove{},
+		Blocked: query.NamedPartitions{First: []query.NamedPartition{}},
+	}
+	nameObstacles(c, &trial.Blocked, work)
+
+	waits := map[int32]string{}
+	for _, g := range trial.Goals {
+		waits[*g.Broker], _ = policies.WhyMoveWaits(c, s, survey, *g.Broker)
+	}
+	tasks := slices.DeleteFunc(work.Tasks, func(task workplan.Task) bool { return waits[task.Removed()[0]] != "" })
+
+	for _, task := range tasks {
+		t, _ := c.Partition(task.Partition)
+		move := query.PlannedMove{
+			Topic: t.Name, Partition: task.ID, From: task.Removed()[0], To: task.Added()[0], Bytes: sizes.CopySize(task.Partition),
+		}
+		trial.Moves++
+		trial.Bytes += move.Bytes
+		if len(trial.First) < maxTrialMoves {
+			trial.First = append(trial.First, move)
+		}
+	}
+	trial.Brokers, _ = c.Loads(s, sizes, tasks)
+	return trial
+}

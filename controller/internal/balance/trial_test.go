@@ -1,0 +1,135 @@
+package balance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+func (w *world) try(assumed query.TrialAssumptions) query.PolicyTrial {
+	w.Helper()
+	trial, refusal := w.balancer.Try(w.cluster(), w.settings, w.collector, assumed)
+	w.settle()
+	if refusal != nil {
+		w.Fatal(refusal)
+	}
+	return trial
+}
+
+func (w *world) exempt(change plan.PolicyChange) {
+	w.Helper()
+	if r := w.do(func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, nil) }); r.Refusal != nil {
+		w.Fatal(r.Refusal)
+	}
+}
+
+// wantMoved checks that exactly the moves of a trial have happened.
+func (w *world) wantMoved(trial query.PolicyTrial) {
+	w.Helper()
+	if trial.Moves == 0 || w.moves() != trial.Moves {
+		w.Errorf("%d replicas have moved, and the trial was %+v", w.moves(), trial)
+	}
+	for _, move := range trial.First {
+		if p := w.partition(move.Topic, move.Partition); p.HasReplica(move.From) || !p.HasReplica(move.To) {
+			w.Errorf("the trial had %+v, and the replicas are %v", move, p.Replicas)
+		}
+	}
+}
+
+func TestTrialOfAReliefIsWhatHappens(t *testing.T) {
+	w := crowded(t)
+	w.set("relieve.above=off")
+	if trial := w.try(query.TrialAssumptions{Set: map[string]string{"relieve.above": "95%"}}); len(trial.Goals) > 0 {
+		t.Errorf("a disk at 90 %% causes %+v", trial)
+	}
+	trial := w.try(query.TrialAssumptions{})
+	if !strings.Contains(fmt.Sprint(trial.Notes), "relieve.above is off") {
+		t.Errorf("the notes are %q", trial.Notes)
+	}
+	w.wantRest(5*time.Minute, "")
+
+	w.set("relieve.above=85%")
+	w.relieve()
+	w.wantMoved(trial)
+}
+
+func TestTrialOfADeathIsWhatHappens(t *testing.T) {
+	w := newWorld(t, "a", "b", "c", "a", "b", "c")
+	w.topic("orders", 100*mib, striped(12, 3, 6)...)
+	w.topic("single", mib, []int32{1})
+	trial := w.try(query.TrialAssumptions{Dead: []int32{1}})
+	if trial.Blocked.Count != 1 || trial.Blocked.First[0].Topic != "single" {
+		t.Errorf("the blocked partitions are %+v", trial.Blocked)
+	}
+	if outage := w.try(query.TrialAssumptions{Dead: []int32{1, 4}}); outage.Moves > 0 || len(outage.Waits) != 2 {
+		t.Errorf("the loss of a rack causes %+v", outage)
+	}
+	if _, refusal := w.balancer.Try(w.cluster(), w.settings, w.collector, query.TrialAssumptions{Dead: []int32{9}}); refusal == nil {
+		t.Error("an unknown broker can die")
+	}
+
+	w.set("repair.after=1m")
+	w.wantRest(5*time.Minute, "")
+	w.kill(1)
+	w.until("the repair", func() bool { return w.replicasOn(1) == 1 })
+	w.wantMoved(trial)
+}
+
+func TestExemptTopicsMoveOnlyForAnOperator(t *testing.T) {
+	w := crowded(t)
+	w.exempt(plan.PolicyChange{Exempt: []string{"sm?ll", "large"}})
+	w.wantRest(10*time.Minute, "is exempt")
+	w.exempt(plan.PolicyChange{Unexempt: []string{"large"}})
+	w.relieve()
+	w.wantReplicas(30, 1, 1, 3)
+
+	w.topic("pinned", mib, []int32{2, 3})
+	w.topic("free", mib, []int32{2, 3})
+	w.exempt(plan.PolicyChange{Exempt: []string{"pinned"}, Set: map[string]string{"repair.after": "1m"}})
+	w.kill(3)
+	w.wantBlocked("pinned", "is exempt")
+	w.until("the other topic is repaired", func() bool { return !slices.Contains(w.partition("free", 0).Replicas, 3) })
+	w.store(add(drain(3)))
+	w.until("the drain moves it", func() bool { return !slices.Contains(w.partition("pinned", 0).Replicas, 3) })
+}
+
+func TestExemptionStopsAMoveThatIsAnnounced(t *testing.T) {
+	w := crowded(t)
+	w.until("a move is announced", func() bool { return len(goals.Read(w.img).Moves) > 0 })
+	w.exempt(plan.PolicyChange{Exempt: []string{"*"}})
+	w.wantRest(5*time.Minute, "is exempt")
+}
+
+// An earlier release runs automatic moves only if it finds the key policy.confirmed.
+func TestEarlierReleaseFindsThePoliciesPausedWhileTopicsAreExempt(t *testing.T) {
+	w := repairable(t)
+	const key = goals.Feature + "." + goals.PolicyConfirmed
+	want := func(foundByEarlier, paused bool) {
+		t.Helper()
+		_, found := w.img.Config(image.ConfigBroker, goals.Resource, key)
+		if s := goals.Read(w.img); found != foundByEarlier || s.PoliciesPaused(w.img) != paused {
+			t.Errorf("the key is stored: %v; the state is %+v", found, s)
+		}
+	}
+
+	w.exempt(plan.PolicyChange{Exempt: []string{"orders"}})
+	want(false, false)
+
+	// An operator has resumed the policies under the earlier release. That must not outlast a pause.
+	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
+	w.store(query.GoalChange{Pause: new(true)})
+	want(false, true)
+	w.store(query.GoalChange{Pause: new(false)})
+	want(false, false)
+
+	w.exempt(plan.PolicyChange{Unexempt: []string{"orders"}})
+	want(true, false)
+}
