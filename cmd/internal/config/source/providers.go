@@ -6,7 +6,7 @@ package source
 //	FileConfigProvider       ${NAME:FILE:KEY}        one key of a properties file
 //	DirectoryConfigProvider  ${NAME:DIRECTORY:FILE}  the whole content of a file
 //
-// The parameters allowlist.pattern and allowed.paths limit what a provider may read.
+// The parameters allowlist.pattern and allowed.paths limit what a provider may read. kubernetes.go has a fourth one.
 
 import (
 	"errors"
@@ -39,6 +39,7 @@ var providerClasses = map[string]func(parameters) (provider, error){
 	providerPackage + "EnvVarConfigProvider":    newEnvProvider,
 	providerPackage + "FileConfigProvider":      newFileProvider,
 	providerPackage + "DirectoryConfigProvider": newDirectoryProvider,
+	secretProviderClass:                         newSecretProvider,
 }
 
 // missingError is the error of a provider in a case in which Kafka goes on, and keeps the reference as text. Any other

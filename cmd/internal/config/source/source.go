@@ -5,6 +5,7 @@
 //	variables.go   KAFKA_* variables, as the apache/kafka image reads them
 //	references.go  replaces ${provider:path:key}
 //	providers.go   Kafka's config providers
+//	kubernetes.go  Strimzi's provider for Secrets
 //	system.go      system properties in KAFKA_OPTS
 //	mechanisms.go  finds the SASL mechanisms in use
 //	jaas.go        login modules from a JAAS file
@@ -119,6 +120,22 @@ type List struct {
 // Callers must also call List.Check, which reports the references that cannot be resolved. Only they know which keys
 // have an effect.
 func Read(in Input) (*List, error) {
+	l, err := collect(in)
+	l.resolveReferences(in.Client)
+	return l, errors.Join(err, l.applySystemProperties(in))
+}
+
+// ReadKey returns the text of one key, or "" if it is not set. It asks no config provider for the other keys, which may
+// be meant for another program.
+func ReadKey(in Input, key string) (string, error) {
+	l, err := collect(in)
+	maps.DeleteFunc(l.values, func(other string, _ Value) bool { return other != key && !IsProviderKey(other) })
+	l.resolveReferences(in.Client)
+	return l.text(key), errors.Join(err, l.Check(nil))
+}
+
+// collect returns the properties as they are written, with their references.
+func collect(in Input) (*List, error) {
 	l := &List{values: map[string]Value{}, env: parseEnviron(in.Environ)}
 	l.system = systemProperties(l.env[optsVariable])
 
@@ -133,9 +150,6 @@ func Read(in Input) (*List, error) {
 	for _, override := range in.Overrides {
 		problems = append(problems, l.addOverride(override))
 	}
-
-	l.resolveReferences(in.Client)
-	problems = append(problems, l.applySystemProperties(in))
 	return l, errors.Join(problems...)
 }
 
