@@ -70,6 +70,9 @@ type HandBack struct {
 	Combined bool `json:"combined,omitempty"`
 	// Led says that this node has committed the last entry as the leader. It only matters if Combined is set.
 	Led bool `json:"led,omitempty"`
+	// EpochInLog says that Apache's first epoch has to be in its log too, and not only in the file quorum-state. Strimzi
+	// deletes that file before each start.
+	EpochInLog bool `json:"epochInLog,omitempty"`
 
 	fs vfs.FS
 	// noteDir is the directory with the note: the data directory, or its InnerFolder if InPlace is set.

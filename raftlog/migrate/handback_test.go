@@ -310,6 +310,28 @@ func TestOnlyAWholeLogCanBeElected(t *testing.T) {
 	}
 }
 
+// TestFirstEpochOutlivesQuorumState deletes that file, as Strimzi does before each start of either controller.
+func TestFirstEpochOutlivesQuorumState(t *testing.T) {
+	l := layouts()["inside"]
+	disk := l.prepare(t)
+	h := newHandBack(disk, l.data, l.apache, l.id)
+	h.EpochInLog = true
+	check(t, h.Begin(l.last), h.Finish())
+
+	logDir := disk.PathJoin(l.apache, store.MetadataDir)
+	check(t, removeNames(disk, logDir, []string{quorumStateFile}))
+	a, err := readApache(disk, l.apache)
+	if err != nil || a.Epoch != l.last.Epoch || len(a.Voters.Voters) != 3 || h.ApacheHasRun() {
+		t.Fatalf("Apache has %+v, want the epoch %d and no start yet: %v", a, l.last.Epoch, err)
+	}
+
+	l.runApache(t, disk)
+	check(t, removeNames(disk, logDir, []string{quorumStateFile}))
+	if !h.ApacheHasRun() {
+		t.Error("the node would never take over again")
+	}
+}
+
 func TestLogWithoutVotersIsNotHandedBack(t *testing.T) {
 	l := layouts()["beside"]
 	l.prepare(t)
@@ -328,7 +350,7 @@ func TestRehearsalNeedsSpaceAndPermission(t *testing.T) {
 		}
 		return nil
 	}))
-	if _, err := newHandBack(readOnly, l.data, l.apache, l.id).Check(1, 0); !errors.Is(err, syscall.EROFS) {
+	if _, err := newHandBack(readOnly, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0); !errors.Is(err, syscall.EROFS) {
 		t.Error(err)
 	}
 	dir := t.TempDir()

@@ -143,10 +143,17 @@ func (h *HandBack) checkApacheDir() (epoch int32, err error) {
 	return h.apacheEpoch()
 }
 
-// apacheEpoch returns the epoch in the file quorum-state of Apache's directory, or 0 without that file.
+// apacheEpoch returns the epoch in the file quorum-state of Apache's directory, or else the last one in its log. It is
+// 0 without both.
 func (h *HandBack) apacheEpoch() (int32, error) {
 	existing := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
 	err := existing.readQuorumState()
+
+	// Strimzi deletes that file before each start. A log that cannot be read to its end shows at least this epoch.
+	if err == nil && existing.Epoch == 0 {
+		_ = existing.scanLog()
+		return existing.LastEpoch, nil
+	}
 	return existing.Epoch, err
 }
 

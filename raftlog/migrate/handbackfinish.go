@@ -13,6 +13,7 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"yakt/raftlog/offline"
@@ -142,6 +143,9 @@ func (h *HandBack) writeStagedFiles(
 	logDir := h.fs.PathJoin(stageDir, store.MetadataDir)
 
 	batches, isWholeLog := last.Log(from.Batches(), from.HandBack())
+	if isWholeLog && h.EpochInLog {
+		batches = withFirstEpoch(batches, last)
+	}
 	if _, err := export(h.fs, from, batches, logDir, SegmentBytes, ignoreProgress); err != nil {
 		return false, err
 	}
@@ -158,6 +162,26 @@ func (h *HandBack) writeStagedFiles(
 		return false, err
 	}
 	return isWholeLog, kafkaUser.chownAll(h.fs, stageDir)
+}
+
+// withFirstEpoch adds a batch in Apache's first epoch to a whole log. It repeats the voters, which changes nothing, and
+// is the same on all nodes. Without it and without quorum-state, Apache's controllers would go on in YAKt's next epoch.
+// A broker may know another leader of that one, and halts when it hears of a second.
+func withFirstEpoch(log iter.Seq2[records.Batch, error], last *records.HandBack) iter.Seq2[records.Batch, error] {
+	return func(yield func(records.Batch, error) bool) {
+		for batch, err := range log {
+			if !yield(batch, err) {
+				return
+			}
+		}
+
+		builder := records.NewBatchBuilder(last.Last.EndOffset(), last.Epoch, last.Last.Timestamp())
+		if err := builder.AddControl(last.Last.KRaftVoters()); err != nil {
+			yield(nil, err)
+			return
+		}
+		yield(builder.Batch(), nil)
+	}
 }
 
 // checkShortLog checks the log that a node without the last entry has written to logDir. That log must name some

@@ -42,6 +42,8 @@ type Settings struct {
 	ApacheDir string
 	// Beside describes the broker beside which this node runs. It is nil unless the properties are those of a broker.
 	Beside *Beside
+	// ByKafkaScripts says that Kafka's own scripts have started this node; see package javahome.
+	ByKafkaScripts bool
 
 	// The fields from here to UsersFileErr say how a node with an empty data directory starts or joins a cluster.
 

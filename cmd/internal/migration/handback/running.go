@@ -97,7 +97,9 @@ func (m *Member) noteHandBack() error {
 func (m *Member) diskSteps() *migrate.HandBack {
 	log := m.log.Load()
 	id := store.Identity{Cluster: log.ClusterID(), Node: m.settings.NodeID, Directory: log.DirectoryID()}
-	return migrate.NewHandBack(m.settings.DataDir, apacheDir(m.settings), id)
+	steps := migrate.NewHandBack(m.settings.DataDir, apacheDir(m.settings), id)
+	steps.EpochInLog = m.settings.ByKafkaScripts
+	return steps
 }
 
 // Answerer returns the handler of Kind.
