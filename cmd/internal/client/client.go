@@ -52,7 +52,7 @@ type Flags struct {
 
 // OrLocal returns flags for which --server is optional. Without it, the client talks to the first of these:
 //
-//   - the controller whose own properties file is the --command-config,
+//   - the controller whose own properties file is the --command-config, which is the default in Strimzi's pods,
 //   - the node of this container,
 //   - a node that runs on this machine without flags.
 func (f Flags) OrLocal() Flags {
@@ -94,6 +94,12 @@ type Client struct {
 
 // Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection.
 func (f Flags) Client() (*Client, error) {
+	// In one of Strimzi's pods, the node's own file has the only credentials that its controllers accept.
+	if file := config.StrimziFile(os.Environ()); file != "" && f.CommandConfig == "" {
+		f.CommandConfig = file
+		f = f.OrLocal()
+	}
+
 	c := &Client{Servers: config.SplitList(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
 
 	// The flag may have nothing but commas, as from "$A,$B" in a script that sets neither variable.

@@ -31,6 +31,9 @@ var pluginAlternatives = map[string]string{
 // defaultPrincipalBuilder is the class with Kafka's own way to make a principal, which YAKt follows.
 const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
+// strimziQuotaPlugin is the class that Strimzi puts into the files of all nodes for quotas of the type strimzi.
+const strimziQuotaPlugin = "io.strimzi.kafka.quotas.StaticQuotaCallback"
+
 // keyStatus says what a key means to this node.
 type keyStatus int
 
@@ -181,6 +184,10 @@ func statusOfPlugin(listeners []*Listener, class, alternative string) (keyStatus
 	}
 	if class == defaultPrincipalBuilder {
 		return keyApplied, nil
+	}
+	if class == strimziQuotaPlugin { // Strimzi writes this key itself, so nobody can remove it.
+		return keyUnused, errors.New("YAKt cannot load Strimzi's quota plug-in, so its rules would not apply; " +
+			"remove spec.kafka.quotas from the Kafka resource, or give it the type kafka")
 	}
 	return keyUnused, fmt.Errorf("YAKt cannot load Java plug-ins, so their rules would not apply; "+
 		"remove the key, and %s", alternative)
