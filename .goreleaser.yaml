@@ -20,7 +20,7 @@ builds:
     # Archives take the time of the binary from its file.
     mod_timestamp: '{{ if ne .FullCommit "none" }}{{ .CommitTimestamp }}{{ else }}1767225600{{ end }}'
     hooks:
-      # dist/ must be empty until the builds begin. Each target writes the same two files.
+      # dist/ must be empty until the builds begin. Each target writes the same files.
       pre: go run -trimpath ./cmd/internal/release dist
 
 archives:
@@ -38,6 +38,10 @@ archives:
         info: &archived {owner: root, group: root, mode: 0644, mtime: *time}
       - {src: dist/THIRD-PARTY.txt, strip_parent: true, info: *archived}
       - {src: cmd/internal/cli/completion/scripts/*, dst: completion, strip_parent: true, info: *archived}
+      - src: dist/java-home/bin/java
+        dst: java-home/bin
+        strip_parent: true
+        info: {owner: root, group: root, mtime: *time}
 
 nfpms:
   - formats: [deb, rpm]

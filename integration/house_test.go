@@ -251,10 +251,13 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/balance":    {"cli", "client"},
 	"cmd/internal/cli/completion": {"cli"},
 	"cmd/internal/cli/probe":      {"cli", "config", "node"},
+	"cmd/internal/javahome": {
+		"config", "config/source", "datadir", "security", "version", "migration/agreement", "migration/takeover",
+	},
 	"cmd/yakt": {
 		"cli/balance", "cli/events", "cli/remedy",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "config", "datadir", "node",
-		"cli/completion", "cli/probe", "cli/status", "version",
+		"cli/completion", "cli/probe", "cli/status", "javahome", "version",
 	},
 
 	"cmd/internal/migration/agreement": {},
@@ -356,7 +359,7 @@ var libraries = map[string][]string{
 
 	"net/http": {
 		"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl",
-		"cmd/internal/cli/status", "cmd/internal/cli/events",
+		"cmd/internal/cli/status", "cmd/internal/cli/events", "cmd/internal/config/source",
 	},
 
 	"github.com/anishathalye/porcupine":    {"integration"},

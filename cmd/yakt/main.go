@@ -29,6 +29,7 @@ import (
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/javahome"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
 )
@@ -94,6 +95,11 @@ var commandGroups = kong.Groups{
 }
 
 func main() {
+	if javahome.Invoked(os.Args[0]) {
+		exitOnError("yakt", runAsJava(os.Args[1:]))
+		return
+	}
+
 	parser := newParser()
 	args := os.Args[1:]
 
@@ -114,11 +120,26 @@ func main() {
 	parser.FatalIfErrorf(err)
 
 	err = run(line.Selected().Target)
+	exitOnError(commandName(line.Command()), err)
+}
+
+// runAsJava carries out the command line of a JVM, with which Kafka's scripts have called the program.
+func runAsJava(args []string) error {
+	controller, err := javahome.Run(args, os.Environ(), os.Stdout, os.Stderr)
+	if controller == nil || err != nil {
+		return err
+	}
+	settings, err := controller.Load(context.Background())
+	return runServer(settings, err, controller.File, controller.EndFirstStart)
+}
+
+// exitOnError ends the process if a command has failed, and prints the error unless the log has it already.
+func exitOnError(command string, err error) {
 	if err == nil {
 		return
 	}
 	if _, logged := errors.AsType[loggedError](err); !logged {
-		printError(os.Stderr, commandName(line.Command()), withRemedy(err))
+		printError(os.Stderr, command, withRemedy(err))
 	}
 	os.Exit(exitCode(err))
 }

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/node"
+	"yakt/controller/image"
 )
 
 // server is the command that runs a controller. kong fills in the embedded flags.
@@ -22,6 +24,14 @@ type server struct{ config.Flags }
 func (c *server) run() error {
 	// Load returns a level and a format for the log even with an error, so that the error appears in that format.
 	settings, err := config.Load(c.Flags)
+	return runServer(settings, err, c.Config, nil)
+}
+
+// A companion is work that runs beside a node from its start on, until ctx ends.
+type companion func(ctx context.Context, current func() *image.Image, logger *slog.Logger)
+
+// runServer runs a controller with settings from a file, or reports why they could not be loaded. beside may be nil.
+func runServer(settings config.Settings, err error, file string, beside companion) error {
 	out := newOutput(os.Stdout, os.Stderr, settings.LogLevel, settings.LogFormat)
 	if err != nil {
 		return out.end(settings.LogFormat, err)
@@ -31,7 +41,7 @@ func (c *server) run() error {
 
 	if len(settings.Ignored) > 0 {
 		out.logger.Warn("properties ignored; they have no effect on this node",
-			"file", c.Config, "keys", strings.Join(settings.Ignored, ","))
+			"file", file, "keys", strings.Join(settings.Ignored, ","))
 	}
 	for _, warning := range settings.Values.Warnings {
 		out.logger.Warn("a setting may not work as intended", "reason", warning)
@@ -39,13 +49,13 @@ func (c *server) run() error {
 
 	ctx, stop := untilSignal(out)
 	defer stop()
-	err = serve(ctx, settings, out)
+	err = serve(ctx, settings, out, beside)
 	return out.end(settings.LogFormat, err)
 }
 
 // serve runs a node until ctx ends or the node fails. If its quorum has handed back to Apache's controllers, the
 // process stays, and only reports that.
-func serve(ctx context.Context, settings config.Settings, out *output) error {
+func serve(ctx context.Context, settings config.Settings, out *output, beside companion) error {
 	options := node.Options{
 		Logger:        out.logger,
 		DroppedLines:  out.dropped.Load,
@@ -57,7 +67,7 @@ func serve(ctx context.Context, settings config.Settings, out *output) error {
 		},
 	}
 
-	err := runController(ctx, settings, options, out.stdout)
+	err := runController(ctx, settings, options, out.stdout, beside)
 	if errors.Is(err, node.ErrHandedBack) {
 		return node.ReportHandBack(ctx, settings, options)
 	}
@@ -65,7 +75,9 @@ func serve(ctx context.Context, settings config.Settings, out *output) error {
 }
 
 // runController runs a controller until ctx ends, the node fails, or the quorum hands back.
-func runController(ctx context.Context, settings config.Settings, options node.Options, stdout io.Writer) error {
+func runController(
+	ctx context.Context, settings config.Settings, options node.Options, stdout io.Writer, beside companion,
+) error {
 	logger := options.Logger
 	n, err := node.Start(ctx, settings, options)
 
@@ -77,6 +89,10 @@ func runController(ctx context.Context, settings config.Settings, options node.O
 	}
 	if err != nil {
 		return err
+	}
+
+	if beside != nil {
+		go beside(ctx, n.Controller().Image, logger)
 	}
 
 	if settings.LogFormat == jsonFormat {

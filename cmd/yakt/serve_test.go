@@ -34,7 +34,7 @@ func TestSignalDoesNotHideOtherErrors(t *testing.T) {
 			s.Addr = "127.0.0.1:0"
 			s.DataDir = test.dir
 			s.Peers = test.peers
-			err := serve(stopped, s, newOutput(io.Discard, io.Discard, "info", "text"))
+			err := serve(stopped, s, newOutput(io.Discard, io.Discard, "info", "text"), nil)
 			if (err != nil) != test.wantError {
 				t.Error(err)
 			}

@@ -22,8 +22,8 @@ const (
 
 // systemFolders belong to root. A parent comes before its children.
 var systemFolders = []string{
-	"etc", "etc/ssl", "etc/ssl/certs", "mnt", "mnt/shared", "usr", "usr/bin", "usr/share", "usr/share/doc",
-	"usr/share/doc/yakt", "var", "var/lib",
+	"etc", "etc/ssl", "etc/ssl/certs", "java-home", "java-home/bin", "mnt", "mnt/shared", "usr", "usr/bin", "usr/share",
+	"usr/share/doc", "usr/share/doc/yakt", "var", "var/lib",
 }
 
 // kafkaFolders belong to appuser. The group 0 may write to them too, as in apache/kafka. Platforms that run a
@@ -72,6 +72,8 @@ func imageFiles(license, thirdParty []byte) ([]byte, error) {
 		fileEntry("usr/share/doc/yakt/"+noticesFile, thirdParty),
 		// Some manifests name the command of apache/kafka.
 		symlinkEntry("etc/kafka/docker/run", "../../../usr/bin/yakt"),
+		// The link is relative, so that it also works where the image is mounted into a container of Kafka.
+		symlinkEntry(javaLink, "../../usr/bin/yakt"),
 	)
 	return writeTar(entries)
 }

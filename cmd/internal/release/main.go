@@ -3,6 +3,7 @@
 //
 //	THIRD-PARTY.txt  the dependencies of the program with their licenses; see notices.go
 //	image.tar        everything in the image except the program; see image.go
+//	java-home        the folder for JAVA_HOME in the archives; see package javahome
 package main
 
 import (
@@ -14,6 +15,9 @@ import (
 
 // noticesFile is the name of the list of dependencies, beside the program and inside the image.
 const noticesFile = "THIRD-PARTY.txt"
+
+// javaLink is the link by which Kafka's scripts start the program, in an archive and in the image.
+const javaLink = "java-home/bin/java"
 
 func main() {
 	if len(os.Args) != 2 {
@@ -27,7 +31,7 @@ func main() {
 	}
 }
 
-// write creates the folder dir, and puts both files into it.
+// write creates the folder dir, and puts the files into it.
 func write(dir string) error {
 	license, err := os.ReadFile("LICENSE")
 	if err != nil {
@@ -46,5 +50,20 @@ func write(dir string) error {
 		os.MkdirAll(dir, 0o755),
 		os.WriteFile(filepath.Join(dir, noticesFile), thirdParty, 0o644),
 		os.WriteFile(filepath.Join(dir, "image.tar"), image, 0o644),
+		writeJavaLink(dir),
 	)
+}
+
+// writeJavaLink creates the link as an archive has it, where the program is beside the folder java-home.
+func writeJavaLink(dir string) error {
+	link := filepath.Join(dir, javaLink)
+	if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil {
+		return err
+	}
+
+	err := os.Symlink("../../yakt", link)
+	if errors.Is(err, os.ErrExist) {
+		return nil // The build for another platform has created it.
+	}
+	return err
 }
