@@ -36,6 +36,7 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	dir := unpack(t)
 	program := filepath.Join(dir, "yakt")
 	checkVersion(t, run(t, "", program, "--version"))
+	mustContain(t, run(t, dir, "sh", "-c", "PATH= java-home/bin/java -version 2>&1"), "Kafka's dedicated controllers")
 	file, err := elf.Open(program)
 	if err != nil {
 		t.Fatal(err)
