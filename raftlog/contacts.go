@@ -35,6 +35,10 @@ type Stranger = contact.Stranger
 // Standing returns what those calls have shown so far.
 func (l *Log) Standing() Standing { return l.contacts.Standing() }
 
+// MayBeCutOff reports whether calls between this node and a majority of the voters fail, or have stopped arriving.
+// It says so some seconds before Standing does, and may be wrong.
+func (l *Log) MayBeCutOff() bool { return l.contacts.MayBeCutOff() }
+
 // DiskBlocked returns how long raft has waited for its present write, or 0.
 func (l *Log) DiskBlocked() time.Duration { return l.store.Blocked() }
 

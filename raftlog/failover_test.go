@@ -181,6 +181,29 @@ func TestLeaderWhoseEntriesAreDroppedIsReplaced(t *testing.T) {
 	}
 }
 
+// TestLeaderSoonSuspectsThatItCannotBeCalled needs the suspicion within half of a broker's session, so that there is
+// time to ping the brokers before they are fenced.
+func TestLeaderSoonSuspectsThatItCannotBeCalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		c.converge()
+
+		c.stop(c.others(l)[0])
+		time.Sleep(10 * time.Second) // virtual
+		if l.MayBeCutOff() {
+			t.Fatal("the leader suspects a fault although a majority can call it")
+		}
+
+		resume := c.net.pause(address(c.index(l)))
+		defer resume()
+		time.Sleep(4500 * time.Millisecond) // virtual
+		if !l.MayBeCutOff() {
+			t.Error("the leader suspects nothing although nobody can call it")
+		}
+	})
+}
+
 // TestSlowFollowerDelaysNoCommit makes each write of a follower take two seconds. This delays no
 // commit and causes no election.
 func TestSlowFollowerDelaysNoCommit(t *testing.T) {

@@ -47,7 +47,7 @@ func (n *Node) controllerConfig(
 		ListenerName:     settings.ListenerName,
 		HideController:   !settings.ListController,
 		ClientListeners:  settings.ClientListeners,
-		CutOff:           func() bool { return !n.log.Standing().Connected },
+		CutOff:           func() bool { return n.log.MayBeCutOff() },
 		Lease:            leaseFor(settings.LeaderTimeout),
 		AskBroker:        askBroker,
 		PingRegistered:   n.brokerClient.Ping,

@@ -200,13 +200,23 @@ func isFitToLead(state *NodeState) bool {
 }
 
 // isConnected reports whether this node can call, and be called by, a majority of the voters that includes itself.
-func (m *Monitor) isConnected() bool {
+func (m *Monitor) isConnected() bool { return m.holdsForMajority(memberRecord.worksBothWays) }
+
+// MayBeCutOff reports whether this node is not connected to a majority, or misses its calls. The latter shows dropped
+// packets within seconds, long before the callers have timed out and said so. It is only a suspicion, since a stall
+// of the callers looks the same.
+func (m *Monitor) MayBeCutOff() bool {
+	return !m.holdsForMajority(func(r memberRecord) bool { return r.worksBothWays() && !r.callIsOverdue() })
+}
+
+// holdsForMajority reports whether the voters whose records meet a condition are a majority, together with this node.
+func (m *Monitor) holdsForMajority(condition func(memberRecord) bool) bool {
 	others, majority := m.otherMembers()
-	connected := 1 // This node counts too.
+	count := 1 // This node counts too.
 	for _, member := range others {
-		if member.Voter && m.record(member.ID).worksBothWays() {
-			connected++
+		if member.Voter && condition(m.record(member.ID)) {
+			count++
 		}
 	}
-	return connected >= majority
+	return count >= majority
 }

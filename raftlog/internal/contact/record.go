@@ -30,6 +30,8 @@ const (
 	// processTimeout is how long a process that cannot be called counts as running after its last sign of life.
 	// Its own next call to this node is due within that time.
 	processTimeout = callInterval + callTimeout
+	// overdueCall is the time after a member's call at which its next one is clearly late.
+	overdueCall = 2 * callInterval
 )
 
 // A memberRecord is what the calls between this node and one member have shown.
@@ -58,6 +60,8 @@ type memberRecord struct {
 	process string
 	// lastSeen is when that process has last answered or called.
 	lastSeen time.Time
+	// lastCalled is when this node has last accepted a call from the member.
+	lastCalled time.Time
 	// duplicateProcess is the id of a process that has claimed the member's address, while another one answered there.
 	duplicateProcess string
 	// knowsOurAddress is set once the member is known to have this node's address, as after a call from it.
@@ -140,6 +144,11 @@ func (r memberRecord) keepsFailing() bool { return r.failures > toleratedFailure
 
 // worksBothWays reports whether the member and this node can call each other.
 func (r memberRecord) worksBothWays() bool { return r.everWorked && !r.keepsFailing() }
+
+// callIsOverdue reports whether the member's periodic calls have stopped arriving. An older release makes none.
+func (r memberRecord) callIsOverdue() bool {
+	return time.Since(r.lastCalled) > overdueCall && !r.runsOlderRelease()
+}
 
 // runsOlderRelease reports whether the member has last answered with the handshake of an older release.
 func (r memberRecord) runsOlderRelease() bool {

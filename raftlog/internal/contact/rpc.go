@@ -176,7 +176,8 @@ func (m *Monitor) handleRequest(ctx context.Context, req request, caller link.He
 	refusalErr := m.admitCaller(ctx, caller, mayCallBack)
 	if refusalErr != nil {
 		resp.Refusal = refusalErr.Error()
-	} else if mayCallBack {
+	} else if mayCallBack { // Only a periodic call allows that.
+		m.updateRecord(caller.From, func(r *memberRecord) { r.lastCalled = time.Now() })
 		resp.CallbackErr = m.checkCallback(ctx, caller.From)
 	}
 
