@@ -3,6 +3,7 @@ package data
 // This file has `yakt restore`. A backup is an archive of the metadata log in Apache's layout. The command unpacks it
 // into a temporary directory, checks it, and continues that log in a new data directory, as a migration from Apache's
 // controllers does. All changes since the backup are lost, so a dry run first explains what that means.
+// With --check it only reads the backup.
 
 import (
 	"context"
@@ -11,6 +12,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -26,15 +28,23 @@ import (
 // it. Without --yes the command only reports.
 type Restore struct {
 	File      string `arg:"" help:"A file that yakt backup has written, or - for standard input."`
-	DataDir   string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
+	DataDir   string `short:"d" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
 	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of an old controller)."`
 	Advertise string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: that of the old one)."`
 	Yes       bool   `help:"Write the new directory."`
+	Check     bool   `help:"Only check that the backup is complete and readable. This needs no -d."`
 	cli.Format
 }
 
 // Run implements cli.Command.
 func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
+	if c.Check {
+		return c.check(screen)
+	}
+	if c.DataDir == "" {
+		return nil, errors.New("name the data directory to write with -d, or add --check to only read the backup")
+	}
+
 	// The reservation keeps a second command from removing or completing the unfinished files of this one.
 	var result restored
 	err := migrate.Reserve(c.DataDir, func() (err error) {
@@ -45,6 +55,27 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 	return result, nil
+}
+
+// check reads the backup as a restore does, in a temporary directory.
+func (c *Restore) check(screen io.Writer) (_ cli.Result, err error) {
+	// Somebody who gives these flags expects a restore, and must not take the success of a check for one.
+	if c.Yes || c.DataDir != "" {
+		return nil, errors.New("--check restores nothing; remove either it, or -d and --yes")
+	}
+
+	// The unpacked files have password hashes, so they must not stay behind.
+	dir, cleanUp, err := cli.TemporaryDir(os.TempDir(), "yakt-check-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, cleanUp()) }()
+
+	backup, err := c.open(filepath.Join(dir, "backup"), progress.New(screen))
+	if err != nil {
+		return nil, err
+	}
+	return checkedBackup{backup.summary}, backup.log.Close()
 }
 
 // restore checks the backup, and with --yes writes the data directory, which the caller has reserved.
@@ -62,36 +93,53 @@ func (c *Restore) restore(screen io.Writer) (_ restored, err error) {
 	unpackDir := migrate.UnpackDir(c.DataDir)
 	cleanUp := cli.RemoveOnExit(func() error { return os.RemoveAll(unpackDir) })
 	defer func() { err = errors.Join(err, cleanUp()) }()
-	manifest, err := c.unpack(unpackDir, steps)
+	backup, err := c.open(unpackDir, steps)
 	if err != nil {
 		return restored{}, err
 	}
-
-	log, err := datadir.OpenApache(unpackDir, steps)
-	if err != nil {
-		return restored{}, fmt.Errorf("%s: %w", c.File, err)
-	}
-	defer func() { err = errors.Join(err, log.Close()) }()
-	img, err := datadir.CheckLog(log, steps)
-	if err != nil {
-		return restored{}, err
-	}
-	if err := c.fillInIdentity(log, img); err != nil {
+	defer func() { err = errors.Join(err, backup.log.Close()) }()
+	if err := c.fillInIdentity(backup.log, backup.img); err != nil {
 		return restored{}, err
 	}
 
 	result := restored{
-		backupSummary: summaryOf(manifest, img),
+		backupSummary: backup.summary,
 		DataDir:       c.DataDir,
 		NodeID:        *c.NodeID,
 		Addr:          c.Advertise,
 		Written:       c.Yes,
-		brokers:       realBrokers(img),
+		brokers:       realBrokers(backup.img),
 	}
 	if !c.Yes {
 		return result, nil
 	}
-	return result, c.write(log, img, steps)
+	return result, c.write(backup.log, backup.img, steps)
+}
+
+// openBackup is a backup that has been unpacked and checked.
+type openBackup struct {
+	log *migrate.Apache
+	// img is the metadata at the end of the log.
+	img     *image.Image
+	summary backupSummary
+}
+
+// open unpacks the backup into a directory, and replays its log. The caller closes that log.
+func (c *Restore) open(dir string, steps *progress.Reporter) (openBackup, error) {
+	manifest, err := c.unpack(dir, steps)
+	if err != nil {
+		return openBackup{}, err
+	}
+	log, err := datadir.OpenApache(dir, steps)
+	if err != nil {
+		return openBackup{}, fmt.Errorf("%s: %w", c.File, err)
+	}
+
+	img, err := datadir.CheckLog(log, steps)
+	if err != nil {
+		return openBackup{}, errors.Join(err, log.Close())
+	}
+	return openBackup{log: log, img: img, summary: summaryOf(manifest, img)}, nil
 }
 
 // unpack checks the backup in the file or on standard input, and writes its files to a directory.
@@ -157,6 +205,13 @@ func (c *Restore) write(log *migrate.Apache, img *image.Image, steps *progress.R
 
 	// The directory gets its name only now, so no node can start on a part of the log.
 	return log.Finish(c.DataDir)
+}
+
+// checkedBackup is the result of Restore with --check.
+type checkedBackup struct{ backupSummary }
+
+func (b checkedBackup) Text(w io.Writer) {
+	fmt.Fprintf(w, "%v\nThe backup is complete and readable.\n", b.backupSummary)
 }
 
 // restored is the result of Restore.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,4 +67,37 @@ func TestOnlyAWholeStreamIsRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkRestored(t, volume, settings.DataDir)
+}
+
+func TestCheckReadsABackupAndRestoresNothing(t *testing.T) {
+	work, temporary := t.TempDir(), t.TempDir()
+	file, cut := filepath.Join(work, "whole.backup"), filepath.Join(work, "cut.backup")
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
+	if err := cmdtest.Execute(t, &Backup{File: file, Flags: client.Flags{Server: addr, Timeout: time.Minute}}, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	cmdtest.StopNode(t, n)
+	t.Setenv("TMPDIR", temporary)
+
+	var printed strings.Builder
+	if err := cmdtest.Execute(t, &Restore{File: file, Check: true}, &printed); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.HasSuffix(printed.String(), "\nThe backup is complete and readable.\n") || strings.Contains(printed.String(), "--yes") {
+		t.Errorf("the check prints:\n%s", &printed)
+	}
+
+	whole, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(cut, whole[:len(whole)/2], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: cut, Check: true}, io.Discard), "is damaged")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, Yes: true}, io.Discard), "restores nothing")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, DataDir: temporary}, io.Discard), "restores nothing")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Yes: true}, io.Discard), "with -d")
+	checkEmpty(t, temporary)
 }
