@@ -108,6 +108,7 @@ spec:
   containers:
     - name: reader
       image: {{ quote . }}
+      imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: [sleep, "2147483647"]
       {{- include "yakt.confinement" true | nindent 6 }}
       volumeMounts:
