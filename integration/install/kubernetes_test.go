@@ -1,152 +1,222 @@
 package install
 
+// This file follows the sections of docs/kubernetes.md, with real pods.
+
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
+	"hash/crc32"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"go.yaml.in/yaml/v2"
 
 	"yakt/integration/harness"
 )
 
-// api is a client of a Kubernetes API server.
-type api struct {
-	url    string
-	client *http.Client
-}
-
-// call sends a request with JSON, and decodes the response into result unless that is nil.
-func (a api) call(method, path, body string, result any) error {
-	request, err := http.NewRequest(method, a.url+path, strings.NewReader(body))
-	if err != nil {
-		return err
+func TestChartFormsAQuorumThatSurvivesALostVolume(t *testing.T) {
+	inCI(t)
+	cases := []struct{ name, values string }{
+		{"PlainText", "logFormat=json,metadataVersion=4.0-IV3"},
+		{"TLS", "tls.secretName=tls"},
+		{"CombinedPEM", "tls.secretName=tls,tls.combinedKey=both.pem"},
 	}
-	request.Header.Set("Authorization", "Bearer test")
-	request.Header.Set("Content-Type", "application/json")
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/merge-patch+json")
-	}
-	response, err := a.client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	switch {
-	case err == nil && response.StatusCode >= 300:
-		return fmt.Errorf("%s %s: %s", method, path, text)
-	case err == nil && result != nil:
-		return json.Unmarshal(text, result)
-	}
-	return err
-}
-
-// startKubernetes starts an API server without nodes, and points kubectl and helm at it.
-func startKubernetes(t *testing.T) api {
-	t.Helper()
-	dir := harness.TempDir(t)
-	etcd, peer, server := "http://"+harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)
-	harness.StartProcess(t, "etcd", command("etcd", "--data-dir", filepath.Join(dir, "etcd"),
-		"--listen-client-urls", etcd, "--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+peer))
-	ca := harness.NewCA(t)
-	key, tokens, config := ca.Issue(t, "server"), filepath.Join(dir, "tokens"), filepath.Join(dir, "config")
-	write(t, tokens, "test,admin,admin,system:masters\n")
-	host, port, _ := net.SplitHostPort(server)
-	harness.StartProcess(t, "kube-apiserver", command("kube-apiserver", "--etcd-servers", etcd,
-		"--bind-address", host, "--advertise-address", host, "--secure-port", port, "--endpoint-reconciler-type=none",
-		"--tls-cert-file", key, "--tls-private-key-file", key, "--token-auth-file", tokens,
-		"--service-account-key-file", key, "--service-account-signing-key-file", key,
-		"--service-account-issuer", "https://"+server, "--service-cluster-ip-range", "10.0.0.0/24",
-		"--feature-gates", "WatchList=false", "--disable-admission-plugins", "TaintNodesByCondition"))
-	write(t, config, fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
-		"clusters": [{"name": "test", "cluster": {"server": "https://%s", "certificate-authority": %q}}],
-		"users": [{"name": "test", "user": {"token": "test"}}],
-		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "kafka"}}]}`,
-		server, filepath.Join(ca.Dir, "ca.pem")))
-	t.Setenv("KUBECONFIG", config)
-	t.Setenv("KUBECACHEDIR", dir)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(t, filepath.Join(ca.Dir, "ca.pem"))))
-	a := api{"https://" + server, &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
-	await(t, "the API server is ready", func() error { return a.call(http.MethodGet, "/readyz", "", nil) })
-	return a
-}
-
-// await is harness.Eventually at a pace that leaves the processors to the programs under test.
-func await(t *testing.T, name string, f func() error) {
-	t.Helper()
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	harness.Eventually(t, patience, name, func() error {
-		<-tick.C
-		return f()
-	})
-}
-
-func TestKubernetesAcceptsTheChart(t *testing.T) {
-	onDemand(t)
-	startKubernetes(t)
-	run(t, "", "kubectl", "create", "namespace", "kafka")
-	run(t, "", "kubectl", "label", "namespace", "kafka", "pod-security.kubernetes.io/warn=restricted")
-	file := filepath.Join(harness.TempDir(t), "objects.yaml")
-	for _, values := range []string{
-		"replicas=1,image.tag=20261226,spreadOverNodes=ScheduleAnyway,backup.schedule=@daily,backup.className=slow",
-		"maintenance=true",
-		"apacheImage=apache/kafka:4.4.0,updateStrategy=RollingUpdate",
-		"tls.secretName=tls,clusterId=abc,metadataVersion=4.0-IV3,storage.className=fast,priorityClassName=high," +
-			"podLabels.a=b,podAnnotations.a=b,nodeSelector.a=b,env[0].name=A,env[0].value=b,properties=a=b",
-	} {
-		write(t, file, run(t, "", "helm", "template", "yakt", chart, "--set", values))
-		run(t, "", "kubectl", "apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", file)
+	if os.Getenv("YAKT_INSTALL") != "all" { // CI has time for one case, which the commit chooses.
+		chosen := crc32.ChecksumIEEE([]byte(run(t, "", "git", "rev-parse", "HEAD"))) % uint32(len(cases))
+		cases = cases[chosen : chosen+1]
 	}
 
-	run(t, "", "helm", "install", "yakt", chart)
-	run(t, "", "helm", "upgrade", "yakt", chart, "--set", "replicas=5")
-	for values, advice := range map[string]string{
-		"replicas=3":               "yakt quorum remove 5",
-		"replicas=3,shrinkFrom=4":  "shrinkFrom=5",
-		"replicas=5,firstNodeId=7": "firstNodeId cannot change",
-	} {
-		_, stderr, _ := try(t, "", "helm", "upgrade", "yakt", chart, "--set", values)
-		mustContain(t, stderr, advice)
-	}
-	run(t, "", "helm", "upgrade", "yakt", chart, "--set", "replicas=3,shrinkFrom=5")
-}
+	for _, test := range cases {
+		t.Run(test.name, func(t *testing.T) {
+			c := startCluster(t, 1)
+			if strings.Contains(test.values, "tls.") {
+				c.useTLS()
+			}
+			notes := c.install(test.values)
+			c.checkQuorum(3)
+			c.retry(c.commands("Kubernetes", 1))
+			mustContain(t, c.retry(regexp.MustCompile(`kubectl exec .*`).FindString(notes)), "yakt-3"+podDomain)
+			c.checkScrape()
 
-// The first chart has left its update strategy to Kubernetes, whose defaults contradict OnDelete.
-func TestEachToolTurnsOffTheRolloutsOfTheFirstChart(t *testing.T) {
-	onDemand(t)
-	startKubernetes(t)
-	run(t, "", "kubectl", "create", "namespace", "kafka")
-	const (
-		maintenance = "helm upgrade $0 $2 --reuse-values --set maintenance=true"
-		apply       = "helm template $0 $2 | kubectl apply -f -"
-		applyFirst  = "helm template $0 $1 | kubectl apply -f -"
-	)
-	for name, script := range map[string][]string{
-		"helm-later":   {"helm install $0 $1", "helm upgrade $0 $2 --reuse-values", maintenance},
-		"helm-at-once": {"helm install $0 $1", maintenance + " --server-side=false"},
-		"helm-client":  {"helm install $0 $1 --server-side=false", maintenance},
-		"client":       {applyFirst, apply},
-		"server":       {applyFirst + " --server-side", apply, apply + " --server-side"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			run(t, "", "sh", "-ec", strings.Join(script, "\n"), "yakt-"+name, firstChart(t), chart)
-			mustContain(t, run(t, "", "kubectl", "get", "statefulset", "yakt-"+name, "-o", "yaml"), "type: OnDelete")
+			report := c.follow("Back up", 0)
+			mustContain(t, report, " topics, ", "complete")
+			if lines := strings.Count(report, "\n") + 1; lines > 3 {
+				t.Errorf("the check of a backup prints %d lines:\n%s", lines, report)
+			}
+
+			const volume = "kubectl get pvc data-yakt-2 -o jsonpath={.spec.volumeName}"
+			lost := c.sh(volume)
+			c.follow("Replace a lost volume", 0)
+			c.checkQuorum(3)
+			if c.sh(volume) == lost {
+				t.Error("the pod still has its old volume")
+			}
 		})
 	}
 }
 
-// firstRelease is the first commit with a chart.
-const firstRelease = "d1c5545"
+// checkScrape follows the chart's ServiceMonitor through the Service to the metrics of a pod, as Prometheus would.
+func (c *cluster) checkScrape() {
+	c.t.Helper()
+	var monitor struct {
+		Spec struct {
+			Selector struct {
+				Labels map[string]string `yaml:"matchLabels"`
+			}
+			Endpoints []struct{ Path, Port string }
+		}
+	}
+	text := c.sh("helm template yakt docs/deploy/chart --set serviceMonitor.enabled=true --show-only templates/servicemonitor.yaml")
+	err := yaml.Unmarshal([]byte(text), &monitor)
+	if err != nil || len(monitor.Spec.Selector.Labels) == 0 || len(monitor.Spec.Endpoints) != 1 {
+		c.t.Fatalf("the ServiceMonitor is\n%s\n%v", text, err)
+	}
 
-func firstChart(t *testing.T) string {
-	return filepath.Join(harness.KeptSourceOf(t, firstRelease), "docs/deploy/chart")
+	var labels []string
+	for name, value := range monitor.Spec.Selector.Labels {
+		labels = append(labels, name+"="+value)
+	}
+	endpoint := monitor.Spec.Endpoints[0]
+	service := c.sh("kubectl get services -o jsonpath={.items[0].metadata.name} -l " + strings.Join(labels, ","))
+	url := fmt.Sprintf("%s/api/v1/namespaces/kafka/services/%s:%s/proxy%s", apiProxy, service, endpoint.Port, endpoint.Path)
+	mustContain(c.t, c.page(url), "kafka_controller_kafkacontroller_activecontrollercount")
+}
+
+// drain returns the command that drains the node of a pod, with a time limit.
+func (c *cluster) drain(pod, timeout string) string {
+	c.t.Helper()
+	command := inlineCommand(c.t, "kubernetes.md", "kubectl drain")
+	return strings.Replace(command, "NODE", c.pod(pod).Spec.NodeName, 1) + " --timeout=" + timeout
+}
+
+const uncordon = "kubectl uncordon --selector kubernetes.io/hostname"
+
+func TestDrainsPowerLossAndScalingKeepTheMajority(t *testing.T) {
+	onDemand(t)
+	c := startCluster(t, 3)
+	c.install("")
+	forward := inlineCommand(t, "kubernetes.md", "kubectl port-forward")
+	harness.StartProcess(t, forward, c.rig.Command(strings.Fields(forward)...))
+	mustContain(t, c.page("http://localhost:9093/"), "<title>")
+	check := c.keepChanging()
+
+	c.sh(c.drain("yakt-1", "5m"))
+	c.waitFor(state, "Pending Ready Ready")
+	c.refused(c.drain("yakt-2", "15s"), "disruption budget")
+	c.commit()
+	c.sh(uncordon)
+	c.checkQuorum(3)
+
+	node := c.nodeOf(c.pod("yakt-3"))
+	c.rig.PowerOff(t, node)
+	c.commit()
+	c.rig.PowerOn(t, node)
+	c.checkQuorum(3)
+
+	c.follow("Grow and shrink", 0)
+	c.checkQuorum(5)
+	c.refused(upgrade+"replicas=3,shrinkFrom=5", "yakt quorum remove 5")
+	c.follow("Grow and shrink", 1)
+	c.checkQuorum(3)
+	check()
+
+	c.sh("kubectl exec yakt-1 -- yakt quorum remove 3")
+	c.waitFor(state, "Ready Ready Running")
+	c.sh(upgrade + "replicas=2,shrinkFrom=3")
+	c.checkQuorum(2)
+	c.refused(c.drain("yakt-2", "15s"), "disruption budget")
+
+	// Without a majority a pod is alive but not ready, and can be evicted.
+	c.cutOff("yakt-2")
+	c.waitFor(state, "Running Running")
+	probe := c.sh("kubectl get pod yakt-1 -o jsonpath={.spec.containers[0].livenessProbe.httpGet.path}")
+	c.page("http://" + c.pod("yakt-1").Status.PodIP + ":8080" + probe)
+	c.sh(c.drain("yakt-2", "5m"))
+}
+
+func TestQuorumSurvivesTheLossOfItsVolumes(t *testing.T) {
+	onDemand(t)
+	c := startCluster(t, 1)
+	c.useTLS()
+	c.install("tls.secretName=tls")
+	c.checkQuorum(3)
+
+	c.cutOff("yakt-1")
+	c.cutOff("yakt-3")
+	c.waitFor(state, "Running Running Running")
+	const section = "Recover from one surviving node"
+	c.follow(section, 0)
+	c.waitFor(state, "Running Running Running")
+	mustContain(t, c.follow(section, 1), "Nothing has changed")
+	c.follow(section, 2)
+	c.checkQuorum(3)
+
+	c.follow("Back up", 0)
+	c.restore()
+
+	c.follow("Back up", 1, "keep=14", "keep=2")
+	const wait = "kubectl wait --for=condition=Complete --timeout=5m job --all"
+	c.sh(wait)
+	for _, job := range []string{"second", "third"} {
+		c.commit()
+		c.sh("kubectl create job " + job + " --from=cronjob/yakt-backups; " + wait)
+	}
+	files := regexp.MustCompile(`\S+\.backup`).FindAllString(c.follow("Back up", 2), -1)
+	if len(files) != 2 {
+		t.Fatalf("the volume has %v", files)
+	}
+	c.follow("Back up", 3, "FILE", files[1])
+	c.restore()
+}
+
+// restore replaces all volumes by the file metadata.backup. A part of that file must not do.
+func (c *cluster) restore() {
+	c.t.Helper()
+	const section = "Restore a backup"
+	c.follow(section, 0)
+	c.waitFor(state, "Running Running Running")
+
+	write(c.t, filepath.Join(c.dir, "cut.backup"), read(c.t, filepath.Join(c.dir, "metadata.backup"))[:3000])
+	c.refused(c.commands(section, 1, "metadata.backup", "cut.backup"), "its end is missing")
+	c.follow(section, 1)
+	c.checkQuorum(3)
+}
+
+// checkApache waits until Apache's controllers run in all pods, and have all topics.
+func (c *cluster) checkApache() {
+	c.t.Helper()
+	c.waitFor(image, kafkaImage+" "+kafkaImage+" "+kafkaImage)
+	c.waitFor(state, "Ready Ready Ready")
+	report := c.retry("kubectl exec tool -- yakt backup /tmp/backup --server yakt-3" + podDomain + ":9093")
+	mustContain(c.t, report, fmt.Sprintf("\n%d topics", len(c.acknowledged())))
+}
+
+func TestChartHandsBackAndUndoesASeal(t *testing.T) {
+	onDemand(t)
+	c := startCluster(t, 1)
+	c.buildKafka()
+	c.rig.Load(t, kafkaImage)
+	c.install("")
+	c.sh(`kubectl run tool --image=local/yakt:1 --overrides='{"spec": {"enableServiceLinks": false}}' -- idle`)
+
+	const section = "Hand back to Apache"
+	c.refused(upgrade+"apacheImage="+kafkaImage, "yakt migrate out")
+	c.follow(section, 0)
+	c.checkApache()
+
+	c.follow(section, 1, "takeOver=true", "takeOver=true,updateStrategy=OnDelete") // to stop in the middle
+	c.sh("kubectl delete pod yakt-3")
+	c.waitFor(image, kafkaImage+" "+kafkaImage+" local/yakt:1")
+	c.waitFor(state, "Ready Ready Ready")
+	c.follow("Undo a seal", 0)
+	c.waitFor(state, "Ready Ready Running")
+	mustContain(t, c.follow("Undo a seal", 1), "a controller can start on it again")
+	c.checkApache()
+
+	c.follow(section, 1, "takeOver=true", "takeOver=true,updateStrategy=")
+	c.waitFor(image, "local/yakt:1 local/yakt:1 local/yakt:1")
+	c.register(102) // Apache has fenced the first one, which sends no heartbeats.
+	c.checkQuorum(3)
 }

@@ -1,13 +1,24 @@
 // Package install tests each way to install YAKt, with a release built from a clone of the last
-// commit. It changes nothing on the machine: packages go into an overlay, and images into a
-// temporary store.
+// commit. It changes nothing on the machine: packages go into an overlay, and containers and pods
+// run in a rig, see integration/rig.
+//
+//	release_test.go     the archives, and `go install`
+//	package_test.go     the deb, the rpm and the systemd units
+//	operator_test.go    follows the manual in a rig
+//	image_test.go       the image under Docker
+//	compose_test.go     Compose
+//	chart_test.go       the chart without pods
+//	cluster_test.go     installs the chart in Kubernetes, and watches its pods
+//	kubernetes_test.go  the sections of docs/kubernetes.md
 //
 // The tests need Linux, root and the tools that `.ci/run deploy` installs. YAKT_INSTALL=1 runs those
-// for linux/amd64 that CI runs. YAKT_INSTALL=all adds the others.
+// for linux/amd64 that CI runs. YAKT_INSTALL=all adds the others. To save the build, YAKT_RELEASE may
+// name a clone that has a release in dist/.
 package install
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,14 +28,12 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v2"
-
 	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
 
 // patience guards against hangs.
-const patience = 2 * time.Minute
+const patience = 8 * time.Minute
 
 // shared holds what is built once for all tests.
 var shared string
@@ -64,7 +73,7 @@ func onDemand(t *testing.T) {
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "--net", "true").Run() != nil {
-		t.Skip("only root with namespaces can install packages and run containers")
+		t.Skip("only root with namespaces can install packages")
 	}
 }
 
@@ -73,9 +82,15 @@ func command(words ...string) *exec.Cmd { return exec.Command(words[0], words[1:
 // try runs a command in a directory and returns its standard output and error.
 func try(t *testing.T, dir string, words ...string) (stdout, stderr string, err error) {
 	cmd := command(words...)
+	cmd.Dir = dir
+	return capture(t.Context(), cmd)
+}
+
+// capture runs a command to its end and returns its standard output and error.
+func capture(ctx context.Context, cmd *exec.Cmd) (stdout, stderr string, err error) {
 	var out, errOut bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errOut
-	err = harness.RunProcess(t.Context(), cmd)
+	cmd.Stdout, cmd.Stderr = &out, &errOut
+	err = harness.RunProcess(ctx, cmd)
 	return strings.TrimSpace(out.String()), errOut.String(), err
 }
 
@@ -105,14 +120,6 @@ func write(t *testing.T, file, text string) {
 	}
 }
 
-func parseYAML[T any](t *testing.T, text string) (value T) {
-	t.Helper()
-	if err := yaml.Unmarshal([]byte(text), &value); err != nil {
-		t.Fatalf("%v in\n%s", err, text)
-	}
-	return value
-}
-
 func mustContain(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -120,6 +127,17 @@ func mustContain(t *testing.T, text string, parts ...string) {
 			t.Errorf("%q is missing in:\n%s", part, text)
 		}
 	}
+}
+
+// await is harness.Eventually at a pace that leaves the processors to the programs under test.
+func await(t *testing.T, name string, f func() error) {
+	t.Helper()
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	harness.Eventually(t, patience, name, func() error {
+		<-tick.C
+		return f()
+	})
 }
 
 // openDir returns a temporary directory that other users can enter.
@@ -155,7 +173,7 @@ func buildRelease(t *testing.T, dir string) string {
 
 const platform = "linux_" + runtime.GOARCH
 
-var releaseDir string
+var releaseDir = os.Getenv("YAKT_RELEASE")
 
 // release returns the clone with the release that all tests share.
 func release(t *testing.T) string {
@@ -179,7 +197,7 @@ func artifact(t *testing.T, end string) string {
 // checkVersion checks the output of --version.
 func checkVersion(t *testing.T, output string) {
 	t.Helper()
-	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, "", "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
+	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, release(t), "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
 	if !regexp.MustCompile(want).MatchString(output) {
 		t.Errorf("--version prints %q, want %s", output, want)
 	}

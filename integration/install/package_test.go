@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
 
@@ -180,4 +181,30 @@ func TestRPMServesABrokerAndKeepsItsData(t *testing.T) {
 	const rpm = "rpm --dbpath /var/lib/rpm --nodeps "
 	file := artifact(t, platform+".rpm")
 	checkPackage(t, rpm+"--install "+file, rpm+"--upgrade --replacepkgs "+file, rpm+"--erase yakt")
+}
+
+func TestDropInTakesOverAsKafkasUser(t *testing.T) {
+	onDemand(t)
+	m := newMachine(t)
+	m.sh(t, "dpkg --no-triggers --path-include='/usr/share/doc/*' --install "+artifact(t, platform+".deb"))
+	old := apache.Apache{Version: apache.Current, Voters: 1}.Start(t)
+	old.WaitInSync(t)
+	if err := old.Process(0).Stop(patience); err != nil && !strings.Contains(err.Error(), "exit status 143") {
+		t.Fatal(err)
+	}
+	properties := filepath.Join(filepath.Dir(old.Dirs[0]), "controller.properties")
+
+	m.sh(t, `getent passwd kafka || useradd --system --user-group kafka
+		rm -rf /var/lib/kafka; mkdir -p /etc/kafka
+		cp -a `+old.Dirs[0]+` /var/lib/kafka
+		sed 's#^log.dirs=.*#log.dirs=/var/lib/kafka#' `+properties+` >/etc/kafka/controller.properties
+		chown -R kafka: /var/lib/kafka /etc/kafka; chmod -R go= /var/lib/kafka /etc/kafka
+		install -D -m 644 /usr/share/doc/yakt/deploy/take-over.conf `+dropIns+`/take-over.conf`)
+	m.checkUnit(t)
+	if y := m.startService(t, old.Addrs[0]); y.ClusterID != old.ClusterID {
+		t.Errorf("the service runs the cluster %s instead of Apache's", y.ClusterID)
+	}
+	if strays := m.sh(t, "find /var/lib/kafka ! -user kafka; find /var/lib/yakt -mindepth 1"); strays != "" {
+		t.Errorf("these files are not Kafka's:\n%s", strays)
+	}
 }

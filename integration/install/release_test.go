@@ -62,6 +62,16 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	}
 }
 
+func TestArchiveInstallsAsTheManualSays(t *testing.T) {
+	inCI(t)
+	m := newMachine(t)
+	dir := harness.TempDir(t)
+	run(t, dir, "cp", artifact(t, platform+".tar.gz"), ".")
+
+	commands := manual(t, "install.md", "Archive", 0, "linux_amd64", platform, "sudo ", "")
+	checkVersion(t, m.sh(t, "cd "+dir+"; PATH=/usr/local/bin:$PATH\n"+commands))
+}
+
 func TestZshAndFishComplete(t *testing.T) {
 	onDemand(t)
 	dir := unpack(t)
@@ -97,6 +107,20 @@ func TestSourceArchiveKnowsItsCommit(t *testing.T) {
 	checkVersion(t, run(t, dir, "go", "run", "-trimpath", "./cmd/yakt", "--version"))
 }
 
+// imageLayers builds the image from the release in a clone, and returns the digests of its layers. It uses buildah, which
+// unlike Docker can give the files a fixed time.
+func imageLayers(t *testing.T, dir string) string {
+	t.Helper()
+	store := harness.TempDir(t)
+	buildah := func(words ...string) string {
+		t.Helper()
+		flags := []string{"buildah", "--storage-driver", "vfs", "--root", store + "/images", "--runroot", store + "/run"}
+		return run(t, dir, append(flags, words...)...)
+	}
+	buildah("build", "--isolation", "chroot", "--format", "docker", "--timestamp", "0", "-t", "yakt", ".")
+	return buildah("inspect", "--type", "image", "--format", "{{.OCIv1.RootFS.DiffIDs}}", "yakt")
+}
+
 func TestTwoReleasesOfOneCommitAreIdentical(t *testing.T) {
 	onDemand(t)
 	first := read(t, filepath.Join(release(t), "dist", "checksums.txt"))
@@ -108,7 +132,7 @@ func TestTwoReleasesOfOneCommitAreIdentical(t *testing.T) {
 		t.Errorf("first:\n%s\nsecond:\n%s", first, second)
 	}
 	if os.Geteuid() == 0 {
-		if a, b := buildImage(t, release(t), "first"), buildImage(t, other, "second"); a != b {
+		if a, b := imageLayers(t, release(t)), imageLayers(t, other); a != b {
 			t.Errorf("the images have the layers %s and %s", a, b)
 		}
 	}

@@ -1,0 +1,141 @@
+package install
+
+// This file runs compose.yaml, with Apache's brokers in containers.
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"yakt/integration/harness"
+)
+
+// copyComposeFile puts compose.yaml into the operator's directory. It also gives the image the names that Compose would
+// build, because that build needs a registry and a proxy for Go's modules.
+func (o *operator) copyComposeFile() {
+	o.t.Helper()
+	run(o.t, "", "cp", "../../compose.yaml", o.dir)
+	o.sh("for n in 1 2 3; do docker tag yakt yakt-controller-$n; done")
+}
+
+// checkController waits until the controller at a published port has three voters and a topic.
+func (o *operator) checkController(port int, topic string) {
+	o.t.Helper()
+	await(o.t, fmt.Sprint("the controller at ", port, " has all voters and ", topic), func() error {
+		return o.compareMetadata(fmt.Sprint("http://localhost:", port), 3, []string{topic})
+	})
+}
+
+// compareMetadata returns an error unless a controller has a number of voters and some topics.
+func (o *operator) compareMetadata(url string, voters int, topics []string) error {
+	body, err := o.get(url + "/get_metadata")
+	if err != nil {
+		return err
+	}
+	var metadata harness.Metadata
+	if err := json.Unmarshal(body, &metadata); err != nil {
+		return err
+	}
+
+	if len(metadata.Voters) != voters {
+		return fmt.Errorf("it has %d voters", len(metadata.Voters))
+	}
+	for _, name := range topics {
+		if _, ok := metadata.Topic(name); !ok {
+			return fmt.Errorf("it lacks the topic %s", name)
+		}
+	}
+	return nil
+}
+
+// withClient repeats a function until it succeeds. Each attempt gets a new client of the broker at a published port.
+func (o *operator) withClient(port int, name string, f func(context.Context, *kgo.Client) error) {
+	o.t.Helper()
+	await(o.t, name, func() error {
+		client, err := kgo.NewClient(kgo.SeedBrokers(fmt.Sprint("localhost:", port)), kgo.Dialer(o.rig.Dial))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+
+		ctx, cancel := context.WithTimeout(o.t.Context(), 2*requestTimeout)
+		defer cancel()
+		return f(ctx, client)
+	})
+}
+
+// fillTopic creates a topic unless it exists, and writes its name into it as a record, with acks=all.
+func (o *operator) fillTopic(port int, topic string, replicas int16) {
+	o.t.Helper()
+	o.withClient(port, "a record is written to "+topic, func(ctx context.Context, client *kgo.Client) error {
+		// An earlier attempt may have created it. Without the topic, the write fails.
+		_, createErr := kadm.NewClient(client).CreateTopic(ctx, 1, replicas, nil, topic)
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(topic)}).FirstErr(); err != nil {
+			return fmt.Errorf("%w; the topic's creation has returned %v", err, createErr)
+		}
+		return nil
+	})
+}
+
+// checkTopics reads back what fillTopic has written.
+func (o *operator) checkTopics(port int, topics ...string) {
+	o.t.Helper()
+	o.withClient(port, fmt.Sprint("the records of ", topics, " are read"), func(ctx context.Context, client *kgo.Client) error {
+		client.AddConsumeTopics(topics...)
+		missing := slices.Clone(topics)
+		for len(missing) > 0 && ctx.Err() == nil {
+			for _, record := range client.PollFetches(ctx).Records() {
+				missing = slices.DeleteFunc(missing, func(topic string) bool { return topic == string(record.Value) })
+			}
+		}
+		if len(missing) > 0 {
+			return fmt.Errorf("%v have no record", missing)
+		}
+		return nil
+	})
+}
+
+func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
+	o := startDocker(t)
+	o.buildKafka()
+	o.copyComposeFile()
+	// The rig's image has the class of this script, but not the script.
+	o.sh(`mkdir bin
+		echo 'docker run --rm --network host ` + kafkaImage + ` kafka org.apache.kafka.tools.TopicCommand "$@"' >bin/kafka-topics.sh
+		chmod +x bin/kafka-topics.sh`)
+	// On a busy machine, three JVMs need longer than compose.yaml allows.
+	write(t, filepath.Join(o.dir, "compose.override.yaml"), `services:
+  broker-1: &patient {healthcheck: {start_period: 10m}}
+  broker-2: *patient
+  broker-3: *patient
+`)
+
+	o.sh("docker compose up --detach controller-1")
+	o.page("http://localhost:19093/livez")
+	o.refused("docker compose exec controller-1 yakt probe", "controller-2")
+
+	// `yakt status` fails until the brokers have created the new topic's replicas.
+	commands, status, _ := strings.Cut(manual(t, "install.md", "Compose", 0), "\ndocker compose exec")
+	o.sh(commands)
+	o.retry("docker compose exec" + status)
+	mustContain(t, o.page("http://localhost:19093/"), "<title>")
+	o.fillTopic(19092, "hello", 3)
+
+	// The first controller has started the cluster, and must not start another.
+	o.sh(`docker compose kill controller-1
+		docker compose rm --force controller-1
+		docker volume rm yakt_controller-1
+		docker compose up --wait controller-1`)
+	mustContain(t, o.sh("docker compose logs controller-1"), dataDir+" (new)")
+	for _, port := range []int{19093, 29093, 39093} {
+		o.checkController(port, "hello")
+	}
+	o.checkTopics(29092, "hello")
+}
