@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
@@ -85,6 +86,8 @@ type placer struct {
 
 	// targets has the brokers that may get replicas.
 	targets []*target
+	// cordonAdvice names the brokers that are no targets because they are cordoned. It is empty if there are none.
+	cordonAdvice string
 	// work is the result.
 	work Work
 	// planned has the partitions that have a task in it.
@@ -110,6 +113,7 @@ type target struct {
 // throttled for those.
 func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setbacks) *placer {
 	p := &placer{cluster: c, state: s, survey: v, setbacks: setbacks, planned: map[goals.Partition]bool{}}
+	p.cordonAdvice = goals.CordonAdvice(c.Image)
 
 	failed := setbacks.FailedTargets()
 	for _, b := range c.Brokers(s) {
@@ -208,7 +212,7 @@ func (p *placer) place(at goals.Partition, partition *image.Partition, ch choice
 		}
 	}
 	if best == nil {
-		return nil, p.explain(refused, ch.source)
+		return nil, strings.TrimSpace(p.explain(refused, ch.source) + " " + p.cordonAdvice)
 	}
 
 	best.promised += size
