@@ -66,6 +66,8 @@ type Balancer struct {
 	// idle says that the latest round had no task of the plan, and no election, that could go on or was waiting for its
 	// turn.
 	idle bool
+	// copyWasBlocked says that the latest round had a blocked task of the plan that would copy a replica.
+	copyWasBlocked bool
 	// movedAt is when a round last saw a move.
 	movedAt time.Time
 
@@ -157,6 +159,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 
 	b.idle = r.taskCounts[proceeding] == r.automaticProceeding
 	b.stuck = r.stuck
+	b.copyWasBlocked = r.copyIsBlocked
 	if len(r.step.Changes) > 0 || len(s.Moves) > 0 {
 		b.workedSincePlan = true
 	}

@@ -450,3 +450,31 @@ func TestLowerFactorIsNotedAgainstTheClustersRules(t *testing.T) {
 		}
 	}
 }
+
+func TestBlockedRebalanceLeavesTheLeadersAtRest(t *testing.T) {
+	w := newWorld(t, brokers(5)...)
+	assignments := striped(15, 2, 4)
+	for i, replicas := range assignments {
+		w.topic(fmt.Sprint("orders", i), 100*mib, replicas)
+	}
+	w.topic("lagging", mib, []int32{1, 2})
+	w.fallBehind("lagging", 2)
+	w.store(add(query.Goal{Kind: query.GoalRebalance, Except: "lagging"}))
+	w.untilState(query.GoalsBlocked)
+
+	// Retention saws at the logs, so each plan would copy other replicas.
+	before := w.img.EndOffset()
+	for turn := range 30 {
+		w.size[fmt.Sprint("orders", turn*7%len(assignments))] = int64(60+turn*37%80) * mib
+		w.pass(4 * time.Second)
+	}
+	if written := w.img.EndOffset() - before; written > 0 {
+		t.Errorf("the blocked rebalance has written %d records, expected none", written)
+	}
+
+	delete(w.slow, 2)
+	w.untilState(query.GoalsReached)
+	if leaders := w.leaders(5); slices.Max(leaders)-slices.Min(leaders) > 1 {
+		t.Errorf("the brokers lead %v partitions, expected even counts", leaders)
+	}
+}

@@ -102,6 +102,8 @@ type round struct {
 	taskCounts statusCounts
 	// automaticProceeding says how many of the tasks that proceed are those of policies.
 	automaticProceeding int
+	// copyIsBlocked becomes Balancer.copyWasBlocked.
+	copyIsBlocked bool
 }
 
 // slotCounts counts the slots that each broker has in use.

@@ -91,6 +91,9 @@ func (r *round) advanceTask(task task) (over bool) {
 		o = r.apply(p, r.decideTask(task, p, nil))
 	}
 	r.count(&r.taskCounts, p, o)
+	if o.status == blocked && !task.isAutomatic && !r.copyIsBlocked {
+		r.copyIsBlocked = len(task.Added()) > 0
+	}
 
 	if o.status != done {
 		return false
@@ -165,6 +168,12 @@ func (r *round) decideWithoutCopy(p partition, replicas []int32) action {
 		if reason := r.whyDropIsUnsafe(p, replicas); reason != "" {
 			return block(reason)
 		}
+	}
+
+	// A plan evens out the leaders for the cluster after its copies. While one is blocked, each new plan may choose other
+	// copies as the sizes change, and the leaders would go back and forth without end. That copy has the reason.
+	if !drops && r.balancer.copyWasBlocked {
+		return action{kind: actionBlockAll}
 	}
 	return handOver(r.cluster.BestLeader(r.state, replicas, p.Partition), replicas)
 }
