@@ -300,8 +300,10 @@ var mayImport = map[string][]string{
 	"integration/http":    {"records", "controller", "controller/image", "httpapi", "integration/harness"},
 	"integration/sim": {
 		"records", "controller", "controller/access", "controller/image", "controller/plan", "controller/query",
-		"controller/events", "httpapi", "integration/harness", "integration/linear/model",
+		"controller/events", "httpapi", "integration/harness", "integration/linear/model", "integration/sim/policycheck",
 	},
+	"integration/sim/policycheck": {},
+
 	"integration/upstream":     {"integration/apache", "integration/harness"},
 	"integration/promises":     {"records", "controller/image", "integration/harness"},
 	"integration/follow":       {"records", "controller", "controller/configs", "controller/query", "integration/apache"},

@@ -30,11 +30,15 @@ type broker struct {
 	nextDisks     diskChange
 
 	restarted bool // by the log, see events.RiskOf
+	// cannotLoadLogs keeps each process from asking to be unfenced. It still registers and sends heartbeats.
+	cannotLoadLogs bool
 
 	// Of the machine and its network.
 	powerless bool
 	starved   bool          // responses with records of the metadata log do not arrive, as with a wrong MTU
 	delay     time.Duration // of each message between the broker and a controller
+	// cannotFetchFrom has the leaders from which the broker gets no records.
+	cannotFetchFrom []int32
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -232,8 +236,12 @@ func (b *broker) heartbeat() {
 			b.stop(true, cmp.Or(b.downtime, w.between(100*time.Millisecond, 2*time.Second)))
 			return
 		}
-		b.caughtUp, b.fenced = b.caughtUp || r.IsCaughtUp, r.IsFenced
-		if b.fenced || b.stopping {
+		b.fenced = r.IsFenced
+		if r.IsCaughtUp && !b.cannotLoadLogs {
+			b.caughtUp = true
+		}
+		waits := b.fenced && !b.cannotLoadLogs
+		if waits || b.stopping {
 			pause = w.around(w.pace.fastHeartbeat)
 		}
 		b.after(pause, b.heartbeat)

@@ -187,6 +187,36 @@ var defects = []struct {
 		Old:  "return id != broker && !isNew",
 		New:  "return id != broker || isNew",
 	}, "only-old-disks-are-awaited"},
+	{harness.Defect{
+		Name: "wait-after-each-deletion", // each deleted topic renews the wait of a relief
+		File: "controller/internal/policies/relief.go",
+		Old:  "if usage < disk.dir.BytesAt(",
+		New:  "if p.Cluster.Now.Sub(p.engine.lastShrink[disk.broker]) < deletionDelay || usage < disk.dir.BytesAt(",
+	}, "full-disks-are-relieved"},
+	{harness.Defect{
+		Name: "wait-for-each-follower", // a follower that lags anywhere stops all reliefs
+		File: "controller/internal/policies/holds.go",
+		Old:  "return whySizesAreUnfit(v)",
+		New:  "if dead == goals.None && v.UnderReplicated > 0 { return v.UnderReplicatedNote() }; return whySizesAreUnfit(v)",
+	}, "full-disks-are-relieved"},
+	{harness.Defect{
+		Name: "count-registrations", // each start of a broker resets the countdown to its repair
+		File: "controller/internal/policies/countdown.go",
+		Old:  "count.epoch = epoch",
+		New:  "if epoch != count.epoch { *count = countdown{epoch: epoch} }",
+	}, "dead-brokers-are-repaired"},
+	{harness.Defect{
+		Name: "ignore-shared-disks", // two brokers on one file system each get all its room
+		File: "controller/internal/balance/automatic.go",
+		Old:  "bytes += incoming",
+		New:  "bytes += 0 * incoming",
+	}, "policies-fill-no-disk"},
+	{harness.Defect{
+		Name: "forget-failed-moves", // a move that was cancelled starts again at once
+		File: "controller/internal/balance/automatic.go",
+		Old:  "r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)",
+		New:  "",
+	}, "failed-moves-back-off"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -197,6 +227,8 @@ var testOf = map[string]string{
 	"no-throttle-remains":       "TestGoals",
 	"goals-lose-no-records":     tests[Moves], "sufficient-rates-are-not-blamed": tests[Moves],
 	"empty-disks-wipe-nothing": tests[Disks], "only-old-disks-are-awaited": tests[Disks],
+	"full-disks-are-relieved": tests[Policies], "dead-brokers-are-repaired": tests[Policies],
+	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

@@ -144,8 +144,8 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 	if by.API == "ChangeGoals" {
 		op.asked = now.Epoch()
 	}
-	if op.w.policies != nil {
-		op.w.checkPolicies(now, r, by)
+	if op.w.policies != nil && by.API == "Balancer" {
+		op.w.checkPolicyRecord(now, r)
 	}
 	if p, ok := r.(*records.Partition); ok && len(without(p.Replicas, drained(now))) < len(p.Replicas) {
 		violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none of %v",

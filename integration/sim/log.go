@@ -59,6 +59,7 @@ func (n *node) boot() {
 		ProbeBroker:  n.prober(),
 		AskLogDirs:   w.logDirs(),
 		AskDisks:     w.logDirs(),
+		AskMinISR:    w.askMinISR(),
 		AskOffsets:   w.offsets(),
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",

@@ -34,7 +34,7 @@ const (
 
 // moves is the state of the scenario.
 type moves struct {
-	shy     bool                    // brokers refuse ListOffsets
+	shy     bool                    // brokers refuse ListOffsets and DescribeConfigs
 	absent  map[int32]time.Duration // when each broker last did not serve
 	stalled time.Duration           // until when a fault of the controllers may delay a commit
 }
@@ -254,13 +254,32 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 		var dir kmsg.DescribeLogDirsResponseDir
 		dir.TotalBytes, dir.UsableBytes = b.space()
 		for _, r := range b.storage.replicas {
-			t, _ := w.oracle.head.Topic(r.key.topic)
+			t, exists := w.oracle.head.Topic(r.key.topic)
+			if !exists {
+				continue
+			}
 			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
 			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
 			})
 		}
 		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
+	}
+}
+
+// askMinISR returns controller.Config.AskMinISR in the same way.
+func (w *world) askMinISR() func(context.Context, *image.Broker) (int, error) {
+	if w.minISRInFiles == 0 {
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker) (int, error) {
+		switch {
+		case !w.broker(asked.ID).serves():
+			return 0, errNoBroker
+		case w.moves.shy:
+			return 0, kerr.ClusterAuthorizationFailed
+		}
+		return w.minISRInFiles, nil
 	}
 }
 
@@ -275,7 +294,10 @@ func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsets
 			return nil, errNoBroker
 		}
 		for _, topic := range req.Topics {
-			t, _ := w.oracle.head.TopicByName(topic.Topic)
+			t, exists := w.oracle.head.TopicByName(topic.Topic)
+			if !exists {
+				continue
+			}
 			out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
 			for _, p := range topic.Partitions {
 				one := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
@@ -319,6 +341,9 @@ func (c *changeCheck) checkHandover() {
 		limit += lagTime * 3 / 2
 	}
 	old, heir := w.broker(c.before.Leader).storage.replica(key), w.broker(c.record.Leader).storage.replica(key)
+	if old == nil || heir == nil {
+		return // The topic is so new that a broker has yet to create its replica.
+	}
 	if len(heir.log) < len(old.log) && w.now-time.Duration(old.log[len(heir.log)].round)*round > limit {
 		c.fail("goals-lose-no-records", fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
 	}

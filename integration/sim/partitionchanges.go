@@ -98,6 +98,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	if o.w.moves != nil {
 		c.checkHandover()
 	}
+	if o.w.policies != nil {
+		c.checkPolicyMove(now)
+	}
 }
 
 // checkLeader checks a new leader. It must have every acknowledged record, or the partition must be

@@ -3,106 +3,174 @@ package sim
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
-	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/sim/policycheck"
 	"yakt/records"
 )
 
-// In the scenario Policies, nobody is at the keyboard. Brokers have racks and small disks, which other files fill,
-// and one may die for good, while two other faults hit. All invariants of Moves hold too.
+// In the scenario Policies, the cluster has to repair and relieve its brokers by itself. They have racks and small disks
+// of unequal sizes, and two of them may share one. troubles.go has what happens to them, and package policycheck has
+// the demands. All invariants of Moves hold too.
 
 const (
-	repairAfter = time.Minute
-	// deletionDelay is how long a broker keeps the files of a replica that has moved away.
+	// deletionDelay is how long a broker keeps the files of a replica that it has deleted.
 	deletionDelay = time.Minute
-	// restTime is longer than anything that a policy waits for.
+	// restTime is longer than anything that a policy waits for without saying that it is held back.
 	restTime = 4 * time.Minute
+	// shortRestTime is enough if no broker needs help. By then the controller has seen the effect of its last move.
+	shortRestTime = deletionDelay + 30*time.Second
 )
 
 // policies is the state of the scenario.
 type policies struct {
-	racks    int
-	keep     int // records that retention leaves
-	disks    map[int32]*brokerDisk
-	served   map[int32]time.Duration // when each broker last did
-	fenced   map[int32]time.Duration // since when each fenced broker is
-	left     map[movedReplica]time.Duration
-	arriving map[partitionKey]int32 // the target of a running move
-	changed  time.Duration          // when the balancer has last written anything
-	hit      time.Duration          // when the last fault has begun
+	racks int
+	// keep is the number of records that retention leaves of a partition, unless its topic is in retention.
+	keep      int
+	retention map[string]int
+	disks     map[int32]*brokerDisk
+	// topics is the number in the name of the latest topic.
+	topics int
+	// exempt is the topic that no policy may move, or "".
+	exempt string
+
+	// lastFault is when the latest fault has changed the cluster, or will have done so.
+	lastFault time.Duration
+	// lastMove is when the balancer has last changed a partition. Its goals do not count, because that of a repair
+	// comes and goes with a broker that serves between its crashes.
+	lastMove time.Duration
+	// over ends the faults that repeat.
+	over bool
+
+	checker *policycheck.Checker
+	facts   policyFacts
 }
 
-// brokerDisk counts records.
-type brokerDisk struct{ total, otherFiles, garbage int }
-
-type movedReplica struct {
-	partitionKey
-	broker int32
+// brokerDisk is the file system of one or two brokers. It counts records.
+type brokerDisk struct {
+	brokers           []*broker
+	total, otherFiles int
+	// deleted is what the files of deleted replicas still take.
+	deleted int
+	// laggedAt is when a replica on it was last behind although it was in the ISR.
+	laggedAt time.Duration
 }
+
+func (d *brokerDisk) used() int {
+	used := d.otherFiles + d.deleted
+	for _, b := range d.brokers {
+		for _, r := range b.storage.replicas {
+			used += r.held()
+		}
+	}
+	return used
+}
+
+// makeRoom keeps the disk from holding more than its size, since brokers here do not stop on a full disk. Other files
+// give way, and if there are none, the disk grows.
+func (d *brokerDisk) makeRoom() {
+	excess := max(d.used()-d.total, 0)
+	deleted := min(excess, d.otherFiles)
+	d.otherFiles -= deleted
+	d.total += excess - deleted
+}
+
+// fillTo lets other files fill the disk to a percentage.
+func (d *brokerDisk) fillTo(percent int) { d.otherFiles += max(d.total*percent/100-d.used(), 0) }
 
 func (w *world) runPolicies() {
-	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
-	p := &policies{
-		racks: int(w.seed % 2 * 3), keep: 60 + int(w.seed%5)*40, disks: map[int32]*brokerDisk{},
-		served: map[int32]time.Duration{}, fenced: map[int32]time.Duration{}, left: map[movedReplica]time.Duration{},
-		arriving: map[partitionKey]int32{},
-	}
-	w.policies = p
-	w.settings.MaxIdleInterval, w.settings.LeaderImbalanceInterval = noOpInterval, 0
-	for id := range int32(6) {
-		p.disks[firstBroker+id] = &brokerDisk{total: (9 + int(w.seed>>id%3)*4) * p.keep}
-	}
-	w.startWithRecords(5 + int(w.seed/2%2))
-	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
-	w.watchPolicies()
-	w.setPolicies()
-	w.runFor(time.Duration(p.keep) * round)
-
-	victim, full := w.brokers[w.plot.IntN(len(w.brokers))], w.brokers[w.plot.IntN(len(w.brokers))]
-	faults := []func(){
-		func() { w.disturbMoves(victim) },
-		func() { w.disturbMoves(victim) },
-		func() {
-			d := p.disks[full.id]
-			w.tell("other files fill the disk of broker %d", full.id)
-			d.otherFiles = max(d.total*(87+w.plot.IntN(10))/100-full.storage.held(), 0)
-		},
-	}
-	switch w.plot.IntN(4) {
-	case 0, 1:
-		faults = append(faults, func() { w.tell("broker %d dies for good", victim.id); victim.kill(40 * time.Minute) })
-	case 2:
-		faults = append(faults, func() {
-			w.tell("the power fails for broker %d and its rack, or for all", victim.id)
-			for _, b := range w.brokers {
-				if w.rackOf(b.id) == w.rackOf(victim.id) {
-					b.losePower(2*repairAfter + w.upToOneOf(2*repairAfter))
-				}
-			}
-		})
-	}
-	for _, i := range w.plot.Perm(len(faults)) {
-		faults[i]()
-		p.hit = w.now
-		w.runFor(w.upToOneOf(time.Second, 20*time.Second, repairAfter+20*time.Second))
+	w.startWithPolicies()
+	victim := w.drawBroker()
+	for _, trouble := range w.drawTroubles(victim) {
+		trouble()
+		w.noteFault(0)
+		w.runFor(w.upToOneOf(time.Second, 20*time.Second, policycheck.RepairAfter+20*time.Second))
 	}
 	if missing := w.within(30*time.Minute, w.missingRest); missing != "" {
 		violate("policies-come-to-rest", "after half an hour, %s", missing)
 	}
-	if victim.state != brokerDown {
+
+	w.policies.over = true
+	if w.missingBroker() == "" && !slices.ContainsFunc(w.brokers, (*broker).lags) {
 		w.awaitRecovery()
 		w.countRecords()
 	}
 }
 
-func (w *world) setPolicies() {
+// startWithPolicies starts a cluster with policies, and waits until its partitions have their full sizes.
+func (w *world) startWithPolicies() {
+	draw := rand.New(rand.NewPCG(w.seed, 0x6469736b))
+	p := &policies{
+		racks:     []int{0, 0, 2, 3}[draw.IntN(4)],
+		keep:      40 + draw.IntN(80),
+		retention: map[string]int{},
+		disks:     map[int32]*brokerDisk{},
+		topics:    3,
+		checker:   policycheck.New(),
+		facts:     newPolicyFacts(),
+	}
+	w.policies = p
+	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
+	w.settings.MaxIdleInterval = noOpInterval
+	w.settings.LeaderImbalanceInterval = 0
+	w.minISRInFiles = 2
+
+	brokers := 5 + draw.IntN(2)
+	for id := range int32(brokers) {
+		p.disks[firstBroker+id] = &brokerDisk{total: (12 + draw.IntN(4)*5) * p.keep}
+	}
+	if draw.IntN(3) == 0 {
+		w.count("shared disks")
+		pair := draw.Perm(brokers)
+		shared := &brokerDisk{total: (20 + draw.IntN(3)*4) * p.keep}
+		p.disks[firstBroker+int32(pair[0])] = shared
+		p.disks[firstBroker+int32(pair[1])] = shared
+	}
+
+	w.startWithRecords(brokers)
+	for _, b := range w.brokers {
+		p.disks[b.id].brokers = append(p.disks[b.id].brokers, b)
+	}
+	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
+	w.applyRetention()
+	w.watchPolicies()
+
+	w.createTopic(newTopic(w.nextTopic(3, 2, largePartition*p.keep)))
+	if draw.IntN(4) == 0 {
+		w.createTopic(newTopic(w.nextTopic(2, 1, p.keep)))
+	}
+	w.runFor(time.Duration(largePartition*p.keep) * round)
+
 	change := plan.PolicyChange{Set: map[string]string{
-		"repair.after": repairAfter.String(), "relieve.above": "85%", "move.rate": fmt.Sprint(moveRate),
+		"repair.after":  policycheck.RepairAfter.String(),
+		"relieve.above": fmt.Sprint(policycheck.RelieveAbove, "%"),
+		"move.rate":     fmt.Sprint(moveRate),
 	}}
+	if draw.IntN(4) == 0 {
+		w.count("topics exempted")
+		p.exempt = topicName(2, brokers, 2)
+		change.Exempt = []string{"orders-2-*"}
+	}
+	w.changePolicies(change)
+}
+
+// largePartition is the size of the partitions of one topic, as a multiple of the others'.
+const largePartition = 3
+
+// nextTopic returns the name for a new topic, of whose partitions retention leaves some records.
+func (w *world) nextTopic(partitions, replicas, keep int) string {
+	p := w.policies
+	p.topics++
+	name := topicName(p.topics, partitions, replicas)
+	p.retention[name] = keep
+	return name
+}
+
+func (w *world) changePolicies(change plan.PolicyChange) {
 	state := "no node is active"
 	w.await("the policies are stored", func() string {
 		if n := w.leader(); n != nil && n.ctl.Active() && state != "" && state != "no answer" {
@@ -127,128 +195,88 @@ func (w *world) rackOf(broker int32) string {
 	return fmt.Sprint("rack", int(broker)%w.policies.racks)
 }
 
-func (s *storage) held() (records int) {
-	for _, r := range s.replicas {
-		records += r.held()
-	}
-	return records
-}
-
 // space returns the size of a broker's disk, and what is free there, in bytes.
 func (b *broker) space() (total, free int64) {
 	if b.w.policies == nil {
 		return 1 << 40, 1 << 40
 	}
 	d := b.w.policies.disks[b.id]
-	return int64(d.total) * recordBytes, int64(max(d.total-d.otherFiles-d.garbage-b.storage.held(), 0)) * recordBytes
+	return int64(d.total) * recordBytes, int64(max(d.total-d.used(), 0)) * recordBytes
 }
 
-// discard keeps the files of a replica for a while.
-func (b *broker) discard(r *replica) {
-	if p := b.w.policies; p != nil && r != nil {
+// keepFiles frees the space of a deleted replica only after a delay.
+func (b *broker) keepFiles(r *replica) {
+	if p := b.w.policies; p != nil {
 		held := r.held()
-		p.disks[b.id].garbage += held
-		b.w.after(deletionDelay, func() { p.disks[b.id].garbage -= held })
+		p.disks[b.id].deleted += held
+		b.w.after(deletionDelay, func() { p.disks[b.id].deleted -= held })
 	}
 }
 
-// watchPolicies lets retention saw at each log, and notes who serves.
-func (w *world) watchPolicies() {
-	p := w.policies
+// applyRetention saws at each log in each round, and notes who serves.
+func (w *world) applyRetention() {
 	for _, b := range w.brokers {
 		if !b.serves() {
 			w.moves.absent[b.id] = w.now
 			continue
 		}
-		p.served[b.id] = w.now
 		for _, r := range b.storage.replicas {
-			if len(r.log)-r.start > p.keep+p.keep/20 {
-				r.start = len(r.log) - p.keep
+			if keep := w.retentionOf(r.key.topic); len(r.log)-r.start > keep+keep/20 {
+				r.start = len(r.log) - keep
 			}
 		}
+		w.policies.disks[b.id].makeRoom()
 	}
-	w.after(round, w.watchPolicies)
+	w.after(round, w.applyRetention)
 }
 
-// checkPolicies checks that a committed record of a policy has a cause.
-func (w *world) checkPolicies(now *image.Image, r records.Record, by author) {
-	p := w.policies
-	for b := range now.Brokers() {
-		if _, was := p.fenced[b.ID]; !b.Fenced {
-			delete(p.fenced, b.ID)
-		} else if !was {
-			p.fenced[b.ID] = w.now
-		}
+func (w *world) retentionOf(topic records.UUID) int {
+	if keep, own := w.policies.retention[w.histories.names[topic]]; own {
+		return keep
 	}
-	if by.API != "Balancer" {
-		return
-	}
-	p.changed = w.now
-	switch r := r.(type) {
-	case *records.Config:
-		g, _ := query.GoalOf(now, r)
-		if g == nil || r.Value == nil {
-			return
-		}
-		w.tell("a policy sets the goal %v", g)
-		w.count("goals of " + g.Policy)
-		if served := w.now - p.served[*g.Broker]; g.Kind == query.GoalDrain && served < repairAfter-w.pace.session { // a fenced one may serve for a moment
-			violate("repairs-wait-their-time", "broker %d is drained, but has served %v ago", *g.Broker, served)
-		}
-	case *records.PartitionChange:
-		t, _ := now.Topic(r.TopicID)
-		before, _ := t.Partition(r.PartitionID)
-		w.checkMove(now, partitionKey{t.ID, r.PartitionID}, &before, r.Replicas)
-	}
+	return w.policies.keep
 }
 
-// checkMove checks a change of the replicas for a policy.
-func (w *world) checkMove(now *image.Image, key partitionKey, before *image.Partition, replicas []int32) {
-	p := w.policies
-	if replicas == nil {
-		return
-	}
-	for _, id := range without(before.Replicas, replicas) {
-		if id != p.arriving[key] { // that would only take a move back
-			p.left[movedReplica{key, id}] = w.now
-		}
-		delete(p.arriving, key)
-	}
-	for _, id := range without(replicas, before.Replicas) {
-		p.arriving[key] = id
-		if left, was := p.left[movedReplica{key, id}]; was && p.hit < left && w.moves.absent[id] < left-w.pace.session {
-			violate("nothing-swings-back", "%s returns to broker %d without a new fault", w.describePartition(key), id)
-		}
-		for down, since := range p.fenced {
-			if n, _ := now.NumReplicas(down); n > 0 && w.now-since > w.pace.session && !slices.Contains(drained(now), down) {
-				violate("policies-wait-for-outages", "%s moves while broker %d is down", w.describePartition(key), down)
-			}
-		}
-	}
-}
-
-// missingRest waits until nothing has moved for a long time. What is left undone then must have a stated reason.
+// missingRest waits until the policies owe nothing, and nothing has moved for a long time. What is left undone then must
+// have a stated reason.
 func (w *world) missingRest() string {
 	n, p := w.leader(), w.policies
-	if n == nil || !n.ctl.Active() || w.now-max(p.changed, p.hit) < restTime {
-		return "the balancer has lately written something"
+	quiet := w.now - max(p.lastMove, p.lastFault)
+	if n == nil || !n.ctl.Active() || quiet < shortRestTime {
+		return "the balancer has lately changed a partition"
 	}
-	watch, progress, img := n.ctl.Watched(), n.ctl.GoalProgress(), n.ctl.Image()
-	if query.Throttling(img) && img.NumLeaderless() == 0 && w.missingBroker() == "" { // a move may wait for a broker
-		return fmt.Sprintf("throttles remain: %+v", *progress)
+	if p.checker.Owed() > 0 {
+		return "a safe move is left"
 	}
-	for _, b := range w.brokers {
+
+	img := n.ctl.Image()
+	needy := slices.DeleteFunc(slices.Clone(w.brokers), func(b *broker) bool {
 		total, free := b.space()
 		replicas, _ := img.NumReplicas(b.id)
-		needs := b.serves() && free*100 < total*13 || !b.serves() && replicas > 0
+		if b.serves() {
+			return free*100 >= total*13
+		}
+		return replicas == 0
+	})
+	throttling := query.Throttling(img)
+	if len(needy) == 0 && !throttling {
+		return ""
+	}
+	if quiet < restTime {
+		return "the balancer has lately changed a partition"
+	}
+
+	watch, progress := n.ctl.Watched(), n.ctl.GoalProgress()
+	moveMayWait := img.NumLeaderless() > 0 || w.missingBroker() != "" || slices.ContainsFunc(w.brokers, (*broker).lags)
+	if throttling && !moveMayWait {
+		return fmt.Sprintf("throttles remain: %+v", *progress)
+	}
+	for _, b := range needy {
 		explains := func(i query.Intent) bool { return i.Broker == b.id && i.Held }
-		switch {
-		case !needs:
-		case slices.ContainsFunc(watch.Intents, explains) || progress.State == query.GoalsBlocked:
-			w.count("policies held back")
-		default:
+		if !slices.ContainsFunc(watch.Intents, explains) && progress.State != query.GoalsBlocked {
 			return fmt.Sprintf("broker %d needs help without a reason: %+v, %+v", b.id, *watch, *progress)
 		}
+		w.count("policies held back")
 	}
 	return ""
 }

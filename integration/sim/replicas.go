@@ -147,11 +147,15 @@ func (b *broker) applyMetadata() {
 		return
 	}
 	s.applied = img
+	for _, r := range slices.Clone(s.replicas) {
+		if _, exists := img.Topic(r.key.topic); !exists {
+			b.deleteReplica(r.key)
+		}
+	}
 	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		key := partitionKey{t.ID, id}
 		if !p.HasReplica(b.id) {
-			b.discard(s.replica(key))
-			s.replicas = slices.DeleteFunc(s.replicas, func(r *replica) bool { return r.key == key })
+			b.deleteReplica(key)
 			return true
 		}
 		r := s.replica(key)
@@ -159,7 +163,7 @@ func (b *broker) applyMetadata() {
 			r = &replica{key: key, dir: b.dirs.registered[len(s.replicas)%len(b.dirs.registered)]}
 			s.replicas = append(s.replicas, r)
 		}
-		r.minISR = min(b.w.oracle.rulesOf(img, t.Name).minISR, len(p.Replicas))
+		r.minISR = min(b.w.minISROfBrokers(img, t.Name), len(p.Replicas))
 		known := r.state.Replicas != nil
 		if known && p.PartitionEpoch <= r.state.PartitionEpoch {
 			return true
@@ -175,6 +179,31 @@ func (b *broker) applyMetadata() {
 	})
 }
 
+// minISROfBrokers returns the min.insync.replicas that leaders apply to a topic. Unless the metadata has one, that is the
+// value in the brokers' own files, which may differ from the controllers'.
+func (w *world) minISROfBrokers(img *image.Image, topic string) int {
+	if w.minISRInFiles == 0 || hasMinISR(img, topic) {
+		return w.oracle.rulesOf(img, topic).minISR
+	}
+	return w.minISRInFiles
+}
+
+// hasMinISR reports whether the metadata has a min.insync.replicas for a topic.
+func hasMinISR(img *image.Image, topic string) bool {
+	_, ofTopic := img.Config(image.ConfigTopic, topic, minISR)
+	_, ofCluster := img.Config(image.ConfigBroker, "", minISR)
+	return ofTopic || ofCluster
+}
+
+// deleteReplica deletes the broker's replica of a partition, if it has one.
+func (b *broker) deleteReplica(key partitionKey) {
+	s := &b.storage
+	if r := s.replica(key); r != nil {
+		b.keepFiles(r)
+		s.replicas = without(s.replicas, []*replica{r})
+	}
+}
+
 // follow fetches from the leader, if both know the same leader epoch. The follower first truncates
 // the records that the leader lacks.
 func (b *broker) follow(r *replica) {
@@ -183,6 +212,9 @@ func (b *broker) follow(r *replica) {
 	}
 	if named, _ := r.state.Directory(b.id); b.w.scenario == Disks && named != r.dir {
 		return // The promise of that scenario covers only records in directories that the controllers know.
+	}
+	if slices.Contains(b.cannotFetchFrom, r.state.Leader) {
+		return
 	}
 	leader := b.w.broker(r.state.Leader)
 	from := leader.storage.replica(r.key)
@@ -210,6 +242,8 @@ func (b *broker) follow(r *replica) {
 	f := progress{end: end, at: b.w.now, caughtUp: from.followers[b.id].caughtUp, brokerEpoch: b.epoch}
 	if end == len(from.log) {
 		f.caughtUp = b.w.now
+	} else if p := b.w.policies; p != nil && from.state.InISR(b.id) {
+		p.disks[b.id].laggedAt = b.w.now
 	}
 	from.followers[b.id] = f
 }

@@ -37,6 +37,7 @@
 //	judgements.go  the scenario Judgements: status and can-stop
 //	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles, retention and compaction
 //	policies.go    the scenario Policies: racks, small disks, and goals that no operator sets
+//	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
 //	disks.go       the scenario Disks: brokers that return with empty disks
 //	remedies.go    an operator who does what remedies say
 //
@@ -176,9 +177,10 @@ type world struct {
 	scenario    Scenario
 
 	// Only where brokers store records.
-	ledger      ledger
-	plot        *rand.Rand    // draws the faults
-	hiddenUntil time.Duration // nothing may show the latest faults before
+	ledger        ledger
+	plot          *rand.Rand    // draws the faults
+	minISRInFiles int           // min.insync.replicas in the brokers' properties; 0: as in the controllers'
+	hiddenUntil   time.Duration // nothing may show the latest faults before
 	// steady turns off jitter and chance, so that two runs of a seed differ only by what the controller
 	// decides.
 	steady   bool

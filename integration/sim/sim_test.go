@@ -193,8 +193,12 @@ var mustHappen = map[Scenario][]string{
 		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",
 		"running brokers fenced early", "registrations within the session of a crashed broker",
 	},
-	Moves:      {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
-	Policies:   {"goals of repair.after", "goals of relieve.above", "policies held back", "moves ended", "leaders handed over"},
+	Moves: {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
+	Policies: {
+		"goals of repair.after", "goals of relieve.above", "policies held back", "moves ended", "leaders handed over",
+		"seconds with a safe move", "shared disks", "crash loops", "lagging followers", "topics deleted", "goals set",
+		"topics exempted",
+	},
 	Disks:      {"starts with other disks", "assignments deferred", "elections of the best logs"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }

@@ -1,0 +1,118 @@
+package policycheck
+
+// This file follows the balancer's moves. One change of a partition adds the new replica. A later one drops either an old
+// replica, which ends the move, or the new one, which takes it back. A move is automatic if no operator's goal explains it.
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// The same move may be taken back maxCancellations times within cancellationWindow, unless a new fault explains
+	// more. Each time throws a copy away, which takes the space of its target for another minute.
+	maxCancellations   = 3
+	cancellationWindow = 10 * time.Minute
+
+	// maxSizesAge is how old the sizes may be on which a move rests.
+	maxSizesAge = 15 * time.Second
+)
+
+type runningMove struct {
+	// from is the list of replicas before the move.
+	from      []int32
+	target    int32
+	automatic bool
+}
+
+type replica struct {
+	partition string
+	broker    int32
+}
+
+// CheckChange checks a change that the balancer makes to the replicas of a partition. c is the cluster before it.
+func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
+	if added := without(after.Replicas, before.Replicas...); len(added) > 0 {
+		k.running[before.Name] = runningMove{from: before.Replicas, target: added[0], automatic: !before.Asked}
+		if before.Asked {
+			return nil
+		}
+		return k.checkStart(c, before, after, c.broker(added[0]))
+	}
+
+	move, moving := k.running[before.Name]
+	if !moving {
+		move = runningMove{from: before.Replicas, target: -1, automatic: true}
+	}
+	delete(k.running, before.Name)
+	if before.Asked || !move.automatic {
+		return nil
+	}
+	if moving && !slices.Contains(after.Replicas, move.target) {
+		if v := k.checkCancellation(c, before, move.target); v != nil {
+			return v
+		}
+	}
+	return k.checkEnd(c, move.from, before, after)
+}
+
+// checkStart checks the change that adds the new replica of an automatic move.
+func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker) *Violation {
+	if before.Exempt {
+		return violation("exempt-topics-stay", "%v moves to broker %d", before, target.ID)
+	}
+	if before.takesWrites() && !after.takesWrites() {
+		return violation("policies-stop-no-writes", "%v with min.insync.replicas=%d takes no writes while it moves to broker %d",
+			before, before.MinISR, target.ID)
+	}
+
+	sizesAreCurrent := c.Now-max(c.LastFault, target.Disk.LaggedAt) > maxSizesAge
+	if sizesAreCurrent && !target.Disk.fits(before.Size, diskLimit+slack) {
+		return violation("policies-fill-no-disk", "%v moves to broker %d with the disk %+v", before, target.ID, *target.Disk)
+	}
+
+	// The controller may not know of a death yet.
+	down := slices.DeleteFunc(c.absentBrokers(), func(b *Broker) bool { return b.FencedFor <= session })
+	if isOutage(down) {
+		return violation("policies-wait-for-outages", "%v moves while broker %d is down", before, down[0].ID)
+	}
+
+	left, hadReplica := k.left[replica{before.Name, target.ID}]
+	servedSince := c.Now - target.ServingFor
+	if hadReplica && c.LastFault < left && servedSince < left-session {
+		return violation("nothing-swings-back", "%v returns to broker %d without a new fault", before, target.ID)
+	}
+	return nil
+}
+
+// checkEnd checks that an automatic move has left a partition no worse than it was with the replicas from.
+func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *Violation {
+	for _, id := range without(from, after.Replicas...) {
+		k.left[replica{before.Name, id}] = c.Now
+	}
+
+	preferred := from[0]
+	switch {
+	case c.spreadsWorse(from, after.Replicas):
+		return violation("policies-keep-racks", "%v is spread worse over the racks than with %v", after, from)
+	case after.Replicas[0] != preferred && slices.Contains(after.Replicas, preferred):
+		return violation("policies-keep-preferred-leaders", "%v had the replicas %v", after, from)
+	case before.takesWrites() && !after.takesWrites():
+		return violation("policies-stop-no-writes", "%v takes no writes, unlike %v", after, before)
+	}
+	return nil
+}
+
+// checkCancellation notes that an automatic move of a partition is taken back, and checks that this is rare.
+func (k *Checker) checkCancellation(c *Cluster, p Partition, target int32) *Violation {
+	added := replica{p.Name, target}
+	since := max(c.Now-cancellationWindow, c.LastFault)
+	times := slices.DeleteFunc(k.cancelled[added], func(at time.Duration) bool { return at < since })
+	times = append(times, c.Now)
+	k.cancelled[added] = times
+
+	if len(times) > maxCancellations {
+		return violation("failed-moves-back-off", "the move of %v to broker %d was taken back at %v", p, target, times)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package policycheck
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// newCluster returns four brokers that have served for an hour, with half-empty disks and one partition on 1 and 2.
+// Only brokers 1 and 3 share a rack.
+func newCluster() *Cluster {
+	c := &Cluster{Now: time.Hour, Term: 1}
+	for i, rack := range []string{"a", "b", "a", "c"} {
+		disk := &Disk{Total: 1000, Used: 500}
+		c.Brokers = append(c.Brokers, Broker{ID: int32(i + 1), Rack: rack, Disk: disk, ServingFor: time.Hour})
+	}
+	c.Partitions = []Partition{{Name: "orders-0", Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1, MinISR: 2, Size: 100}}
+	return c
+}
+
+func fill(broker int32, used int) func(*Cluster) {
+	return func(c *Cluster) { c.broker(broker).Disk.Used = used }
+}
+
+// kill lets a broker other than 1 have been dead for a while.
+func kill(broker int32) func(*Cluster) {
+	return func(c *Cluster) {
+		b := c.broker(broker)
+		b.ServingFor = 0
+		b.DownFor = time.Minute
+		b.FencedFor = time.Minute
+		for i := range c.Partitions {
+			c.Partitions[i].ISR = without(c.Partitions[i].ISR, broker)
+		}
+	}
+}
+
+func addPartitionOn(broker int32) func(*Cluster) {
+	return func(c *Cluster) {
+		c.Partitions = append(c.Partitions, Partition{Name: "other-0", Replicas: []int32{broker}, Leader: -1})
+	}
+}
+
+func invariantOf(v *Violation) string {
+	if v == nil {
+		return ""
+	}
+	return v.Invariant
+}
+
+// idle shows a checker an hour in which no policy does anything. each may change the cluster in each second.
+func idle(c *Cluster, each func(second int)) *Violation {
+	k := New()
+	for second := range 3600 {
+		c.Now += time.Second
+		each(second)
+		if v := k.Observe(c); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+func TestIdlePoliciesAreFoundUnlessTheyMayWait(t *testing.T) {
+	type changes = []func(*Cluster)
+	full := fill(1, 900)
+	for _, test := range []struct {
+		name    string
+		changes changes
+		broken  string
+	}{
+		{"all is well", nil, ""},
+		{"a full disk", changes{full}, relief.invariant},
+		{"a dead broker", changes{kill(2)}, repair.invariant},
+		{"two dead brokers", changes{kill(2), addPartitionOn(3), kill(3)}, ""},
+		{"a full disk during an outage", changes{full, addPartitionOn(4), kill(4)}, ""},
+		{
+			"a full disk during a repair",
+			changes{full, addPartitionOn(4), kill(4), func(c *Cluster) { c.broker(4).UnderRepair = true }},
+			relief.invariant,
+		},
+		{"room on one broker", changes{full, fill(3, 750)}, relief.invariant},
+		{"room on none", changes{full, fill(3, 750), fill(4, 750)}, ""},
+		{"room only in a rack that is taken", changes{kill(2), fill(4, 750)}, ""},
+		{
+			"room only on a broker that cannot fetch",
+			changes{full, fill(3, 750), func(c *Cluster) { c.broker(4).CannotFetchFrom = []int32{1} }},
+			"",
+		},
+		{"a move would stop writes", changes{full, func(c *Cluster) { c.Partitions[0].MinISR = 3 }}, ""},
+		{"an exempt topic", changes{kill(2), func(c *Cluster) { c.Partitions[0].Exempt = true }}, ""},
+	} {
+		c := newCluster()
+		for _, change := range test.changes {
+			change(c)
+		}
+		if v := idle(c, func(int) {}); invariantOf(v) != test.broken {
+			t.Errorf("%s: the result is %+v, expected %q", test.name, v, test.broken)
+		}
+	}
+}
+
+func TestOnlyServingForLongResetsTheClockOfARepair(t *testing.T) {
+	for serves, broken := range map[time.Duration]string{5 * time.Second: repair.invariant, returnTime: ""} {
+		c := newCluster()
+		v := idle(c, func(second int) {
+			kill(2)(c)
+			if second%40 == 0 {
+				c.broker(2).DownFor = 0
+				c.broker(2).ServingFor = serves
+			}
+		})
+		if invariantOf(v) != broken {
+			t.Errorf("a broker serves for %v between its crashes: the result is %+v, expected %q", serves, v, broken)
+		}
+	}
+}
+
+func TestEarlyRepairIsFound(t *testing.T) {
+	c := newCluster()
+	k := New()
+	k.Observe(c)
+	kill(2)(c)
+	for _, broken := range []string{"repairs-wait-their-time", ""} {
+		c.Now += RepairAfter / 2
+		k.Observe(c)
+		if v := k.CheckRepair(2); invariantOf(v) != broken {
+			t.Errorf("at %v the result is %+v, expected %q", c.Now, v, broken)
+		}
+	}
+}
+
+// move lets the balancer give the first partition one list of replicas after another, a minute apart. A new replica is in
+// sync by the next change.
+func move(c *Cluster, lists [][]int32) *Violation {
+	k := New()
+	for _, replicas := range lists {
+		before := c.Partitions[0]
+		after := before
+		after.Replicas = replicas
+		after.ISR = slices.DeleteFunc(slices.Clone(before.ISR), func(id int32) bool { return !slices.Contains(replicas, id) })
+		if v := k.CheckChange(c, before, after); v != nil {
+			return v
+		}
+
+		after.ISR = replicas
+		c.Partitions[0] = after
+		c.Now += time.Minute
+		for i := range c.Brokers {
+			c.Brokers[i].ServingFor += time.Minute
+		}
+	}
+	return nil
+}
+
+func TestHarmfulMovesAreFound(t *testing.T) {
+	type lists = [][]int32
+	none := func(*Cluster) {}
+	from1To3 := lists{{1, 2, 3}, {3, 2}}
+	attempt := lists{{1, 2, 3}, {1, 2}}
+	sharedDisk := func(c *Cluster) {
+		c.broker(4).Disk = c.broker(3).Disk
+		c.broker(4).Disk.Incoming = 250
+	}
+	for _, test := range []struct {
+		change func(*Cluster)
+		lists  lists
+		broken string
+	}{
+		{none, from1To3, ""},
+		{none, lists{{1, 2, 3}, {1, 3}}, "policies-keep-racks"},
+		{func(c *Cluster) { c.Partitions[0].Asked = true }, lists{{1, 2, 3}, {1, 3}}, ""},
+		{none, lists{{1, 2, 4}, {4, 1}}, "policies-keep-preferred-leaders"},
+		{none, lists{{2, 1}}, "policies-keep-preferred-leaders"},
+		{func(c *Cluster) { c.Partitions[0].MinISR = 3 }, from1To3, "policies-stop-no-writes"},
+		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, "exempt-topics-stay"},
+		{sharedDisk, from1To3, "policies-fill-no-disk"},
+		{kill(2), lists{{1, 2, 4}}, "policies-wait-for-outages"},
+		{none, slices.Concat(from1To3, lists{{3, 2, 1}}), "nothing-swings-back"},
+		{none, slices.Repeat(attempt, maxCancellations), ""},
+		{none, slices.Repeat(attempt, maxCancellations+1), "failed-moves-back-off"},
+	} {
+		c := newCluster()
+		test.change(c)
+		if v := move(c, test.lists); invariantOf(v) != test.broken {
+			t.Errorf("%v: the result is %+v, expected %q", test.lists, v, test.broken)
+		}
+	}
+}
