@@ -10,6 +10,7 @@
 //	chart_test.go       the chart without pods
 //	cluster_test.go     installs the chart in Kubernetes, and watches its pods
 //	kubernetes_test.go  the sections of docs/kubernetes.md
+//	addresses_test.go   brokers whose controllers all get new addresses
 //
 // The tests need Linux, root and the tools that `.ci/run deploy` installs. YAKT_INSTALL=1 runs those
 // for linux/amd64 that CI runs. YAKT_INSTALL=all adds the others. To save the build, YAKT_RELEASE may
