@@ -172,10 +172,15 @@ func (c *cluster) waitFor(property func(pod) string, want string) {
 	})
 }
 
-// cutOff drops all packets of a pod, until the pod is deleted.
+// cutOff drops all packets of a pod, until the pod is deleted or reconnect is called.
 func (c *cluster) cutOff(name string) {
 	c.t.Helper()
 	c.inNetworkOf(name, "iptables -A INPUT -i eth0 -j DROP; iptables -A OUTPUT -o eth0 -j DROP")
+}
+
+func (c *cluster) reconnect(name string) {
+	c.t.Helper()
+	c.inNetworkOf(name, "iptables -F")
 }
 
 // inNetworkOf runs a script with the node's programs in the network namespace of a pod.

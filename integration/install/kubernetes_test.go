@@ -93,6 +93,55 @@ func (c *cluster) drain(pod, timeout string) string {
 
 const uncordon = "kubectl uncordon --selector kubernetes.io/hostname"
 
+func TestRolloutsKeepTheMajority(t *testing.T) {
+	onDemand(t)
+	c := startCluster(t, 1)
+	first := filepath.Join(c.dir, "yakt-first")
+	run(t, harness.KeptSourceOf(t, firstRelease), "go", "build", "-o", first, "./cmd/yakt")
+	c.rig.BuildYakt(t, "local/yakt:first", first)
+	// This image runs, but opens no port.
+	c.sh(`printf '%s\n' 'FROM busybox' 'ENTRYPOINT ["tini", "--", "sh", "-c", "exec sleep 1d"]' | docker build -t local/yakt:broken -`)
+	c.rig.Load(t, "local/yakt:first", "local/yakt:broken")
+	c.install("", "docs/deploy/chart", firstChart(t), "TAG", "first")
+	check := c.keepChanging()
+
+	c.cutOff("yakt-1")
+	c.waitFor(state, "Running Ready Ready")
+	c.refused(c.commands("Upgrade", 0, "TAG", "1"), "until these pods are ready: yakt-1")
+	c.commit()
+	c.reconnect("yakt-1")
+	c.waitFor(state, "Ready Ready Ready")
+	c.follow("Upgrade", 0, "TAG", "1")
+	c.waitFor(image, "local/yakt:1 local/yakt:1 local/yakt:1")
+	c.checkQuorum(3)
+
+	c.sh(upgrade + "image.tag=broken")
+	c.waitFor(image, "local/yakt:1 local/yakt:1 local/yakt:broken")
+	c.refused("kubectl rollout status statefulset/yakt --timeout=15s", "timed out")
+	c.refused(c.drain("yakt-1", "15s"), "disruption budget")
+	c.sh(uncordon)
+	c.commit()
+	c.follow("Upgrade", 0, "TAG", "1")
+	c.checkQuorum(3)
+
+	// One pod is down, and needs the new image.
+	c.cutOff("yakt-1")
+	c.waitFor(state, "Running Ready Ready")
+	c.sh(upgrade + "backup.schedule=@yearly") // This restarts no pod.
+	c.sh(upgrade + "image.tag=2,updateStrategy=OnDelete")
+	c.refused(c.commands("Restart the pods yourself", 0), "NO")
+	c.sh("kubectl delete pod yakt-1")
+	c.waitFor(image, "local/yakt:2 local/yakt:1 local/yakt:1")
+	c.checkQuorum(3)
+
+	c.retry(c.commands("Restart the pods yourself", 0))
+	c.checkQuorum(3)
+	c.sh(upgrade + "updateStrategy=RollingUpdate")
+	c.waitFor(image, "local/yakt:2 local/yakt:2 local/yakt:2")
+	c.checkQuorum(3)
+	check()
+}
+
 func TestDrainsPowerLossAndScalingKeepTheMajority(t *testing.T) {
 	onDemand(t)
 	c := startCluster(t, 3)
