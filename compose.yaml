@@ -18,6 +18,8 @@ x-controller-variables: &controller-variables
   KAFKA_LISTENERS: CONTROLLER://:9093
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  # A client on this machine that bootstraps at a controller's port needs the brokers' published ports.
+  KAFKA_YAKT_CLIENT_LISTENER_NAMES: HOST
 
 x-broker-variables: &broker-variables
   <<: *cluster
