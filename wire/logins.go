@@ -36,8 +36,8 @@ type FailedLogin struct {
 	Principal string
 	// ClientID is the client id of the latest request. It may be empty.
 	ClientID string
-	// KafkaNode says that the client logs in as only the nodes of Apache Kafka do: with Java's code, but without a
-	// client id. Producers, consumers and admin clients always have one.
+	// KafkaNode says that the client logs in as only the nodes of Apache Kafka do: with Java's code, and with null as
+	// its client id.
 	KafkaNode bool
 	// TLS says that the failure came before any request, so that nothing but the host is known.
 	TLS bool
@@ -61,8 +61,12 @@ func (c Caller) RecheckLogin(ctx context.Context) error {
 }
 
 // isFromKafkaNode reports whether the header of a SASL request is like those of Apache's brokers and controllers.
-func isFromKafkaNode(header frame.Header) bool {
-	return header.ClientID == "" && header.CorrelationID >= firstReservedCorrelationID
+// rest is the frame after the correlation id.
+//
+// An empty client id does not count. Java's admin client sends that during its login unless client.id is set, so a
+// wrong password in one of Kafka's tools would raise a warning about brokers.
+func isFromKafkaNode(header frame.Header, rest []byte) bool {
+	return frame.HasNullClientID(rest) && header.CorrelationID >= firstReservedCorrelationID
 }
 
 // claimedPrincipal returns the existing user that the client has named in an exchange that has not succeeded, or "".

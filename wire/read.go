@@ -204,7 +204,7 @@ func (c *conn) dispatch(request []byte) error {
 	next.memory = memory
 
 	if isSASL(header.Key) {
-		c.kafkaNode = isFromKafkaNode(header)
+		c.kafkaNode = isFromKafkaNode(header, rest)
 		if c.session != nil {
 			c.answerSASL(next, req)
 			return nil

@@ -43,6 +43,13 @@ func ParseHeader(frame []byte) (Header, []byte) {
 	return header, frame[MinRequestSize:]
 }
 
+// HasNullClientID reports whether the rest that ParseHeader has returned begins with null, and not with a client id.
+// Header.ClientID does not tell null from an empty id.
+func HasNullClientID(rest []byte) bool {
+	reader := kbin.Reader{Src: rest}
+	return reader.Int16() < 0
+}
+
 // NewRequest completes the header from the rest that ParseHeader has returned. It returns an empty
 // request of the header's API and version, and the encoded body for DecodeRequest. kmsg must know the key.
 //
