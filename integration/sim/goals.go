@@ -87,7 +87,7 @@ func (op *operator) registerVoters(n *node) {
 		req := &kmsg.ControllerRegistrationRequest{
 			ControllerID: voter.id,
 			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "node", Port: 9093}},
-			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: query.GoalsLevel}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: query.LatestGoalsLevel()}},
 		}
 		if err := n.ctl.Submit(operatorCaller, req, func(kmsg.Response) {}); err != nil {
 			panic(err)
