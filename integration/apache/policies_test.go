@@ -29,6 +29,7 @@ func TestClusterLooksAfterItself(t *testing.T) {
 	}
 	c.connect(t)
 	c.load(t, 3)
+	c.assign(t, "movable", 104, 101) // A repair has a countdown only if some partition can move.
 	c.yakt(t, "policy", "set", "repair.after=20s", "relieve.above=75%", "move.rate=512KiB")
 	c.fillUp(t, 103, 33)
 	c.awaitStatus(t, "BROKER_DISK_FILLING")
