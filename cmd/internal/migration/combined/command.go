@@ -132,11 +132,12 @@ func observe(ctx context.Context, cluster *client.Client, addr string, known *ta
 		seen.apache = cmp.Or(peers.All(known.Addresses(), ledAt)...)
 	})
 
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	describing, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	winner := *cluster
 	winner.Servers = []string{addr}
-	if quorum, err := winner.DescribeOnce(ctx, query.StopRisksTag); err == nil { // With this tag, the leader marks the brokers.
+	quorum, err := winner.DescribeOnce(describing, query.StopRisksTag) // With this tag, the leader marks the brokers.
+	if err == nil {
 		seen.yakt = quorum
 	}
 
