@@ -171,7 +171,8 @@ furnish() {
   mount -o remount,bind,ro /proc/sys
 
   mkdir -p "$dir"/{etc,lib,log,opt,libexec} "$HOME"
-  cp -a /etc/{passwd,group,alternatives,ld.so.cache,protocols,nsswitch.conf,mtab} "$dir/etc"
+  cp -a /etc/{passwd,group,alternatives,ld.so.cache,protocols,nsswitch.conf} "$dir/etc"
+  ln -sfn ../proc/self/mounts "$dir/etc/mtab" # not every machine has this link
   find /etc -maxdepth 1 -name 'java*' -exec cp -a {} "$dir/etc" ';' # Debian keeps a part of Java there
   echo "nameserver 127.0.0.1" >"$dir/etc/resolv.conf"
   echo "127.0.0.1 localhost $name" >"$dir/etc/hosts"
