@@ -192,7 +192,7 @@ func TestCopyOfACombinedNodeIsContinuedWithoutSealingTheOthers(t *testing.T) {
 	mustWork(t, err)
 	mustWork(t, copied.Append(slices.Concat(log[0], takenOver[0], voters.Batch())))
 	mustWork(t, copied.Close())
-	identity := "version=1\nnode.id=1\ncluster.id=" + cmdtest.SomeClusterID + "\n"
+	identity := "version=1\nnode.id=1\ndirectory.id=" + records.UUID{1}.String() + "\ncluster.id=" + cmdtest.SomeClusterID + "\n"
 	mustWork(t, os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(identity), 0o600))
 
 	var page strings.Builder
