@@ -1,6 +1,6 @@
 package install
 
-// This file runs compose.yaml, with Apache's brokers in containers.
+// This file runs compose.yaml and docs/deploy/combined.compose.yaml, with Apache's brokers in containers.
 
 import (
 	"context"
@@ -138,4 +138,64 @@ func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
 		o.checkController(port, "hello")
 	}
 	o.checkTopics(29092, "hello")
+}
+
+func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
+	onDemand(t)
+	o := startDocker(t)
+	o.buildKafka()
+	o.copyComposeFile()
+	o.sh(`for n in 1 2 3; do docker tag ` + kafkaImage + ` yakt-controller-$n; done
+		docker compose up --detach controller-1 controller-2 controller-3
+		docker compose up --detach --no-deps broker-1`) // Apache's image has no health check to wait for.
+	o.fillTopic(19092, "of-apache", 1)
+	topics := []string{"of-apache"}
+
+	// Compose reads this file beside compose.yaml. Only containers that are created anew get the variable.
+	write(t, filepath.Join(o.dir, "compose.override.yaml"), `services:
+  controller-1: &take-over {environment: {YAKT_TAKE_OVER: "true"}}
+  controller-2: *take-over
+  controller-3: *take-over
+`)
+	for _, service := range []string{"controller-1", "controller-2", "controller-3"} {
+		o.sh("docker compose stop --timeout 60 " + service + "; docker tag yakt yakt-" + service)
+		o.refused("docker compose --file compose.yaml run --rm -T "+service, "YAKT_TAKE_OVER=true")
+		o.sh("docker compose up --wait " + service)
+
+		topics = append(topics, "after-"+service)
+		o.fillTopic(19092, "after-"+service, 1)
+	}
+
+	o.sh("docker compose kill controller-1; docker compose up --wait controller-1") // The variable can stay.
+	for _, port := range []int{19093, 29093, 39093} {
+		o.checkController(port, "of-apache")
+	}
+	o.checkTopics(19092, topics...)
+}
+
+func TestCombinedNodesOfComposeMoveToYAKtAndBack(t *testing.T) {
+	onDemand(t)
+	const page, broker = "migration-combined.md", 29092
+	o := startDocker(t)
+	o.buildKafka()
+	run(t, "", "cp", "testdata/docker-compose.yml", "../../docs/deploy/combined.compose.yaml", o.dir)
+	o.sh("docker compose up --detach")
+	o.fillTopic(broker, "of-apache", 3)
+
+	o.sh(manual(t, page, "With Docker Compose", 0))
+	o.fillTopic(broker, "of-yakt", 3)
+	o.checkController(19093, "of-yakt")
+
+	// A broker that has lost its controllers hangs until Docker kills it.
+	o.sh("docker compose stop --timeout 240")
+	if codes := o.sh("docker inspect --format '{{.State.ExitCode}}' kafka-1 kafka-2 kafka-3"); strings.Contains(codes, "137") {
+		t.Errorf("Docker has killed a combined node; their exit codes are\n%s", codes)
+	}
+	o.sh("docker compose down; docker compose up --wait")
+	o.fillTopic(broker, "after-a-restart", 3)
+	o.checkController(29093, "after-a-restart")
+
+	o.sh(manual(t, page, "With Docker Compose", 1))
+	o.fillTopic(broker, "of-apache-again", 3)
+	o.checkTopics(broker, "of-apache", "of-yakt", "after-a-restart", "of-apache-again")
 }

@@ -6,7 +6,7 @@
 //	package_test.go     the deb, the rpm and the systemd units
 //	operator_test.go    follows the manual in a rig
 //	image_test.go       the image under Docker
-//	compose_test.go     Compose
+//	compose_test.go     both Compose files
 //	chart_test.go       the chart without pods
 //	cluster_test.go     installs the chart in Kubernetes, and watches its pods
 //	kubernetes_test.go  the sections of docs/kubernetes.md
