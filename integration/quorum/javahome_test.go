@@ -102,7 +102,9 @@ func TestNodeOfKafkasScriptsBeginsOnlyOneCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	process := start()
-	if err := process.Wait(time.Minute); err == nil || !strings.Contains(process.Output().String(), "Mount its volume") {
-		t.Errorf("without its data the node ends with %v:\n%s", err, process.Output())
+	err := process.Wait(time.Minute)
+	output := process.Output().String()
+	if err == nil || !strings.Contains(output, "Mount its volume") || !strings.Contains(output, "format it again") {
+		t.Errorf("without its data the node ends with %v:\n%s", err, output)
 	}
 }

@@ -64,8 +64,12 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 
 	// Neither directory has a log, so the node can only join others.
 	if len(t.Addresses()) == 0 {
+		forNewCluster := "leave out --take-over"
+		if s.ByKafkaScripts { // The operator has not given that flag, and cannot remove it.
+			forNewCluster = "empty the directory and format it again"
+		}
 		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
-			"Mount its volume, or correct log.dirs. To start a new cluster, leave out --take-over", s.ApacheDir)
+			"Mount its volume, or correct log.dirs. To start a new cluster, %s", s.ApacheDir, forNewCluster)
 	}
 	t.update(func(f *facts) { f.checked = true })
 	return false, nil
