@@ -268,3 +268,31 @@ func TestRepairStopsWhenASecondBrokerIsUnregistered(t *testing.T) {
 	w.write(&records.UnregisterBroker{BrokerID: 5, BrokerEpoch: 1})
 	w.wantRest(5*time.Minute, "not registered")
 }
+
+func TestAnnouncedMoveDoesNotStartOnceItsTargetIsDrained(t *testing.T) {
+	w := crowded(t)
+	w.until("a move is announced", func() bool { return len(goals.Read(w.img).Moves) > 0 })
+	w.store(query.GoalChange{Add: []query.Goal{drain(4)}, Partial: true})
+
+	before := w.replicasOn(4)
+	w.until("the disk is relieved", func() bool {
+		if w.replicasOn(4) > before {
+			t.Fatalf("the drained broker gets a replica: %+v", w.progress().Running)
+		}
+		return w.fill(1) < 85
+	})
+}
+
+func TestRepairKeepsAPreferredLeaderThatWasChosenAfterItsPlan(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.topic("orders", 100*mib, []int32{2, 3, 1})
+	w.set("repair.after=1m")
+	w.kill(1)
+	w.until("a move is announced", func() bool { return len(goals.Read(w.img).Moves) > 0 })
+
+	w.reassign("orders", 0, 3, 2, 1)
+	w.untilEmpty(1)
+	if replicas := w.partition("orders", 0).Replicas; !slices.Equal(replicas, []int32{3, 2, 4}) {
+		t.Errorf("the replicas are %v", replicas)
+	}
+}

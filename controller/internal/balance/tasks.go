@@ -136,6 +136,12 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 		return action{kind: actionDone}
 	}
 
+	// An automatic move must not take back a new order of the replicas, and with it the preferred leader. The next survey
+	// plans it again.
+	if task.isAutomatic && !slices.Equal(p.Replicas, task.From) {
+		return action{kind: actionDone}
+	}
+
 	m, replicas := r.nextMove(p, task.To)
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
 		return action{kind: actionAwaitBroker}

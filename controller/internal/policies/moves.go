@@ -131,12 +131,20 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks 
 		if partition == nil || !s.IsAutomatic(m.Remove) || !partition.HasReplica(m.Remove) || p.isExempt(topic) {
 			continue
 		}
-		// A move that has just been cancelled looks like one that is announced.
-		if m.Stage(partition) == goals.Announced && setbacks.whyBacksOff(at, m.Add, c.Now) == "" {
+		if m.Stage(partition) == goals.Announced && p.mayStart(at, partition, m) {
 			p.addTask(at, partition, m.Remove, m.Add)
 		}
 	}
 	return p
+}
+
+// mayStart reports whether a policy may start a move that is announced. It need not be one that a policy would choose now: its
+// target may have been drained since, or it may be left from an operator's goal. A move that has just been cancelled also
+// looks like one that is announced.
+func (p *placer) mayStart(at goals.Partition, partition *image.Partition, m goals.Move) bool {
+	isTarget := slices.ContainsFunc(p.targets, func(t *target) bool { return t.ID == m.Add })
+	backsOff := p.setbacks.whyBacksOff(at, m.Add, p.cluster.Now) != ""
+	return isTarget && !backsOff && KeepsSpread(p.cluster, partition.Replicas, m.Remove, m.Add)
 }
 
 // addTask adds the task that gives a target the place of the source in a partition's list.
