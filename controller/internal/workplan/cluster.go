@@ -35,7 +35,7 @@ type Cluster struct {
 	Accounts map[int32]query.Account
 	// MinISR is the min.insync.replicas of the controller's properties.
 	MinISR int
-	// Outdated has the voters that have not registered with goals.Level.
+	// Outdated has the voters that have not registered with goals.PoliciesLevel or a later one.
 	Outdated []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
 	AbsentVoters int
