@@ -40,8 +40,7 @@ type policies struct {
 
 	// lastFault is when the latest fault has changed the cluster, or will have done so.
 	lastFault time.Duration
-	// lastMove is when the balancer has last changed a partition. Its goals do not count, because that of a repair
-	// comes and goes with a broker that serves between its crashes.
+	// lastMove is when the balancer has last changed a partition, unless a fault that repeats explains that.
 	lastMove time.Duration
 	// over ends the faults that repeat.
 	over bool
@@ -123,7 +122,8 @@ func (w *world) startWithPolicies() {
 	for id := range int32(brokers) {
 		p.disks[firstBroker+id] = &brokerDisk{total: (12 + draw.IntN(4)*5) * p.keep}
 	}
-	if draw.IntN(3) == 0 {
+	hasSharedDisk := draw.IntN(3) == 0
+	if hasSharedDisk {
 		w.count("shared disks")
 		pair := draw.Perm(brokers)
 		shared := &brokerDisk{total: (20 + draw.IntN(3)*4) * p.keep}
@@ -144,6 +144,10 @@ func (w *world) startWithPolicies() {
 		w.createTopic(newTopic(w.nextTopic(2, 1, p.keep)))
 	}
 	w.runFor(time.Duration(largePartition*p.keep) * round)
+
+	if hasSharedDisk && draw.IntN(3) > 0 {
+		w.leaveRoomOnSharedDisk()
+	}
 
 	change := plan.PolicyChange{Set: map[string]string{
 		"repair.after":  policycheck.RepairAfter.String(),

@@ -56,7 +56,6 @@ func failOn(v *policycheck.Violation) {
 func (w *world) checkPolicyRecord(now *image.Image, r records.Record) {
 	config, ok := r.(*records.Config)
 	if !ok {
-		w.policies.lastMove = w.now
 		return
 	}
 	g, _ := query.GoalOf(now, config)
@@ -79,6 +78,9 @@ func (w *world) checkPolicyRecord(now *image.Image, r records.Record) {
 func (c *changeCheck) checkPolicyMove(now *image.Image) {
 	w := c.o.w
 	w.policies.facts.changedAt[partitionKey{c.topic.ID, c.record.PartitionID}] = w.now
+	if c.api == "Balancer" && !c.followsRepeatedFault() {
+		w.policies.lastMove = w.now
+	}
 	if c.api != "Balancer" || c.record.Replicas == nil {
 		return
 	}
@@ -94,6 +96,17 @@ func (c *changeCheck) checkPolicyMove(now *image.Image) {
 	}
 	w.tell("the balancer gives %v the replicas %v", before, after.Replicas)
 	failOn(w.policies.checker.CheckChange(cluster, before, after))
+}
+
+// followsRepeatedFault reports whether a change may rightly recur for as long as a fault does. A repair also moves the
+// topics that come and go, and a rebalance gives a broker its leaders back each time it returns.
+func (c *changeCheck) followsRepeatedFault() bool {
+	w := c.o.w
+	if w.retentionOf(c.topic.ID) == nearlyEmpty {
+		return true
+	}
+	onlyElects := c.record.Replicas == nil && c.record.Leader >= 0
+	return onlyElects && w.now-w.policies.facts.impairedAt[c.record.Leader] < time.Minute
 }
 
 // describeCluster returns the truth about the brokers, with the partitions of an image.

@@ -29,7 +29,7 @@ func (w *world) drawTroubles(victim *broker) []func() {
 		}
 	}
 	sometimes(4, func() { w.fillDisk(w.drawBroker()) })
-	sometimes(3, w.takeRoom)
+	sometimes(4, w.takeRoom)
 	sometimes(3, func() { w.churnTopics(full, 10*time.Second+w.upToOneOf(time.Minute)) })
 	sometimes(6, w.deleteLargeTopic)
 	sometimes(6, w.addTopic)
@@ -61,15 +61,23 @@ func (w *world) fillDisk(b *broker) {
 	w.policies.disks[b.id].fillTo(percent)
 }
 
-// takeRoom leaves each disk room for only a few replicas, or for none. A shared disk always keeps some, so that moves to
-// both of its brokers compete for it.
+// takeRoom leaves each disk room for only a few replicas, or for none.
 func (w *world) takeRoom() {
 	w.tell("other files take room on all disks")
 	for _, b := range w.brokers {
+		w.policies.disks[b.id].fillTo(60 + w.plot.IntN(20))
+	}
+}
+
+// leaveRoomOnSharedDisk leaves room for a few replicas on the disk that two brokers share, and hardly any elsewhere. So the
+// moves to both of them compete for it.
+func (w *world) leaveRoomOnSharedDisk() {
+	w.tell("other files leave room only on the shared disk")
+	for _, b := range w.brokers {
 		if d := w.policies.disks[b.id]; len(d.brokers) > 1 {
-			d.fillTo(45 + w.plot.IntN(25))
+			d.fillTo(66 + w.plot.IntN(6))
 		} else {
-			d.fillTo(65 + w.plot.IntN(15))
+			d.fillTo(74 + w.plot.IntN(6))
 		}
 	}
 }
@@ -134,6 +142,9 @@ func (w *world) makeFollowerLag() {
 
 func (b *broker) lags() bool { return len(b.cannotFetchFrom) > 0 }
 
+// nearlyEmpty is what retention leaves of a topic that comes and goes.
+const nearlyEmpty = 1
+
 // churnTopics creates a nearly empty topic on a broker and deletes it, once in each period.
 func (w *world) churnTopics(on *broker, period time.Duration) {
 	other := w.brokers[(slices.Index(w.brokers, on)+1)%len(w.brokers)]
@@ -144,7 +155,7 @@ func (w *world) churnTopics(on *broker, period time.Duration) {
 		if w.policies.over {
 			return
 		}
-		topic := newTopic(w.nextTopic(1, 2, 1))
+		topic := newTopic(w.nextTopic(1, 2, nearlyEmpty))
 		assignment{{on.id, other.id}}.applyTo(&topic)
 		w.sendCreation(topic)
 		w.after(period/2, func() { w.sendDeletion(topic.Topic) })
