@@ -60,6 +60,9 @@ func (r *Report) NextStep() (step string, complete bool) {
 	}
 
 	c := r.Controllers[i]
+	if text, ok := r.strimziStep(action, c); ok {
+		return text, false
+	}
 	placeholders := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
 	return placeholders.Replace(stepTexts[action]), false
 }
