@@ -292,6 +292,7 @@ var mayImport = map[string][]string{
 	"integration/harness": {"records", "controller/image"},
 	"integration/apache":  {"records", "controller/events", "integration/harness"},
 	"integration/rig":     {"integration/harness"},
+	"integration/strimzi": {"integration/apache", "integration/harness", "integration/rig"},
 	"integration/install": {"integration/apache", "integration/harness", "integration/rig"},
 	"integration/browser": {"integration/apache", "integration/harness"},
 	"integration/clients": {"integration/harness"},
