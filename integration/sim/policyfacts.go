@@ -36,14 +36,18 @@ func newPolicyFacts() policyFacts {
 	}
 }
 
-// watchPolicies shows the checker the cluster in each second.
+// watchInterval is no multiple of a round. Otherwise the checker might see a disk only at the peaks between which
+// retention saws at its logs, and take it for full while the controller sees it below the threshold.
+const watchInterval = 1013 * time.Millisecond
+
+// watchPolicies shows the checker the cluster about once a second.
 func (w *world) watchPolicies() {
 	checker := w.policies.checker
 	failOn(checker.Observe(w.describeCluster(w.oracle.head.Stable())))
 	if checker.Owed() > 0 {
 		w.count("seconds with a safe move")
 	}
-	w.after(time.Second, w.watchPolicies)
+	w.after(watchInterval, w.watchPolicies)
 }
 
 func failOn(v *policycheck.Violation) {
