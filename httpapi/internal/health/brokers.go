@@ -34,7 +34,7 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	fix := c.remedyForBrokers(found.ids)
 	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`. " +
 		"The drain needs --yes, and enough other brokers for all replicas."
-	if len(c.logins.ofUnknownBrokers) > 0 {
+	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
 		fix.hint = "If a process runs, it may be the one that BROKER_LOGIN_FAILED finds. " + fix.hint
 	}
 	checks.add("BROKER_FENCED", Warning, found, found.subjectWith("is", "are")+" fenced.", fix)

@@ -22,6 +22,8 @@ type loginFindings struct {
 	ofBroker map[int32]BrokerLogin
 	// lockedOut has the registered brokers whose logins fail.
 	lockedOut map[int32]reportedFailure
+	// suspected has the brokers that fit a failure which another process on their host would explain as well.
+	suspected map[int32]reportedFailure
 	// ofUnknownBrokers has the failures that come from a broker, but fit no registered one that is in trouble.
 	ofUnknownBrokers []reportedFailure
 	// ofClients has all other failures.
@@ -44,9 +46,18 @@ func (f reportedFailure) describe() string {
 		as, f.Host, f.controller, timeText(f.Time), f.Reason)
 }
 
+// describeAsSuspicion is describe for a failure that need not be that of the broker beside which it stands.
+func (f reportedFailure) describeAsSuspicion() string {
+	return "it may be this broker, or another process on its host: " + f.describe()
+}
+
 // classifyLogins finds the brokers to which the failed logins belong. It needs the results of classifyBrokers.
 func (c *cluster) classifyLogins() {
-	c.logins = loginFindings{ofBroker: c.latestBrokerLogins(), lockedOut: map[int32]reportedFailure{}}
+	c.logins = loginFindings{
+		ofBroker:  c.latestBrokerLogins(),
+		lockedOut: map[int32]reportedFailure{},
+		suspected: map[int32]reportedFailure{},
+	}
 
 	for _, failure := range c.failedLogins() {
 		if c.hasSucceededSince(failure.FailedLogin) {
@@ -55,9 +66,15 @@ func (c *cluster) classifyLogins() {
 
 		fitsBroker := false
 		for b := range c.img.Brokers() {
-			if c.isLockedOutBy(b, failure.FailedLogin) {
+			if !c.mayBeLockedOutBy(b, failure.FailedLogin) {
+				continue
+			}
+
+			fitsBroker = true
+			if c.singlesOut(b, failure.FailedLogin) {
 				c.logins.lockedOut[b.ID] = failure
-				fitsBroker = true
+			} else {
+				c.logins.suspected[b.ID] = failure
 			}
 		}
 
@@ -129,17 +146,40 @@ func (c *cluster) hasSucceededSince(failure FailedLogin) bool {
 	return false
 }
 
-// isLockedOutBy reports whether a failure is that of a broker. One that serves with a valid login is not affected, even
+// mayBeLockedOutBy reports whether a failure fits a broker. One that serves with a valid login is not affected, even
 // if another process on its host fails.
-func (c *cluster) isLockedOutBy(b *image.Broker, failure FailedLogin) bool {
+func (c *cluster) mayBeLockedOutBy(b *image.Broker, failure FailedLogin) bool {
 	if b.Manual() || !c.resemblesBroker(b.ID, failure) {
 		return false
 	}
 
-	login := c.logins.ofBroker[b.ID]
-	inTrouble := c.notKnownToServe(b.ID) || login.Outdated != ""
-	atItsHost := login.Host == failure.Host || advertisesHost(b, failure.Host)
-	return inTrouble && (atItsHost || failure.Broker != nil)
+	inTrouble := c.notKnownToServe(b.ID) || c.logins.ofBroker[b.ID].Outdated != ""
+	return inTrouble && (c.isAtHost(b, failure.Host) || failure.Broker != nil)
+}
+
+// singlesOut reports whether a failure that fits a broker has no other likely source. Only then may it replace the
+// remedy for that broker, or an operator would change the password of one that only needs a start.
+func (c *cluster) singlesOut(b *image.Broker, failure FailedLogin) bool {
+	if failure.Broker != nil {
+		return true
+	}
+
+	// Any program can fail at TLS or use the brokers' user, and a shutdown in order explains why a broker is gone.
+	if !failure.KafkaNode || b.InControlledShutdown {
+		return false
+	}
+
+	for other := range c.img.Brokers() {
+		if other.ID != b.ID && c.isAtHost(other, failure.Host) {
+			return false
+		}
+	}
+	return true
+}
+
+// isAtHost reports whether a broker has last logged in from an IP address, or advertises it.
+func (c *cluster) isAtHost(b *image.Broker, ip string) bool {
+	return c.logins.ofBroker[b.ID].Host == ip || advertisesHost(b, ip)
 }
 
 // resemblesBroker reports whether a failed login could be that of a broker, apart from its host.
@@ -178,6 +218,19 @@ func (c *cluster) checkBrokerLoginsFail(checks *checkList) {
 	}
 	summary := found.subjectWith("cannot", "cannot") + " log in at the controllers."
 	fix := found.remedyForAll(FixLogin)
+	anyIsLockedOut := found.total > 0
+
+	for b := range c.img.Brokers() {
+		failure, suspected := c.logins.suspected[b.ID]
+		_, lockedOut := c.logins.lockedOut[b.ID]
+		if suspected && !lockedOut {
+			found.addNode(kindBroker, b.ID, failure.describeAsSuspicion())
+			fix.add(FixLoginAtHost, noNode)
+		}
+	}
+	if !anyIsLockedOut {
+		summary = "A process on the host of " + nameAll(kindBroker, found.ids) + " cannot log in at the controllers."
+	}
 
 	for _, failure := range c.logins.ofUnknownBrokers {
 		found.add("address", failure.Host, failure.describe())
@@ -261,11 +314,14 @@ func (c *cluster) doubtAboutLogin(b *image.Broker) string {
 	if login.Outdated != "" && !b.Fenced {
 		return login.describeOutdated()
 	}
+	if failure, suspected := c.logins.suspected[b.ID]; suspected {
+		return failure.describeAsSuspicion()
+	}
 
 	// The active controller accepts this broker, but another one may not, as while their users of PLAIN differ.
 	for _, failure := range c.logins.ofUnknownBrokers {
 		if failure.Host == login.Host && failure.Principal == login.Principal {
-			return failure.describe()
+			return failure.describeAsSuspicion()
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 const brokerUser = "User:brokers"
@@ -75,8 +76,17 @@ func TestFailedLoginsWarnOnlyIfABrokerIsAffected(t *testing.T) {
 			func(w *world) { w.fence(true, 105); w.fails(1, ofBroker) },
 			Warning, lockedOut, "[{fix-login broker [105]}]",
 		},
-		"its certificate": {
+		"its certificate, or any program that speaks no TLS": {
 			func(w *world) { w.fence(true, 105); w.fails(1, FailedLogin{Host: hostOf(105), TLS: true}) },
+			Warning, lockedOut, "[{start broker [105]}]",
+		},
+		"a client id that names it, on a shared host": {
+			func(w *world) {
+				w.changeLogin(104, func(l *BrokerLogin) { l.Host = hostOf(105) })
+				w.fence(true, 105)
+				w.fails(1, FailedLogin{Host: hostOf(105), KafkaNode: true, Broker: new(int32(105))})
+				w.fails(1, ofBroker)
+			},
 			Warning, lockedOut, "[{fix-login broker [105]}]",
 		},
 		"another broker has stopped meanwhile": {
@@ -137,6 +147,33 @@ func TestFailedLoginsWarnOnlyIfABrokerIsAffected(t *testing.T) {
 		}
 		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || steps != test.steps {
 			t.Errorf("%s: %s %+v, want %s [%s] %s", name, r.Verdict, r.Checks, test.verdict, test.codes, test.steps)
+		}
+	}
+}
+
+func TestFailureWithAnotherLikelySourceIsOnlyASuspicion(t *testing.T) {
+	for name, circumstance := range map[string]func(*world){
+		"a shared host": func(w *world) { w.changeLogin(104, func(l *BrokerLogin) { l.Host = hostOf(105) }) },
+		"a shutdown in order": func(w *world) {
+			b, _ := w.img.Broker(105)
+			w.replay(&records.BrokerRegistrationChange{BrokerID: 105, BrokerEpoch: b.Epoch, InControlledShutdown: 1})
+		},
+	} {
+		w := newSecureWorld()
+		w.fence(true, 105)
+		circumstance(w)
+		w.fails(1, FailedLogin{Host: hostOf(105), Principal: brokerUser, KafkaNode: true})
+
+		checks := w.Status(w.img).Checks
+		if codes(checks) != "BROKER_LOGIN_FAILED BROKER_FENCED" {
+			t.Fatalf("%s: %+v", name, checks)
+		}
+		if !strings.HasPrefix(checks[0].Summary, "A process on the host of broker 105 ") ||
+			fmt.Sprint(checks[1].Steps) != "[{start broker [105]}]" || !strings.Contains(checks[1].Remedy, checks[0].Code) {
+			t.Errorf("%s: %+v", name, checks)
+		}
+		if got := w.CanStop(w.img, 105); got.Answer != Unknown {
+			t.Errorf("%s: the answer of can-stop is %+v", name, got)
 		}
 	}
 }

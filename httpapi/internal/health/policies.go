@@ -50,7 +50,11 @@ func checkDisksFilling(checks *checkList, watch *query.Watch) {
 	}
 
 	summary := fmt.Sprintf("%s a disk that is at least %d %% full.", found.subjectWith("has", "have"), watch.Threshold)
-	checks.add("BROKER_DISK_FILLING", Warning, found, summary, found.remedyForAll(MakeRoom))
+	fix := found.remedyForAll(MakeRoom)
+	if slices.ContainsFunc(watch.Intents, isPendingRelief) {
+		fix.hint = "A broker that RELIEF_PENDING names is about to get room without your help."
+	}
+	checks.add("BROKER_DISK_FILLING", Warning, found, summary, fix)
 }
 
 // describeDisk says how full a disk is and, if it grows, when it will be full.
@@ -104,12 +108,15 @@ func checkRepairPending(checks *checkList, watch *query.Watch) {
 	checks.add("REPAIR_PENDING", Note, found, summary, newRemedy(HoldPolicies, noNode))
 }
 
+// isPendingRelief reports whether an intent is that of a relief which waits for space that is about to be freed.
+func isPendingRelief(intent query.Intent) bool { return !intent.Held && intent.Policy != repairPolicy }
+
 // checkReliefPending notes the full brokers for which the policy counts on deletions, or on moves that are running. Such
 // a wait ends by itself, or becomes a warning.
 func checkReliefPending(checks *checkList, watch *query.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
-		if !intent.Held && intent.Policy != repairPolicy {
+		if isPendingRelief(intent) {
 			found.addNode(kindBroker, intent.Broker, intent.Reason)
 		}
 	}

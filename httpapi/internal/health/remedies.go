@@ -109,7 +109,8 @@ var sentences = []struct {
 		"listener.security.protocol.map of NODES, and restart what you change."},
 	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +
 		"Otherwise change advertised.listeners before the next start."},
-	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES."},
+	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES. " +
+		"A change of the file needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the process with it and ask again: " +
 		"that disk may have all records. The offline partitions are no reason against this restart, " +
