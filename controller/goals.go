@@ -75,11 +75,12 @@ func (c *Controller) proposeGoals(
 	defer c.balancing.endPreview()
 
 	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
+	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
-	if cluster.Accounts == nil {
+	if balancer == nil || cluster.Accounts == nil {
 		return balance.Proposal{}, errNotController
 	}
-	proposal, refusal := balance.Propose(cluster, &c.balancing.collector, change)
+	proposal, refusal := balancer.Propose(cluster, &c.balancing.collector, change)
 	if refusal != nil {
 		return balance.Proposal{}, refusal
 	}

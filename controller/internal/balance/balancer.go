@@ -39,6 +39,9 @@ import (
 // freeingTime is how long after its move an old replica may take up space. Brokers delete it after a minute by default.
 const freeingTime = 75 * time.Second
 
+// mayStillTakeSpace reports whether the old replica of a move that was seen at some time may not be deleted yet.
+func mayStillTakeSpace(movedAt, now time.Time) bool { return now.Sub(movedAt).Abs() < freeingTime }
+
 // Cluster is what the active controller knows at one time.
 type Cluster = workplan.Cluster
 
@@ -163,7 +166,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	if len(r.step.Changes) > 0 || len(s.Moves) > 0 {
 		b.workedSincePlan = true
 	}
-	b.report.Store(&roundReport{state: s, progress: r.finalProgress(), plannedLoads: b.plannedLoads})
+	b.report.Store(&roundReport{state: s, progress: r.finalProgress(), plannedLoads: b.plannedLoads, movedAt: b.movedAt})
 
 	if !writesAnything(c.Image, r.step) {
 		return nil
@@ -195,7 +198,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 		sizes := collector.Sizes(c.SizesQuery(workplan.SizesInterval(c.Image), replan))
 		v = c.Survey(s, sizes)
 	}
-	v.MovedLately = c.Now.Sub(b.movedAt).Abs() < freeingTime
+	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)
 	b.survey = v
 
 	b.automatic = policies.Plan(c, s, v, &b.policies.Setbacks)

@@ -261,7 +261,7 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 	w.topic("single", mib, []int32{2})
 	w.kill(2)
 	needed := func(change query.GoalChange) []string {
-		p, _ := Propose(w.cluster(), w.collector, change)
+		p, _ := w.balancer.Propose(w.cluster(), w.collector, change)
 		w.settle()
 		return p.Throttled
 	}

@@ -148,7 +148,22 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 			"So a partition whose ISR has changed keeps its leader for a while, and records with acks=1 may still be lost.",
 			v.offsetsErr))
 	}
+
+	if v.state.Rebalance && v.survey.MovedLately && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
+		notes = append(notes, "Replicas have just moved, and this preview counts the old ones as used space, since brokers "+
+			"delete them only after a minute. Run the command again in a minute to see what the disks really allow.")
+	}
 	return notes
+}
+
+// anyDiskIsAtItsLimit reports whether a broker is known to have no room below the disk limit.
+func (v *previewer) anyDiskIsAtItsLimit() bool {
+	for b := range v.cluster.Image.Brokers() {
+		if room, known := v.survey.Sizes.Room(b.ID, v.state.DiskLimit()); known && room <= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // notesOnWaits says why the work will not start at once.

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
@@ -26,6 +27,8 @@ type roundReport struct {
 	progress query.Progress
 	// plannedLoads is what each broker will hold once the plan has run. It is nil if there is no work.
 	plannedLoads []query.BrokerLoad
+	// movedAt is when this round or an earlier one last saw a move.
+	movedAt time.Time
 }
 
 // finalProgress returns the progress at the end of a round.

@@ -41,7 +41,7 @@ func refuse(e *kerr.Error, format string, a ...any) *plan.Refusal {
 
 // Propose checks an operator's change, and plans the work of all goals after it. Only a change that
 // adds a goal can be impossible, so an operator can always pause and undo.
-func Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange) (Proposal, *plan.Refusal) {
+func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange) (Proposal, *plan.Refusal) {
 	before := goals.Read(c.Image)
 	s := goals.Read(c.Image)
 	if refusal := applyChange(&c, &s, change); refusal != nil {
@@ -54,6 +54,11 @@ func Propose(c Cluster, collector *brokerinfo.Collector, change query.GoalChange
 	agrees := len(change.Add) > 0 || resumes
 	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, agrees))
 	survey := c.Survey(s, sizes)
+
+	// Without this, the preview would relieve a disk once more of what has just left it, which the balancer does not do.
+	if report := b.report.Load(); report != nil {
+		survey.MovedLately = mayStillTakeSpace(report.movedAt, c.Now)
+	}
 	if agrees {
 		s.Planned = goals.Work{Sized: sizes.Complete(), Offset: c.Image.EndOffset()}
 	}

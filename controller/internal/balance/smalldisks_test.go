@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRebalanceWithASmallDiskMakesTheMovesOfItsPreviewAndEnds(t *testing.T) {
@@ -17,5 +18,44 @@ func TestRebalanceWithASmallDiskMakesTheMovesOfItsPreviewAndEnds(t *testing.T) {
 	w.wantReplicas(3, 33, 33)
 	if w.moves() != preview.Moves || !strings.Contains(preview.Uneven, "80 %: 1.") || preview.Blocked.Count > 0 {
 		t.Errorf("%d replicas have moved, and the preview was %+v", w.moves(), preview)
+	}
+}
+
+func TestRebalanceRightAfterADrainWaitsForTheRoomThatItFrees(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.watches = true
+	w.disks[3] = []int64{500 * mib}
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}, {2}, {3}}, 3)...)
+	w.otherFiles[3] = 50 * mib
+	w.store(add(drain(3)))
+	w.finish()
+	w.store(undo(drain(3)))
+
+	const advice = "again in a minute"
+	if notes := strings.Join(w.store(add(rebalance)).Notes, " "); !strings.Contains(notes, advice) {
+		t.Errorf("the notes do not say that the preview is early: %s", notes)
+	}
+	w.finish()
+	w.wantReplicas(3, 3, 3)
+
+	w.pass(freeingTime)
+	if preview, _ := w.ask(add(rebalance)); strings.Contains(strings.Join(preview.Notes, " "), advice) {
+		t.Errorf("all old replicas are deleted, and the notes are %q", preview.Notes)
+	}
+}
+
+func TestPreviewDoesNotRelieveADiskOfWhatHasJustLeftIt(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.watches = true
+	w.disks[1] = []int64{1000 * mib}
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}}, 9)...)
+	w.topic("others", 100*mib, []int32{2})
+	w.store(add(rebalance))
+	w.until("the replicas are even", func() bool { return w.moves() == 4 && w.reassigning() == 0 })
+	w.pass(10 * time.Second)
+
+	preview, _ := w.ask(add(rebalance))
+	if preview.Moves > 0 || !strings.Contains(strings.Join(preview.Notes, " "), "again in a minute") {
+		t.Errorf("the preview is %+v", preview)
 	}
 }

@@ -237,7 +237,7 @@ func (w *world) cluster() Cluster {
 func (w *world) settle() { w.beside.Wait() }
 
 func (w *world) ask(change query.GoalChange) (query.Preview, *plan.Refusal) {
-	p, refusal := Propose(w.cluster(), w.collector, change)
+	p, refusal := w.balancer.Propose(w.cluster(), w.collector, change)
 	w.settle()
 	if refusal == nil && change.Store {
 		refusal = w.do(func(v *plan.View) plan.Result { return plan.StoreGoals(v, p.Before, p.After) }).Refusal

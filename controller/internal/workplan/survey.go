@@ -42,7 +42,7 @@ type Survey struct {
 	// Incoming has the bytes that each broker has to get, and lacked when it told its sizes. Its free space does not show
 	// them yet. The balancer adds each move that it announces.
 	Incoming map[int32]int64
-	// MovedLately says that the old replicas of moves may not have freed their space yet. Only the balancer sets it.
+	// MovedLately says that the old replicas of moves may not have freed their space yet. Package balance sets it.
 	MovedLately bool
 	// largest is the bytes of the largest partition that a goal may move.
 	largest int64
