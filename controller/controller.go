@@ -101,6 +101,9 @@ type Controller struct {
 	reportingVoters bool
 	// failedActivation delays the next attempt to become the active controller.
 	failedActivation failedActivation
+
+	// warnedOfListeners says that the log has the warning that no broker has any of clientListeners.
+	warnedOfListeners atomic.Bool
 }
 
 // New returns a controller without a log. Call Start or Attach next.

@@ -5,10 +5,13 @@ package controller
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/controller/internal/shared"
 	"yakt/controller/internal/writer"
 	"yakt/controller/query"
@@ -78,6 +81,7 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 	leader, _ := c.Leader()
 	img := c.Image()
 	listener := c.listenerOf(from)
+	c.warnOfUnknownClientListeners(img)
 	return &query.Context{
 		Caller:           from,
 		Authorizer:       c.settings.Authorizer,
@@ -98,5 +102,28 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 		PropertyDefaults: c.propertyDefaults,
 		TokenKey:         c.settings.TokenKey,
 		Versions:         versionsFor(from),
+	}
+}
+
+// warnOfUnknownClientListeners logs once that there are brokers, and none has a listener that is named for clients. After
+// a typo in the setting, clients would otherwise get another listener without a trace.
+func (c *Controller) warnOfUnknownClientListeners(img *image.Image) {
+	if len(c.clientListeners) == 0 || c.warnedOfListeners.Load() {
+		return
+	}
+
+	anyListener := false
+	for b := range img.Brokers() {
+		for _, endpoint := range b.EndPoints {
+			anyListener = true
+			if slices.ContainsFunc(c.clientListeners, func(name string) bool { return strings.EqualFold(name, endpoint.Name) }) {
+				return
+			}
+		}
+	}
+
+	if anyListener && !c.warnedOfListeners.Swap(true) {
+		c.logger.Warn("no broker has a listener of yakt.client.listener.names, so clients get another one",
+			"names", strings.Join(c.clientListeners, ","))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/policies"
@@ -47,6 +48,10 @@ func (b *Balancer) Try(
 		}
 		disks = slices.DeleteFunc(disks, func(d query.Disk) bool { return d.Broker == id })
 	}
+	if lost := countLeaderless(copied.Image) - countLeaderless(c.Image); lost > 0 {
+		notes = append(notes,
+			fmt.Sprintf("Partitions would go offline (%d in all); `yakt can-stop` with the same brokers names them.", lost))
+	}
 	if !sizes.Complete() {
 		notes = append(notes, fmt.Sprintf("No policy moves anything, because %s.", sizes.WhyIncomplete()))
 	}
@@ -61,6 +66,17 @@ func (b *Balancer) Try(
 	trial.Notes = notes
 	trial.Offset = c.Image.EndOffset()
 	return trial, nil
+}
+
+// countLeaderless counts the partitions that have no leader.
+func countLeaderless(img *image.Image) (n int) {
+	img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if !p.HasLeader() {
+			n++
+		}
+		return true
+	})
+	return n
 }
 
 // scratch is a copy of the cluster that a trial may change.

@@ -83,6 +83,22 @@ func TestTrialOfADeathIsWhatHappens(t *testing.T) {
 	w.wantMoved(trial)
 }
 
+func TestTrialSaysWhatADeathTakesOffline(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.topic("orders", mib, striped(4, 2, 4)...)
+	w.topic("single", mib, []int32{1})
+	w.exempt(plan.PolicyChange{Exempt: []string{"single"}})
+
+	trial := w.try(query.TrialAssumptions{Dead: []int32{1}})
+	if !strings.Contains(fmt.Sprint(trial.Notes), "offline (1 in all)") ||
+		!strings.Contains(fmt.Sprint(trial.Blocked), "nothing can be copied") {
+		t.Errorf("the death of the only replica causes %+v", trial)
+	}
+	if trial := w.try(query.TrialAssumptions{Dead: []int32{2}}); strings.Contains(fmt.Sprint(trial.Notes), "offline") {
+		t.Errorf("all partitions keep a leader, and the notes are %q", trial.Notes)
+	}
+}
+
 func TestExemptTopicsMoveOnlyForAnOperator(t *testing.T) {
 	w := crowded(t)
 	w.exempt(plan.PolicyChange{Exempt: []string{"sm?ll", "large"}})

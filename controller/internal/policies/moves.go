@@ -173,12 +173,15 @@ func (p *placer) isExempt(t *image.Topic) bool {
 
 // whyPinned says why no policy may move a replica of a partition, wherever to, or returns "".
 func (p *placer) whyPinned(t *image.Topic, partition *image.Partition) string {
+	// Without a leader, neither a goal nor the end of an exemption would help.
+	hasSource := p.cluster.Live(partition.Leader)
+
 	switch {
-	case p.isExempt(t):
-		return "Its topic is exempt from automatic moves; move it with a goal of your own, or run `yakt policy exempt --undo`."
+	case p.isExempt(t) && hasSource:
+		return "Its topic is exempt from automatic moves; move it with a goal of your own, or run `yakt policy exempt TOPIC --undo`."
 	case partition.Reassigning():
 		return "Another reassignment runs; wait for it, or cancel it."
-	case !p.cluster.Live(partition.Leader):
+	case !hasSource:
 		return "All its in-sync replicas are on brokers that do not serve, so nothing can be copied; `yakt status` says why."
 	}
 	return ""

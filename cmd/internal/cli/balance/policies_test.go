@@ -34,6 +34,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&TryPolicies{PolicyFlags: flags}).ends(true, "would move nothing", "Nothing has changed.")
 	c.start(&TryPolicies{PolicyFlags: flags, Dead: []int32{999}}).ends(false, "999 is not registered")
 	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"relieve.above=200%"}}).ends(false, "is no value")
+	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"103"}}).ends(false, "--dead 103")
 	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
 	c.start(&HoldPolicies{flags, "2h"}).ends(true, "No automatic move starts before 2")
 	c.start(&Goals{Flags: c.flags}).ends(true, "No automatic move starts before 2")

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/query"
@@ -36,6 +37,12 @@ type trialRequest struct {
 
 // Run implements cli.Command.
 func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	for _, value := range c.Values {
+		if id, err := strconv.ParseInt(value, 10, 32); err == nil {
+			return nil, fmt.Errorf("%d is no NAME=VALUE; to try the death of that broker, give --dead %[1]d", id)
+		}
+	}
+
 	set, err := parseValues(c.Values)
 	if err != nil {
 		return nil, err
