@@ -114,7 +114,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 		return stuckPrefix + reason
 	}
 	if count, example := p.Work.obstaclesOf(broker); count > 0 {
-		return fmt.Sprintf("Some of its partitions cannot move (%d in all); `yakt goals` names them. %s", count, example)
+		return fmt.Sprintf("Some of its partitions cannot move (%d in all); `yakt goals` names them. One of them: %s", count, example)
 	}
 	return ""
 }
