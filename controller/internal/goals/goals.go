@@ -34,8 +34,9 @@ const (
 	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
 	// knows no Scope.
 	Level = 4
-	// PoliciesLevel is the first level that knows policies, and ExemptionsLevel the first that knows State.Exemptions.
-	PoliciesLevel   = 3
+	// PoliciesLevel is the first level that knows policies.
+	PoliciesLevel = 3
+	// ExemptionsLevel is the first level that knows State.Exemptions.
 	ExemptionsLevel = 4
 	// None stands for no broker.
 	None = -1
