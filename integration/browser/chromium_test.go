@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,9 @@ import (
 
 // patience limits each wait. It only guards against hangs.
 const patience = 2 * time.Minute
+
+// networkChanged is the error of a request that Chromium has aborted because the machine's interfaces have changed.
+const networkChanged = "net::ERR_NETWORK_CHANGED"
 
 // profile is what a browser knows before its first page.
 type profile struct {
@@ -32,6 +36,8 @@ type profile struct {
 type chromium struct {
 	out     *os.File
 	session string
+	// numAborted counts the requests that have failed with networkChanged.
+	numAborted atomic.Int64
 
 	mu         sync.Mutex
 	lastID     int
@@ -167,7 +173,7 @@ func (c *chromium) notice(m message) {
 	var event struct {
 		RequestID string
 		Request   struct{ URL string }
-		Entry     struct{ Source, Level string }
+		Entry     struct{ Source, Level, Text string }
 	}
 	_ = json.Unmarshal(m.Params, &event) // other events have other fields
 	switch m.Method {
@@ -185,6 +191,9 @@ func (c *chromium) notice(m message) {
 	case "Runtime.exceptionThrown":
 		c.complaints = append(c.complaints, string(m.Params))
 	case "Log.entryAdded":
+		if strings.Contains(event.Entry.Text, networkChanged) {
+			c.numAborted.Add(1)
+		}
 		if event.Entry.Level == "error" && event.Entry.Source != "network" {
 			c.complaints = append(c.complaints, string(m.Params))
 		}
@@ -225,14 +234,28 @@ func (c *chromium) do(t testing.TB, method string, params object) {
 	check(t, c.call(method, params, nil))
 }
 
-// open goes to an address.
+// open goes to an address, and waits until the page is loaded. Chromium aborts all requests when the machine gets or
+// loses a network interface, as other tests make it do. A page that has lost a script that way is loaded again.
 func (c *chromium) open(t testing.TB, address string) {
 	t.Helper()
-	var result struct{ ErrorText string }
-	check(t, c.call("Page.navigate", object{"url": address}, &result))
-	if result.ErrorText != "" {
-		t.Fatalf("open %s: %s", address, result.ErrorText)
-	}
+	check(t, harness.Poll(patience, func() error {
+		abortedBefore := c.numAborted.Load()
+
+		var result struct{ ErrorText string }
+		check(t, c.call("Page.navigate", object{"url": address}, &result))
+		if result.ErrorText == networkChanged {
+			return errors.New(networkChanged)
+		}
+		if result.ErrorText != "" {
+			t.Fatalf("open %s: %s", address, result.ErrorText)
+		}
+
+		c.waitFor(t, "document.readyState", "complete")
+		if c.numAborted.Load() > abortedBefore {
+			return errors.New(networkChanged)
+		}
+		return nil
+	}))
 }
 
 func (c *chromium) resize(t testing.TB, width, height int) {
