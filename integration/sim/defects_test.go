@@ -250,7 +250,6 @@ const defectSeeds = 300
 //
 // Each build takes several seconds, so CI sets YAKT_DEFECTS to a number that selects a third of them.
 func TestDefectsAreCaught(t *testing.T) {
-	harness.Long(t)
 	named := regexp.MustCompile(`seed (\d+), step \d+: invariant ([a-z-]+) is broken`)
 	third, selected := os.LookupEnv("YAKT_DEFECTS")
 	if selected && !slices.Contains([]string{"0", "1", "2"}, third) {
@@ -261,13 +260,14 @@ func TestDefectsAreCaught(t *testing.T) {
 			continue
 		}
 		t.Run(d.Name, func(t *testing.T) {
+			harness.Long(t) // Each defect has the time limit to itself, since the sum grows with their number.
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
 				t.Fatal(err)
 			}
 			test := cmp.Or(testOf[d.invariant], tests[Chaos])
 			for done := 0; done < defectSeeds; {
-				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^"+test+"$", ".",
+				out, err := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+test+"$", ".",
 					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defectSeeds-done)).CombinedOutput()
 				if err == nil {
 					break
