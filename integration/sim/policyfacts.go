@@ -204,6 +204,12 @@ func (w *world) factsOfPartition(img *image.Image, t *image.Topic, id int32, p *
 	facts.IsUnsettled = w.moves.shy && w.now-f.changedAt[key] <= lagTime*3/2
 	if p.HasLeader() {
 		facts.Size = w.broker(p.Leader).sizeOf(key)
+		return facts
+	}
+
+	// The other replicas of an offline partition need their room once its best copy is back.
+	for _, id := range p.Replicas {
+		facts.Size = max(facts.Size, w.broker(id).sizeOf(key))
 	}
 	return facts
 }

@@ -21,10 +21,14 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			continue // It has its copy, but nothing shows that the end of the move would lose no records.
 		}
 
-		// A move that runs could be taken back, and be made elsewhere.
+		// A move that runs could be taken back, and be made elsewhere, unless the writes depend on its new replica.
 		if moving {
+			tookWrites := p.takesWrites()
 			p.Replicas = move.from
 			p.ISR = without(p.ISR, move.target)
+			if tookWrites && !p.takesWrites() {
+				continue
+			}
 		}
 		movesForOperator := moving && !move.automatic
 		if movesForOperator || !c.mayLeave(&p, source) {
