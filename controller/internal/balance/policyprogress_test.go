@@ -283,6 +283,32 @@ func TestCrashLoopIsRepaired(t *testing.T) {
 	}
 }
 
+func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
+	w := repairable(t)
+	w.kill(1)
+	w.until("the broker is empty", func() bool { return w.replicasOn(1) == 0 })
+
+	// A follower that lags keeps the rebalance from ending between two starts.
+	w.topic("skewed", mib, slices.Repeat([][]int32{{2, 3}}, 12)...)
+	w.topic("lagging", mib, []int32{2, 3})
+	w.fallBehind("lagging", 3)
+	w.store(add(query.Goal{Kind: query.GoalRebalance, Except: "lagging"}))
+	w.untilState(query.GoalsBlocked)
+
+	for range 5 {
+		w.revive(1)
+		w.pass(20 * time.Second)
+		if !goals.Draining(w.img, 1) {
+			t.Fatalf("the broker may get replicas after it has served for 20 s: %+v", w.progress())
+		}
+		w.kill(1)
+		w.pass(30 * time.Second)
+	}
+
+	w.revive(1)
+	w.within(6*time.Minute, "the end of the repair", func() bool { return !goals.Draining(w.img, 1) })
+}
+
 func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
 	w := repairable(t)
 	w.kill(1)

@@ -27,14 +27,26 @@ func (p *pass) endRepairs() {
 	}
 }
 
-// needsNoRepair reports whether a broker serves again. The end of its repair cancels the running copies, so while there are
-// any, the broker must first show that it lasts. Otherwise a crash loop would throw them away again and again.
+// needsNoRepair reports whether a broker serves again. While replicas are on the move, it must first show that it lasts.
+// Otherwise each start in a crash loop would cancel the copies of the repair, and draw those of an operator's goal onto it.
 func (p *pass) needsNoRepair(broker int32) bool {
 	if !p.Cluster.Serves(broker) {
 		return false
 	}
 	_, mayCrashAgain := p.engine.countdowns[broker]
-	return !mayCrashAgain || !hasMoveOff(p.state, broker)
+	replicasMove := hasMoveOff(p.state, broker) || p.operatorPlacesReplicas()
+	return !mayCrashAgain || !replicasMove
+}
+
+// operatorPlacesReplicas reports whether a goal of an operator may still give replicas to some broker.
+func (p *pass) operatorPlacesReplicas() bool {
+	for broker := range p.state.Drain {
+		replicas, _ := p.Cluster.Image.NumReplicas(broker)
+		if replicas > 0 && !p.state.Repair[broker] {
+			return true
+		}
+	}
+	return p.state.Rebalance || len(p.state.Factors) > 0
 }
 
 // hasMoveOff reports whether a stored move takes a replica off a broker.
