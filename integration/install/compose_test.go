@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.yaml.in/yaml/v2"
 
 	"yakt/integration/harness"
 )
@@ -198,4 +199,44 @@ func TestCombinedNodesOfComposeMoveToYAKtAndBack(t *testing.T) {
 	o.sh(manual(t, page, "With Docker Compose", 1))
 	o.fillTopic(broker, "of-apache-again", 3)
 	o.checkTopics(broker, "of-apache", "of-yakt", "after-a-restart", "of-apache-again")
+}
+
+// composeService is what a Compose file says about the order in which a service starts and stops.
+type composeService struct {
+	DependsOn map[string]struct{ Condition string } `yaml:"depends_on"`
+}
+
+func servicesOf(t *testing.T, file string) map[string]composeService {
+	t.Helper()
+	var content struct{ Services map[string]composeService }
+	if err := yaml.Unmarshal([]byte(read(t, file)), &content); err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return content.Services
+}
+
+// TestComposeStopsCombinedNodesBeforeYAKt needs no Docker. Compose stops a service before those that it depends on, and a
+// broker without controllers hangs until it is killed. A stricter condition would keep Kafka from starting, because a node
+// of YAKt that waits to take over is healthy only once Kafka runs.
+func TestComposeStopsCombinedNodesBeforeYAKt(t *testing.T) {
+	kafkaNodes := servicesOf(t, "testdata/docker-compose.yml")
+	services := servicesOf(t, "../../docs/deploy/combined.compose.yaml")
+
+	var yaktNodes []string
+	for name := range services {
+		if _, isKafka := kafkaNodes[name]; !isKafka {
+			yaktNodes = append(yaktNodes, name)
+		}
+	}
+	if len(kafkaNodes) == 0 || len(yaktNodes) == 0 {
+		t.Fatalf("found %d services of Kafka and %d of YAKt", len(kafkaNodes), len(yaktNodes))
+	}
+
+	for kafka := range kafkaNodes {
+		for _, yakt := range yaktNodes {
+			if condition := services[kafka].DependsOn[yakt].Condition; condition != "service_started" {
+				t.Errorf("%s depends on %s with the condition %q, want service_started", kafka, yakt, condition)
+			}
+		}
+	}
 }
