@@ -325,6 +325,16 @@ func TestFirstEpochOutlivesQuorumState(t *testing.T) {
 		t.Fatalf("Apache has %+v, want the epoch %d and no start yet: %v", a, l.last.Epoch, err)
 	}
 
+	// A controller that fetches this log may be killed after any batch. It must not then be a voter in an epoch of YAKt.
+	isApache := func(v records.Voter) bool { return v.DirectoryID == a.Directory }
+	for batch, err := range a.Batches() {
+		check(t, err)
+		voters := batch.KRaftVoters()
+		if voters != nil && slices.ContainsFunc(voters.Voters, isApache) && batch.LeaderEpoch() != l.last.Epoch {
+			t.Errorf("offset %d names Apache's voters in epoch %d", batch.BaseOffset(), batch.LeaderEpoch())
+		}
+	}
+
 	l.runApache(t, disk)
 	check(t, removeNames(disk, logDir, []string{quorumStateFile}))
 	if !h.ApacheHasRun() {

@@ -164,23 +164,24 @@ func (h *HandBack) writeStagedFiles(
 	return isWholeLog, kafkaUser.chownAll(h.fs, stageDir)
 }
 
-// withFirstEpoch adds a batch in Apache's first epoch to a whole log. It repeats the voters, which changes nothing, and
-// is the same on all nodes. Without it and without quorum-state, Apache's controllers would go on in YAKt's next epoch.
+// withFirstEpoch moves the batch that ends a whole log, and names Apache's voters, into Apache's first epoch. The result is
+// the same on all nodes. Without that and without quorum-state, Apache's controllers would go on in YAKt's next epoch.
 // A broker may know another leader of that one, and halts when it hears of a second.
+//
+// The voters and the epoch must be in one batch. A controller that had fetched only the voters could be elected in YAKt's
+// next epoch by others with short logs. A whole log would later count as newer, and replace what they had committed.
 func withFirstEpoch(log iter.Seq2[records.Batch, error], last *records.HandBack) iter.Seq2[records.Batch, error] {
 	return func(yield func(records.Batch, error) bool) {
 		for batch, err := range log {
+			if err == nil && batch.BaseOffset() == last.Last.BaseOffset() {
+				builder := records.NewBatchBuilder(batch.BaseOffset(), last.Epoch, batch.Timestamp())
+				err = builder.AddControl(batch.KRaftVoters())
+				batch = builder.Batch()
+			}
 			if !yield(batch, err) {
 				return
 			}
 		}
-
-		builder := records.NewBatchBuilder(last.Last.EndOffset(), last.Epoch, last.Last.Timestamp())
-		if err := builder.AddControl(last.Last.KRaftVoters()); err != nil {
-			yield(nil, err)
-			return
-		}
-		yield(builder.Batch(), nil)
 	}
 }
 
