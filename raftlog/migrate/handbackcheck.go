@@ -147,14 +147,16 @@ func (h *HandBack) checkApacheDir() (epoch int32, err error) {
 // 0 without both.
 func (h *HandBack) apacheEpoch() (int32, error) {
 	existing := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
-	err := existing.readQuorumState()
-
-	// Strimzi deletes that file before each start. A log that cannot be read to its end shows at least this epoch.
-	if err == nil && existing.Epoch == 0 {
-		_ = existing.scanLog()
-		return existing.LastEpoch, nil
+	if err := existing.readQuorumState(); err != nil || existing.Epoch != 0 {
+		return existing.Epoch, err
 	}
-	return existing.Epoch, err
+
+	// Strimzi deletes that file before each start. A damaged log counts as far as it is intact. But a failed read may hide
+	// a newer epoch, and the hand-back would then delete records that exist nowhere else.
+	if err := existing.scanLog(); isIOError(err) && !isMissing(err) {
+		return 0, err
+	}
+	return existing.LastEpoch, nil
 }
 
 // apacheOwner returns the user for whom Apache's new files are written: the one who has formatted Apache's directory,

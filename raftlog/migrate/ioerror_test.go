@@ -67,6 +67,29 @@ func TestReadErrorHidesNoHandBack(t *testing.T) {
 	}
 }
 
+// TestReadErrorHidesNoNewerLog has a directory without quorum-state, so only its log shows that it is newer than the quorum.
+func TestReadErrorHidesNoNewerLog(t *testing.T) {
+	l := layouts()["beside"]
+	disk := l.prepare(t)
+	check(t, disk.RemoveAll(disk.PathJoin(l.apache, store.MetadataDir, quorumStateFile)))
+
+	const epochOfQuorum = 0
+	_, err := newHandBack(disk, l.data, l.apache, l.id).Check(epochOfQuorum, 0)
+	if err == nil || !strings.Contains(err.Error(), "newer than this quorum") {
+		t.Errorf("with a log that can be read: %v", err)
+	}
+
+	failing := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileRead && strings.Contains(op.Path, store.MetadataDir) {
+			return syscall.EIO
+		}
+		return nil
+	}))
+	if _, err := newHandBack(failing, l.data, l.apache, l.id).Check(epochOfQuorum, 0); !errors.Is(err, syscall.EIO) {
+		t.Errorf("with a log that cannot be read: %v", err)
+	}
+}
+
 func TestBackupReplacesNoEmptyFileOfANode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.MkdirAll("data/raft", 0o700); err != nil {
