@@ -11,9 +11,9 @@
 // by side. Inside, the machine's files have their usual paths, except for those in /etc, /opt, /run, /usr/libexec,
 // /var/lib and /var/log. No process, mount or cgroup outlives the test, even if that is killed.
 //
-// It needs root, cgroups v1, and Debian 12 with the packages that `.ci/run deploy` installs. The first start fetches
-// Kubernetes, Helm and Compose from conda-forge with micromamba, and Docker and containerd from Debian, into the
-// user's cache directory.
+// It needs root, cgroups v1, micromamba, and Debian 12 with the packages that `.ci/run deploy` installs. The first start
+// fetches Kubernetes, Helm and Compose from conda-forge, and Docker and containerd from Debian, into the user's cache
+// directory.
 //
 // To look into a rig while its test runs, use the command that the test logs.
 package rig
@@ -56,13 +56,16 @@ type Rig struct {
 func Need(t testing.TB) {
 	t.Helper()
 	if err := checkMachine(); err != nil {
-		t.Skipf("real containers need root, namespaces and cgroups v1: %v", err)
+		t.Skipf("real containers need root, namespaces, cgroups v1 and micromamba: %v", err)
 	}
 }
 
 var checkMachine = sync.OnceValue(func() error {
 	if os.Geteuid() != 0 {
 		return errors.New("the test does not run as root")
+	}
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		return err
 	}
 
 	// The scripts expect each controller in a hierarchy of its own, so a link such as cpu -> cpu,cpuacct does not do.
