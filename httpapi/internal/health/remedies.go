@@ -124,7 +124,8 @@ var sentences = []struct {
 		"as `yakt rebalance` and the policy relieve.above do."},
 	{AllowSizes, `Let the controllers ask each broker at an address of its own; see "Sizes for the balancer" in docs/security.md.`},
 	{HoldPolicies, "If the broker is only away for planned work, run `yakt policy hold 2h`."},
-	{RenewCertificate, "Replace the key store of NODES, which needs no restart."},
+	{RenewCertificate, "Replace the certificate of NODES. A node loads a changed key store file by itself. " +
+		"Restart it if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart what you change."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
 	{CheckLeader, "Check that followers can fetch from NODES: no follower is in sync with any partition led there."},
