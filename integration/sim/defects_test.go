@@ -191,7 +191,7 @@ var defects = []struct {
 		Name: "wait-after-each-deletion", // each deleted topic renews the wait of a relief
 		File: "controller/internal/policies/relief.go",
 		Old:  "if usage < disk.dir.BytesAt(",
-		New:  "if p.Cluster.Now.Sub(p.engine.lastShrink[disk.broker]) < deletionDelay || usage < disk.dir.BytesAt(",
+		New:  "if p.Cluster.Now.Sub(p.engine.lastShrink[disk.broker]) < DeletionDelay || usage < disk.dir.BytesAt(",
 	}, "full-disks-are-relieved"},
 	{harness.Defect{
 		Name: "wait-for-each-follower", // a follower that lags anywhere stops all reliefs

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/wire"
@@ -18,10 +19,9 @@ import (
 // noEpoch stands for the broker epoch of a request that names none.
 const noEpoch = -1
 
-// internalTopics has the topics that brokers create for themselves when they first need them.
-var internalTopics = []string{
-	"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
-}
+// internalTopics has the topics that brokers create for themselves when they first need them. Kafka does not flag that of
+// tiered storage as internal.
+var internalTopics = append(image.InternalTopics(), "__remote_log_metadata")
 
 // requestKey names one kind of request of one process. The epoch tells two processes with the same id apart.
 type requestKey struct {

@@ -36,11 +36,10 @@ import (
 	"yakt/controller/query"
 )
 
-// freeingTime is how long after its move an old replica may take up space. Brokers delete it after a minute by default.
-const freeingTime = 75 * time.Second
-
 // mayStillTakeSpace reports whether the old replica of a move that was seen at some time may not be deleted yet.
-func mayStillTakeSpace(movedAt, now time.Time) bool { return now.Sub(movedAt).Abs() < freeingTime }
+func mayStillTakeSpace(movedAt, now time.Time) bool {
+	return now.Sub(movedAt).Abs() < policies.DeletionDelay
+}
 
 // Cluster is what the active controller knows at one time.
 type Cluster = workplan.Cluster

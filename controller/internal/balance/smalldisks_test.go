@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"yakt/controller/internal/policies"
 )
 
 func TestRebalanceWithASmallDiskMakesTheMovesOfItsPreviewAndEnds(t *testing.T) {
@@ -38,7 +40,7 @@ func TestRebalanceRightAfterADrainWaitsForTheRoomThatItFrees(t *testing.T) {
 	w.finish()
 	w.wantReplicas(3, 3, 3)
 
-	w.pass(freeingTime)
+	w.pass(policies.DeletionDelay)
 	if preview, _ := w.ask(add(rebalance)); strings.Contains(strings.Join(preview.Notes, " "), advice) {
 		t.Errorf("all old replicas are deleted, and the notes are %q", preview.Notes)
 	}

@@ -213,6 +213,17 @@ func (s State) IsAutomatic(broker int32) bool {
 	return relieves && !s.Drain[broker]
 }
 
+// OperatorHasWork reports whether a goal that no policy has set may still give replicas to some broker. A drain does so
+// only while its own broker has some.
+func (s State) OperatorHasWork(hasReplicas func(broker int32) bool) bool {
+	for broker := range s.Drain {
+		if !s.Repair[broker] && hasReplicas(broker) {
+			return true
+		}
+	}
+	return s.Rebalance || len(s.Factors) > 0
+}
+
 // Put sets an element of a map, and first makes the map if it is nil.
 func Put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {

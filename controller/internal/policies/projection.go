@@ -17,15 +17,15 @@ import (
 	"yakt/controller/internal/workplan"
 )
 
-// deletionDelay is how long old replicas usually take to free their space.
-const deletionDelay = 75 * time.Second
+// DeletionDelay is how long an old replica may take up space. Brokers delete it after a minute by default.
+const DeletionDelay = 75 * time.Second
 
 // diskHistory is what has been seen of a disk while it was full.
 type diskHistory struct {
 	// seenAt is when its replicas were last listed, and listed is their bytes at that time.
 	seenAt time.Time
 	listed int64
-	// departures has what has left the list within deletionDelay.
+	// departures has what has left the list within DeletionDelay.
 	departures []departure
 	// unknownDepartureAt is when replicas may last have left while nobody listed them.
 	unknownDepartureAt time.Time
@@ -45,7 +45,7 @@ type departure struct {
 
 // observe adds a report of the disk. lastShrink is when its broker has last lost a replica.
 func (h *diskHistory) observe(now time.Time, dir brokerinfo.Directory, lastShrink time.Time) {
-	isRecent := func(at time.Time) bool { return now.Sub(at).Abs() < deletionDelay }
+	isRecent := func(at time.Time) bool { return now.Sub(at).Abs() < DeletionDelay }
 
 	h.departures = slices.DeleteFunc(slices.Clone(h.departures), func(d departure) bool { return !isRecent(d.at) })
 	switch {
@@ -71,7 +71,7 @@ func (h *diskHistory) observe(now time.Time, dir brokerinfo.Directory, lastShrin
 
 // knowsDepartures reports whether departures had all that the broker was about to delete at the latest report.
 func (h diskHistory) knowsDepartures() bool {
-	return h.seenAt.Sub(h.unknownDepartureAt).Abs() >= deletionDelay
+	return h.seenAt.Sub(h.unknownDepartureAt).Abs() >= DeletionDelay
 }
 
 // noteReplicaCounts notes which brokers have fewer replicas than in the last pass.

@@ -57,8 +57,7 @@ func (p *pass) endReliefs() {
 		if hasMoveOff(*s, id) {
 			margin = marginWhileMoving
 		}
-		replicas, _ := p.Cluster.Image.NumReplicas(id)
-		if s.Drain[id] || replicas == 0 || p.causeIsGone(id, relief, margin) {
+		if s.Drain[id] || !p.hasReplicas(id) || p.causeIsGone(id, relief, margin) {
 			s.EndRelief(id)
 		}
 	}
@@ -285,10 +284,10 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 		// The verdict stands.
 	case sinceRelief > maxWaitForSpace || shortfall >= 2*last.Bytes:
 		return intent // A loss that shows much later, or far exceeds what has moved, is due to other files.
-	case sinceRelief < deletionDelay:
+	case sinceRelief < DeletionDelay:
 		intent.Reason = deletionReason
 		return intent
-	case sinceShrink < deletionDelay:
+	case sinceShrink < DeletionDelay:
 		return intent // A topic that has come and gone since may take the space.
 	}
 

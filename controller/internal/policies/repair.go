@@ -34,19 +34,14 @@ func (p *pass) needsNoRepair(broker int32) bool {
 		return false
 	}
 	_, mayCrashAgain := p.engine.countdowns[broker]
-	replicasMove := hasMoveOff(p.state, broker) || p.operatorPlacesReplicas()
+	replicasMove := hasMoveOff(p.state, broker) || p.state.OperatorHasWork(p.hasReplicas)
 	return !mayCrashAgain || !replicasMove
 }
 
-// operatorPlacesReplicas reports whether a goal of an operator may still give replicas to some broker.
-func (p *pass) operatorPlacesReplicas() bool {
-	for broker := range p.state.Drain {
-		replicas, _ := p.Cluster.Image.NumReplicas(broker)
-		if replicas > 0 && !p.state.Repair[broker] {
-			return true
-		}
-	}
-	return p.state.Rebalance || len(p.state.Factors) > 0
+// hasReplicas reports whether the image counts any replica for a broker.
+func (p *pass) hasReplicas(broker int32) bool {
+	replicas, _ := p.Cluster.Image.NumReplicas(broker)
+	return replicas > 0
 }
 
 // hasMoveOff reports whether a stored move takes a replica off a broker.
@@ -63,9 +58,8 @@ func hasMoveOff(s goals.State, broker int32) bool {
 // has not begun, or cannot go on.
 func (p *pass) considerRepairs() {
 	for _, broker := range slices.Sorted(maps.Keys(p.engine.countdowns)) {
-		replicas, _ := p.Cluster.Image.NumReplicas(broker)
 		operatorDrains := p.state.Drain[broker] && !p.state.Repair[broker]
-		if replicas == 0 || operatorDrains || p.Cluster.Serves(broker) {
+		if !p.hasReplicas(broker) || operatorDrains || p.Cluster.Serves(broker) {
 			continue
 		}
 

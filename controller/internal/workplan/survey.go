@@ -175,12 +175,7 @@ func (v *Survey) NeedsPlan(s goals.State) bool {
 
 // OperatorHasWork is NeedsPlan for the goals that no policy has set.
 func (v *Survey) OperatorHasWork(s goals.State) bool {
-	for broker := range v.Undrained {
-		if !s.Repair[broker] {
-			return true
-		}
-	}
-	return s.Rebalance || len(s.Factors) > 0
+	return s.OperatorHasWork(func(broker int32) bool { return v.Undrained[broker] })
 }
 
 // GoesBySizes reports whether a plan evens out bytes. The goals must have been previewed with sizes: sizes that arrive
