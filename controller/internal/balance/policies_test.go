@@ -292,17 +292,56 @@ func TestReliefKeepsEachPartitionInItsRacks(t *testing.T) {
 	w.wantReplicas(16, 19, 0, 3)
 }
 
+// sharingAFileSystem has a broker whose disk is 90 % full, and a second one on the same file system that shows its quota.
+func sharingAFileSystem(t *testing.T, numBrokers int) *world {
+	w := newWorld(t, brokers(numBrokers)...)
+	w.disks[1] = []int64{1000 * mib}
+	w.disks[2] = []int64{1000 * mib}
+	w.sharing = map[int32]int32{1: 2}
+	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}}, 90)...)
+	w.set("relieve.above=85%")
+	return w
+}
+
 func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
+	w := sharingAFileSystem(t, 2)
+	for _, rest := range []time.Duration{2 * time.Minute, 16 * time.Minute, 2 * time.Hour} {
+		w.relieve()
+		w.wantRest(rest, "share its file system")
+	}
+
+	// A new active controller comes to the same verdict, and an operator can overrule it.
+	w.failOver(nil)
+	w.wantRest(2*time.Minute, "share its file system")
+	w.set("relieve.above=85%")
+	w.within(30*time.Second, "a relief begins", func() bool { return len(goals.Read(w.img).Relieve) > 0 })
+}
+
+func TestReliefPrefersOtherTargetsAfterAFutileOne(t *testing.T) {
+	w := sharingAFileSystem(t, 3)
+	w.disks[3] = []int64{1000 * mib}
+	w.otherFiles[3] = 600 * mib
+
+	w.relieve()
+	sharersReplicas := w.replicasOn(2)
+	w.relieve()
+	w.pass(2 * time.Minute)
+	if sharersReplicas == 0 || w.replicasOn(2) != sharersReplicas || w.fill(1) >= 85 {
+		t.Errorf("broker 2 had %d replicas and has %d: %+v", sharersReplicas, w.replicasOn(2), *w.watched())
+	}
+}
+
+// Other files that grow just after a relief look like space that it has not freed.
+func TestReliefReturnsToItsOnlyTargetAfterOtherFilesHaveGrown(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
-	w.disks[1], w.disks[2], w.sharing = []int64{1000 * mib}, []int64{1000 * mib}, map[int32]int32{1: 2} // the second shows its quota
+	w.disks[1] = []int64{1000 * mib}
 	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}}, 90)...)
 	w.set("relieve.above=85%")
 	w.relieve()
-	w.wantRest(50*time.Minute, "share its file system")
-	w.failOver(nil)
-	w.wantRest(50*time.Minute, "share its file system")
-	w.set("relieve.above=85%")
-	w.relieve()
+
+	w.otherFiles[1] = 100 * mib
+	w.within(2*time.Minute, "the relief counts as futile", func() bool { return w.warns("too little space") })
+	w.within(5*time.Minute, "the disk is relieved", func() bool { return w.fill(1) < 85 })
 }
 
 func TestReliefLeavesADiskThatOtherFilesFill(t *testing.T) {

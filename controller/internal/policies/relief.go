@@ -22,8 +22,9 @@ import (
 const (
 	// maxWaitForSpace is how long a disk may stay full while deletions or the moves of others are expected to help.
 	maxWaitForSpace = 3 * time.Minute
-	// futileBackoff is the time after a relief that has freed too little in which no other begins.
-	futileBackoff = 10 * time.Minute
+	// maxFutileWait limits the time after a relief that has freed too little in which no other begins, even to other targets.
+	// The broker may only delete late.
+	maxFutileWait = 10 * time.Minute
 
 	// marginWhileMoving is how many percentage points below the threshold a disk must be to end its relief while moves
 	// run. Ending it cancels those moves. The margin is wider than goals.ReliefMargin, so that this does not happen when
@@ -291,7 +292,8 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 		return intent // A topic that has come and gone since may take the space.
 	}
 
-	if now.Sub(e.Setbacks.noteFutile(disk.broker, last, now)).Abs() >= futileBackoff {
+	futile := e.Setbacks.noteFutile(disk.broker, last, now)
+	if now.Sub(futile.noticedAt).Abs() >= min(futile.backoff, maxFutileWait) {
 		return intent
 	}
 	return heldBack(intent, p.futileReason())
@@ -305,7 +307,7 @@ func (p *pass) futileReason() string {
 
 // whyNothingMoves says why a relief can take no more than a negligible part off a disk.
 func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
-	if _, avoidsTargets := p.engine.Setbacks.futileReliefs[disk.broker]; avoidsTargets {
+	if p.engine.Setbacks.futileReliefs[disk.broker].backsOff(p.Cluster.Now) {
 		return p.futileReason()
 	}
 	obstacle := result.mainObstacle()

@@ -187,7 +187,7 @@ func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 // reliefTargets returns the brokers that may get the replicas of a disk. It leaves out those that may be on the same file
 // system, where a copy would take the last of the space. A full one stays in, because it is the reason to give operators.
 func (p *placer) reliefTargets(disk *contents) (_ []*target, skipsShared bool) {
-	futile := p.setbacks.futileReliefs[disk.broker].targets
+	futile := p.setbacks.futileReliefs[disk.broker]
 
 	var withRoom, full []*target
 	for _, t := range p.targets {
@@ -197,7 +197,7 @@ func (p *placer) reliefTargets(disk *contents) (_ []*target, skipsShared bool) {
 			full = append(full, t)
 		case slices.ContainsFunc(t.dirs, disk.dir.MayShareFileSystem):
 			skipsShared = true
-		case !slices.Contains(futile, t.ID):
+		case !futile.backsOff(p.cluster.Now) || !slices.Contains(futile.targets, t.ID):
 			withRoom = append(withRoom, t)
 		}
 	}
@@ -235,7 +235,13 @@ func (p *placer) moveOff(source int32, replica candidate, targets []*target) (ch
 	shareLeft := func(t *target) float64 {
 		return float64(p.roomForRelief(t)-replica.bytes) / float64(p.tightestDir(t).Total)
 	}
-	isBetter := func(a, b *target) bool { return shareLeft(a) > shareLeft(b) }
+	wasFutile := func(t *target) bool { return slices.Contains(p.setbacks.futileReliefs[source].targets, t.ID) }
+	isBetter := func(a, b *target) bool {
+		if wasFutile(a) != wasFutile(b) {
+			return wasFutile(b)
+		}
+		return shareLeft(a) > shareLeft(b)
+	}
 	return p.place(replica.at, partition, choice{source: source, targets: targets, room: p.roomForRelief, isBetter: isBetter})
 }
 

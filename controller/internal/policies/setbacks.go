@@ -17,8 +17,13 @@ const (
 	// that, up to maxBackoff.
 	firstBackoff = 2 * time.Minute
 	maxBackoff   = 16 * time.Minute
-	// setbackLifetime is how long a failure is remembered.
+	// setbackLifetime is how long a failed move is remembered.
 	setbackLifetime = time.Hour
+
+	// futileBackoffFactor is by how much each further futile relief of a broker prolongs the back-off from its targets, which
+	// begins at firstBackoff. One such relief proves little, because other files that grow look the same. Several in a row
+	// do, and the back-off has no limit, so the copying between brokers that share a file system dies down.
+	futileBackoffFactor = 8
 )
 
 // Setbacks has the recent failures. The zero value has none.
@@ -45,7 +50,12 @@ type futileRelief struct {
 	space int64
 	// targets has the brokers that have got its replicas, or those of futile reliefs before it.
 	targets []int32
+	// backoff is how long after noticedAt those brokers get no replicas. From then on they are the last choice.
+	backoff time.Duration
 }
+
+// backsOff reports whether the targets may not get replicas yet. It is false for the zero value.
+func (f futileRelief) backsOff(now time.Time) bool { return now.Sub(f.noticedAt).Abs() < f.backoff }
 
 // NoteFailure notes that the move of a partition to a target is cancelled for a cause. It may be told so several times.
 func (s *Setbacks) NoteFailure(at goals.Partition, target int32, cause string, now time.Time) {
@@ -75,15 +85,24 @@ func (s *Setbacks) FailedTargets() map[int32]bool {
 	return targets
 }
 
-// noteFutile notes that a relief of a broker has freed too little space, and returns when that was first noticed.
-func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) time.Time {
+// noteFutile notes that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
+// told so several times.
+func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) futileRelief {
+	earlier := s.futileReliefs[broker]
 	if s.isFutile(broker, relief) {
-		return s.futileReliefs[broker].noticedAt
+		return earlier
 	}
-	targets := slices.Concat(s.futileReliefs[broker].targets, relief.Targets)
+
+	targets := slices.Concat(earlier.targets, relief.Targets)
 	slices.Sort(targets)
-	goals.Put(&s.futileReliefs, broker, futileRelief{noticedAt: now, space: relief.Space, targets: slices.Compact(targets)})
-	return now
+	futile := futileRelief{
+		noticedAt: now,
+		space:     relief.Space,
+		targets:   slices.Compact(targets),
+		backoff:   max(futileBackoffFactor*earlier.backoff, firstBackoff),
+	}
+	goals.Put(&s.futileReliefs, broker, futile)
+	return futile
 }
 
 // isFutile reports whether noteFutile has been told of a relief.
@@ -92,15 +111,14 @@ func (s *Setbacks) isFutile(broker int32, relief goals.Relief) bool {
 	return ok && known.space == relief.Space
 }
 
-// expire forgets the failures that are old, and the futile reliefs that a state no longer has.
+// expire forgets the failed moves that are old, and the futile reliefs that a state no longer has.
 func (s *Setbacks) expire(now time.Time, state goals.State) {
 	maps.DeleteFunc(s.failedMoves, func(_ brokerinfo.Replica, failure failedMove) bool {
 		return now.Sub(failure.at).Abs() > setbackLifetime
 	})
-	maps.DeleteFunc(s.futileReliefs, func(broker int32, relief futileRelief) bool {
+	maps.DeleteFunc(s.futileReliefs, func(broker int32, _ futileRelief) bool {
 		_, runs := state.Relieve[broker]
 		_, hasEnded := state.Relieved[broker]
-		isKnown := runs || hasEnded
-		return !isKnown || now.Sub(relief.noticedAt).Abs() > setbackLifetime
+		return !runs && !hasEnded
 	})
 }
