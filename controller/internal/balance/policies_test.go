@@ -282,6 +282,28 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 	}
 }
 
+func TestHoldIsNoWarningForAReliefThatHasEnded(t *testing.T) {
+	for _, staysFull := range []bool{false, true} {
+		w := crowded(t)
+		w.relieve()
+		if staysFull {
+			w.otherFiles[1] = 100 * mib
+		}
+		w.kill(2)
+
+		for range time.Minute / tick {
+			w.step()
+			if w.warns("does not serve") {
+				t.Fatalf("the old replicas are yet to be deleted, and the policy says %+v", w.watched().Intents)
+			}
+		}
+		w.pass(time.Minute)
+		if w.warns("does not serve") != staysFull {
+			t.Errorf("the disk is %d %% full, and the policy says %+v", w.fill(1), w.watched().Intents)
+		}
+	}
+}
+
 func TestReliefKeepsEachPartitionInItsRacks(t *testing.T) {
 	w := newWorld(t, "a", "b", "b", "a")
 	w.disks[1], w.disks[4] = []int64{1000 * mib}, []int64{200 * mib}

@@ -112,7 +112,7 @@ func (p *pass) considerReliefs() {
 		case p.state.Drain[disk.broker]:
 			// The drain takes all its replicas.
 		case hold != "":
-			p.showIfWaiting(heldBack(reliefOf(disk.broker), hold))
+			p.showIfWaiting(p.duringHold(disk, hold))
 		case p.Stuck[disk.broker] != "":
 			p.showIfWaiting(heldBack(reliefOf(disk.broker), stuckPrefix+p.Stuck[disk.broker]))
 		default:
@@ -123,6 +123,19 @@ func (p *pass) considerReliefs() {
 
 func reliefOf(broker int32) query.Intent {
 	return query.Intent{Policy: goals.RelieveAbove.String(), Broker: broker}
+}
+
+// duringHold returns the intent for a full disk while no relief may begin. If its relief has just ended, the disk is only
+// full until the old replicas are deleted. No hold delays that, so it is no cause for a warning.
+func (p *pass) duringHold(disk diskID, hold string) query.Intent {
+	intent := reliefOf(disk.broker)
+	last, hasEnded := p.state.Relieved[disk.broker]
+	sinceRelief := p.Cluster.Now.Sub(p.engine.latest(p.engine.lastRelief, disk.broker)).Abs()
+	if hasEnded && last.Dir == disk.path && sinceRelief < DeletionDelay {
+		intent.Reason = deletionReason
+		return intent
+	}
+	return heldBack(intent, hold)
 }
 
 // fullDisks returns the disks that have reached the threshold. The wait of any other is over.
@@ -148,7 +161,7 @@ func (p *pass) previewReliefs(full []diskID) {
 	for _, disk := range full {
 		outcome := reliefOf(disk.broker)
 		if hold != "" {
-			outcome = heldBack(outcome, hold)
+			outcome = p.duringHold(disk, hold)
 		}
 		goals.Put(&e.previews, subject{diskID: disk}, outcome)
 	}
