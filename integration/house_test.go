@@ -177,7 +177,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/policies": {
 		"controller/image", "controller/query", "controller/internal/brokerinfo", "controller/internal/goals",
-		"controller/internal/planner", "controller/internal/printed", "controller/internal/workplan",
+		"controller/internal/planner", "controller/internal/printed", "controller/internal/shell", "controller/internal/workplan",
 	},
 	"controller/internal/workplan": {
 		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",

@@ -215,7 +215,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 			v.BlockedTopics[t.ID] = true
 		}
 	}
-	nameObstacles(c, &b.blocked, b.automatic)
+	nameObstacles(c, s, &b.blocked, b.automatic)
 
 	// A plan that waits has no tasks, which does not mean that they are done.
 	earlier := b.workLeft
@@ -230,10 +230,10 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 }
 
 // nameObstacles adds the partitions that a repair cannot move to a list.
-func nameObstacles(c *Cluster, list *query.NamedPartitions, automatic policies.Work) {
+func nameObstacles(c *Cluster, s goals.State, list *query.NamedPartitions, automatic policies.Work) {
 	for _, obstacle := range automatic.Obstacles {
 		t, _ := c.Partition(obstacle.Partition)
-		workplan.AddNamed(list, t, obstacle.ID, obstacle.Reason)
+		workplan.AddNamed(list, t, obstacle.ID, obstacle.ReasonNaming(t.Name, s))
 	}
 }
 

@@ -70,7 +70,7 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 		previewed.offsetsErr = probeOffsets(&c, collector, survey, work)
 	}
 	preview := previewed.preview(change.ListMoves)
-	nameObstacles(&c, &preview.Blocked, automatic)
+	nameObstacles(&c, s, &preview.Blocked, automatic)
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, sizes, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}

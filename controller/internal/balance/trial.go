@@ -167,7 +167,7 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 		First:   []query.PlannedMove{},
 		Blocked: query.NamedPartitions{First: []query.NamedPartition{}},
 	}
-	nameObstacles(c, &trial.Blocked, work)
+	nameObstacles(c, s, &trial.Blocked, work)
 
 	waits := map[int32]string{}
 	for _, g := range trial.Goals {

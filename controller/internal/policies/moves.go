@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
+	"yakt/controller/internal/shell"
 	"yakt/controller/internal/workplan"
 )
 
@@ -36,6 +37,22 @@ type Obstacle struct {
 	Source int32
 	// Reason names no topic, so that anybody who may see the brokers may read it.
 	Reason string
+}
+
+const (
+	// exemptPrefix comes before the way to lift an exemption.
+	exemptPrefix = "Its topic is exempt from automatic moves; move it with a goal of your own, or "
+	exemptReason = exemptPrefix + "undo the exemption that `yakt policy` lists."
+)
+
+// ReasonNaming returns the reason for a reader who may see the partition's topic. It has the command that lifts an exemption,
+// unless a pattern covers the topic: a pattern could give other topics away, and the name would not undo it.
+func (o Obstacle) ReasonNaming(topic string, s goals.State) string {
+	isCoveringPattern := func(exemption string) bool { return exemption != topic && goals.Matches(exemption, topic) }
+	if o.Reason != exemptReason || slices.ContainsFunc(s.Exemptions, isCoveringPattern) {
+		return o.Reason
+	}
+	return fmt.Sprintf("%srun `%s`.", exemptPrefix, shell.Command("policy exempt", []string{topic}, "--undo"))
 }
 
 // obstaclesOf counts the partitions that cannot leave a broker, and returns the reason of the first.
@@ -178,7 +195,7 @@ func (p *placer) whyPinned(t *image.Topic, partition *image.Partition) string {
 
 	switch {
 	case p.isExempt(t) && hasSource:
-		return "Its topic is exempt from automatic moves; move it with a goal of your own, or run `yakt policy exempt TOPIC --undo`."
+		return exemptReason
 	case partition.Reassigning():
 		return "Another reassignment runs; wait for it, or cancel it."
 	case !hasSource:
