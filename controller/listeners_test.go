@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,31 @@ func TestClientsGetTheEndpointsOfTheirListener(t *testing.T) {
 		}
 		if got := strings.Join(nodes, " "); got != test.controllers {
 			t.Errorf("controllers on %s: %s, want %s", test.listener, got, test.controllers)
+		}
+	}
+}
+
+// TestUnknownClientListenerIsReportedOnce has a broker whose only listener is PLAINTEXT.
+func TestUnknownClientListenerIsReportedOnce(t *testing.T) {
+	for names, want := range map[string]int{"PLAINTXT": 1, "plaintext": 0, "EXTERNAL PLAINTEXT": 0, "": 0} {
+		var log errorLog
+		c, _ := startWith(t, func(cfg *Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			cfg.ClientListeners = strings.Fields(names)
+		})
+		warningsAfterRequest := func() int {
+			handle[*kmsg.DescribeClusterResponse](t, c, controllersRequest())
+			return strings.Count(log.String(), "no broker has a listener of yakt.client.listener.names")
+		}
+
+		if warningsAfterRequest() != 0 {
+			t.Errorf("%q: a warning comes before any broker:\n%s", names, &log)
+		}
+		register(t, c, 101)
+		for range 2 {
+			if got := warningsAfterRequest(); got != want {
+				t.Errorf("%q: got %d warnings, want %d:\n%s", names, got, want, &log)
+			}
 		}
 	}
 }
