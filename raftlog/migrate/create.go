@@ -9,19 +9,17 @@ import (
 	"yakt/raftlog/store"
 )
 
-// CreateSealed gives a directory without an identity some notes, by file name, then an identity, and then a seal. After
+// CreateSealed locks a directory without an identity, calls writeNotes, and then gives it an identity and a seal. After
 // an interruption, repeat it if the directory has no identity yet, and otherwise call Seal.
-func CreateSealed(dir string, id store.Identity, notes map[string]any) error {
+func CreateSealed(dir string, id store.Identity, writeNotes func() error) error {
 	fs := vfs.Default
 	if err := store.MakeDir(fs, dir); err != nil {
 		return err
 	}
 
 	return withLock(fs, dir, func(fs vfs.FS, dir string) error {
-		for name, content := range notes {
-			if err := writeNote(fs, fs.PathJoin(dir, name), content); err != nil {
-				return err
-			}
+		if err := writeNotes(); err != nil {
+			return err
 		}
 		if err := id.Write(fs, dir); err != nil {
 			return err

@@ -94,11 +94,13 @@ func isFormatted(dir string) (bool, error) {
 
 // writeFormat formats a directory. The identity comes last, so the next format repeats one that was interrupted.
 func writeFormat(dir, cluster string, node int32, first firstStart) error {
-	notes := map[string]any{
-		firstStartFile:       first,
-		migrate.TakeOverNote: agreement.Note{Phase: agreement.Done},
+	writeNotes := func() error {
+		if err := migrate.WriteNote(filepath.Join(dir, firstStartFile), first); err != nil {
+			return err
+		}
+		return migrate.WriteNote(filepath.Join(dir, migrate.TakeOverNote), agreement.Note{Phase: agreement.Done})
 	}
-	if err := migrate.CreateSealed(dir, store.NewIdentity(cluster, node), notes); err != nil {
+	if err := migrate.CreateSealed(dir, store.NewIdentity(cluster, node), writeNotes); err != nil {
 		return fmt.Errorf("cannot format %s: %w", dir, err)
 	}
 	return nil
