@@ -19,12 +19,18 @@ func TestRunningClusterMovesInAndBack(t *testing.T) {
 	linesForYakt := regexp.MustCompile(`(?m)^.* # .*YAKt\n`)
 	c.write(t, "cluster.yaml", linesForYakt.ReplaceAllString(example(t, "kind: KafkaNodePool"), ""))
 	c.follow(t, "kubectl apply")
-	c.follow(t, `"image":`) // Later this step would cost a roll of four JVMs, in which YAKt has no part.
 	c.startOperator(t)
 	load := c.startLoad(t)
 
 	c.write(t, "yakt", read(t, harness.Binary(t)))
-	t.Log(c.awaitOutput(t, example(t, "migrate check"), "READY"))
+	t.Log(c.awaitOutput(t, example(t, "migrate check"), "Next: give the cluster an image with YAKt"))
+
+	before := c.lives(t)
+	c.follow(t, `"image":`)
+	c.settle(t)
+	if restarted := c.restartedSince(t, before); !slices.Equal(restarted, allPods) {
+		t.Fatalf("the pods %v have restarted for the new image, want all", restarted)
+	}
 
 	for _, withKills := range []bool{false, true} {
 		for _, way := range []struct {
@@ -105,7 +111,11 @@ func (c *cluster) moveBack(t *testing.T, withKills bool) {
 		c.awaitYakt(t)
 	}
 
-	t.Log(c.follow(t, "migrate out"))
+	handedBack := c.follow(t, "migrate out")
+	t.Log(handedBack)
+	if want := "kubectl delete pod -n kafka " + strings.Join(controllers, " "); !strings.Contains(handedBack, want) {
+		t.Errorf("the hand-back does not advise %q", want)
+	}
 	if withKills {
 		c.kill(t, controllers[1])
 		t.Log(c.awaitOutput(t, status, allHaveHandedBack+strings.Join(controllers, " ")))

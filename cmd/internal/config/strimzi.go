@@ -1,9 +1,11 @@
 package config
 
-// Strimzi starts each node with a properties file in a fixed place of its pod. This file lets commands find it there.
+// Strimzi starts each node with a properties file in a fixed place of its pod, and names its address after the pod. This
+// file lets commands find that file, and recognize such an address.
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -22,4 +24,22 @@ func StrimziFile(environ []string) string {
 		return ""
 	}
 	return strimziFile
+}
+
+// strimziAddress matches the address that Strimzi gives a controller. Its groups are the pod and the namespace.
+var strimziAddress = regexp.MustCompile(`^([a-z0-9-]+)\.[a-z0-9-]+-kafka-brokers\.([a-z0-9-]+)\.svc[a-z0-9.-]*:9090$`)
+
+// Pod is a pod in Kubernetes.
+type Pod struct {
+	Name      string
+	Namespace string
+}
+
+// StrimziPod returns the pod of the controller at HOST:PORT. It returns false if that is no address of Strimzi.
+func StrimziPod(addr string) (Pod, bool) {
+	groups := strimziAddress.FindStringSubmatch(addr)
+	if groups == nil {
+		return Pod{}, false
+	}
+	return Pod{Name: groups[1], Namespace: groups[2]}, true
 }

@@ -17,6 +17,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/records"
 )
@@ -113,6 +114,9 @@ func (r rehearsedOut) Text(w io.Writer) {
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, the combined nodes become the voters again.")
 	default:
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, changes wait until Apache's controllers run.")
+		if len(strimziPods(r.Nodes)) > 0 {
+			fmt.Fprintln(w, "Before that, pause Strimzi and take JAVA_HOME out of the node pool, as in docs/strimzi.md.")
+		}
 	}
 }
 
@@ -143,15 +147,46 @@ func (h handedBackLive) Text(w io.Writer) {
 		fmt.Fprintln(w, "cluster:", text)
 	}
 
-	anyHandedBack := slices.ContainsFunc(h.Nodes, func(n handback.Node) bool { return n.State == handback.HandedBack })
-	if !anyHandedBack {
+	h.printNextStep(w)
+}
+
+// printNextStep says how to start Apache's controller on the nodes that have handed back.
+func (h handedBackLive) printNextStep(w io.Writer) {
+	done := slices.DeleteFunc(slices.Clone(h.Nodes), func(n handback.Node) bool { return n.State != handback.HandedBack })
+	if len(done) == 0 {
 		return
 	}
+
+	if pods := strimziPods(done); len(pods) > 0 {
+		var names []string
+		for _, pod := range pods {
+			names = append(names, pod.Name)
+		}
+		fmt.Fprintf(w, "\nLet Strimzi update its pod set without JAVA_HOME, as in docs/strimzi.md. Then run\n"+
+			"  kubectl delete pod -n %s %s\nThese pods return with Apache's controller", pods[0].Namespace, strings.Join(names, " "))
+		if h.Kafka != "" {
+			fmt.Fprintf(w, ", which must be of Kafka %s or newer", h.Kafka)
+		}
+		fmt.Fprintln(w, ".")
+		return
+	}
+
 	fmt.Fprint(w, "\nOn each node that has handed back, stop and disable YAKt, and start Apache's controller")
 	if h.Kafka != "" {
 		fmt.Fprintf(w, "\nof Kafka %s or newer", h.Kafka)
 	}
 	fmt.Fprintln(w, ".")
+}
+
+// strimziPods returns the pods of those nodes that Strimzi runs.
+func strimziPods(nodes []handback.Node) []config.Pod {
+	var pods []config.Pod
+	for _, n := range nodes {
+		if pod, isPod := config.StrimziPod(n.Address()); isPod {
+			pods = append(pods, pod)
+		}
+	}
+	return pods
 }
 
 // writeNodes prints a table of nodes, and below it their problems and notes.

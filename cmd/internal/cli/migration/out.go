@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -41,7 +42,9 @@ type Out struct {
 
 // Run implements cli.Command.
 func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	if c.Server != "" {
+	// In one of Strimzi's pods, the client finds the pod's own controller.
+	meansOwnPod := config.StrimziFile(os.Environ()) != "" && !c.hasFlagsForStoppedNode()
+	if c.Server != "" || meansOwnPod {
 		return c.handBack(ctx, screen)
 	}
 	if c.Dir == "" {

@@ -126,6 +126,9 @@ func (r *Report) checkCombined() {
 	switch {
 	case !r.combined && hasBrokersFile:
 		r.addProblem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
+	case r.combined && r.isUnderStrimzi():
+		r.addProblem("the voters %v are also brokers; under Strimzi, YAKt only replaces controllers that have "+
+			"a node pool of their own%s", combined, ifFormer)
 	case r.combined && len(combined) < len(r.quorum.Voters()):
 		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
 			"with `kafka-metadata-quorum.sh`%s", combined, ifFormer)

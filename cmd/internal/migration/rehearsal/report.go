@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"yakt/cmd/internal/config"
 )
 
 const (
@@ -111,12 +113,25 @@ func (r *Report) printSteps(w io.Writer) {
 		return
 	}
 
+	delay := "the time to stop one controller"
+	next := "on one controller after the other, stop Apache Kafka for good, and run in its place\n" +
+		"  yakt server --config FILE --take-over"
+	if r.isUnderStrimzi() {
+		delay = "the time until a new pod runs and DNS has its address"
+		next = "give the cluster an image with YAKt, and then add JAVA_HOME to the controllers' node pool,\n" +
+			"as in docs/strimzi.md. From there on, `yakt migrate status` names each step."
+	}
+
 	pause := (r.migrationTime + restOfPause).Round(time.Second)
 	copyTime := r.migrationTime.Round(100 * time.Millisecond)
-	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus the time to stop one controller.\n"+
+	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus %s.\n"+
 		"That includes %v to copy %.1f MiB with %d records after the checkpoint, measured on this machine.\n",
-		pause, copyTime, float64(r.logBytes)/mebibyte, r.recordsAfterCheckpoint)
+		pause, delay, copyTime, float64(r.logBytes)/mebibyte, r.recordsAfterCheckpoint)
+	fmt.Fprintf(w, "\nNext: %s\n", next)
+}
 
-	fmt.Fprint(w, "\nNext: on one controller after the other, stop Apache Kafka for good, and run in its place\n"+
-		"  yakt server --config FILE --take-over\n")
+// isUnderStrimzi reports whether the controllers run in Strimzi's pods, where nobody starts or stops one by hand.
+func (r *Report) isUnderStrimzi() bool {
+	_, isPod := config.StrimziPod(r.quorum.LeaderAddr)
+	return isPod
 }

@@ -4,14 +4,11 @@ package survey
 // pod runs, and the operator of the cluster deletes pods. This file has the next steps in those words.
 
 import (
-	"regexp"
 	"strings"
 
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
 )
-
-// strimziAddress matches the address that Strimzi gives a controller. Its groups are the pod and the namespace.
-var strimziAddress = regexp.MustCompile(`^([a-z0-9-]+)\.[a-z0-9-]+-kafka-brokers\.([a-z0-9-]+)\.svc[a-z0-9.-]*:9090$`)
 
 // These steps serve several actions.
 const (
@@ -36,22 +33,22 @@ var strimziStepTexts = map[agreement.Action]string{
 // strimziStep returns the words for an action on a controller. It returns false if that is no pod of Strimzi, or if the
 // usual words apply there too.
 func (r *Report) strimziStep(action agreement.Action, c Controller) (string, bool) {
-	groups := strimziAddress.FindStringSubmatch(c.Address)
+	pod, isPod := config.StrimziPod(c.Address)
 	text, hasText := strimziStepTexts[action]
-	if groups == nil || !hasText {
+	if !isPod || !hasText {
 		return "", false
 	}
 
 	// Changes wait until a majority of Apache's controllers runs, so all these pods are replaced at once.
 	var handedBack []string
 	for _, other := range r.Controllers {
-		otherGroups := strimziAddress.FindStringSubmatch(other.Address)
-		if other.Runs == agreement.HandedBack && otherGroups != nil {
-			handedBack = append(handedBack, otherGroups[1])
+		otherPod, isPod := config.StrimziPod(other.Address)
+		if other.Runs == agreement.HandedBack && isPod {
+			handedBack = append(handedBack, otherPod.Name)
 		}
 	}
 
 	placeholders := strings.NewReplacer(
-		"{pod}", groups[1], "{namespace}", groups[2], "{handedBack}", strings.Join(handedBack, " "))
+		"{pod}", pod.Name, "{namespace}", pod.Namespace, "{handedBack}", strings.Join(handedBack, " "))
 	return placeholders.Replace(text), true
 }
