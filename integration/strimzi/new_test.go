@@ -155,7 +155,7 @@ func (c *cluster) changeCA(t *testing.T, secret, annotation string) {
 
 	// A reconciliation that is running when the annotation arrives may write the Secret without it.
 	await(t, "the controller has a new certificate", func() error {
-		c.kubectl(t, "annotate", "--overwrite", "secret", secret, "strimzi.io/"+annotation+"=true")
+		t.Log(c.kubectl(t, "annotate", "--overwrite", "secret", secret, "strimzi.io/"+annotation+"=true"))
 		c.settle(t)
 		if certificate() == before {
 			return errors.New("it has the old one")

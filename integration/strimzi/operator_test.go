@@ -130,9 +130,15 @@ func (c *cluster) startOperator(t *testing.T) {
 	for _, version := range []string{"4.2.0", "4.2.1", "4.3.0", "4.3.1"} {
 		images += version + "=" + strimziImage + "\n"
 	}
+
+	// The file lets somebody follow the operator while the test runs.
+	logFile := filepath.Join(c.dir, "operator.log")
+	t.Logf("the operator logs to %s", logFile)
+
 	cmd := c.rig.Command("env", "STRIMZI_NAMESPACE=kafka", "STRIMZI_OPERATOR_NAMESPACE=kafka",
 		"STRIMZI_IMAGE_PULL_POLICY=Never", "STRIMZI_FULL_RECONCILIATION_INTERVAL_MS=15000",
 		"STRIMZI_KAFKA_IMAGES="+images, "STRIMZI_KAFKA_CONNECT_IMAGES="+images, "STRIMZI_KAFKA_MIRROR_MAKER_2_IMAGES="+images,
+		"bash", "-c", `exec "$@" > >(tee "$0") 2>&1`, logFile,
 		c.jdk+"/bin/java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "classes:libs/*",
 		"io.strimzi.operator.cluster.Main")
 	cmd.Dir = c.build
