@@ -153,7 +153,7 @@ func (c *cluster) changeCA(t *testing.T, secret, annotation string) {
 	certificate := func() string { return c.kubectl(t, "get", "secret", controllers[0], "-o", "jsonpath={.data}") }
 	before := certificate()
 
-	// A reconciliation that is running when the annotation arrives may write the Secret without it.
+	// Only a new certificate shows that the operator has seen the annotation, so it is set until there is one.
 	await(t, "the controller has a new certificate", func() error {
 		t.Log(c.kubectl(t, "annotate", "--overwrite", "secret", secret, "strimzi.io/"+annotation+"=true"))
 		c.settle(t)
