@@ -333,9 +333,12 @@ func checkTopics(t *rapid.T, i *image.Image) {
 }
 
 func checkPartitionsOfBroker(t *rapid.T, i *image.Image, broker int32) {
-	var got, want []string
+	var got, want, leaderless, wantLeaderless []string
 	led, held, first := 0, 0, 0
 	i.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if !p.HasLeader() && p.HasReplica(broker) {
+			wantLeaderless = append(wantLeaderless, fmt.Sprint(t.Name, id))
+		}
 		if p.Leader == broker {
 			led++
 		}
@@ -357,6 +360,13 @@ func checkPartitionsOfBroker(t *rapid.T, i *image.Image, broker int32) {
 	})
 	if !slices.Equal(got, want) {
 		t.Fatalf("partitions of broker %d: %v, want %v", broker, got, want)
+	}
+	i.EachLeaderlessOfBroker(broker, func(t *image.Topic, id int32, _ *image.Partition) bool {
+		leaderless = append(leaderless, fmt.Sprint(t.Name, id))
+		return true
+	})
+	if !slices.Equal(leaderless, wantLeaderless) {
+		t.Fatalf("leaderless partitions of broker %d: %v, want %v", broker, leaderless, wantLeaderless)
 	}
 	if broker != records.NoLeader && i.NumLed(broker) != led {
 		t.Fatalf("broker %d leads %d partitions, want %d", broker, i.NumLed(broker), led)

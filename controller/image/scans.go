@@ -55,6 +55,9 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 	// The first pass goes from the start to the last partition.
 	more := true
 	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
+		if !t.brokers.mayHave(broker) {
+			return true
+		}
 		current = t
 		if name == from.Topic {
 			more = t.eachBetween(from.Partition, MaxPartitions, visit)
@@ -71,7 +74,7 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 	i.topics.byName.scan(func(name string, t *Topic) bool {
 		current = t
 		if name < from.Topic {
-			return t.each(visit)
+			return !t.brokers.mayHave(broker) || t.each(visit)
 		}
 		if name == from.Topic {
 			t.eachBetween(0, from.Partition, visit)
@@ -92,6 +95,27 @@ func (p *partition) dependsOn(broker int32) bool {
 // EachLeaderless is EachPartition for the partitions without a leader.
 func (i *Image) EachLeaderless(yield func(t *Topic, id int32, p *Partition) bool) {
 	i.EachPartitionOfBroker(records.NoLeader, yield)
+}
+
+// EachLeaderlessOfBroker is EachPartition for the partitions without a leader that have a replica on the broker.
+func (i *Image) EachLeaderlessOfBroker(broker int32, yield func(t *Topic, id int32, p *Partition) bool) {
+	if i.topics.counts.leaderless == 0 {
+		return
+	}
+
+	var view Partition
+	i.topics.byName.scan(func(_ string, t *Topic) bool {
+		if !t.brokers.mayHave(broker) {
+			return true
+		}
+		return t.each(func(id int32, p *partition) bool {
+			if p.leader != records.NoLeader || !p.replicas.has(broker) {
+				return true
+			}
+			p.expandInto(&view)
+			return yield(t, id, &view)
+		})
+	})
 }
 
 // EachUnpreferred is EachPartition for the partitions that their preferred leader does not lead. It

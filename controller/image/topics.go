@@ -24,6 +24,8 @@ type Topic struct {
 	numPartitions int
 	// chunks has the partitions. The index is the partition id divided by chunkSize. A chunk without partitions is nil.
 	chunks []*chunk
+	// brokers has each broker that one of the partitions names, and perhaps others.
+	brokers brokerFilter
 }
 
 const (
@@ -128,8 +130,7 @@ func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) boo
 // topics holds the topics of an image.
 type topics struct {
 	byName tree[string, *Topic]
-	// byID has the name of each topic, by the 16 bytes of its id.
-	byID tree[string, string]
+	byID   topicIDs
 	// byMetric has the names with a '.' or '_', by metricKey. Metrics replace each '.' with a '_', so different topics
 	// can have the same name there.
 	byMetric tree[string, string]
@@ -141,7 +142,7 @@ type topics struct {
 
 // Topic returns the topic with this id.
 func (i *Image) Topic(id records.UUID) (*Topic, bool) {
-	name, ok := i.topics.byID.get(string(id[:]))
+	name, ok := i.topics.byID.get(id)
 	if !ok {
 		return nil, false
 	}
@@ -195,15 +196,15 @@ func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
 	all := &e.head.topics
 	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
 
-	// Each write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
+	// The write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
 	other, nameTaken := all.byName.set(o, t.Name, t)
 	if nameTaken {
 		fail(r, offset, "topic %q exists already, with id %v", r.Name, other.ID)
 	}
-	otherName, idTaken := all.byID.set(o, string(t.ID[:]), t.Name)
-	if idTaken {
+	if otherName, idTaken := all.byID.get(t.ID); idTaken {
 		fail(r, offset, "topic id %v is already that of %q", r.TopicID, otherName)
 	}
+	all.byID.add(o, t.ID, t.Name)
 
 	if strings.ContainsAny(t.Name, "._") {
 		all.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
@@ -225,7 +226,7 @@ func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64)
 	})
 
 	all.byName.delete(o, t.Name)
-	all.byID.delete(o, string(r.TopicID[:]))
+	all.byID.delete(o, r.TopicID)
 	all.byMetric.delete(o, metricKey(t.Name, t.Name))
 	e.head.configs.delete(o, configKey(ConfigTopic, t.Name))
 
@@ -259,6 +260,7 @@ func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
 	}
 
 	c.partitions[slot] = p
+	t.brokers.addPartition(&p)
 	totals.add(o, &p, 1)
 }
 
@@ -283,6 +285,7 @@ func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offse
 	p := &c.partitions[r.PartitionID%chunkSize]
 	before := *p
 	p.change(&e.head.topics.lists, o, r, offset)
+	t.brokers.addPartition(p)
 
 	e.head.topics.counts.change(o, &before, p)
 	e.head.topics.counts.addElection(&before, r.Leader, r.LeaderRecoveryState)

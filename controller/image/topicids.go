@@ -1,0 +1,55 @@
+package image
+
+// This file finds a topic's name by its id, which each replay of a partition's change has to do.
+
+import (
+	"encoding/binary"
+
+	"yakt/records"
+)
+
+// topicIDs has the name of each topic, by id.
+//
+// Its main tree has the first half of an id as its key. A number lies in the tree's node, where each comparison of a
+// string would wait for another place in memory. That wait was the largest cost of a fencing among many small topics.
+type topicIDs struct {
+	byFirstHalf tree[uint64, namedHalf]
+	// others has the topics whose first half was taken, by all 16 bytes. Random ids leave it empty.
+	others tree[string, string]
+}
+
+// namedHalf is the second half of a topic's id, with its name.
+type namedHalf struct {
+	secondHalf uint64
+	name       string
+}
+
+func halvesOf(id records.UUID) (first, second uint64) {
+	return binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:])
+}
+
+func (t *topicIDs) get(id records.UUID) (name string, found bool) {
+	first, second := halvesOf(id)
+	if entry, ok := t.byFirstHalf.get(first); ok && entry.secondHalf == second {
+		return entry.name, true
+	}
+	return t.others.get(string(id[:]))
+}
+
+// add stores the name of an id that get does not find.
+func (t *topicIDs) add(o *owner, id records.UUID, name string) {
+	first, second := halvesOf(id)
+	if _, taken := t.byFirstHalf.get(first); taken {
+		t.others.set(o, string(id[:]), name)
+		return
+	}
+	t.byFirstHalf.set(o, first, namedHalf{secondHalf: second, name: name})
+}
+
+// delete removes an id that get finds.
+func (t *topicIDs) delete(o *owner, id records.UUID) {
+	if !t.others.delete(o, string(id[:])) {
+		first, _ := halvesOf(id)
+		t.byFirstHalf.delete(o, first)
+	}
+}
