@@ -274,7 +274,9 @@ func (v *View) leavePartitions(
 	leaving := brokerLeaving(broker)
 
 	all := v.partitionsFrom(from, broker, inSync(broker))
-	leadersFirst := v.Image.NumLed(broker) > 0 && all.moreThan(limit-len(recs))
+	room := limit - len(recs)
+	replicas, _ := v.Image.NumReplicas(broker) // This count spares most brokers a scan.
+	leadersFirst := v.Image.NumLed(broker) > 0 && replicas > room && all.moreThan(room)
 	if !leadersFirst {
 		return v.appendTransition(recs, limit, leaving, all)
 	}
@@ -291,9 +293,16 @@ func (v *View) leavePartitions(
 
 // unfence returns the record that unfences a broker, followed by elections of partitions that it
 // may now lead. [ElectLeaderless] does those that do not fit into the operation.
+//
+// It tries only the broker's own partitions. When all brokers return from an outage, each would otherwise try those
+// of all the others.
 func (v *View) unfence(b *image.Broker) []records.Record {
+	own := func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		v.Image.EachLeaderlessOfBroker(b.ID, yield)
+	}
+
 	recs := []records.Record{unfenceRecord(b)}
-	recs, _ = v.appendElectionStep(recs, brokerReturning(b.ID), image.Place{})
+	recs, _ = v.appendElections(recs, brokerReturning(b.ID), own)
 	return recs
 }
 

@@ -167,7 +167,7 @@ func ElectLeaderless(v *View) Result { return electLeaderlessFrom(v, image.Place
 
 // electLeaderlessFrom plans the step of ElectLeaderless that begins at a place.
 func electLeaderlessFrom(v *View, from image.Place) Result {
-	recs, next := v.appendElectionStep(nil, noTransition, from)
+	recs, next := v.appendElectionStep(nil, from)
 	if next == nil {
 		return Result{Records: recs}
 	}
@@ -179,36 +179,47 @@ func electLeaderlessFrom(v *View, from image.Place) Result {
 // [ElectLeaderless] does those that do not fit into the operation.
 func (v *View) appendElectionsAfter(recs []records.Record) []records.Record {
 	after := v.afterRecords(recs)
-	recs, _ = after.appendElectionStep(recs, noTransition, image.Place{})
+	recs, _ = after.appendElectionStep(recs, image.Place{})
 	return recs
 }
 
 // appendElectionStep appends one step of elections for the partitions without a leader, from a place on. next is the
 // place of the next step, or nil after the last partition.
-//
-// Partitions that stay without a leader count towards the size of the step too, so a step is short even if a million
-// of them are offline.
-func (v *View) appendElectionStep(
-	recs []records.Record, transition transition, from image.Place,
-) (_ []records.Record, next *image.Place) {
-	room := v.stepRecords() - len(recs)
+func (v *View) appendElectionStep(recs []records.Record, from image.Place) (_ []records.Record, next *image.Place) {
 	leaderless := func(yield func(*image.Topic, int32, *image.Partition) bool) {
 		visit := func(t *image.Topic, id int32, p *image.Partition) bool {
 			wrappedAround := t.Name < from.Topic || (t.Name == from.Topic && id < from.Partition)
 			if wrappedAround {
 				return false // The earlier steps have tried these partitions.
 			}
+			return yield(t, id, p)
+		}
+		// The image counts the partitions without a leader as those of the broker NoLeader.
+		v.Image.EachPartitionOfBrokerFrom(from, records.NoLeader, visit)
+	}
+	return v.appendElections(recs, noTransition, leaderless)
+}
+
+// appendElections appends elections for as many of some partitions as fit into a step. next is the place of the first
+// one that it has not tried, or nil.
+//
+// Partitions that stay without a leader count towards the size of the step too, so a step is short even if a million
+// of them are offline.
+func (v *View) appendElections(
+	recs []records.Record, transition transition, partitions partitionIterator,
+) (_ []records.Record, next *image.Place) {
+	room := v.stepRecords() - len(recs)
+	oneStep := func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		partitions(func(t *image.Topic, id int32, p *image.Partition) bool {
 			if room <= 0 {
 				next = &image.Place{Topic: t.Name, Partition: id}
 				return false
 			}
 			room--
 			return yield(t, id, p)
-		}
-		// The image counts the partitions without a leader as those of the broker NoLeader.
-		v.Image.EachPartitionOfBrokerFrom(from, records.NoLeader, visit)
+		})
 	}
 
-	recs, _ = v.appendTransition(recs, math.MaxInt, transition, leaderless) // The iterator limits the step.
+	recs, _ = v.appendTransition(recs, math.MaxInt, transition, oneStep) // The iterator limits the step.
 	return recs, next
 }
