@@ -9,6 +9,7 @@ package fair
 
 import (
 	"container/heap"
+	"slices"
 	"time"
 )
 
@@ -17,6 +18,11 @@ const (
 	Capacity = 10_000
 	// maxFreeLanes limits the empty lanes that a Queue keeps for reuse.
 	maxFreeLanes = 1000
+
+	// longUrgentRun is how long urgent items keep the first share waiting. One fencing takes less as a rule.
+	longUrgentRun = 20 * time.Millisecond
+	// urgentWeight is how many times as much time urgent items get as the first share, in a long run.
+	urgentWeight = 3
 )
 
 // Share is the index of a kind of work, counted from 0. Each kind with waiting work gets an equal
@@ -61,11 +67,17 @@ func (s Source) connectionKey() Source { return Source{Share: noShare, Client: s
 // A client may have as many items in a share as there are free places. So one client fills half of
 // the places, two clients fill a third each, and the next client still finds room.
 //
+// Urgent items come before all others. But hundreds of them would stop all clients for seconds, as
+// when a rack fails, so the first share gets a quarter of the time in a long run. The other shares
+// never overtake an urgent item.
+//
 // A Queue reads no clock and iterates over no map, so the simulator can repeat a run. It is not
 // safe for concurrent use.
 type Queue[T any] struct {
 	// urgent has the items that come before all that take turns, in the order of their arrival.
 	urgent []*T
+	// urgentLead is the time spent in the present run of urgent items, less what the first share has got for it.
+	urgentLead time.Duration
 	// root is the parent of the shares.
 	root lane[T]
 	// shares has the lane of each Share.
@@ -247,12 +259,19 @@ func (q *Queue[T]) joinLine(l *lane[T]) {
 // lastTurn is how long the latest turn of the item's connection or client took, whichever is
 // longer. It is 0 if neither has had a turn since it began to wait.
 func (q *Queue[T]) Next(spent time.Duration) (item *T, lastTurn time.Duration) {
+	q.countUrgentLead(spent)
 	q.endTurn(spent)
+
+	from := &q.root
 	if len(q.urgent) > 0 {
-		return q.popUrgent(), 0
+		from = &q.shares[0]
+		if q.urgentLead < longUrgentRun || !from.inLine {
+			return q.popUrgent(), 0
+		}
+		heap.Remove(&q.root.line, slices.Index(q.root.line, from))
 	}
 
-	conn := q.beginTurn()
+	conn := q.beginTurn(from)
 	if conn == nil {
 		return nil, 0
 	}
@@ -265,6 +284,20 @@ func (q *Queue[T]) Next(spent time.Duration) (item *T, lastTurn time.Duration) {
 	return e.item, max(conn.lastTurn, e.client.lastTurn)
 }
 
+// countUrgentLead takes the time of the latest item into account, before its turn ends.
+func (q *Queue[T]) countUrgentLead(spent time.Duration) {
+	wasUrgent := q.serving == nil
+	switch {
+	case len(q.urgent) == 0:
+		q.urgentLead = 0
+	case wasUrgent:
+		// The limit keeps a first share that was idle from saving up time.
+		q.urgentLead = min(q.urgentLead+spent, 2*longUrgentRun)
+	default:
+		q.urgentLead -= urgentWeight * spent
+	}
+}
+
 // popUrgent removes and returns the first urgent item.
 func (q *Queue[T]) popUrgent() *T {
 	item := q.urgent[0]
@@ -274,10 +307,9 @@ func (q *Queue[T]) popUrgent() *T {
 	return item
 }
 
-// beginTurn takes the first share out of its line, then its first client, and then that client's first connection.
-// It returns the connection, or nil if no item waits. The three stay out of their lines until endTurn.
-func (q *Queue[T]) beginTurn() *lane[T] {
-	l := &q.root
+// beginTurn takes the first child of a lane out of its line, and so on down to a connection. It returns the
+// connection, or nil if no item waits. Share, client and connection stay out of their lines until endTurn.
+func (q *Queue[T]) beginTurn(l *lane[T]) *lane[T] {
 	for len(l.line) > 0 {
 		l = heap.Pop(&l.line).(*lane[T])
 	}

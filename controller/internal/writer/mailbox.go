@@ -13,7 +13,8 @@ import (
 
 // The shares of the writer's time. No kind of work can take the share of another.
 const (
-	// ShareClients is for all requests that belong to no other share.
+	// ShareClients is for all requests that belong to no other share. As the first share, it gets turns even while
+	// many fencings wait. Those of brokers must not, or a later death could leave an ISR before an earlier one.
 	ShareClients fair.Share = iota
 	// ShareBrokers is for the requests of registered brokers.
 	ShareBrokers
@@ -46,7 +47,7 @@ func (w *Writer) Submit(op *Operation) {
 }
 
 // Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
-// take turns.
+// take turns, and only a long run of such operations lets clients in between.
 func (w *Writer) Schedule(op *Operation) {
 	op.Source = fair.Source{Share: ShareSteps}
 	w.mailbox.pushUrgent(op)
