@@ -137,6 +137,10 @@ func (s *Server) readBatches(offset, end int64, requestedBytes int32) []byte {
 	maxBytes := max(int(requestedBytes), 1)
 	maxBytes = min(maxBytes, maxFetchBytes)
 
+	if batches := s.reader.ReadBehind(s.log, offset, end, maxBytes); len(batches) > 0 {
+		return batches
+	}
+
 	batches, err := s.reader.ReadTo(s.log, offset, end, maxBytes)
 	if err != nil {
 		// The log start has moved past the offset. The next request will get a snapshot.

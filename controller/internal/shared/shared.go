@@ -6,10 +6,10 @@
 //
 //   - Short batches are copied, up to [ShortRead] bytes at a time.
 //   - A long batch is in memory once, however many responses contain it.
-//   - So is anything else in a [Cache], such as a piece of a checkpoint.
+//   - So is anything else in a [Cache], such as a piece of the log or of a checkpoint.
 //
-// All long batches together take at most as much memory as the log has bytes. That is about twice
-// metadata.log.max.record.bytes.between.snapshots.
+// All long batches together take at most as much memory as the log has bytes, and so do all pieces
+// of the log. That is about twice metadata.log.max.record.bytes.between.snapshots.
 package shared
 
 // This file has the Cache, and the Reader that uses it for the batches of the log.
@@ -117,7 +117,10 @@ type StoredLog interface {
 
 // Reader reads one log for many responses. The zero value is ready, and any goroutine may use it.
 type Reader struct {
-	// long has the long batches that responses use, by base offset. Its lock protects the other fields too.
+	// pieces has the pieces of the log that responses use, by their first offset (pieces.go).
+	pieces Cache[int64]
+
+	// long has the long batches that responses use, by base offset. Its lock protects the fields below too.
 	long Cache[int64]
 	// recent is a ring of the last short reads. Most observers ask for the same few ranges at the end of the log.
 	recent [recentReads]shortRead
@@ -205,7 +208,12 @@ func batchesBefore(end int64, batches []byte) []byte {
 		if size > 0 && next.BaseOffset() >= end {
 			break
 		}
-		size += batchPrefixSize + int(next.LengthField())
+		size += batchSize(next)
 	}
 	return batches[:size:size]
+}
+
+// batchSize returns the size of the first of some batches.
+func batchSize(batches []byte) int {
+	return batchPrefixSize + int(records.Batch(batches).LengthField())
 }
