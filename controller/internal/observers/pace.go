@@ -1,7 +1,7 @@
 package observers
 
 // This file sends the log to many brokers in rounds. If each commit answered each waiting Fetch, a change would cost
-// as many responses as there are brokers. Instead, a round releases the log up to its present end, all unfenced
+// as many responses as there are brokers. Instead, a round releases the log up to its present end, all registered
 // brokers get the same bytes, and later records wait for the next round.
 //
 // The rounds are limited like a token bucket: unused ones are saved up, so the first changes after a quiet time leave
@@ -22,6 +22,9 @@ const (
 	roundPerSendTime = 4
 	// maxRound limits the length of a round.
 	maxRound = 400 * time.Millisecond
+	// urgentRoundPerSendTime replaces roundPerSendTime while an urgent change waits. When a rack fails, each of hundreds
+	// of commits is urgent. With a round for each, sending would leave no time for the next commit.
+	urgentRoundPerSendTime = 3
 	// maxSavedRounds is the number of rounds that may follow each other at once after a quiet time.
 	maxSavedRounds = 4
 )
@@ -36,7 +39,7 @@ type pace struct {
 	sendTime time.Duration
 	// savedRounds is the number of unused rounds that were left when the latest one had begun.
 	savedRounds float64
-	// urgentEnd is the offset below which records do not wait for a round.
+	// urgentEnd is the offset below which records wait only until the latest round has been sent, and a little longer.
 	urgentEnd int64
 }
 
@@ -50,8 +53,11 @@ func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time
 	available := p.availableRounds(round, now)
 	missing := 1 - available
 	wait = time.Duration(missing * float64(round))
-	urgent := p.releasedEnd < p.urgentEnd
-	if wait > 0 && !urgent {
+	if urgent := p.releasedEnd < p.urgentEnd; urgent {
+		urgentRound := min(urgentRoundPerSendTime*p.sendTime, maxRound)
+		wait = min(wait, urgentRound-now.Sub(p.began))
+	}
+	if wait > 0 {
 		return wait
 	}
 
@@ -83,11 +89,12 @@ func (p *pace) noteWaitingFetch(end int64, now time.Time) {
 
 // roundLength returns the length of the present round, or 0 if the brokers need no rounds. The caller holds mu.
 func (c *catchUp) roundLength() time.Duration {
-	if len(c.brokers) <= fewBrokers {
+	fetching := len(c.brokers) + len(c.fenced)
+	if fetching <= fewBrokers {
 		return 0
 	}
 
-	forBrokers := time.Duration(len(c.brokers)) * roundPerBroker
+	forBrokers := time.Duration(fetching) * roundPerBroker
 	forSending := roundPerSendTime * c.pace.sendTime
 	needed := max(forBrokers, forSending)
 	return min(needed, maxRound)
@@ -115,6 +122,25 @@ func (c *catchUp) takeTurn(p *progress, end, highWatermark int64, round time.Dur
 	return turn{end: c.pace.releasedEnd, wait: wait, hurried: p.hurried.next()}
 }
 
+// takeFencedTurn is takeTurn for a fenced broker. No response waits for that one, but when all brokers start together,
+// they too would cost a response each for each commit.
+func (c *catchUp) takeFencedTurn(id int32, end, highWatermark int64, waited bool, now time.Time) turn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.remove(id)
+	c.fenced[id] = true
+
+	wait := c.pace.advance(highWatermark, c.roundLength(), now)
+	if waited {
+		c.pace.noteWaitingFetch(end, now)
+	}
+	if wait <= 0 {
+		return turn{end: highWatermark}
+	}
+	return turn{end: c.pace.releasedEnd, wait: wait, hurried: c.fencedHurried.next()}
+}
+
 // awaitNext returns when the observer may have its next turn, or with the error of ctx.
 func (t turn) awaitNext(ctx context.Context) error {
 	select {
@@ -125,7 +151,7 @@ func (t turn) awaitNext(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Hurry sends the committed records below end to all brokers without waiting for a round. It is for changes of a
+// Hurry sends the committed records below end to all brokers as soon as the latest round has been sent. It is for changes of a
 // broker, a leader or a reassignment.
 func (s *Server) Hurry(end int64) {
 	c := s.catchUp
@@ -133,6 +159,7 @@ func (s *Server) Hurry(end int64) {
 	defer c.mu.Unlock()
 
 	c.pace.urgentEnd = max(c.pace.urgentEnd, end)
+	c.fencedHurried.send()
 	for _, p := range c.brokers {
 		p.hurried.send()
 	}

@@ -30,6 +30,10 @@ type catchUp struct {
 	epoch int32
 	// brokers has the progress of each unfenced broker that has fetched in this epoch, by id.
 	brokers map[int32]*progress
+	// fenced has the brokers that were fenced at their latest Fetch. They count towards the length of a round.
+	fenced map[int32]bool
+	// fencedHurried ends the wait of their Fetches for a round.
+	fencedHurried signal
 
 	// awaitedAt counts the awaited brokers at each end offset.
 	awaitedAt map[int64]int
@@ -92,22 +96,25 @@ func (s *signal) send() {
 }
 
 func newCatchUp() *catchUp {
-	return &catchUp{brokers: map[int32]*progress{}, awaitedAt: map[int64]int{}, lowestEnd: math.MaxInt64}
+	return &catchUp{
+		brokers:   map[int32]*progress{},
+		fenced:    map[int32]bool{},
+		awaitedAt: map[int64]int{},
+		lowestEnd: math.MaxInt64,
+	}
 }
 
 // noteProgress notes the Fetch of an observer whose log ends at end, and does not differ from this one. It returns how
 // much of the log the observer may have now. waited is true if that Fetch was noted before.
 func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
 	b, registered := s.node.Image().Broker(id)
-	if registered && !b.Fenced {
-		return s.catchUp.noteFetch(id, epoch, end, highWatermark, waited, s.clock())
+	switch {
+	case !registered:
+		return turn{end: highWatermark} // No response waits for any other observer, and no round delays it.
+	case b.Fenced:
+		return s.catchUp.takeFencedTurn(id, end, highWatermark, waited, s.clock())
 	}
-
-	// No response waits for a fenced broker or for any other observer, and no round delays them.
-	if registered {
-		s.ForgetBroker(id)
-	}
-	return turn{end: highWatermark}
+	return s.catchUp.noteFetch(id, epoch, end, highWatermark, waited, s.clock())
 }
 
 // noteFetch does the work of noteProgress for an unfenced broker.
@@ -122,6 +129,7 @@ func (c *catchUp) noteFetch(id, epoch int32, end, highWatermark int64, waited bo
 	if p == nil {
 		p = new(progress)
 		c.brokers[id] = p
+		delete(c.fenced, id)
 	}
 
 	round := c.roundLength()
@@ -145,6 +153,7 @@ func (c *catchUp) noteFetch(id, epoch int32, end, highWatermark int64, waited bo
 // beginEpoch forgets what the brokers have fetched in earlier leader epochs. The caller holds mu.
 func (c *catchUp) beginEpoch(epoch int32) {
 	c.epoch = epoch
+	clear(c.fenced)
 	for id := range c.brokers {
 		c.remove(id)
 	}
@@ -215,6 +224,7 @@ func (s *Server) ForgetBroker(id int32) {
 	s.catchUp.mu.Lock()
 	defer s.catchUp.mu.Unlock()
 	s.catchUp.remove(id)
+	delete(s.catchUp.fenced, id)
 }
 
 // FetchedEnd returns the end of the log of an unfenced broker, or -1 if that is unknown.
