@@ -36,7 +36,7 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 
 	resp := c.steadyHeartbeat(op.Ctx, req, op.Caller.Host, op.Arrived)
 	if resp != nil {
-		op.Done(writer.Outcome{Response: resp})
+		c.brokers.AnswerHeartbeat(resp, op.Done)
 		return
 	}
 
@@ -47,7 +47,7 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 
 	// The hold sends later heartbeats of the broker through the writer too, so that they cannot overtake this
 	// one. Only the writer releases it, so nothing that could panic stands between these two lines.
-	op.Done = c.brokers.Hold(req.BrokerID, op.Done)
+	op.Done = c.brokers.Hold(req.BrokerID, req.BrokerEpoch, op.Done)
 	c.writer.Submit(&op)
 }
 

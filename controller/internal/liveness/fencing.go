@@ -65,7 +65,7 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 
 // updateSessions begins a session for each unfenced broker that has none, and pings those that may be unable to
 // reach this node. It returns the brokers to fence because their sessions have ended. A broker that was fenced for its
-// shutdown is fenced again then, as in Apache Kafka.
+// shutdown is fenced again then, as in Apache Kafka. One that waits for its unfencing is not (see Hold).
 func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*image.Broker) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,7 +93,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*i
 		}
 
 		s := t.sessionOf(b.ID, b.Epoch)
-		if s.begun() && !t.sessionValid(s, now) {
+		if s.begun() && !t.sessionValid(s, now) && s.unanswered == 0 {
 			expired = append(expired, b)
 		}
 	}

@@ -6,6 +6,7 @@
 // Early fencing and the conditions are YAKt's own.
 //
 //	sessions.go      heartbeats keep a session, and plans read it
+//	starting.go      slows the heartbeats of many brokers that start at once
 //	condition.go     whether a broker serves, long before its session ends
 //	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
 //	crashes.go       whether its process has ended, with connections.go and listeners.go
@@ -79,7 +80,7 @@ type Tracker struct {
 	// refused lists the brokers that could not join. It has a lock of its own.
 	refused refusedBrokers
 
-	// mu protects the next four fields, and everything in the brokers' records.
+	// mu protects the next five fields, and everything in the brokers' records.
 	mu sync.Mutex
 	// brokers has a record for each broker id about which something is known.
 	brokers map[int32]*brokerRecord
@@ -89,6 +90,8 @@ type Tracker struct {
 	lastCrash moment
 	// awaitingProof has the crashed brokers to examine again when another broker proves that it is alive.
 	awaitingProof map[int32]bool
+	// nextStartingTurn is the earliest time for another response to a broker that is starting.
+	nextStartingTurn time.Time
 
 	// Only the run loop uses the remaining fields.
 

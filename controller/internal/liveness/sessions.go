@@ -30,6 +30,8 @@ type session struct {
 	lastContact time.Time
 	// host is the IP address that sent the latest heartbeat.
 	host string
+	// unanswered counts the heartbeats that wait in the writer, and that the broker has sent while it was fenced.
+	unanswered int
 
 	// metadataOffset is the last offset that the broker has published, which means applied and put to use.
 	// It is noOffset until a heartbeat reports one.
@@ -119,22 +121,41 @@ func (t *Tracker) Heartbeat(
 	return t.brokers[b.ID].holds > 0
 }
 
-// Hold notes an operation that may change the state of a broker. Until it has ended, all heartbeats of the
-// broker go through the writer, so that none overtakes it. The result replaces the callback of the operation.
-func (t *Tracker) Hold(id int32, done func(writer.Outcome)) func(writer.Outcome) {
+// Hold notes a heartbeat that may change the state of a broker. Until it has ended, all heartbeats of the broker go
+// through the writer, so that none overtakes it. The result replaces the callback of the operation.
+//
+// A broker sends no heartbeat before it has the response to the last one. When a thousand brokers return at once, an
+// unfencing can wait for longer than a session, and the broker would be fenced again at once. So that session is kept.
+// That of an unfenced broker is not: it could then outlast one that has died later, and stay last in their ISRs.
+func (t *Tracker) Hold(id int32, epoch int64, done func(writer.Outcome)) func(writer.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.ensureRecord(id).holds++
+	var waiting *session
+	if s := t.sessionOf(id, epoch); s != nil && t.isFenced(id) {
+		waiting = s
+		waiting.unanswered++
+	}
+
 	return func(outcome writer.Outcome) {
-		t.releaseHold(id)
+		t.releaseHold(id, waiting)
 		done(outcome)
 	}
 }
 
-// releaseHold notes that an operation which Hold has counted has ended.
-func (t *Tracker) releaseHold(id int32) {
+// isFenced reports whether the committed metadata has a broker as fenced.
+func (t *Tracker) isFenced(id int32) bool {
+	b, registered := t.writer.Image().Broker(id)
+	return registered && b.Fenced
+}
+
+// releaseHold notes that a heartbeat which Hold has counted has ended. waiting is the session that it keeps, or nil.
+func (t *Tracker) releaseHold(id int32, waiting *session) {
 	t.mu.Lock()
+	if waiting != nil {
+		waiting.noteAnswer(t.cfg.Clock(), t.cfg.SessionTimeout)
+	}
 	t.brokers[id].holds--
 	t.dropIfEmpty(id)
 	t.mu.Unlock()
@@ -142,6 +163,17 @@ func (t *Tracker) releaseHold(id int32) {
 	// The operation may have unfenced the broker, which makes it time to probe its listeners.
 	if t.earlyFencingEnabled() {
 		t.examineSoon(id)
+	}
+}
+
+// noteAnswer notes the response to a heartbeat that has waited in the writer. After a long wait the broker needs time
+// for its next one. It gets half a session and not a whole one, so a short wait changes nothing.
+func (s *session) noteAnswer(now time.Time, timeout time.Duration) {
+	s.unanswered--
+
+	halfSessionAgo := now.Add(-timeout / 2)
+	if s.begun() && s.lastContact.Before(halfSessionAgo) {
+		s.lastContact = halfSessionAgo
 	}
 }
 

@@ -28,7 +28,7 @@ func TestPauseExtendsNoSessionBeyondNow(t *testing.T) {
 // TestRequestsWithUnknownIDsLeaveNoRecord has a stranger whose heartbeats wait for the writer.
 func TestRequestsWithUnknownIDsLeaveNoRecord(t *testing.T) {
 	s := New(Config{})
-	first, second := s.Hold(7, func(writer.Outcome) {}), s.Hold(7, func(writer.Outcome) {})
+	first, second := s.Hold(7, 1, func(writer.Outcome) {}), s.Hold(7, 1, func(writer.Outcome) {})
 	if first(writer.Outcome{}); len(s.brokers) != 1 {
 		t.Error("the end of one operation releases the other")
 	}

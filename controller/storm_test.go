@@ -1,0 +1,128 @@
+package controller
+
+// These tests are about many brokers that leave or return at once. integration/perf measures that.
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+)
+
+// beginHeartbeat sends a heartbeat like beat, but does not wait for the response. That must not be ready.
+func (b *brokerProcess) beginHeartbeat(change func(*kmsg.BrokerHeartbeatRequest)) {
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.id, b.epoch, b.l.EndOffset()-1
+	change(req)
+	if _, ready := b.c.Begin(b.t.Context(), access.Caller{}, req); ready {
+		b.t.Fatalf("the heartbeat of broker %d does not wait in the writer", b.id)
+	}
+}
+
+func TestBrokerThatWaitsLongForItsUnfencingKeepsItsSession(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		b := s.newBroker(11, "")
+		if err := b.register(); err != nil {
+			s.t.Fatal(err)
+		}
+
+		release := s.stopPlanning()
+		b.beginHeartbeat(func(*kmsg.BrokerHeartbeatRequest) {})
+		s.pass(2 * testSession)
+		release()
+
+		s.pass(testSession / 4) // It sends its next heartbeat within this time.
+		b.wantFenced(false)
+
+		s.pass(testSession / 2)
+		b.wantFenced(true)
+	})
+}
+
+// The broker that has died last must stay in the ISR, however long the other one's last heartbeat has waited.
+func TestWaitingHeartbeatKeepsTheOrderOfFencings(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		first, last := s.startBroker(12, ""), s.startBroker(11, "")
+		release := s.stopPlanning()
+		first.beginHeartbeat(func(r *kmsg.BrokerHeartbeatRequest) { r.Version, r.CordonedLogDirs = 2, [][16]byte{} })
+		s.run(testSession/4, last)
+		s.pass(testSession * 2 / 3)
+		release()
+
+		s.pass(testSession / 6)
+		first.wantFenced(true)
+		last.wantFenced(false)
+	})
+}
+
+func TestManyStartingBrokersAreAnsweredLessOften(t *testing.T) {
+	// heartbeats returns how many responses the slowest broker and all of them get in a second.
+	heartbeats := func(brokers int) (fewest, all int64) {
+		inSite(t, longSessions, func(s *site) {
+			var stop atomic.Bool
+			counts := make([]atomic.Int64, brokers)
+			var starting []*brokerProcess
+			for i := range counts {
+				b := s.newBroker(int32(11+i), "")
+				b.beats = s.t.Context()
+				if err := b.register(); err != nil {
+					s.t.Fatal(err)
+				}
+				starting = append(starting, b)
+			}
+
+			for i, b := range starting {
+				go func() {
+					for !stop.Load() {
+						b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = -1 })
+						counts[i].Add(1)
+						<-time.After(10 * time.Millisecond)
+					}
+				}()
+			}
+			s.pass(time.Second)
+
+			fewest = counts[0].Load()
+			for i := range counts {
+				fewest = min(fewest, counts[i].Load())
+				all += counts[i].Load()
+			}
+			stop.Store(true)
+			s.pass(time.Second)
+		})
+		return fewest, all
+	}
+
+	if fewest, _ := heartbeats(3); fewest < 95 {
+		t.Errorf("one of three brokers got only %d responses", fewest)
+	}
+	if fewest, all := heartbeats(100); fewest < 15 || all > 2500 {
+		t.Errorf("100 brokers got %d responses, and one of them %d", all, fewest)
+	}
+}
+
+func TestFencedBrokersGetManyChangesInFewResponses(t *testing.T) {
+	inFleet(t, func(s *site, fleet []*fleetMember) {
+		fenced := fleet[3:]
+		for _, m := range fenced {
+			m.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		}
+		s.pass(time.Second)
+		for _, m := range fenced {
+			m.responses.Store(0)
+		}
+
+		s.createEachMillisecond(100)
+		if s.pass(100 * time.Millisecond); behind(fleet) > 0 {
+			s.t.Errorf("%d brokers are still behind", behind(fleet))
+		}
+		for _, m := range fenced {
+			if n := m.responses.Load(); n > 12 {
+				s.t.Fatalf("broker %d got 100 changes in %d responses", m.id, n)
+			}
+		}
+	})
+}
