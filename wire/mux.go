@@ -219,16 +219,23 @@ func (m *Mux) startAccepting() {
 	})
 }
 
+// acceptsPerTurn is the number of new connections after which the other goroutines have their turn. The rest of a
+// burst waits in the kernel, or hundreds of new connections would come before the clients that are there already.
+//
+// With one for each turn, a busy node would take so long over the connections of a thousand brokers that the other
+// controllers' calls time out behind them. It would then count as cut off.
+const acceptsPerTurn = 32
+
 // acceptLoop accepts connections, and returns the error that ends the port. After a temporary error, such as
 // a lack of file descriptors, it backs off and tries again.
 func (m *Mux) acceptLoop() error {
-	for {
+	for accepted := 1; ; accepted++ {
 		netConn, err := m.listener.Accept()
 		if err == nil {
 			m.start(netConn)
-			// The rest of a burst waits in the kernel. Otherwise the goroutines of hundreds of new
-			// connections would run before those of the other clients.
-			runtime.Gosched()
+			if accepted%acceptsPerTurn == 0 {
+				runtime.Gosched()
+			}
 			continue
 		}
 		if !isTemporary(err) {

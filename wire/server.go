@@ -12,6 +12,7 @@
 //	conn.go               one connection: its state, and how it ends
 //	read.go               receives its requests
 //	write.go              sends its responses, in order
+//	fetchturns.go         lets the responses that carry the log take turns
 //	farewell.go           ends it without cutting off a request
 //	limits.go             the limits of connections, some of which change at run time
 //	decode.go             from a frame to a kmsg request, within a memory limit
@@ -227,6 +228,8 @@ type Server struct {
 	pending pendingPools
 	// unread applies Config.MaxUnreadBytes.
 	unread *unreadResponses
+	// fetchTurns keeps the responses to Fetch and FetchSnapshot from taking all processors.
+	fetchTurns fetchTurns
 	// connLimit applies Config.MaxConnections, or Limits.Connections.
 	connLimit *connlimit.Limit
 	// admission applies the other Limits.
@@ -261,6 +264,7 @@ func NewServer(config Config) *Server {
 		receivePool: shares.New(config.MaxReceiveBytes),
 		pending:     newPendingPools(config.MaxPendingBytes),
 		unread:      newUnreadResponses(config.MaxUnreadBytes),
+		fetchTurns:  newFetchTurns(),
 		connLimit:   connlimit.New("Kafka", config.MaxConnections, config.Logger),
 		conns:       make(map[*conn]struct{}),
 	}

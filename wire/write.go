@@ -84,7 +84,7 @@ func (c *conn) writeLoop() {
 func (c *conn) answer(current *call) {
 	out, endReason, err := c.tryRespond(current)
 	if err == nil {
-		err = c.send(out)
+		err = c.sendInTurn(out)
 		current.timing.markSent()
 	}
 	if err != nil {

@@ -38,6 +38,8 @@ type Response struct {
 	Shared []byte
 	// Tail is the rest of the frame after the long field.
 	Tail []byte
+	// CarriesLog says that the response has record batches or a part of a snapshot, however short.
+	CarriesLog bool
 }
 
 // Size returns the number of bytes in all parts.
@@ -46,10 +48,18 @@ func (r Response) Size() int { return len(r.Head) + len(r.Shared) + len(r.Tail) 
 // EncodeResponse encodes the response to the request with this header, and uses the memory of buf for
 // the Head. It may change resp.
 func EncodeResponse(buf []byte, header Header, resp kmsg.Response) (Response, error) {
-	long := extractLongField(resp)
+	field := logField(resp)
+	carriesLog := field != nil && len(*field) > 0
+
+	var long []byte
+	if carriesLog && len(*field) >= minLongField {
+		long = *field
+		*field = placeholder
+	}
+
 	frame, err := appendResponse(buf[:0], header, resp)
 	if long == nil || err != nil {
-		return Response{Head: frame}, err
+		return Response{Head: frame, CarriesLog: carriesLog}, err
 	}
 	return insertLongField(frame, long, resp.IsFlexible())
 }
@@ -117,27 +127,20 @@ func errTooLong(length int) error {
 	return fmt.Errorf("response of %d bytes is longer than a frame can be", length)
 }
 
-// extractLongField replaces the long field of a response by the placeholder, and returns the field. It
-// returns nil if there is none. It only looks at responses with one partition, as the metadata log has.
-func extractLongField(resp kmsg.Response) []byte {
-	var field *[]byte
+// logField returns the field of a response that can be long, or nil if there is none. It only looks at
+// responses with one partition, as the metadata log has.
+func logField(resp kmsg.Response) *[]byte {
 	switch resp := resp.(type) {
 	case *kmsg.FetchResponse:
 		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
-			field = &resp.Topics[0].Partitions[0].RecordBatches
+			return &resp.Topics[0].Partitions[0].RecordBatches
 		}
 	case *kmsg.FetchSnapshotResponse:
 		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
-			field = &resp.Topics[0].Partitions[0].Bytes
+			return &resp.Topics[0].Partitions[0].Bytes
 		}
 	}
-	if field == nil || len(*field) < minLongField {
-		return nil
-	}
-
-	long := *field
-	*field = placeholder
-	return long
+	return nil
 }
 
 // insertLongField puts the long field in the place of the placeholder, without a copy. It corrects the
@@ -147,7 +150,7 @@ func insertLongField(frame, long []byte, flexible bool) (Response, error) {
 	if start < 0 {
 		return Response{}, errors.New("response lacks its long field")
 	}
-	out := Response{Shared: long, Tail: frame[start+len(placeholder):]}
+	out := Response{Shared: long, Tail: frame[start+len(placeholder):], CarriesLog: true}
 
 	// The length of the placeholder stands just before it, and is overwritten. A flexible version has the
 	// length plus one as a varint. That takes one byte for the placeholder, and a longer varint spills only
