@@ -14,9 +14,14 @@ import (
 
 // Binary returns the path of the program. The first call in a test process builds it.
 // YAKT_TEST_RACE=1 adds the race detector. YAKT_TEST_OVERLAY adds the file changes that it
-// describes, see [Defect].
+// describes, see [Defect]. YAKT_TEST_PROGRAM names a program to use instead, such as an earlier
+// build that a benchmark is to be compared with.
 func Binary(t testing.TB) string {
 	t.Helper()
+	if program := os.Getenv("YAKT_TEST_PROGRAM"); program != "" {
+		return program
+	}
+
 	path, err := buildOnce()
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,9 @@ import (
 // requestTimeout limits the wait for one response. The race detector makes large requests slow.
 const requestTimeout = 30 * time.Second
 
+// loadTimeout is that limit for a load generator. Under its load, Apache's controller may need longer.
+const loadTimeout = 2 * time.Minute
+
 // Conn is a connection to a Kafka listener for one request at a time. The caller sets the version
 // of each request. Only one goroutine may use it.
 type Conn struct {
@@ -66,7 +69,7 @@ func (c *Conn) RequestWithin(req kmsg.Request, timeout time.Duration) (kmsg.Resp
 // Exchange is Request for a load generator. It returns the encoded response, which the next call
 // overwrites, and so costs little.
 func (c *Conn) Exchange(req kmsg.Request) ([]byte, error) {
-	body, err := c.exchange(req, requestTimeout, c.body)
+	body, err := c.exchange(req, loadTimeout, c.body)
 	if err == nil {
 		c.body = body
 	}

@@ -34,8 +34,11 @@ func (p *Process) status(name string) (int64, error) {
 
 // CPUTime returns the processor time that the process has used so far, in steps of 10 ms. It needs
 // Linux.
-func (p *Process) CPUTime() (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+func (p *Process) CPUTime() (time.Duration, error) { return CPUTimeOf(p.cmd.Process.Pid) }
+
+// CPUTimeOf is Process.CPUTime for the process with an id.
+func CPUTimeOf(pid int) (time.Duration, error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
@@ -61,6 +63,16 @@ func (c *cluster) dial(b *testing.B) *harness.Conn {
 	return conn
 }
 
+// describe returns the leader, its epoch and the end of the log. It waits for the end of an election.
+func (c *cluster) describe(b *testing.B) (p kmsg.DescribeQuorumResponseTopicPartition) {
+	b.Helper()
+	harness.Eventually(b, time.Minute, "an active controller", func() (err error) {
+		p, err = c.Describe(b.Context())
+		return err
+	})
+	return p
+}
+
 // cpuTime returns the processor time that all nodes have used so far.
 func (c *cluster) cpuTime(b *testing.B) time.Duration {
 	b.Helper()
@@ -77,4 +89,17 @@ func (c *cluster) cpuTime(b *testing.B) time.Duration {
 		sum += used
 	}
 	return sum
+}
+
+// peakResidentBytes returns the most memory that one of the controllers has had.
+func (c *cluster) peakResidentBytes(b *testing.B) (highest int64) {
+	b.Helper()
+	for i := range c.Addrs {
+		peak, err := c.Process(i).PeakResidentBytes()
+		if err != nil {
+			b.Fatal(err)
+		}
+		highest = max(highest, peak)
+	}
+	return highest
 }

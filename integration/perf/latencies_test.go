@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -97,7 +96,8 @@ func observe(conn *harness.Conn, cluster string, id int32, p kmsg.DescribeQuorum
 		if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 			return err
 		}
-		offset, highWatermark = endOffset(fetched.RecordBatches, offset), fetched.HighWatermark
+		offset, _ = endOf(fetched.RecordBatches, offset, p.LeaderEpoch)
+		highWatermark = fetched.HighWatermark
 		if wanted(fetched.RecordBatches) {
 			awaited = offset
 		}
@@ -106,19 +106,6 @@ func observe(conn *harness.Conn, cluster string, id int32, p kmsg.DescribeQuorum
 			awaited = -1
 		}
 	}
-}
-
-// endOffset returns the offset after the last of these batches, or offset if there are none.
-func endOffset(batches []byte, offset int64) int64 {
-	for len(batches) >= 27 {
-		base, length := binary.BigEndian.Uint64(batches), 12+int(binary.BigEndian.Uint32(batches[8:]))
-		lastDelta := binary.BigEndian.Uint32(batches[23:])
-		if length > len(batches) { // Apache cuts the last batch off
-			break
-		}
-		offset, batches = int64(base)+int64(lastDelta)+1, batches[length:]
-	}
-	return offset
 }
 
 // controlledShutdown returns the time from the first heartbeat with which a broker asks for its

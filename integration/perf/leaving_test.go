@@ -48,14 +48,12 @@ func BenchmarkBrokerLeaves(b *testing.B) {
 	}
 }
 
-func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced time.Duration) {
+func leave(b *testing.B, s system, crashes bool, leaders int) (elections, fenced time.Duration) {
 	c := &cluster{Controllers: s.start(b)}
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	brokers := c.simulate(b, 101, 3+*fleetFlag)
 	defer func() {
-		for _, broker := range brokers {
-			broker.crash()
-		}
+		crash(brokers)
 		for i := range c.Addrs {
 			c.Process(i).Kill()
 		}
@@ -66,15 +64,19 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 	var observed []chan arrival
 	for i := len(brokers) - 1; i > 0; i -= 20 {
 		arrivals := make(chan arrival, 10_000)
-		note := func(batches []byte) { arrivals <- arrival{time.Now(), batches} }
+		note := func(batches []byte) {
+			if len(batches) > 0 {
+				arrivals <- arrival{time.Now(), slices.Clone(batches)}
+			}
+		}
 		brokers[i].onFetch.Store(&note)
 		observed = append(observed, arrivals)
 	}
 	began := time.Now()
-	if crash {
-		brokers[0].crash()
+	if crashes {
+		crash(brokers[:1])
 	} else {
-		close(brokers[0].stopping)
+		close(brokers[0].process.Load().stopping)
 	}
 	// Decoding must not compete with the controllers, so it begins after they are done.
 	harness.Eventually(b, time.Minute, "the changes", func() error {

@@ -54,24 +54,42 @@ func create(conn *harness.Conn, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopi
 		return nil, err
 	}
 	resp := answer.(*kmsg.CreateTopicsResponse)
+	return resp, checkCreated(resp)
+}
+
+// checkCreated returns the error of the first topic that was not created.
+func checkCreated(resp *kmsg.CreateTopicsResponse) error {
 	for _, topic := range resp.Topics {
 		if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
-			return nil, fmt.Errorf("create %s: %w", topic.Topic, err)
+			return fmt.Errorf("create %s: %w", topic.Topic, err)
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // createTopics returns a client that creates topics with one partition and random names.
+//
+// It decodes only its first response. Each lists all configs of its topics, and decoding those would take the
+// processors from the controllers. The names are equally long, and so are all responses without an error.
 func createTopics(each int) func(*testing.B, *cluster, int) request {
 	return func(*testing.B, *cluster, int) request {
+		size := 0
 		return func(conn *harness.Conn) error {
-			req := kmsg.NewPtrCreateTopicsRequest()
+			req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000}
 			for range each {
 				req.Topics = append(req.Topics, newTopic(rand.Text(), 1))
 			}
-			_, err := create(conn, req)
-			return err
+			body, err := conn.Exchange(req)
+			if err != nil || len(body) == size {
+				return err
+			}
+
+			size = len(body)
+			var resp kmsg.CreateTopicsResponse
+			if err := decode(body, req, &resp); err != nil {
+				return err
+			}
+			return checkCreated(&resp)
 		}
 	}
 }
@@ -158,10 +176,13 @@ func heartbeats(b *testing.B, c *cluster, _ int) request {
 	})
 }
 
+// beyondTheLog is an offset that no log of a benchmark reaches.
+const beyondTheLog = 1 << 40
+
 // heartbeat returns the request of a broker that has read all metadata.
 func heartbeat(id int32, epoch int64) *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, id, epoch, 1<<40
+	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, id, epoch, beyondTheLog
 	return req
 }
 

@@ -22,11 +22,11 @@ import (
 )
 
 var (
-	runsFlag   = flag.Int("runs", 3, "runs of Workloads; the table has the medians")
+	runsFlag   = flag.Int("runs", 3, "runs of Workloads and Storm; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
-	pprofFlag  = flag.String("pprof", "", "directory for a CPU profile of YAKt's active controller in each row of Workloads")
-	fleetFlag  = flag.Int("fleet", 0, "further simulated brokers in Workloads, BrokerLeaves and ReadsBesideFleet")
+	pprofFlag  = flag.String("pprof", "", "directory for a CPU profile of YAKt's active controller in Workloads and Storm")
+	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
 
 // workload is a row of the table. Its clients send one request after another, each on a connection
@@ -95,7 +95,8 @@ func BenchmarkWorkloads(b *testing.B) {
 	if len(rows) == 0 || *runsFlag < 1 {
 		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
 	}
-	results := map[string][]result{} // by system and row
+	values := map[string]figures{} // by system and row
+	cpu := map[string]figures{}    // in microseconds
 	for range *runsFlag {
 		for _, s := range systems {
 			b.Run(s.name, func(b *testing.B) {
@@ -108,35 +109,26 @@ func BenchmarkWorkloads(b *testing.B) {
 						b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
 						continue
 					}
-					results[s.name+w.name] = append(results[s.name+w.name], r)
+					key := s.name + w.name
+					values[key] = append(values[key], r.value)
+					cpu[key] = append(cpu[key], float64(r.cpu)/float64(time.Microsecond))
 					now := time.Now().Format(time.TimeOnly)
 					fmt.Printf("%s %-8s%-60s%10.0f%10v\n", now, s.name, w.name, r.value, r.cpu)
 				}
 			})
 		}
 	}
-	fmt.Println("\n| workload | Apache | YAKt | times as fast | CPU, Apache | CPU, YAKt |")
+	fmt.Println("\n| workload | Apache | YAKt | times as fast | CPU, Apache, µs | CPU, YAKt, µs |")
 	fmt.Println("| --- | --- | --- | --- | --- | --- |")
 	for _, w := range rows {
-		theirs, ours := median(results["apache"+w.name]), median(results["yakt"+w.name])
-		ratio := ours.value / theirs.value
+		theirs, ours := "apache"+w.name, "yakt"+w.name
+		ratio := values[ours].median() / values[theirs].median()
 		if w.latency != nil {
 			ratio = 1 / ratio
 		}
-		fmt.Printf("| %s | %.0f | %.0f | %.2f | %v | %v |\n", w.name, theirs.value, ours.value, ratio, theirs.cpu, ours.cpu)
+		fmt.Printf("| %s | %v | %v | %.1f | %s | %s |\n",
+			w.name, values[theirs], values[ours], ratio, rounded(cpu[theirs].median()), rounded(cpu[ours].median()))
 	}
-}
-
-// median returns the medians of the values and of the CPU times. Without results they are 0.
-func median(all []result) (m result) {
-	if len(all) == 0 {
-		return m
-	}
-	slices.SortFunc(all, func(a, b result) int { return cmp.Compare(a.value, b.value) })
-	m.value = all[len(all)/2].value
-	slices.SortFunc(all, func(a, b result) int { return cmp.Compare(a.cpu, b.cpu) })
-	m.cpu = all[len(all)/2].cpu
-	return m
 }
 
 // measure runs the row's clients for the warm-up and then for the window.

@@ -1,0 +1,405 @@
+package perf
+
+// This file measures the controllers when much changes at once, and many brokers listen.
+
+import (
+	"context"
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/integration/harness"
+)
+
+var (
+	partitionsFlag = flag.Int("partitions", 200_000, "partitions in Storm")
+	silentFlag     = flag.Bool("silent", false, "the rack in Storm loses its power, so its connections stay open")
+	limitFlag      = flag.Duration("limit", 5*time.Minute, "time after which a step of Storm counts as never ending")
+)
+
+const (
+	racks = 3
+	// partitionsPerTopic is small, because many topics cost both systems more than a few large ones.
+	partitionsPerTopic = 4
+	// topicsPerRequest keeps a request of the set-up below the 10,000 records that one may write.
+	topicsPerRequest = 1000
+	// firstStormBroker is the id of the first broker.
+	firstStormBroker = 10_000
+	// probeInterval is the pause between two topics of the unrelated client.
+	probeInterval = 250 * time.Millisecond
+)
+
+// These name the rows of the table, in their order.
+const (
+	rackFails       = "a rack fails: until each partition has a live leader, s"
+	rackReturns     = "it returns: until all ISRs are whole, s"
+	allRestart      = "all brokers restart: until each partition has a leader, s"
+	wholeStorm      = "all three together, s"
+	usualWait       = "wait of an unrelated CreateTopics, median, ms"
+	longestWait     = "wait of an unrelated CreateTopics, longest, ms"
+	heartbeatWait   = "wait for the response to a heartbeat, longest, ms"
+	liveFenced      = "fencings of live brokers"
+	elections       = "elections of a controller"
+	peakMemory      = "peak memory of a controller, MiB"
+	controllersCPU  = "CPU time of the three controllers, s"
+	simulationShare = "share of the simulated brokers in all CPU time, %"
+)
+
+var stormRows = []string{
+	rackFails, rackReturns, allRestart, wholeStorm, usualWait, longestWait, heartbeatWait,
+	liveFenced, elections, peakMemory, controllersCPU, simulationShare,
+}
+
+// BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
+// metadata. Each phase ends when all running brokers know the new state. The systems take turns, and each storm has new
+// controllers. -fleet sets the number of brokers. It prints a table, described in docs/performance.md.
+func BenchmarkStorm(b *testing.B) {
+	if *fleetFlag < racks {
+		b.Skipf("set -fleet to at least %d brokers", racks)
+	}
+
+	results := map[string]figures{} // by system and row
+	for range *runsFlag {
+		for _, s := range systems {
+			b.Run(s.name, func(b *testing.B) {
+				record := func(row string, figure float64) {
+					results[s.name+row] = append(results[s.name+row], figure)
+					fmt.Printf("%s %-8s%-62s%10s\n", time.Now().Format(time.TimeOnly), s.name, row, rounded(figure))
+				}
+				newStorm(b, s).run(record)
+			})
+		}
+	}
+
+	fmt.Printf("\n| %d brokers | Apache | YAKt | ratio |\n", *fleetFlag)
+	fmt.Println("| --- | --- | --- | --- |")
+	for _, row := range stormRows {
+		theirs, ours := results["apache"+row], results["yakt"+row]
+		fmt.Printf("| %s | %v | %v | %.1f |\n", row, theirs, ours, theirs.median()/ours.median())
+	}
+}
+
+// storm is a cluster with its simulated brokers and partitions.
+type storm struct {
+	*cluster
+	b       *testing.B
+	witness *witness
+	// byRack has the brokers of the fleet. The first rack is the one that fails.
+	byRack [racks][]*simulatedBroker
+}
+
+// newStorm starts the controllers and the brokers, and creates the partitions.
+func newStorm(b *testing.B, sys system) *storm {
+	c := &cluster{Controllers: sys.start(b), ofApache: sys.name == "apache"}
+	c.leader = c.Addrs[c.WaitInSync(b)]
+	c.fleet = c.newBrokers(b, firstStormBroker, *fleetFlag)
+	s := &storm{cluster: c, b: b, witness: c.startWitness(b, c.fleet)}
+
+	// Sending the creation of all topics to all brokers would only lengthen the set-up. So the brokers first claim to
+	// have the whole log, and begin to fetch at its end afterwards.
+	start := c.describe(b)
+	for i, broker := range c.fleet {
+		broker.rack = new(fmt.Sprint("rack-", i%racks))
+		s.byRack[i%racks] = append(s.byRack[i%racks], broker)
+
+		broker.skipTo(start)
+		broker.known.Store(beyondTheLog)
+		broker.startHeartbeats(b)
+	}
+	awaitServing(b, c.fleet)
+	s.createTopics()
+
+	c.WaitInSync(b)
+	end := c.describe(b)
+	for _, broker := range c.fleet {
+		broker.skipTo(end)
+		broker.startFetching(b)
+	}
+
+	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
+	sleep(b.Context(), 2*heartbeatInterval+time.Second)
+	s.awaitAll("the set-up", c.fleet, endsAtOrAfter(end.HighWatermark))
+	return s
+}
+
+// endsAtOrAfter returns the state of metadata that has all records below an offset.
+func endsAtOrAfter(end int64) func(*image.Image) bool {
+	return func(metadata *image.Image) bool { return metadata.EndOffset() >= end }
+}
+
+// createTopics creates the partitions. Both systems get the same assignment.
+func (s *storm) createTopics() {
+	conn := s.dial(s.b)
+	defer conn.Close()
+
+	var topics []kmsg.CreateTopicsRequestTopic
+	for first := 0; first < *partitionsFlag; first += partitionsPerTopic {
+		topics = append(topics, s.assignedTopic(fmt.Sprint("storm-", first), first, partitionsPerTopic))
+	}
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		if _, err := create(conn, &kmsg.CreateTopicsRequest{Topics: some}); err != nil {
+			s.b.Fatal(err)
+		}
+	}
+}
+
+// assignedTopic describes a topic whose partitions have a replica in each rack. first numbers its first partition
+// among all. The racks take turns in leading, and a broker shares its partitions with many others.
+func (s *storm) assignedTopic(name string, first, partitions int) kmsg.CreateTopicsRequestTopic {
+	topic := newTopic(name, -1)
+	topic.ReplicationFactor = -1
+
+	for id := range partitions {
+		number := first + id
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(id)}
+		for replica := range racks {
+			rack := s.byRack[(number+replica)%racks]
+			turn := number / racks
+			shift := replica * (turn / len(rack))
+			assignment.Replicas = append(assignment.Replicas, rack[(turn+shift)%len(rack)].id)
+		}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+	}
+	return topic
+}
+
+// run causes the three phases, and passes each figure to record.
+func (s *storm) run(record func(row string, figure float64)) {
+	epoch := s.describe(s.b).LeaderEpoch
+	controllersBefore, ownBefore := s.cpuTime(s.b), ownCPUTime(s.b)
+	s.takeSlowestHeartbeat() // Those of the set-up do not count.
+	stopProbing := s.probe()
+	defer stopProbing()
+
+	var whole time.Duration
+	for _, phase := range []struct {
+		row string
+		run func()
+	}{{rackFails, s.failRack}, {rackReturns, s.returnRack}, {allRestart, s.restartAll}} {
+		s.profile(phase.row)
+		began := time.Now()
+		phase.run()
+		took := time.Since(began)
+		whole += took
+		record(phase.row, took.Seconds())
+	}
+
+	waits := stopProbing()
+	controllers, own := s.cpuTime(s.b)-controllersBefore, ownCPUTime(s.b)-ownBefore
+	record(wholeStorm, whole.Seconds())
+	record(usualWait, waits.median())
+	record(longestWait, slices.Max(waits))
+	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
+	record(liveFenced, float64(s.witness.liveBrokersFenced()))
+	record(elections, float64(s.describe(s.b).LeaderEpoch-epoch))
+	record(peakMemory, float64(s.peakResidentBytes(s.b)>>20))
+	record(controllersCPU, controllers.Seconds())
+	record(simulationShare, 100*own.Seconds()/(own+controllers).Seconds())
+}
+
+// takeSlowestHeartbeat returns the longest wait of a serving broker for a heartbeat's response, since the last call.
+func (s *storm) takeSlowestHeartbeat() (slowest time.Duration) {
+	for _, broker := range s.fleet {
+		slowest = max(slowest, time.Duration(broker.slowestHeartbeat.Swap(0)))
+	}
+	return slowest
+}
+
+// profile saves a profile of YAKt's active controller for the -window after the start of a phase, if -pprof asks for
+// it. A node takes one profile at a time, so a long window needs -only to choose the phase.
+func (s *storm) profile(name string) {
+	if *pprofFlag == "" || s.ofApache || !regexp.MustCompile(*onlyFlag).MatchString(name) {
+		return
+	}
+	var saving sync.WaitGroup
+	s.b.Cleanup(saving.Wait)
+	saving.Go(func() { saveProfile(s.b, s.leader, filepath.Join(*pprofFlag, name+".pprof")) })
+}
+
+// failRack ends the brokers of the first rack, and waits until the others know that they are fenced.
+func (s *storm) failRack() {
+	failed := s.byRack[0]
+	if *silentFlag {
+		for _, broker := range failed {
+			broker.process.Load().frozen.Store(true)
+		}
+	} else {
+		crash(failed)
+	}
+
+	survivors := slices.Concat(s.byRack[1:]...)
+	s.awaitAll("the fencing of the rack", survivors, func(metadata *image.Image) bool {
+		serves := func(broker *simulatedBroker) bool { return broker.servesIn(metadata) }
+		return metadata.NumLeaderless() == 0 && !slices.ContainsFunc(failed, serves)
+	})
+}
+
+// returnRack starts the failed brokers again with their logs, and lets the leaders take them back into the ISRs.
+func (s *storm) returnRack() {
+	crash(s.byRack[0]) // They may be frozen.
+	for _, broker := range s.byRack[0] {
+		broker.start(s.b)
+	}
+	s.awaitAll("the return of the rack", s.fleet, s.allServe)
+
+	// A request may fail, as in an election. The next round then repeats its changes.
+	for deadline := time.Now().Add(*limitFlag); s.expandISRs(); {
+		if time.Now().After(deadline) {
+			s.b.Fatal("the ISRs do not become whole")
+		}
+		s.awaitAll("the changes of the ISRs", s.fleet, endsAtOrAfter(s.describe(s.b).HighWatermark))
+	}
+}
+
+// restartAll kills all brokers, and starts them again without their metadata logs.
+func (s *storm) restartAll() {
+	crash(s.fleet)
+	for _, broker := range s.fleet {
+		broker.forget()
+		broker.start(s.b)
+	}
+	s.awaitAll("the restart", s.fleet, s.allServe)
+}
+
+// allServe reports whether all brokers are unfenced, and all partitions have a leader.
+func (s *storm) allServe(metadata *image.Image) bool {
+	if metadata.NumLeaderless() > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(s.fleet, func(broker *simulatedBroker) bool { return !broker.servesIn(metadata) })
+}
+
+// awaitAll waits until the metadata is in a state, and some brokers have fetched the records that led to it.
+func (s *storm) awaitAll(what string, brokers []*simulatedBroker, wanted func(*image.Image) bool) {
+	deadline := time.Now().Add(*limitFlag)
+	end, reached := s.witness.await(deadline, wanted)
+	if !reached {
+		s.b.Fatalf("%s is not complete after %v; %d partitions have no leader",
+			what, *limitFlag, s.witness.image().NumLeaderless())
+	}
+	harness.Eventually(s.b, time.Until(deadline), "the brokers know of "+what, func() error {
+		return checkKnown(brokers, end)
+	})
+}
+
+// expandISRs lets each leader add the missing replicas to the ISRs of its partitions, all at once and in one request
+// each. It reports whether any were missing.
+func (s *storm) expandISRs() bool {
+	requests := isrExpansions(s.witness.image())
+
+	var leaders sync.WaitGroup
+	for _, broker := range s.fleet {
+		req := requests[broker.id]
+		if req == nil {
+			continue
+		}
+		leaders.Go(func() {
+			err := broker.withLeader(s.b.Context(), func(conn *harness.Conn) error {
+				_, err := conn.Exchange(req)
+				return err
+			})
+			if err != nil {
+				s.b.Error(err)
+			}
+		})
+	}
+	leaders.Wait()
+	return len(requests) > 0
+}
+
+// isrExpansions returns the requests that make all ISRs whole, by leader.
+func isrExpansions(metadata *image.Image) map[int32]*kmsg.AlterPartitionRequest {
+	epochOf := func(id int32) int64 {
+		broker, _ := metadata.Broker(id)
+		return broker.Epoch
+	}
+
+	requests := map[int32]*kmsg.AlterPartitionRequest{}
+	metadata.EachPartition(func(topic *image.Topic, id int32, p *image.Partition) bool {
+		if len(p.ISR) == len(p.Replicas) || p.Leader < 0 {
+			return true
+		}
+
+		change := kmsg.AlterPartitionRequestTopicPartition{
+			Partition: id, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+		}
+		for _, replica := range p.Replicas {
+			member := kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: replica, BrokerEpoch: epochOf(replica)}
+			change.NewEpochISR = append(change.NewEpochISR, member)
+		}
+
+		req := requests[p.Leader]
+		if req == nil {
+			req = &kmsg.AlterPartitionRequest{Version: 3, BrokerID: p.Leader, BrokerEpoch: epochOf(p.Leader)}
+			requests[p.Leader] = req
+		}
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].TopicID != topic.ID {
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: topic.ID})
+		}
+		last := &req.Topics[len(req.Topics)-1]
+		last.Partitions = append(last.Partitions, change)
+		return true
+	})
+	return requests
+}
+
+// probe creates one small topic after another. The returned function ends that, and returns how many milliseconds
+// each has waited for its answer. While the topic's brokers are fenced, a refusal is that answer.
+func (s *storm) probe() (stop func() figures) {
+	client := &follower{cluster: s.cluster}
+	client.skipTo(s.describe(s.b))
+
+	var waits figures
+	var probing sync.WaitGroup
+	stopped, cancel := context.WithCancel(s.b.Context())
+	probing.Go(func() {
+		for number := 0; stopped.Err() == nil; number++ {
+			topics := []kmsg.CreateTopicsRequestTopic{s.assignedTopic(rand.Text(), number, 1)}
+			began := time.Now()
+			_ = client.withLeader(s.b.Context(), func(conn *harness.Conn) error { return askToCreate(conn, topics) })
+			waits = append(waits, time.Since(began).Seconds()*1000)
+			sleep(stopped, probeInterval)
+		}
+	})
+
+	return func() figures {
+		cancel()
+		probing.Wait()
+		return waits
+	}
+}
+
+// askToCreate returns nil once the active controller has decided on a topic, in either way.
+func askToCreate(conn *harness.Conn, topics []kmsg.CreateTopicsRequestTopic) error {
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(limitFlag.Milliseconds()), Topics: topics}
+	resp, err := conn.RequestWithin(req, *limitFlag)
+	if err != nil {
+		return err
+	}
+
+	code := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+	if code == kerr.NotController.Code || code == kerr.RequestTimedOut.Code {
+		return kerr.ErrorForCode(code)
+	}
+	return nil
+}
+
+// ownCPUTime returns the processor time that the benchmark's own process has used so far.
+func ownCPUTime(b *testing.B) time.Duration {
+	used, err := harness.CPUTimeOf(os.Getpid())
+	if err != nil {
+		b.Fatal(err)
+	}
+	return used
+}
