@@ -49,6 +49,8 @@ type brokerLoad struct {
 	// dependent is at least the number of partitions that EachPartitionOfBroker visits. It is
 	// larger only if a broker occurs more than once in the lists of a partition.
 	dependent int32
+	// topics has at least the topics of all these partitions (brokertopics.go).
+	topics *topicList
 }
 
 // Elections counts elections with a risk since the image was created from an empty one or from a

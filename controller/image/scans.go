@@ -54,10 +54,7 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 
 	// The first pass goes from the start to the last partition.
 	more := true
-	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
-		if !t.brokers.mayHave(broker) {
-			return true
-		}
+	i.topics.scanOfBroker(broker, from.Topic, func(name string, t *Topic) bool {
 		current = t
 		if name == from.Topic {
 			more = t.eachBetween(from.Partition, MaxPartitions, visit)
@@ -71,10 +68,10 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 	}
 
 	// The second pass visits the partitions before the start.
-	i.topics.byName.scan(func(name string, t *Topic) bool {
+	i.topics.scanOfBroker(broker, "", func(name string, t *Topic) bool {
 		current = t
 		if name < from.Topic {
-			return !t.brokers.mayHave(broker) || t.each(visit)
+			return t.each(visit)
 		}
 		if name == from.Topic {
 			t.eachBetween(0, from.Partition, visit)
@@ -104,10 +101,7 @@ func (i *Image) EachLeaderlessOfBroker(broker int32, yield func(t *Topic, id int
 	}
 
 	var view Partition
-	i.topics.byName.scan(func(_ string, t *Topic) bool {
-		if !t.brokers.mayHave(broker) {
-			return true
-		}
+	i.topics.scanOfBroker(broker, "", func(_ string, t *Topic) bool {
 		return t.each(func(id int32, p *partition) bool {
 			if p.leader != records.NoLeader || !p.replicas.has(broker) {
 				return true

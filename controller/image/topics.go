@@ -24,8 +24,6 @@ type Topic struct {
 	numPartitions int
 	// chunks has the partitions. The index is the partition id divided by chunkSize. A chunk without partitions is nil.
 	chunks []*chunk
-	// brokers has each broker that one of the partitions names, and perhaps others.
-	brokers brokerFilter
 }
 
 const (
@@ -260,8 +258,8 @@ func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
 	}
 
 	c.partitions[slot] = p
-	t.brokers.addPartition(&p)
 	totals.add(o, &p, 1)
+	e.head.topics.listTopic(o, t.Name, &p, nil)
 }
 
 // grow extends the chunk to n partitions. It allocates only a quarter more, because most topics stay small. Doubling would
@@ -285,10 +283,10 @@ func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offse
 	p := &c.partitions[r.PartitionID%chunkSize]
 	before := *p
 	p.change(&e.head.topics.lists, o, r, offset)
-	t.brokers.addPartition(p)
 
 	e.head.topics.counts.change(o, &before, p)
 	e.head.topics.counts.addElection(&before, r.Leader, r.LeaderRecoveryState)
+	e.head.topics.listTopic(o, t.Name, p, before.replicas)
 }
 
 // replayClearELR removes the eligible leader replicas (KIP-966) of one topic, or of all if the record names none.
