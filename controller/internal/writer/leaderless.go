@@ -2,6 +2,7 @@ package writer
 
 import (
 	"slices"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
@@ -9,7 +10,7 @@ import (
 )
 
 // leaderSearch decides when the writer searches for partitions that have no leader but could have
-// one. A search is an operation of its own, which elects those leaders. No timer is involved. A search
+// one. A search is an operation of its own, which elects those leaders. It is not periodic, but
 // follows an activation, a lost batch, and every operation that may have made an election possible.
 //
 // An operation that takes a broker out of its partitions in steps changes the broker last. Until
@@ -24,7 +25,15 @@ type leaderSearch struct {
 	failed bool
 	// vacating has the open operations whose steps have left partitions without a leader.
 	vacating map[*Operation]bool
+	// elected says that the running search, or else the last one, has changed a partition.
+	elected bool
+	// endedAt is when the last search ended.
+	endedAt time.Time
 }
+
+// maxSearchYield is how long other operations come first after a search in vain. When a thousand brokers return from
+// an outage, each wants a search, but elects its own leaders. Searches in a row would take half of the writer's time.
+const maxSearchYield = time.Second
 
 // searchName names the operation of a search in logs, and as the author of its records.
 const searchName = "ElectLeaderless"
@@ -33,6 +42,7 @@ const searchName = "ElectLeaderless"
 // partitions that had no leader before the step, and after is the image that includes it.
 func (s *leaderSearch) noteStep(op *Operation, step plan.Result, leaderlessBefore int, after *image.Image) {
 	if op.Name == searchName {
+		s.elected = s.elected || len(step.Records) > 0
 		return // A search is no reason for another one.
 	}
 
@@ -89,12 +99,18 @@ func (w *Writer) searchLeaders() {
 		return
 	}
 
+	wasJustInVain := !s.elected && w.cfg.Clock().Sub(s.endedAt).Abs() < maxSearchYield
+	if wasJustInVain && w.Waiting() > 0 {
+		return
+	}
+
 	s.wanted = false
 	if w.head.NumLeaderless() == 0 {
 		return
 	}
 
 	s.running = true
+	s.elected = false
 	w.Schedule(&Operation{Name: searchName, Plan: plan.ElectLeaderless, Done: w.searchEnded})
 }
 
@@ -103,6 +119,7 @@ func (w *Writer) searchLeaders() {
 func (w *Writer) searchEnded(outcome Outcome) {
 	s := &w.search
 	s.running = false
+	s.endedAt = w.cfg.Clock()
 	s.failed = outcome.Err != nil && w.active
 	if outcome.Err != nil {
 		s.wanted = true
