@@ -12,6 +12,7 @@ package liveness
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"yakt/controller/image"
@@ -113,7 +114,7 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 	}
 
 	evidence, isNew := t.markIfCrashed(b, now)
-	if evidence == nil {
+	if evidence == nil || now.Before(t.nextCheck[b.ID]) {
 		return
 	}
 
@@ -126,6 +127,7 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 	}
 	reason := t.whyNoEarlyFencing(b, now)
 	if reason != "" {
+		t.postponeCheck(b.ID, now)
 		if isNew {
 			logFields = append(logFields, "reason", reason)
 			t.cfg.Logger.Warn("broker seems to have crashed, but is not fenced yet", logFields...)
@@ -135,6 +137,27 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 
 	t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
 	t.fenceCrashed(b, evidence)
+}
+
+const (
+	// checkSpacing is about twice the time that the check of one broker's successors takes in a large cluster.
+	checkSpacing = 3 * time.Millisecond
+	// fewCrashes is the number of crashed brokers that are checked again after each proof.
+	fewCrashes = 10
+)
+
+// postponeCheck makes a crashed broker that cannot be fenced yet wait, if there are many of them. The checks
+// of a whole rack, repeated after each proof, would take so long that the proofs get too old. A tick ends the wait.
+func (t *Tracker) postponeCheck(id int32, now time.Time) {
+	delete(t.nextCheck, id)
+	delay := time.Duration(len(t.nextCheck)-fewCrashes) * checkSpacing
+	t.nextCheck[id] = now.Add(max(delay, 0))
+}
+
+// forgetChecks removes the brokers that have not been checked again, as they were fenced or have returned. After a jump
+// of the clock it removes all.
+func (t *Tracker) forgetChecks(now time.Time) {
+	maps.DeleteFunc(t.nextCheck, func(_ int32, next time.Time) bool { return now.Sub(next).Abs() > t.cfg.SessionTimeout })
 }
 
 // markIfCrashed probes a broker whose session is valid. If it has crashed and could be fenced early, it is marked as

@@ -23,6 +23,7 @@ func (t *Tracker) FenceDue(now time.Time) {
 	}
 
 	if t.earlyFencingEnabled() {
+		t.forgetChecks(now)
 		for b := range head.Brokers() {
 			t.examine(b, now)
 		}

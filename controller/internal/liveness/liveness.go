@@ -102,6 +102,8 @@ type Tracker struct {
 	noEvidenceBefore time.Time
 	// limit keeps early fencings within one rack at a time.
 	limit domainLimit
+	// nextCheck has the crashed brokers that could not be fenced early, with the time before which they are not tried again.
+	nextCheck map[int32]time.Time
 }
 
 // brokerRecord is all that is known about one broker id. The zero value means that nothing is known.
@@ -141,6 +143,7 @@ func New(cfg Config) *Tracker {
 		probeCtx:      context.Background(),
 		brokers:       map[int32]*brokerRecord{},
 		awaitingProof: map[int32]bool{},
+		nextCheck:     map[int32]time.Time{},
 	}
 }
 

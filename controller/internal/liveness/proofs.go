@@ -81,9 +81,9 @@ func (t *Tracker) survivors(id int32, epoch int64) map[int32]int64 {
 			continue
 		}
 
-		p.pruneConnections() // A proof is void once its connection has ended: that broker may have died too.
-		for _, conn := range p.connections {
-			if p.owns(conn) && conn.provesLifeAfter(dead.crashedAt, now) {
+		// A proof is void once its connection has ended: that broker may have died too.
+		for closed, conn := range p.connections {
+			if p.owns(conn) && conn.provesLifeAfter(dead.crashedAt, now) && !ended(closed) {
 				survivors[p.id] = p.epoch
 			}
 		}
