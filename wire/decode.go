@@ -34,9 +34,10 @@ type pendingPools struct {
 }
 
 // newPendingPools gives half of the limit to medium requests, and half to long ones. Small requests get
-// an eighth on top of that, but at least enough for one of them.
+// a quarter on top of that, but at least enough for one of them. By default that holds a Fetch and a registration
+// of each of a thousand brokers twice over. All may wait at once after an outage, and heartbeats need the same pool.
 func newPendingPools(limit int64) pendingPools {
-	smallLimit := max(limit/8, maxSmallRequest)
+	smallLimit := max(limit/4, maxSmallRequest)
 	return pendingPools{
 		small:  shares.New(smallLimit),
 		medium: shares.New(limit / 2),
