@@ -364,13 +364,19 @@ func (s *storm) probe() (stop func() figures) {
 	var probing sync.WaitGroup
 	stopped, cancel := context.WithCancel(s.b.Context())
 	probing.Go(func() {
-		for number := 0; stopped.Err() == nil; number++ {
-			topics := []kmsg.CreateTopicsRequestTopic{s.assignedTopic(rand.Text(), number, 1)}
-			began := time.Now()
-			_ = client.withLeader(s.b.Context(), func(conn *harness.Conn) error { return askToCreate(conn, topics) })
-			waits = append(waits, time.Since(began).Seconds()*1000)
-			sleep(stopped, probeInterval)
-		}
+		began := time.Now() // A wait goes on if the client has to connect again.
+		_ = client.withLeader(s.b.Context(), func(conn *harness.Conn) error {
+			for stopped.Err() == nil {
+				if err := askToCreate(conn, s.assignedTopic(rand.Text(), len(waits), 1)); err != nil {
+					return err
+				}
+				waits = append(waits, time.Since(began).Seconds()*1000)
+
+				sleep(stopped, probeInterval)
+				began = time.Now()
+			}
+			return nil
+		})
 	})
 
 	return func() figures {
@@ -381,8 +387,9 @@ func (s *storm) probe() (stop func() figures) {
 }
 
 // askToCreate returns nil once the active controller has decided on a topic, in either way.
-func askToCreate(conn *harness.Conn, topics []kmsg.CreateTopicsRequestTopic) error {
-	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(limitFlag.Milliseconds()), Topics: topics}
+func askToCreate(conn *harness.Conn, topic kmsg.CreateTopicsRequestTopic) error {
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(limitFlag.Milliseconds())}
+	req.Topics = append(req.Topics, topic)
 	resp, err := conn.RequestWithin(req, *limitFlag)
 	if err != nil {
 		return err
