@@ -33,7 +33,8 @@ const (
 	// maxMessageBytes limits a request or a response. It leaves room for 255 members.
 	maxMessageBytes = 256 << 10
 	// paddingBytes makes each message larger than one packet, so that a link which drops large packets fails the call.
-	paddingBytes = 4 << 10
+	// It is no larger, because four such messages every two seconds also have to pass a slow link.
+	paddingBytes = 1536
 )
 
 // padding is the white space before the JSON of each message.
@@ -63,7 +64,7 @@ func (m *Monitor) callAddress(ctx context.Context, address string, req request) 
 	resp, err := roundTrip(conn, req)
 	if err != nil && ctx.Err() != nil {
 		// The small messages of the handshake have passed, and the padded ones have not.
-		err = errors.New("it accepts connections, but a message of 4 KiB gets no answer; check the MTU")
+		err = errors.New("it accepts connections, but a message longer than a packet gets no answer; check the MTU")
 	}
 	return hello, resp, err
 }
