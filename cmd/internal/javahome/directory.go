@@ -73,7 +73,7 @@ func (f firstStart) check(s config.Settings) error {
 	// Without a controller to ask, the node would begin a cluster of its own.
 	if f.OnlyJoins && len(s.ControllerAddrs()) == 0 {
 		return errors.New("this controller is formatted to join a quorum, but its file names no other controller; " +
-			"list them in controller.quorum.bootstrap.servers")
+			"list them in controller.quorum.bootstrap.servers, or add this node to --initial-controllers")
 	}
 	return s.Mask(s.CheckFirstStart())
 }

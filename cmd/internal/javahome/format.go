@@ -99,6 +99,13 @@ func (p process) firstStartOf(options formatOptions, s config.Settings) (first f
 		first.MetadataVersion = p.defaultMetadataVersion()
 	}
 
+	// The settings check this too, but their error would name a flag of YAKt that nobody has typed.
+	version, err := records.ParseMetadataVersion(first.MetadataVersion)
+	if err != nil || version > records.LatestMetadataVersion {
+		return first, fmt.Errorf("the release version %q is not supported; use %v to %v",
+			first.MetadataVersion, records.MinMetadataVersion, records.LatestMetadataVersion)
+	}
+
 	hasStaticVoters := s.Properties[votersKey] != ""
 	if err := checkQuorumOptions(options, hasStaticVoters); err != nil {
 		return first, err

@@ -135,7 +135,7 @@ func TestRefusedFormatChangesNothing(t *testing.T) {
 		{alone, "-t id --new-option", "does not know the option --new-option"},
 		{alone, "-t id -S SCRAM-SHA-512=[name=a,password=b hunter]", "belongs to no option"},
 		{alone, "-t id -S SCRAM-SHA-512=[name=a,hunter]", "--add-scram"},
-		{alone, "-t id -r 9.9", "not supported"},
+		{alone, "-t id -r 9.9", `release version "9.9" is not supported`},
 		{alone, "-t id -r 4.1 -f metadata.version=27", "two options"},
 		{alone, "-t id -f kraft.version=0", "always has level 1"},
 		{alone, "-t id -s", "do not go with controller.quorum.voters"},

@@ -84,8 +84,8 @@ func (r *Report) nextForBrokers() (step string, complete bool) {
 		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
 			"migration from the wrong directory\" in docs/recovery.md.", idList(r.Lost)), false
 	case len(r.Missing) > 0:
-		return fmt.Sprintf("Start the brokers %s, or check that their files list a controller's address.",
-			idList(r.Missing)), false
+		return fmt.Sprintf("Start the brokers %s. If they run, give them a minute to find the new controllers, and then "+
+			"check that their files list a controller's address.", idList(r.Missing)), false
 	}
 	return "Nothing. YAKt runs the cluster, and no Apache controller is left to replace.", true
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// Strimzi does not roll a controller while another one is missing from the quorum, so it only replaces the first.
 	replacePod = "Run `kubectl delete pod -n {namespace} {pod}`. It returns as YAKt while its node pool has JAVA_HOME."
-	awaitPod   = "Wait until the pod {pod} runs. If Apache's controller refuses its directory there, " +
-		"put JAVA_HOME back into the node pool."
+	awaitPod   = "Wait until the pod {pod} runs. If it keeps restarting, read `kubectl logs -n {namespace} {pod}`. " +
+		"If Apache's controller refuses its directory there, put JAVA_HOME back into the node pool."
 )
 
 // strimziStepTexts replaces some of stepTexts. {handedBack} stands for the pods of all nodes that have handed back.
