@@ -34,13 +34,13 @@ func BenchmarkHistoryISRs(b *testing.B) {
 	var clusters []*cluster
 	for _, properties := range [][]string{{"yakt.history.retention.bytes=0"}, nil} {
 		start := func(t testing.TB) *apache.Controllers { return apache.StartYaktWith(t, properties...) }
-		clusters = append(clusters, newCluster(b, system{start: start}))
+		clusters = append(clusters, newCluster(b, system{start: start, warmUp: time.Second}))
 	}
 	var rates, cpu [2]float64
 	for round := 0; b.Loop(); round++ {
 		for turn := range 2 {
 			i := (round + turn) % 2
-			r, err := manyISRs.measure(b, clusters[i], time.Second)
+			r, err := manyISRs.measure(b, clusters[i])
 			if err != nil {
 				b.Fatal(err)
 			}

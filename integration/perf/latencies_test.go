@@ -52,7 +52,12 @@ func observers(b *testing.B, c *cluster) time.Duration {
 	conn := c.dial(b)
 	defer conn.Close()
 	var delays times
-	for began := time.Now(); time.Since(began) < *windowFlag; {
+	warm := time.Now().Add(c.warmUp)
+	for time.Since(warm) < *windowFlag {
+		if time.Now().Before(warm) {
+			delays = nil // Only the topic that ends the warm-up stays.
+		}
+
 		name := rand.Text()
 		topic.Store([]byte(name))
 		req := kmsg.NewPtrCreateTopicsRequest()

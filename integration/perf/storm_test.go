@@ -25,7 +25,7 @@ import (
 var (
 	partitionsFlag = flag.Int("partitions", 200_000, "partitions in Storm")
 	silentFlag     = flag.Bool("silent", false, "the rack in Storm loses its power, so its connections stay open")
-	limitFlag      = flag.Duration("limit", 5*time.Minute, "time after which a step of Storm counts as never ending")
+	limitFlag      = flag.Duration("limit", 5*time.Minute, "time after which Storm gives up a phase")
 )
 
 const (
@@ -46,6 +46,7 @@ const (
 	rackReturns     = "it returns: until all ISRs are whole, s"
 	allRestart      = "all brokers restart: until each partition has a leader, s"
 	wholeStorm      = "all three together, s"
+	unfinished      = "given up at the limit: 1 if so, and the times are then lower bounds"
 	usualWait       = "wait of an unrelated CreateTopics, median, ms"
 	longestWait     = "wait of an unrelated CreateTopics, longest, ms"
 	heartbeatWait   = "wait for the response to a heartbeat, longest, ms"
@@ -57,7 +58,7 @@ const (
 )
 
 var stormRows = []string{
-	rackFails, rackReturns, allRestart, wholeStorm, usualWait, longestWait, heartbeatWait,
+	rackFails, rackReturns, allRestart, wholeStorm, unfinished, usualWait, longestWait, heartbeatWait,
 	liveFenced, elections, peakMemory, controllersCPU, simulationShare,
 }
 
@@ -75,7 +76,7 @@ func BenchmarkStorm(b *testing.B) {
 			b.Run(s.name, func(b *testing.B) {
 				record := func(row string, figure float64) {
 					results[s.name+row] = append(results[s.name+row], figure)
-					fmt.Printf("%s %-8s%-62s%10s\n", time.Now().Format(time.TimeOnly), s.name, row, rounded(figure))
+					fmt.Printf("%s %-8s%-68s%10s\n", time.Now().Format(time.TimeOnly), s.name, row, rounded(figure))
 				}
 				newStorm(b, s).run(record)
 			})
@@ -97,6 +98,8 @@ type storm struct {
 	witness *witness
 	// byRack has the brokers of the fleet. The first rack is the one that fails.
 	byRack [racks][]*simulatedBroker
+	// deadline is when the present phase is given up.
+	deadline time.Time
 }
 
 // newStorm starts the controllers and the brokers, and creates the partitions.
@@ -129,7 +132,10 @@ func newStorm(b *testing.B, sys system) *storm {
 
 	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
 	sleep(b.Context(), 2*heartbeatInterval+time.Second)
-	s.awaitAll("the set-up", c.fleet, endsAtOrAfter(end.HighWatermark))
+	s.deadline = time.Now().Add(*limitFlag)
+	if err := s.awaitAll(c.fleet, endsAtOrAfter(end.HighWatermark)); err != nil {
+		b.Fatal(err)
+	}
 	return s
 }
 
@@ -183,21 +189,30 @@ func (s *storm) run(record func(row string, figure float64)) {
 	defer stopProbing()
 
 	var whole time.Duration
+	givenUp := 0.0
 	for _, phase := range []struct {
 		row string
-		run func()
+		run func() error
 	}{{rackFails, s.failRack}, {rackReturns, s.returnRack}, {allRestart, s.restartAll}} {
 		s.profile(phase.row)
 		began := time.Now()
-		phase.run()
+		s.deadline = began.Add(*limitFlag)
+		err := phase.run()
 		took := time.Since(began)
 		whole += took
 		record(phase.row, took.Seconds())
+
+		if err != nil {
+			s.b.Logf("given up after %v: %v", *limitFlag, err)
+			givenUp = 1
+			break
+		}
 	}
 
 	waits := stopProbing()
 	controllers, own := s.cpuTime(s.b)-controllersBefore, ownCPUTime(s.b)-ownBefore
 	record(wholeStorm, whole.Seconds())
+	record(unfinished, givenUp)
 	record(usualWait, waits.median())
 	record(longestWait, slices.Max(waits))
 	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
@@ -228,7 +243,7 @@ func (s *storm) profile(name string) {
 }
 
 // failRack ends the brokers of the first rack, and waits until the others know that they are fenced.
-func (s *storm) failRack() {
+func (s *storm) failRack() error {
 	failed := s.byRack[0]
 	if *silentFlag {
 		for _, broker := range failed {
@@ -239,37 +254,35 @@ func (s *storm) failRack() {
 	}
 
 	survivors := slices.Concat(s.byRack[1:]...)
-	s.awaitAll("the fencing of the rack", survivors, func(metadata *image.Image) bool {
+	return s.awaitAll(survivors, func(metadata *image.Image) bool {
 		serves := func(broker *simulatedBroker) bool { return broker.servesIn(metadata) }
 		return metadata.NumLeaderless() == 0 && !slices.ContainsFunc(failed, serves)
 	})
 }
 
 // returnRack starts the failed brokers again with their logs, and lets the leaders take them back into the ISRs.
-func (s *storm) returnRack() {
+func (s *storm) returnRack() error {
 	crash(s.byRack[0]) // They may be frozen.
 	for _, broker := range s.byRack[0] {
 		broker.start(s.b)
 	}
-	s.awaitAll("the return of the rack", s.fleet, s.allServe)
+	err := s.awaitAll(s.fleet, s.allServe)
 
 	// A request may fail, as in an election. The next round then repeats its changes.
-	for deadline := time.Now().Add(*limitFlag); s.expandISRs(); {
-		if time.Now().After(deadline) {
-			s.b.Fatal("the ISRs do not become whole")
-		}
-		s.awaitAll("the changes of the ISRs", s.fleet, endsAtOrAfter(s.describe(s.b).HighWatermark))
+	for err == nil && s.expandISRs() {
+		err = s.awaitAll(s.fleet, endsAtOrAfter(s.describe(s.b).HighWatermark))
 	}
+	return err
 }
 
 // restartAll kills all brokers, and starts them again without their metadata logs.
-func (s *storm) restartAll() {
+func (s *storm) restartAll() error {
 	crash(s.fleet)
 	for _, broker := range s.fleet {
 		broker.forget()
 		broker.start(s.b)
 	}
-	s.awaitAll("the restart", s.fleet, s.allServe)
+	return s.awaitAll(s.fleet, s.allServe)
 }
 
 // allServe reports whether all brokers are unfenced, and all partitions have a leader.
@@ -281,16 +294,13 @@ func (s *storm) allServe(metadata *image.Image) bool {
 }
 
 // awaitAll waits until the metadata is in a state, and some brokers have fetched the records that led to it.
-func (s *storm) awaitAll(what string, brokers []*simulatedBroker, wanted func(*image.Image) bool) {
-	deadline := time.Now().Add(*limitFlag)
-	end, reached := s.witness.await(deadline, wanted)
-	if !reached {
-		s.b.Fatalf("%s is not complete after %v; %d partitions have no leader",
-			what, *limitFlag, s.witness.image().NumLeaderless())
+// It fails after the deadline.
+func (s *storm) awaitAll(brokers []*simulatedBroker, wanted func(*image.Image) bool) error {
+	end, reached := s.witness.await(s.deadline, wanted)
+	if !reached || time.Now().After(s.deadline) {
+		return fmt.Errorf("%d partitions have no leader", s.witness.image().NumLeaderless())
 	}
-	harness.Eventually(s.b, time.Until(deadline), "the brokers know of "+what, func() error {
-		return checkKnown(brokers, end)
-	})
+	return harness.Poll(time.Until(s.deadline), func() error { return checkKnown(brokers, end) })
 }
 
 // expandISRs lets each leader add the missing replicas to the ISRs of its partitions, all at once and in one request

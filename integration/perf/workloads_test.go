@@ -43,13 +43,14 @@ type workload struct {
 // request sends a request and checks the response.
 type request func(*harness.Conn) error
 
-// The rows that read come first, because later rows create more topics. Heartbeats come after the
-// rows that create topics, because they add brokers.
+// The rows that read come first, and then the observers, because later rows create more topics with
+// the faster system. Heartbeats come after the rows that create topics, because they add brokers.
 var workloads = []workload{
 	{name: "Metadata, one topic, 16 clients", clients: 16, reads: true, client: metadataOfOne},
 	{name: "Metadata, 1,000 topics with 10,000 partitions, 1 client", clients: 1, reads: true, client: metadataOfAll},
 	{name: "DescribeTopicPartitions, first page of the same, 1 client", clients: 1, reads: true, client: describeAll},
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
+	{name: "acknowledged → seen by 1,000 observers, p99, ms", latency: observers},
 	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartitions(1)},
 	manyISRs,
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, client: createTopics(1)},
@@ -57,7 +58,6 @@ var workloads = []workload{
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, client: heartbeats},
 	{name: "heartbeats, 64 connections", clients: 64, client: heartbeats},
-	{name: "acknowledged → seen by 1,000 observers, p99, ms", latency: observers},
 	{name: "controlled shutdown of a broker with 100,000 leaders, ms", latency: controlledShutdown},
 }
 
@@ -104,7 +104,7 @@ func BenchmarkWorkloads(b *testing.B) {
 				c.fleet = c.simulate(b, 10_000, *fleetFlag)
 				for _, w := range rows {
 					c.leader = c.Addrs[c.WaitInSync(b)]
-					r, err := w.measure(b, c, s.warmUp)
+					r, err := w.measure(b, c)
 					if err != nil {
 						b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
 						continue
@@ -132,11 +132,11 @@ func BenchmarkWorkloads(b *testing.B) {
 }
 
 // measure runs the row's clients for the warm-up and then for the window.
-func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (result, error) {
+func (w workload) measure(b *testing.B, c *cluster) (result, error) {
+	c.readOn(b, w.reads)
 	if w.latency != nil {
 		return result{value: float64(w.latency(b, c).Microseconds()) / 1000}, nil
 	}
-	c.readOn(b, w.reads)
 	ctx, stop := context.WithCancel(b.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -171,7 +171,7 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 			return err
 		}
 	}
-	if err := wait(warmUp); err != nil {
+	if err := wait(c.warmUp); err != nil {
 		return result{}, err
 	}
 	if *pprofFlag != "" && strings.Contains(b.Name(), "/yakt") {
