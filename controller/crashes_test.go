@@ -199,7 +199,7 @@ func TestBrokerThatReturnsBeforeThePlanIsNotFenced(t *testing.T) {
 func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a := s.startBroker(11, "")
-		s.startBroker(12, "") // it gives no further sign
+		b := s.startBroker(12, "") // it gives no further sign at first
 		both := []int32{11, 12}
 		release := s.stopPlanning()
 		onLoop(s.c, func() {
@@ -215,6 +215,14 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 		s.pass(time.Second)
 		s.wantLeader(11)
 		a.wantFenced(false)
+
+		// The proof comes late, but before the session of the crashed broker ends.
+		s.run(testSession/2, b)
+		s.wantLeader(12)
+		a.wantFenced(true)
+		if m := s.c.Metrics(); m.Crashed != 1 || m.Expired != 0 {
+			s.t.Errorf("%d crashes and %d expired sessions, want 1 and 0", m.Crashed, m.Expired)
+		}
 	})
 }
 

@@ -154,7 +154,7 @@ func (t *Tracker) postponeCheck(id int32, now time.Time) {
 	t.nextCheck[id] = now.Add(max(delay, 0))
 }
 
-// forgetChecks removes the brokers that have not been checked again, as they were fenced or have returned. After a jump
+// forgetChecks removes the brokers that have not been checked again, as their sessions have ended or they have returned. After a jump
 // of the clock it removes all.
 func (t *Tracker) forgetChecks(now time.Time) {
 	maps.DeleteFunc(t.nextCheck, func(_ int32, next time.Time) bool { return now.Sub(next).Abs() > t.cfg.SessionTimeout })
@@ -217,16 +217,21 @@ func (t *Tracker) wasFencedEarly(b *image.Broker) bool {
 	return epoch != nil && *epoch == b.Epoch
 }
 
+// setFencedEarly notes the broker epoch of a broker's latest early fencing. nil allows another one.
+func (t *Tracker) setFencedEarly(id int32, epoch *int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.brokers[id].fencedEarlyEpoch = epoch
+}
+
 // fenceCrashed queues the early fencing of a broker, and counts it against the limits.
 func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 	epoch := b.Epoch
-	t.mu.Lock()
-	t.brokers[b.ID].fencedEarlyEpoch = &epoch
-	t.mu.Unlock()
+	t.setFencedEarly(b.ID, &epoch)
+	delete(t.nextCheck, b.ID)
 
 	t.limit.domain = domainOf(b)
 	t.limit.pending++
-	t.FencedEarly.Add(1)
 
 	settled := func() {
 		t.limit.pending--
@@ -239,16 +244,27 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 // broker calls it off.
 func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) fencing {
 	checkedEnd := t.writer.Head().EndOffset()
-	successorsProven := false
+	begun := false
 
 	stillDue := func(v *plan.View) bool {
-		// Other operations may change the partitions before the first step, and then the successors are checked again.
-		// They are not checked after that step, because a missing proof must not leave the broker fenced in part.
-		if !successorsProven {
-			logUnchanged := v.NextOffset == checkedEnd
-			successorsProven = logUnchanged || plan.AwaitedSuccessors(v, id) == nil
+		if !t.evidenceStillHolds(id, epoch, evidence) {
+			return false
 		}
-		return successorsProven && t.evidenceStillHolds(id, epoch, evidence)
+		if begun {
+			return true // A missing proof must not leave the broker fenced in part.
+		}
+
+		// Other operations may have changed the partitions since the check. If a proof is missing now, the signs of the
+		// crash have not misled. So the broker is examined again, or its partitions would wait for the whole session.
+		logChanged := v.NextOffset != checkedEnd
+		if logChanged && plan.AwaitedSuccessors(v, id) != nil {
+			t.setFencedEarly(id, nil)
+			return false
+		}
+
+		begun = true
+		t.FencedEarly.Add(1)
+		return true
 	}
 	return fencing{id: id, epoch: epoch, stillDue: stillDue}
 }
