@@ -36,14 +36,19 @@ func (t *topicIDs) get(id records.UUID) (name string, found bool) {
 	return t.others.get(string(id[:]))
 }
 
-// add stores the name of an id that get does not find.
-func (t *topicIDs) add(o *owner, id records.UUID, name string) {
+// add stores the name of an id. If the id has a name already, it returns that one, and t is unusable afterwards.
+func (t *topicIDs) add(o *owner, id records.UUID, name string) (other string, taken bool) {
 	first, second := halvesOf(id)
-	if _, taken := t.byFirstHalf.get(first); taken {
-		t.others.set(o, string(id[:]), name)
-		return
+	old, replaced := t.byFirstHalf.set(o, first, namedHalf{secondHalf: second, name: name})
+	switch {
+	case !replaced:
+		return t.others.get(string(id[:]))
+	case old.secondHalf == second:
+		return old.name, true
 	}
-	t.byFirstHalf.set(o, first, namedHalf{secondHalf: second, name: name})
+
+	t.byFirstHalf.set(o, first, old)
+	return t.others.set(o, string(id[:]), name)
 }
 
 // delete removes an id that get finds.

@@ -24,6 +24,9 @@ func TestTopicsWithSimilarIDsStayApart(t *testing.T) {
 	three := replay(new(image.Image), create(0, "a"), create(1, "b"), create(2, "c"))
 	want(three, "a", "b", "c", "")
 
+	mustPanic(t, three, create(0, "twin"))
+	mustPanic(t, three, create(1, "twin"))
+
 	withoutFirst := replay(three, remove(0))
 	want(withoutFirst, "", "b", "c", "")
 	mustPanic(t, withoutFirst, create(1, "twin"))

@@ -194,15 +194,14 @@ func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
 	all := &e.head.topics
 	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
 
-	// The write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
+	// Each write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
 	other, nameTaken := all.byName.set(o, t.Name, t)
 	if nameTaken {
 		fail(r, offset, "topic %q exists already, with id %v", r.Name, other.ID)
 	}
-	if otherName, idTaken := all.byID.get(t.ID); idTaken {
+	if otherName, idTaken := all.byID.add(o, t.ID, t.Name); idTaken {
 		fail(r, offset, "topic id %v is already that of %q", r.TopicID, otherName)
 	}
-	all.byID.add(o, t.ID, t.Name)
 
 	if strings.ContainsAny(t.Name, "._") {
 		all.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
