@@ -128,6 +128,7 @@ func (e *Edit) replayUnregisterBroker(o *owner, r *records.UnregisterBroker, off
 	e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch) // This only checks the record.
 	e.head.brokers.delete(o, r.BrokerID)
 	e.head.producerIDs.blocks.delete(o, r.BrokerID)
+	e.head.topics.dropUnneededList(o, r.BrokerID)
 }
 
 // replayFencing replays FenceBroker and UnfenceBroker.

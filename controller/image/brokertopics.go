@@ -100,6 +100,15 @@ func (all *topics) listFor(o *owner, broker int32, name string) {
 	load.topics = needed
 }
 
+// dropUnneededList frees the list of a broker that no partition names. A retired broker gets no further entry, so listFor
+// would never do that.
+func (all *topics) dropUnneededList(o *owner, broker int32) {
+	load := all.counts.loadOf(broker)
+	if load.topics != nil && load.replicas == 0 && load.dependent == 0 {
+		all.counts.writableLoad(o, broker).topics = nil
+	}
+}
+
 // scanOfBroker calls yield by name for the topics from a name on, until it returns false. It may leave out those in
 // which no partition names the broker. For records.NoLeader it leaves out none.
 func (all *topics) scanOfBroker(broker int32, from string, yield func(name string, t *Topic) bool) {

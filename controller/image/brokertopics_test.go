@@ -47,6 +47,25 @@ func TestListsOfBrokersFindAllPartitionsAndStayShort(t *testing.T) {
 	}
 }
 
+func TestUnregisteredBrokerKeepsItsListOnlyWhilePartitionsNameIt(t *testing.T) {
+	edit := new(Image).Edit()
+	replay := func(r records.Record) { edit.Replay(r, edit.View().EndOffset()) }
+	for broker := range int32(2) {
+		id, on := records.UUID{1, byte(broker)}, []int32{broker}
+		replay(&records.RegisterBroker{BrokerID: broker})
+		replay(&records.Topic{Name: fmt.Sprint("t", broker), TopicID: id})
+		replay(&records.Partition{TopicID: id, Replicas: on, ISR: on, Leader: broker})
+	}
+
+	replay(&records.RemoveTopic{TopicID: records.UUID{1, 0}})
+	for broker, want := range [][]string{nil, {"t1"}} {
+		replay(&records.UnregisterBroker{BrokerID: int32(broker)})
+		if got := edit.View().topics.counts.loadOf(int32(broker)).topics.sorted(); !slices.Equal(got, want) {
+			t.Errorf("broker %d has the topics %q, want %q", broker, got, want)
+		}
+	}
+}
+
 // checkScansOfBroker compares the scans for a broker with one of all partitions.
 func checkScansOfBroker(t *testing.T, i *Image, broker int32, from string) {
 	t.Helper()
