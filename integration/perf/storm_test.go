@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
@@ -231,15 +230,15 @@ func (s *storm) takeSlowestHeartbeat() (slowest time.Duration) {
 	return slowest
 }
 
-// profile saves a profile of YAKt's active controller for the -window after the start of a phase, if -pprof asks for
-// it. A node takes one profile at a time, so a long window needs -only to choose the phase.
+// profile saves profiles for the -window after the start of a phase. A node takes one profile at a time, so a long
+// window needs -only to choose the phase.
 func (s *storm) profile(name string) {
-	if *pprofFlag == "" || s.ofApache || !regexp.MustCompile(*onlyFlag).MatchString(name) {
+	if !regexp.MustCompile(*onlyFlag).MatchString(name) {
 		return
 	}
 	var saving sync.WaitGroup
 	s.b.Cleanup(saving.Wait)
-	saving.Go(func() { saveProfile(s.b, s.leader, filepath.Join(*pprofFlag, name+".pprof")) })
+	saving.Go(func() { s.saveProfiles(s.b, name) })
 }
 
 // failRack ends the brokers of the first rack, and waits until the others know that they are fenced.

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,7 +24,7 @@ var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads and Storm; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
-	pprofFlag  = flag.String("pprof", "", "directory for a CPU profile of YAKt's active controller in Workloads and Storm")
+	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads and Storm")
 	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
 
@@ -174,9 +173,7 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	if err := wait(c.warmUp); err != nil {
 		return result{}, err
 	}
-	if *pprofFlag != "" && strings.Contains(b.Name(), "/yakt") {
-		clients.Go(func() { saveProfile(b, c.leader, filepath.Join(*pprofFlag, w.name+".pprof")) })
-	}
+	clients.Go(func() { c.saveProfiles(b, w.name) })
 	began, cpu, before := time.Now(), c.cpuTime(b), answered.Load()
 	if err := wait(*windowFlag); err != nil {
 		return result{}, err
@@ -185,6 +182,19 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
 	each := used / time.Duration(max(count, 1))
 	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, nil
+}
+
+// saveProfiles lets YAKt's active controller and one standby profile themselves for the window, if -pprof asks for it.
+func (c *cluster) saveProfiles(b *testing.B, name string) {
+	if *pprofFlag == "" || c.ofApache {
+		return
+	}
+	standby := c.Addrs[(slices.Index(c.Addrs, c.leader)+1)%len(c.Addrs)]
+
+	var saving sync.WaitGroup
+	saving.Go(func() { saveProfile(b, c.leader, filepath.Join(*pprofFlag, name+".pprof")) })
+	saving.Go(func() { saveProfile(b, standby, filepath.Join(*pprofFlag, name+", standby.pprof")) })
+	saving.Wait()
 }
 
 // saveProfile lets a node profile itself for the window.
