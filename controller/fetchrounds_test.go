@@ -107,6 +107,25 @@ func TestManyBrokersGetManyChangesInFewResponses(t *testing.T) {
 	})
 }
 
+func TestLargeRoundTakesOneResponse(t *testing.T) {
+	inFleet(t, func(s *site, fleet []*fleetMember) {
+		loadFleet(s, fleet)
+		before := fleet[0].responses.Load()
+		for i := range 10 { // Together they are several times shared.ShortRead.
+			req := createTopics(fmt.Sprint("large", i))
+			req.Topics[0].NumPartitions = 500
+			handle[*kmsg.CreateTopicsResponse](s.t, s.c, req)
+		}
+
+		if s.pass(100 * time.Millisecond); behind(fleet) > 0 {
+			s.t.Errorf("%d brokers are still behind", behind(fleet))
+		}
+		if n := fleet[0].responses.Load() - before; n != 1 {
+			s.t.Errorf("the round took %d responses", n)
+		}
+	})
+}
+
 func TestFencingAndShutdownWaitForNoRound(t *testing.T) {
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		for i, change := range []func(*kmsg.BrokerHeartbeatRequest){

@@ -104,11 +104,11 @@ func (s *Server) awaitResponse(
 		case sendNow:
 			return partitions
 		case hasNewRecords && asked.FetchOffset < allowed.end:
-			out.RecordBatches = s.readBatches(asked.FetchOffset, allowed.end, req.MaxBytes)
+			out.RecordBatches = s.readBatches(asked.FetchOffset, allowed, req.MaxBytes)
 			return partitions
 		case hasNewRecords && expired:
 			// The records belong to the next round (pace.go), but the request cannot wait any longer.
-			out.RecordBatches = s.readBatches(asked.FetchOffset, out.HighWatermark, req.MaxBytes)
+			out.RecordBatches = s.readBatches(asked.FetchOffset, turn{end: out.HighWatermark}, req.MaxBytes)
 			return partitions
 		case hasNewRecords:
 			expired = allowed.awaitNext(ctx) != nil
@@ -132,16 +132,21 @@ func (s *Server) awaitNews(
 	return s.log.Wait(ctx, offset, out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch)
 }
 
-// readBatches returns the log between two offsets, or as much of its beginning as fits into a response.
-func (s *Server) readBatches(offset, end int64, requestedBytes int32) []byte {
+// readBatches returns the log from an offset to the end of a turn, or as much of its beginning as fits into a response.
+func (s *Server) readBatches(offset int64, allowed turn, requestedBytes int32) []byte {
 	maxBytes := max(int(requestedBytes), 1)
 	maxBytes = min(maxBytes, maxFetchBytes)
 
-	if batches := s.reader.ReadBehind(s.log, offset, end, maxBytes); len(batches) > 0 {
+	if offset < allowed.roundEnd {
+		if batches := s.reader.ReadRound(s.log, offset, allowed.roundEnd, maxBytes); len(batches) > 0 {
+			return batches
+		}
+	}
+	if batches := s.reader.ReadBehind(s.log, offset, allowed.end, maxBytes); len(batches) > 0 {
 		return batches
 	}
 
-	batches, err := s.reader.ReadTo(s.log, offset, end, maxBytes)
+	batches, err := s.reader.ReadTo(s.log, offset, allowed.end, maxBytes)
 	if err != nil {
 		// The log start has moved past the offset. The next request will get a snapshot.
 		s.logger.Warn("cannot read the metadata log for Fetch", "offset", offset, "err", err)

@@ -31,8 +31,8 @@ const (
 
 // pace knows how much of the log the brokers may have. The lock of its catchUp protects it.
 type pace struct {
-	// releasedEnd is the end offset of the records that the latest round has released.
-	releasedEnd int64
+	// releasedStart and releasedEnd enclose the records that the latest round has released.
+	releasedStart, releasedEnd int64
 	// began is when the latest round began.
 	began time.Time
 	// sendTime is the time from then until the round reached the last Fetch that had waited.
@@ -61,6 +61,7 @@ func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time
 		return wait
 	}
 
+	p.releasedStart = p.releasedEnd
 	p.releasedEnd = end
 	p.began = now
 	p.sendTime = 0
@@ -108,18 +109,29 @@ type turn struct {
 	wait time.Duration
 	// hurried is closed if the observer need not wait that long.
 	hurried <-chan struct{}
+	// roundEnd is the end of the latest round, if the observer needs just that round next. Otherwise it is 0.
+	roundEnd int64
+}
+
+// roundEndFor returns turn.roundEnd for a broker whose log ends at end. round is the present length of a round.
+func (p *pace) roundEndFor(end int64, round time.Duration) int64 {
+	if round == 0 || end != p.releasedStart {
+		return 0
+	}
+	return p.releasedEnd
 }
 
 // takeTurn begins a round if one is due, and returns what a broker may have whose log ends at end. The caller holds mu.
 func (c *catchUp) takeTurn(p *progress, end, highWatermark int64, round time.Duration, now time.Time) turn {
 	wait := c.pace.advance(highWatermark, round, now)
+	roundEnd := c.pace.roundEndFor(end, round)
 
 	// No round delays a broker that lacks a change which it has forwarded, because a client waits for that.
 	lacksForwardedChange := end < p.forwardedEnd
 	if wait <= 0 || lacksForwardedChange {
-		return turn{end: highWatermark, wait: wait}
+		return turn{end: highWatermark, wait: wait, roundEnd: roundEnd}
 	}
-	return turn{end: c.pace.releasedEnd, wait: wait, hurried: p.hurried.next()}
+	return turn{end: c.pace.releasedEnd, wait: wait, hurried: p.hurried.next(), roundEnd: roundEnd}
 }
 
 // takeFencedTurn is takeTurn for a fenced broker. No response waits for that one, but when all brokers start together,
@@ -131,14 +143,16 @@ func (c *catchUp) takeFencedTurn(id int32, end, highWatermark int64, waited bool
 	c.remove(id)
 	c.fenced[id] = true
 
-	wait := c.pace.advance(highWatermark, c.roundLength(), now)
+	round := c.roundLength()
+	wait := c.pace.advance(highWatermark, round, now)
+	roundEnd := c.pace.roundEndFor(end, round)
 	if waited {
 		c.pace.noteWaitingFetch(end, now)
 	}
 	if wait <= 0 {
-		return turn{end: highWatermark}
+		return turn{end: highWatermark, roundEnd: roundEnd}
 	}
-	return turn{end: c.pace.releasedEnd, wait: wait, hurried: c.fencedHurried.next()}
+	return turn{end: c.pace.releasedEnd, wait: wait, hurried: c.fencedHurried.next(), roundEnd: roundEnd}
 }
 
 // awaitNext returns when the observer may have its next turn, or with the error of ctx.

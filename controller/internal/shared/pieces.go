@@ -2,7 +2,8 @@ package shared
 
 // This file serves observers that are far behind, as hundreds are after a rack has failed. Each is at another offset,
 // so each response would be another read from the disk. Instead the log is cut into pieces at fixed offsets. A piece is
-// read once, and all responses within it are parts of the same bytes.
+// read once, and all responses within it are parts of the same bytes. The records that many brokers get in one round are
+// a piece too.
 
 import (
 	"slices"
@@ -27,11 +28,20 @@ func (r *Reader) ReadBehind(log Log, offset, end int64, maxBytes int) []byte {
 		return nil
 	}
 
-	piece, err := r.pieces.Get(start, func() ([]byte, error) { return readPiece(log, start) })
-	if err != nil {
-		return nil // ReadTo may still find the offset itself, and otherwise reports the error.
-	}
+	// After an error, ReadTo may still find the offset itself, and otherwise reports the error.
+	piece, _ := r.pieces.Get(start, func() ([]byte, error) { return readPiece(log, start, start+pieceRecords) })
+	return batchesFrom(offset, maxBytes, piece)
+}
 
+// ReadRound is ReadBehind for the records that a round has released, so that a broker needs only one Fetch for them.
+// Rounds must not overlap, or responses could keep many copies of the same records in memory.
+func (r *Reader) ReadRound(log Log, start, end int64, maxBytes int) []byte {
+	piece, _ := r.rounds.Get(start, func() ([]byte, error) { return readPiece(log, start, end) })
+	return batchesFrom(start, maxBytes, piece)
+}
+
+// batchesFrom returns the batches of a piece from the one that has an offset, or none if the piece lacks that one.
+func batchesFrom(offset int64, maxBytes int, piece []byte) []byte {
 	for len(piece) > 0 && records.Batch(piece).EndOffset() <= offset {
 		piece = piece[batchSize(piece):]
 	}
@@ -41,9 +51,8 @@ func (r *Reader) ReadBehind(log Log, offset, end int64, maxBytes int) []byte {
 	return batchesWithin(maxBytes, piece)
 }
 
-// readPiece returns the batches that begin within the piece at an offset. So no batch is in two pieces.
-func readPiece(log Log, start int64) ([]byte, error) {
-	end := start + pieceRecords
+// readPiece returns the batches that begin between two offsets. So no batch is in two adjacent pieces.
+func readPiece(log Log, start, end int64) ([]byte, error) {
 	var parts [][]byte
 	for next, size := start, 0; next < end && size < maxPieceBytes; {
 		batches, err := log.Read(next, pieceReadBytes)

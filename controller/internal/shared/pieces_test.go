@@ -83,6 +83,24 @@ func TestPieceHasNoBatchBeyondTheAllowedEnd(t *testing.T) {
 	}
 }
 
+func TestBrokersShareExactlyTheRecordsOfARound(t *testing.T) {
+	log := untidyLog(t)
+	start, end := log[1].BaseOffset(), log[3].EndOffset()
+	var r Reader
+
+	whole := r.ReadRound(log, start, end, manyBytes)
+	if !bytes.Equal(whole, slices.Concat(log[1:4]...)) {
+		t.Errorf("the round has %d bytes, which are not its three batches", len(whole))
+	}
+	first := r.ReadRound(log, start, end, 1)
+	if !bytes.Equal(first, log[1]) || &first[0] != &whole[0] {
+		t.Errorf("a small response has %d bytes, which are not the shared first batch", len(first))
+	}
+	if batches := r.ReadRound(log, start+1, end, manyBytes); batches != nil {
+		t.Errorf("%d bytes after a gap", len(batches))
+	}
+}
+
 // compactedLog has lost its first batch to a snapshot.
 type compactedLog struct{ memoryLog }
 

@@ -8,8 +8,8 @@
 //   - A long batch is in memory once, however many responses contain it.
 //   - So is anything else in a [Cache], such as a piece of the log or of a checkpoint.
 //
-// All long batches together take at most as much memory as the log has bytes, and so do all pieces
-// of the log. That is about twice metadata.log.max.record.bytes.between.snapshots.
+// All long batches together take at most as much memory as the log has bytes, and so do all fixed pieces
+// of the log, and all rounds. That is about twice metadata.log.max.record.bytes.between.snapshots.
 package shared
 
 // This file has the Cache, and the Reader that uses it for the batches of the log.
@@ -119,6 +119,8 @@ type StoredLog interface {
 type Reader struct {
 	// pieces has the pieces of the log that responses use, by their first offset (pieces.go).
 	pieces Cache[int64]
+	// rounds has those that are the records of a round.
+	rounds Cache[int64]
 
 	// long has the long batches that responses use, by base offset. Its lock protects the fields below too.
 	long Cache[int64]
