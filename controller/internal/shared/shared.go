@@ -17,7 +17,7 @@ package shared
 import (
 	"bytes"
 	"io"
-	"maps"
+	"runtime"
 	"sync"
 	"unsafe"
 	"weak"
@@ -82,13 +82,27 @@ func (c *Cache[K]) lookup(key K) []byte {
 	return unsafe.Slice(first, entry.length)
 }
 
-// store remembers a slice, which must not be empty, and forgets those that have been freed. The caller holds mu.
+// store remembers a slice, which must not be empty, until it is freed. The caller holds mu.
+//
+// It must not look for the entries of freed slices. To ask a weak pointer during a collection keeps its slice in memory,
+// so under a steady load none would ever be freed.
 func (c *Cache[K]) store(key K, content []byte) {
 	if c.entries == nil {
 		c.entries = map[K]weakBytes{}
 	}
-	maps.DeleteFunc(c.entries, func(_ K, entry weakBytes) bool { return entry.first.Value() == nil })
-	c.entries[key] = weakBytes{first: weak.Make(&content[0]), length: len(content)}
+	entry := weakBytes{first: weak.Make(&content[0]), length: len(content)}
+	c.entries[key] = entry
+	runtime.AddCleanup(&content[0], func(key K) { c.forget(key, entry) }, key)
+}
+
+// forget removes the entry of a freed slice, unless the key has been loaded again.
+func (c *Cache[K]) forget(key K, freed weakBytes) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.entries[key] == freed {
+		delete(c.entries, key)
+	}
 }
 
 // Log is the part of controller.Log that a Reader needs.

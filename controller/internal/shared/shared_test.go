@@ -6,8 +6,13 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
+	"weak"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -81,6 +86,43 @@ func TestUnusedLongBatchIsFreed(t *testing.T) {
 }
 
 // TestSharedReadsReturnTheWholeLog starts at each batch and follows the log to its end.
+// Under load, a new round is stored during each collection.
+func TestUnusedSlicesAreFreedWhileOthersAreStored(t *testing.T) {
+	var c Cache[int]
+	load := func() ([]byte, error) { return make([]byte, 64), nil }
+	first, _ := c.Get(0, load)
+	unused := weak.Make(&first[0])
+
+	var stopped atomic.Bool
+	var storing sync.WaitGroup
+	begun := make(chan struct{})
+	storing.Go(func() {
+		close(begun)
+		for key := 1; !stopped.Load(); key++ {
+			_, _ = c.Get(key, load)
+		}
+	})
+
+	<-begun
+	runtime.GC()
+	runtime.GC()
+	if unused.Value() != nil {
+		t.Error("a slice that no response uses is still in memory")
+	}
+	stopped.Store(true)
+	storing.Wait()
+
+	harness.Eventually(t, time.Minute, "an empty cache", func() error {
+		runtime.GC()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if len(c.entries) > 0 {
+			return fmt.Errorf("%d entries", len(c.entries))
+		}
+		return nil
+	})
+}
+
 func TestSharedReadsReturnTheWholeLog(t *testing.T) {
 	r, log, long := withLongBatch(t)
 	end := log.EndOffset()
