@@ -137,7 +137,9 @@ func (s *Server) readBatches(offset int64, allowed turn, requestedBytes int32) [
 	maxBytes := max(int(requestedBytes), 1)
 	maxBytes = min(maxBytes, maxFetchBytes)
 
-	if offset < allowed.roundEnd {
+	// Another Fetch may have begun the round after this one has read its high watermark. The broker would apply only the
+	// records below that, but count as having all.
+	if offset < allowed.roundEnd && allowed.roundEnd <= allowed.end {
 		if batches := s.reader.ReadRound(s.log, offset, allowed.roundEnd, maxBytes); len(batches) > 0 {
 			return batches
 		}
