@@ -20,6 +20,7 @@ func runWithTLS(t *testing.T, file string) (*node.Node, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = n.Close() }) // Otherwise it could write to its directory while that is removed.
 	return n, n.HealthAddr()
 }
 
