@@ -24,9 +24,11 @@ func (askedBroker) Versions() []wire.APIVersions { return node.Handler(nil).Vers
 func (b askedBroker) Begin(
 	_ context.Context, from wire.Caller, req kmsg.Request,
 ) (func() (kmsg.Response, error), bool) {
-	select {
-	case b <- from.ClientID + " " + req.(*kmsg.FindCoordinatorRequest).CoordinatorKey:
-	default:
+	if find, ok := req.(*kmsg.FindCoordinatorRequest); ok { // The node may also ask questions of its own.
+		select {
+		case b <- from.ClientID + " " + find.CoordinatorKey:
+		default:
+		}
 	}
 	return func() (kmsg.Response, error) { return req.ResponseKind(), nil }, true
 }
