@@ -85,7 +85,6 @@ func TestUnusedLongBatchIsFreed(t *testing.T) {
 	}
 }
 
-// TestSharedReadsReturnTheWholeLog starts at each batch and follows the log to its end.
 // Under load, a new round is stored during each collection.
 func TestUnusedSlicesAreFreedWhileOthersAreStored(t *testing.T) {
 	var c Cache[int]
@@ -123,6 +122,7 @@ func TestUnusedSlicesAreFreedWhileOthersAreStored(t *testing.T) {
 	})
 }
 
+// TestSharedReadsReturnTheWholeLog starts at each batch and follows the log to its end.
 func TestSharedReadsReturnTheWholeLog(t *testing.T) {
 	r, log, long := withLongBatch(t)
 	end := log.EndOffset()
