@@ -233,38 +233,45 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 	t.limit.domain = domainOf(b)
 	t.limit.pending++
 
-	settled := func() {
+	settled := func(result fencingResult) {
 		t.limit.pending--
 		t.limit.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
+		if result == completed {
+			t.FencedEarly.Add(1)
+		}
+
+		// If only a proof was missing, the signs of the crash have not misled. So the broker is examined again, or its
+		// partitions would wait for the whole session.
+		if result == notBegun && t.evidenceStillHolds(b.ID, epoch, evidence) {
+			t.setFencedEarly(b.ID, nil)
+		}
 	}
 	t.queueFencing("BrokerCrash", t.crashFencing(b.ID, epoch, evidence), settled)
 }
 
-// crashFencing returns the fencing of a crashed broker whose successors have just been checked. Any request of the
-// broker calls it off.
-func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) fencing {
+// crashFencing returns the fencing of a crashed broker whose successors have just been checked on the head. Any request
+// of the broker calls it off.
+func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) *fencing {
 	checkedEnd := t.writer.Head().EndOffset()
-	begun := false
+	resetsAtCheck := t.writer.HeadResets()
 
-	stillDue := func(v *plan.View) bool {
+	stillDue := func(v *plan.View, begun bool) bool {
 		if !t.evidenceStillHolds(id, epoch, evidence) {
 			return false
 		}
-		if begun {
-			return true // A missing proof must not leave the broker fenced in part.
-		}
 
-		// Other operations may have changed the partitions since the check. If a proof is missing now, the signs of the
-		// crash have not misled. So the broker is examined again, or its partitions would wait for the whole session.
-		logChanged := v.NextOffset != checkedEnd
-		if logChanged && plan.AwaitedSuccessors(v, id) != nil {
-			t.setFencedEarly(id, nil)
-			return false
-		}
+		// Other operations may change the partitions before the first step. After it that is no reason to check again,
+		// because a late proof should not leave the broker fenced in part.
+		logChanged := !begun && v.NextOffset != checkedEnd
 
-		begun = true
-		t.FencedEarly.Add(1)
+		// The check may have seen records that the log has lost since. If they fenced a broker that died earlier, that
+		// one is back in the ISRs, and would become their last member.
+		recordsLost := t.writer.HeadResets() != resetsAtCheck
+
+		if logChanged || recordsLost {
+			return plan.AwaitedSuccessors(v, id) == nil
+		}
 		return true
 	}
-	return fencing{id: id, epoch: epoch, stillDue: stillDue}
+	return &fencing{id: id, epoch: epoch, stillDue: stillDue}
 }

@@ -30,13 +30,38 @@ func (t *Tracker) FenceDue(now time.Time) {
 	}
 
 	t.excuseSilence(head, now)
-	for _, b := range t.updateSessions(head, now) {
-		if !b.Fenced {
-			t.Expired.Add(1)
-			t.cfg.Logger.Warn("broker session expired; fencing the broker",
-				"broker", b.ID, "timeout", t.cfg.SessionTimeout)
+	for _, due := range t.updateSessions(head, now) {
+		t.fenceExpired(due.broker, due.session)
+	}
+}
+
+// fenceExpired queues the fencing of a broker whose session has ended.
+func (t *Tracker) fenceExpired(b *image.Broker, expired *session) {
+	if !b.Fenced {
+		t.Expired.Add(1)
+		t.cfg.Logger.Warn("broker session expired; fencing the broker", "broker", b.ID, "timeout", t.cfg.SessionTimeout)
+	}
+
+	settled := func(result fencingResult) {
+		if result == partial {
+			t.restoreSession(b.ID, expired)
 		}
-		t.queueFencing("BrokerSessionExpiry", expiryFencing(b.ID, b.Epoch), func() {})
+	}
+	t.queueFencing("BrokerSessionExpiry", expiryFencing(b.ID, b.Epoch), settled)
+}
+
+// restoreSession puts back an expired session that a fencing has removed, if the log has lost that fencing. The next
+// tick then repeats it. A new session could outlast that of a broker that has died later, and keep this one in the ISRs.
+func (t *Tracker) restoreSession(id int32, expired *session) {
+	b, registered := t.writer.Head().Broker(id)
+	if !registered || b.Fenced || b.Epoch != expired.epoch {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if record := t.ensureRecord(id); record.session == nil {
+		record.session = expired
 	}
 }
 
@@ -64,10 +89,16 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 	return waitEnded
 }
 
+// expiry is a broker with its session, which has ended.
+type expiry struct {
+	broker  *image.Broker
+	session *session
+}
+
 // updateSessions begins a session for each unfenced broker that has none, and pings those that may be unable to
 // reach this node. It returns the brokers to fence because their sessions have ended. A broker that was fenced for its
 // shutdown is fenced again then, as in Apache Kafka. One that waits for its unfencing is not (see Hold).
-func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*image.Broker) {
+func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []expiry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -95,7 +126,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []*i
 
 		s := t.sessionOf(b.ID, b.Epoch)
 		if s.begun() && !t.sessionValid(s, now) && s.unanswered == 0 {
-			expired = append(expired, b)
+			expired = append(expired, expiry{broker: b, session: s})
 		}
 	}
 	return expired
@@ -108,19 +139,31 @@ type planStep = func(*plan.View) plan.Result
 type fencing struct {
 	id    int32
 	epoch int64
-	// stillDue reports whether the reason for the fencing still holds. It is asked before each step.
-	stillDue func(*plan.View) bool
+	// stillDue reports whether the reason for the fencing still holds. It is asked before each step, and begun says
+	// that an earlier one has run. It must remember nothing, because the writer may discard a plan and repeat it.
+	stillDue func(v *plan.View, begun bool) bool
+	// result is that of the latest plan.
+	result fencingResult
 }
 
+// fencingResult says how far a fencing has come.
+type fencingResult int
+
+const (
+	notBegun  fencingResult = iota // It has no records.
+	partial                        // It was called off between two steps, or some of its records may be lost.
+	completed                      // The broker is fenced.
+)
+
 // expiryFencing returns the fencing of a broker whose session has ended. A heartbeat calls it off.
-func expiryFencing(id int32, epoch int64) fencing {
-	stillSilent := func(v *plan.View) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
-	return fencing{id: id, epoch: epoch, stillDue: stillSilent}
+func expiryFencing(id int32, epoch int64) *fencing {
+	stillSilent := func(v *plan.View, _ bool) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
+	return &fencing{id: id, epoch: epoch, stillDue: stillSilent}
 }
 
 // queueFencing hands a fencing to the writer under a name, and calls settled when it has ended in any way. Until
 // then it holds the broker: its heartbeats go through the writer too, so that none overtakes the fencing.
-func (t *Tracker) queueFencing(name string, f fencing, settled func()) {
+func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResult)) {
 	t.mu.Lock()
 	record := t.ensureRecord(f.id)
 	record.fencingQueued = true
@@ -131,13 +174,17 @@ func (t *Tracker) queueFencing(name string, f fencing, settled func()) {
 	t.cfg.Observers.ForgetBroker(f.id)
 
 	firstStep := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
-	done := func(writer.Outcome) {
+	done := func(outcome writer.Outcome) {
+		if outcome.Err != nil && f.result == completed {
+			f.result = partial
+		}
+
 		t.mu.Lock()
 		record.fencingQueued = false
 		record.holds--
 		t.mu.Unlock()
 
-		settled()
+		settled(f.result)
 	}
 	t.writer.Schedule(&writer.Operation{Name: name, Plan: f.guardedPlan(firstStep, false), Done: done})
 }
@@ -145,21 +192,25 @@ func (t *Tracker) queueFencing(name string, f fencing, settled func()) {
 // guardedPlan returns a plan that runs a step, and the steps after it, only while the fencing is still due.
 // A heartbeat or a new registration may arrive while the operation is in the queue. begun says that an earlier step
 // has run.
-func (f fencing) guardedPlan(step planStep, begun bool) planStep {
+func (f *fencing) guardedPlan(step planStep, begun bool) planStep {
 	return func(v *plan.View) plan.Result {
 		b, registered := v.Image.Broker(f.id)
 		sameProcess := registered && b.Epoch == f.epoch
-		calledOff := !sameProcess || !f.stillDue(v)
-		if calledOff {
-			if begun {
-				// The earlier steps have taken partitions from the broker, and some may have no leader now.
-				return plan.ElectLeaderless(v)
-			}
+		calledOff := !sameProcess || !f.stillDue(v, begun)
+		if calledOff && !begun {
+			f.result = notBegun
 			return plan.Result{}
+		}
+		if calledOff {
+			// The earlier steps have taken partitions from the broker, and some may have no leader now.
+			f.result = partial
+			return plan.ElectLeaderless(v)
 		}
 
 		result := step(v)
+		f.result = completed
 		if result.Rest != nil {
+			f.result = partial
 			result.Rest = f.guardedPlan(result.Rest, true)
 		}
 		return result

@@ -181,6 +181,7 @@ func (w *Writer) abandonOnce() {
 // resetHead lets the head continue from the applied image. On a standby the head is empty, because
 // an old image would keep old metadata in memory.
 func (w *Writer) resetHead() {
+	w.headResets++
 	if w.term == 0 {
 		w.head = new(image.Image)
 		return

@@ -100,6 +100,8 @@ type Writer struct {
 	term int32
 	// head is the image with all proposed records, whether they are committed or not.
 	head *image.Image
+	// headResets counts how often the head has returned to the applied image.
+	headResets uint64
 	// flights has the operations that wait for the log, the oldest first.
 	flights []*flight
 	// abandoning says that the head was abandoned, and that some flights have not settled yet. Nothing
@@ -147,6 +149,10 @@ func (w *Writer) Attach(log Log) { w.log = log }
 
 // Head returns the image with all proposed records. On a standby it is empty.
 func (w *Writer) Head() *image.Image { return w.head }
+
+// HeadResets returns a number that changes whenever the head may have lost records. What was concluded from the head
+// before that no longer holds, even if the head ends at the same offset again.
+func (w *Writer) HeadResets() uint64 { return w.headResets }
 
 // Proposed returns when the latest batch went to the log.
 func (w *Writer) Proposed() time.Time { return w.lastProposedAt }
