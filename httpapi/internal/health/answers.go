@@ -162,6 +162,7 @@ type Counts struct {
 	Topics         int `json:"topics"`
 	Partitions     int `json:"partitions"`
 	Troubled       int `json:"troubled" doc:"This many partitions are under-replicated or worse."`
+	Uncertain      int `json:"uncertain" doc:"This many further partitions are in sync on a broker that may not serve."`
 }
 
 // State says how a partition is doing. If several states apply, the partition has the worst of them.

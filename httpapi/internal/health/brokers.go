@@ -109,8 +109,8 @@ var unfencedBrokerChecks = []struct {
 	},
 }
 
-// checkUnfencedBrokers runs the unfencedBrokerChecks. Each is a warning, unless it finds a crashed broker that still
-// leads. The partitions of that broker serve nobody until it is fenced, so that is a failure.
+// checkUnfencedBrokers runs the unfencedBrokerChecks. Each is a warning, unless requests fail because of a broker that it
+// finds.
 func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 	for _, check := range unfencedBrokerChecks {
 		found := c.findBrokers(func(b *image.Broker) bool {
@@ -123,12 +123,20 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 		})
 
 		severity := Warning
-		if slices.ContainsFunc(found.ids, c.isCrashedLeader) {
+		if slices.ContainsFunc(found.ids, c.makesRequestsFail) {
 			severity = Failure
 		}
 		summary := found.subjectWith(check.singular, check.plural) + "."
 		checks.add(check.code, severity, found, summary, c.remedyForBrokers(found.ids).withHint(check.hint))
 	}
+}
+
+// makesRequestsFail reports whether clients suffer from an unfenced broker, although no partition counts as offline yet.
+// The partitions of a crashed leader serve nobody. And if a silent broker leaves none that may serve, either all are
+// dead, or none can pass a change to the controllers.
+func (c *cluster) makesRequestsFail(broker int32) bool {
+	leavesNone := c.brokerConditions[broker] == query.Silent && len(c.usableBrokers) == 0
+	return leavesNone || c.isCrashedLeader(broker)
 }
 
 // checkFailedDisks warns of unfenced brokers with a failed log directory. It must run after the scan of the

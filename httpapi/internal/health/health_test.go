@@ -259,6 +259,25 @@ func TestStatusNamesEachFault(t *testing.T) {
 	}
 }
 
+func TestSilenceOfAllBrokersIsAFailure(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.seen(query.Silent, 101, 102, 103, 104)
+	w.seen(query.Unheard, 105)
+	if r := Status(w.img, w.Facts, seesAll); r.Verdict != Warning {
+		t.Errorf("%s [%s] while one broker may serve", r.Verdict, codes(r.Checks))
+	}
+
+	w.fence(true, 105)
+	r := Status(w.img, w.Facts, seesAll)
+	if r.Verdict != Failure || r.Checks[0].Code != "BROKER_SILENT" {
+		t.Errorf("%s [%s], want a failure of BROKER_SILENT", r.Verdict, codes(r.Checks))
+	}
+	if r.Counts.Troubled != 0 || r.Counts.Uncertain != 1 {
+		t.Errorf("the counts are %+v, want one uncertain partition", r.Counts)
+	}
+}
+
 func TestListsAreBoundedAndShowOnlyPermittedTopics(t *testing.T) {
 	w := newWorld(true)
 	for range 128 {

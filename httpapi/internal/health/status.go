@@ -30,6 +30,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 		report.MetadataVersion = version.String()
 	}
 	report.Partitions, report.Counts.Troubled = worstPartitions(partitions.groups.troubled())
+	report.Counts.Uncertain = partitions.groups.of(Uncertain).total
 	for _, b := range report.Brokers {
 		switch b.State {
 		case Serves:

@@ -237,7 +237,12 @@ func (r report) printCounts(w io.Writer) {
 		unknown = fmt.Sprintf(", %d unknown", counts.UnknownBrokers)
 	}
 	cli.Line(w, "brokers:     %d of %d active%s", counts.ActiveBrokers, counts.Brokers, unknown)
-	cli.Line(w, "partitions:  %d, of which %d in trouble", counts.Partitions, counts.Troubled)
+
+	uncertain := ""
+	if counts.Uncertain > 0 {
+		uncertain = fmt.Sprintf(" and %d on a broker that may not serve", counts.Uncertain)
+	}
+	cli.Line(w, "partitions:  %d, of which %d in trouble%s", counts.Partitions, counts.Troubled, uncertain)
 }
 
 // maxShownDisks limits the log directories on a terminal.

@@ -119,7 +119,7 @@ function totals({ controllers, counts }) {
   return h('dl.totals', null,
     total('Controllers serving', controllers.filter((c) => c.state === 'serves').length, controllers.length),
     total('Brokers serving', counts.activeBrokers, counts.brokers),
-    total('Partitions in sync', counts.partitions - counts.troubled, counts.partitions),
+    total('Partitions in sync', counts.partitions - counts.troubled - counts.uncertain, counts.partitions),
     total('Topics', counts.topics));
 }
 
