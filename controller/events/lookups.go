@@ -80,12 +80,25 @@ func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID
 	})
 }
 
-// LastFencings returns the event that last fenced each broker. A broker that has not been unfenced
-// since it registered has no such event, or an older one.
+// LastFencings returns the event that last fenced each broker. That is the registration of a new process, if the
+// previous one was still unfenced. A broker that has never been unfenced has no such event.
 func LastFencings(ctx context.Context, h History, brokers []int32) (Found[int32], error) {
-	q := Query{Types: []Type{BrokerFenced}}
+	q := Query{Types: []Type{BrokerFenced, BrokerRegistered, BrokerUnfenced}}
+
+	// The events come newest first, so this has the registration of each broker that follows the visited event.
+	nextRegistration := map[int32]Event{}
 	return lookUp(ctx, h, q, brokers, func(e Event, offer func(int32, Event)) {
-		offer(*e.Broker, e)
+		id := *e.Broker
+		switch e.Type {
+		case BrokerFenced:
+			offer(id, e)
+		case BrokerRegistered:
+			nextRegistration[id] = e
+		case BrokerUnfenced:
+			if registration, found := nextRegistration[id]; found {
+				offer(id, registration)
+			}
+		}
 	})
 }
 

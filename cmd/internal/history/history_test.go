@@ -214,6 +214,45 @@ func TestOnlyControllersGetEvents(t *testing.T) {
 	}
 }
 
+func TestRegistrationCanBeTheLastFencing(t *testing.T) {
+	l := open(t, t.TempDir(), new(image.Image))
+	process := func(epoch int64) records.Record {
+		return &records.RegisterBroker{BrokerID: 101, BrokerEpoch: epoch, Fenced: true}
+	}
+	fencing := &records.BrokerRegistrationChange{BrokerID: 101, Fenced: 1}
+	unfencing := func(epoch int64) records.Record {
+		return &records.BrokerRegistrationChange{BrokerID: 101, BrokerEpoch: epoch, Fenced: -1}
+	}
+
+	const none = -1
+	for offset, step := range []struct {
+		record     records.Record
+		wantOffset int64
+	}{
+		{process(0), none},
+		{unfencing(0), none},
+		{fencing, 2},
+		{process(3), 2}, // The outage goes on.
+		{unfencing(3), 2},
+		{process(5), 5}, // It has crashed, and is back before it was fenced.
+		{process(6), 5},
+	} {
+		l.commit(l.batch(step.record), "")
+		found, err := events.LastFencings(t.Context(), l, []int32{101})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := int64(none)
+		if e, ok := found.Events[101]; ok {
+			got = e.Offset
+		}
+		if got != step.wantOffset {
+			t.Errorf("after offset %d the last fencing is at %d, want %d", offset, got, step.wantOffset)
+		}
+	}
+}
+
 func FuzzRows(f *testing.F) {
 	seed, _ := encode(span{}, []row{{Event: events.Event{
 		Time: timeOf(5), Topic: "t", Broker: new(int32(1)), Values: []events.Value{{Name: "n", After: new("v")}},
