@@ -66,6 +66,8 @@ type placementPool struct {
 	// unfencedByRack counts the unfenced brokers in the pool, by the number of their rack. It has one element for each
 	// rack, and at least one even if the pool is empty.
 	unfencedByRack []int
+	// anyActive says that some broker is neither fenced nor shutting down, whether it is in the pool or not.
+	anyActive bool
 	// drained counts the brokers that the pool lacks only because they are being drained.
 	drained int
 	// cordonAdvice names the brokers that it lacks because they are cordoned. It is empty if there are none.
@@ -120,6 +122,8 @@ func newPlacementPool(img *image.Image) *placementPool {
 	racks := rackNumbering{named: map[string]int32{}}
 
 	for broker := range img.Brokers() {
+		pool.anyActive = pool.anyActive || broker.Active()
+
 		// After a shutdown, a registration keeps its shutdown flag until the broker registers again. So a broker that is
 		// also fenced counts as fenced only. Otherwise a restart would block the creation of topics.
 		shuttingDown := broker.InControlledShutdown && !broker.Fenced
@@ -190,6 +194,9 @@ func (pool *placementPool) checkFactor(factor int) *Refusal {
 	tooFewBrokers := factor > len(pool.brokers)
 
 	switch {
+	case !pool.anyActive:
+		return refuse(kerr.InvalidReplicationFactor,
+			"All brokers are fenced or shutting down; start another broker.")
 	case pool.cordonAdvice != "" && (noLeader || tooFewBrokers):
 		return refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but too few running brokers can take new replicas. %s", factor, pool.cordonAdvice)
@@ -197,10 +204,7 @@ func (pool *placementPool) checkFactor(factor int) *Refusal {
 		return refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but too few brokers can take new replicas during the drain of %s; "+
 				"start more brokers or undo the drain.", factor, amount(pool.drained, "broker"))
-	case noLeader:
-		return refuse(kerr.InvalidReplicationFactor,
-			"All brokers are fenced or shutting down; start another broker.")
-	case tooFewBrokers:
+	case noLeader || tooFewBrokers:
 		return refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but only %s can take new replicas; lower it or start more brokers.",
 			factor, amount(len(pool.brokers), "broker"))

@@ -285,4 +285,13 @@ func TestDrainedBrokerGetsNoNewPartition(t *testing.T) {
 	if _, r := v.place(nil, 1, 3); r == nil || !strings.Contains(r.Message, "drain of 1 broker") {
 		t.Errorf("three replicas on two brokers: %v", r)
 	}
+
+	// It would not help to undo the drain while all brokers are down.
+	for b := range img.Brokers() {
+		e.Replay(fenceRecord(b), img.EndOffset())
+	}
+	v = &View{Image: e.Image(), Rand: v.Rand}
+	if _, r := v.place(nil, 1, 3); r == nil || !strings.Contains(r.Message, "All brokers are fenced") {
+		t.Errorf("without a running broker: %v", r)
+	}
 }
