@@ -80,6 +80,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		removing: or(r.RemovingReplicas, before.Removing),
 	}
 	clean := c.checkLeader(strings.HasSuffix(by.Client, uncleanClient))
+	c.checkPreferredLeader(now, clean)
 	c.checkISR()
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
@@ -127,10 +128,23 @@ func (c *changeCheck) checkLeader(uncleanRequest bool) (clean bool) {
 	case len(before.ISR)+len(before.ELR) > candidates || !slices.Equal(before.LastKnownELR, []int32{r.Leader}):
 		c.fail("elections-are-clean", "a leader with every record, because unclean elections are off")
 	}
-	if c.api == "BalanceLeaders" && (!clean || r.Leader != before.Preferred()) && before.HasLeader() {
+	return clean
+}
+
+// checkPreferredLeader checks a new leader that the controller has elected by itself to balance the leaders. Only a
+// leader that is shutting down may give way to another replica than the preferred one, if that one is impaired.
+func (c *changeCheck) checkPreferredLeader(now *image.Image, clean bool) {
+	r, before := c.record, c.before
+	replacesLeader := before.HasLeader() && r.Leader >= 0 && r.Leader != before.Leader
+	if c.api != "BalanceLeaders" || !replacesLeader {
+		return
+	}
+
+	leader, registered := now.Broker(before.Leader)
+	shuttingDown := registered && leader.InControlledShutdown
+	if !clean || r.Leader != before.Preferred() && !shuttingDown {
 		c.fail("balance-elects-preferred-leaders", fmt.Sprintf("the preferred leader %d", before.Preferred()))
 	}
-	return clean
 }
 
 // cleanElection reports whether the new leader has every acknowledged record.
