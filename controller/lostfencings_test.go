@@ -3,9 +3,14 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/internal/writer"
+	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -59,4 +64,68 @@ func loseFencingBeforeACrash(s *site) {
 	s.wantLeader(records.NoLeader)
 	whole.restart()
 	s.wantLeader(11)
+}
+
+// TestOrderOfDeathsOutlastsAFullDisk lets 12 and then 11 lose power, while the log refuses all batches until both
+// sessions have run out. Whatever else would have ended the first session is lost too.
+func TestOrderOfDeathsOutlastsAFullDisk(t *testing.T) {
+	for name, meanwhile := range map[string]func(*site){
+		"only fencings": func(*site) {},
+		"an unregistration": func(s *site) {
+			unregister := func(v *plan.View) plan.Result {
+				return plan.UnregisterBroker(v, &kmsg.UnregisterBrokerRequest{BrokerID: 12})
+			}
+			onLoop(s.c, func() { s.c.writer.Schedule(&writer.Operation{Name: "UnregisterBroker", Plan: unregister}) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, nil, func(s *site) {
+				last, first := s.startFollower(11, ""), s.startFollower(12, "")
+				createOn(s.t, s.c, "orders", 11, 12)
+				first.losePower()
+				s.run(3*time.Second, last)
+				last.losePower()
+
+				s.l.hook(func(records.Batch) error { return syscall.ENOSPC }, nil)
+				s.pass(time.Second)
+				meanwhile(s)
+				s.pass(testSession + time.Second)
+				s.l.hook(nil, nil)
+				s.pass(time.Second)
+				first.wantFenced(true)
+				last.wantFenced(true)
+				if expired := s.c.Metrics().Expired; expired != 2 {
+					s.t.Errorf("%d expired sessions, want 2", expired)
+				}
+
+				first.restart()
+				s.wantLeader(records.NoLeader)
+				last.restart()
+				s.wantLeader(11)
+			})
+		})
+	}
+}
+
+// TestQueuedExpiryDoesNotOvertakeALostOne has the fencing of 12 in flight, and that of 11 in the queue behind it.
+func TestQueuedExpiryDoesNotOvertakeALostOne(t *testing.T) {
+	fillsAllFlights := func(cfg *Config) { cfg.Settings.StepRecords = outagePartitions/writer.MaxInFlight + 1 }
+	inSite(t, fillsAllFlights, func(s *site) {
+		last, first := s.startFollower(11, ""), s.startFollower(12, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		first.losePower()
+		s.run(time.Second, last)
+		last.losePower()
+		s.pass(testSession - time.Second - 2*tickInterval)
+
+		lose := s.l.loseNextBatch()
+		s.pass(2 * time.Second)
+		lose()
+		s.pass(time.Second)
+
+		first.restart()
+		s.wantLeader(records.NoLeader)
+		last.restart()
+		s.wantLeader(11)
+	})
 }

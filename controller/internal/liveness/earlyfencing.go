@@ -236,12 +236,12 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 	settled := func(result fencingResult) {
 		t.limit.pending--
 		t.limit.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
-		if result == completed {
+		if result == committed {
 			t.FencedEarly.Add(1)
 		}
 
-		// If only a proof was missing, the signs of the crash have not misled. So the broker is examined again, or its
-		// partitions would wait for the whole session.
+		// If nothing was written and the broker has not returned, the signs of the crash have not misled. So it is examined
+		// again, or its partitions would wait for the whole session.
 		if result == notBegun && t.evidenceStillHolds(b.ID, epoch, evidence) {
 			t.setFencedEarly(b.ID, nil)
 		}
@@ -253,25 +253,18 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 // of the broker calls it off.
 func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) *fencing {
 	checkedEnd := t.writer.Head().EndOffset()
-	resetsAtCheck := t.writer.HeadResets()
 
 	stillDue := func(v *plan.View, begun bool) bool {
 		if !t.evidenceStillHolds(id, epoch, evidence) {
 			return false
 		}
-
-		// Other operations may change the partitions before the first step. After it that is no reason to check again,
-		// because a late proof should not leave the broker fenced in part.
-		logChanged := !begun && v.NextOffset != checkedEnd
-
-		// The check may have seen records that the log has lost since. If they fenced a broker that died earlier, that
-		// one is back in the ISRs, and would become their last member.
-		recordsLost := t.writer.HeadResets() != resetsAtCheck
-
-		if logChanged || recordsLost {
-			return plan.AwaitedSuccessors(v, id) == nil
+		if begun {
+			return true // A missing proof must not leave the broker fenced in part.
 		}
-		return true
+
+		// Other operations may have changed the partitions since the check.
+		logUnchanged := v.NextOffset == checkedEnd
+		return logUnchanged || plan.AwaitedSuccessors(v, id) == nil
 	}
-	return &fencing{id: id, epoch: epoch, stillDue: stillDue}
+	return t.newFencing(id, epoch, stillDue)
 }

@@ -3,8 +3,13 @@ package liveness
 // This file fences a broker whose session has ended (KIP-631). It also has the operation that does so, which
 // earlyfencing.go uses for crashed brokers too. A fencing waits in the writer's queue, and takes several steps if
 // the broker has many partitions. The broker can return at any point, so each step first checks the reason again.
+//
+// Brokers must leave their ISRs in the order of their deaths, because the last member is trusted to have all records.
+// So if the log loses a batch, which may have fenced one that died earlier, all queued fencings are called off.
+// The next tick decides on them anew.
 
 import (
+	"slices"
 	"time"
 
 	"yakt/controller/image"
@@ -29,40 +34,26 @@ func (t *Tracker) FenceDue(now time.Time) {
 		}
 	}
 
+	t.resumeEndedSessions(head)
 	t.excuseSilence(head, now)
 	for _, due := range t.updateSessions(head, now) {
-		t.fenceExpired(due.broker, due.session)
+		t.fenceExpired(due)
 	}
 }
 
 // fenceExpired queues the fencing of a broker whose session has ended.
-func (t *Tracker) fenceExpired(b *image.Broker, expired *session) {
-	if !b.Fenced {
-		t.Expired.Add(1)
+func (t *Tracker) fenceExpired(due expiry) {
+	b := due.broker
+	if !b.Fenced && !due.repeated {
 		t.cfg.Logger.Warn("broker session expired; fencing the broker", "broker", b.ID, "timeout", t.cfg.SessionTimeout)
 	}
 
 	settled := func(result fencingResult) {
-		if result == partial {
-			t.restoreSession(b.ID, expired)
+		if !b.Fenced && result == committed {
+			t.Expired.Add(1)
 		}
 	}
-	t.queueFencing("BrokerSessionExpiry", expiryFencing(b.ID, b.Epoch), settled)
-}
-
-// restoreSession puts back an expired session that a fencing has removed, if the log has lost that fencing. The next
-// tick then repeats it. A new session could outlast that of a broker that has died later, and keep this one in the ISRs.
-func (t *Tracker) restoreSession(id int32, expired *session) {
-	b, registered := t.writer.Head().Broker(id)
-	if !registered || b.Fenced || b.Epoch != expired.epoch {
-		return
-	}
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if record := t.ensureRecord(id); record.session == nil {
-		record.session = expired
-	}
+	t.queueFencing("BrokerSessionExpiry", t.expiryFencing(b.ID, b.Epoch), settled)
 }
 
 // sweepRecords forgets the processes of brokers that are not registered. It also stops waiting for brokers that were
@@ -74,6 +65,9 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 	for id, record := range t.brokers {
 		if _, registered := head.Broker(id); !registered {
 			record.process = nil
+		}
+		if _, registered := t.writer.Image().Broker(id); !registered {
+			record.endedSession = nil
 		}
 
 		// A broker whose heartbeat is in the writer has returned in the last moment. That heartbeat comes first,
@@ -89,15 +83,18 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 	return waitEnded
 }
 
-// expiry is a broker with its session, which has ended.
+// expiry is a broker whose session has run out.
 type expiry struct {
-	broker  *image.Broker
-	session *session
+	broker *image.Broker
+	// lastContact is that of the session.
+	lastContact time.Time
+	// repeated says that a fencing was queued before, since the broker's last heartbeat.
+	repeated bool
 }
 
 // updateSessions begins a session for each unfenced broker that has none, and pings those that may be unable to
-// reach this node. It returns the brokers to fence because their sessions have ended. A broker that was fenced for its
-// shutdown is fenced again then, as in Apache Kafka. One that waits for its unfencing is not (see Hold).
+// reach this node. It returns the brokers to fence because their sessions have ended, the longest silent first. A broker that
+// was fenced for its shutdown is fenced again then, as in Apache Kafka. One that waits for its unfencing is not (see Hold).
 func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []expiry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -126,9 +123,12 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 
 		s := t.sessionOf(b.ID, b.Epoch)
 		if s.begun() && !t.sessionValid(s, now) && s.unanswered == 0 {
-			expired = append(expired, expiry{broker: b, session: s})
+			expired = append(expired, expiry{broker: b, lastContact: s.lastContact, repeated: s.expired})
+			s.expired = true
 		}
 	}
+
+	slices.SortStableFunc(expired, func(a, b expiry) int { return a.lastContact.Compare(b.lastContact) })
 	return expired
 }
 
@@ -142,7 +142,9 @@ type fencing struct {
 	// stillDue reports whether the reason for the fencing still holds. It is asked before each step, and begun says
 	// that an earlier one has run. It must remember nothing, because the writer may discard a plan and repeat it.
 	stillDue func(v *plan.View, begun bool) bool
-	// result is that of the latest plan.
+	// recordsLost reports whether the head may have lost records since the fencing was decided on.
+	recordsLost func() bool
+	// result is set anew by each plan, so one that the writer discards leaves no trace.
 	result fencingResult
 }
 
@@ -150,15 +152,23 @@ type fencing struct {
 type fencingResult int
 
 const (
-	notBegun  fencingResult = iota // It has no records.
-	partial                        // It was called off between two steps, or some of its records may be lost.
-	completed                      // The broker is fenced.
+	notBegun   fencingResult = iota // It has no records.
+	unfinished                      // It has records, but not the one that fences the broker.
+	planned                         // It has all its records, but the log may not.
+	committed                       // The broker is fenced.
 )
 
+// newFencing returns a fencing that was decided on the present head.
+func (t *Tracker) newFencing(id int32, epoch int64, stillDue func(v *plan.View, begun bool) bool) *fencing {
+	resets := t.writer.HeadResets()
+	recordsLost := func() bool { return t.writer.HeadResets() != resets }
+	return &fencing{id: id, epoch: epoch, stillDue: stillDue, recordsLost: recordsLost}
+}
+
 // expiryFencing returns the fencing of a broker whose session has ended. A heartbeat calls it off.
-func expiryFencing(id int32, epoch int64) *fencing {
+func (t *Tracker) expiryFencing(id int32, epoch int64) *fencing {
 	stillSilent := func(v *plan.View, _ bool) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
-	return &fencing{id: id, epoch: epoch, stillDue: stillSilent}
+	return t.newFencing(id, epoch, stillSilent)
 }
 
 // queueFencing hands a fencing to the writer under a name, and calls settled when it has ended in any way. Until
@@ -175,8 +185,8 @@ func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResu
 
 	firstStep := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
 	done := func(outcome writer.Outcome) {
-		if outcome.Err != nil && f.result == completed {
-			f.result = partial
+		if outcome.Err == nil && f.result == planned {
+			f.result = committed
 		}
 
 		t.mu.Lock()
@@ -196,21 +206,21 @@ func (f *fencing) guardedPlan(step planStep, begun bool) planStep {
 	return func(v *plan.View) plan.Result {
 		b, registered := v.Image.Broker(f.id)
 		sameProcess := registered && b.Epoch == f.epoch
-		calledOff := !sameProcess || !f.stillDue(v, begun)
+		calledOff := !sameProcess || f.recordsLost() || !f.stillDue(v, begun)
 		if calledOff && !begun {
 			f.result = notBegun
 			return plan.Result{}
 		}
 		if calledOff {
 			// The earlier steps have taken partitions from the broker, and some may have no leader now.
-			f.result = partial
+			f.result = unfinished
 			return plan.ElectLeaderless(v)
 		}
 
 		result := step(v)
-		f.result = completed
+		f.result = planned
 		if result.Rest != nil {
-			f.result = partial
+			f.result = unfinished
 			result.Rest = f.guardedPlan(result.Rest, true)
 		}
 		return result

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -40,7 +41,8 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 		return result
 	}
 	fence := func(v *plan.View) plan.Result { return plan.FenceBroker(v, 1) }
-	r := step(expiryFencing(1, 1).guardedPlan(fence, false))
+	s.Attach(new(writer.Writer))
+	r := step(s.expiryFencing(1, 1).guardedPlan(fence, false))
 	r = step(r.Rest)
 	if led() != 1 || r.Rest == nil {
 		t.Fatalf("the broker leads %d partitions after two steps; another step: %v", led(), r.Rest != nil)
@@ -52,7 +54,7 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 	if led() != 5 {
 		t.Errorf("the broker leads %d partitions after its heartbeat", led())
 	}
-	if r = step(expiryFencing(1, 0).guardedPlan(fence, false)); len(r.Records) != 0 {
+	if r = step(s.expiryFencing(1, 0).guardedPlan(fence, false)); len(r.Records) != 0 {
 		t.Error("the end of an earlier session fences the broker")
 	}
 }

@@ -100,6 +100,8 @@ type Tracker struct {
 	// noEvidenceBefore is the time until which closed connections are no sign of a crash, because this node
 	// may have caused them itself.
 	noEvidenceBefore time.Time
+	// resetsAtResume is the writer's HeadResets at the latest call of resumeEndedSessions.
+	resetsAtResume uint64
 	// limit keeps early fencings within one rack at a time.
 	limit domainLimit
 	// nextCheck has the crashed brokers that could not be fenced early, with the time before which they are not tried again.
@@ -108,10 +110,12 @@ type Tracker struct {
 
 // brokerRecord is all that is known about one broker id. The zero value means that nothing is known.
 type brokerRecord struct {
-	// The next four fields are reset when a term begins.
+	// The next five fields are reset when a term begins.
 
 	// session is what the broker's heartbeats have shown. It is nil if the broker has no session.
 	session *session
+	// endedSession is the session that a plan has ended, until the broker has another one. The log may yet lose that plan.
+	endedSession *session
 	// process has the signs of a crash. It is nil without early fencing.
 	process *process
 	// sessionEndAfterCrash is the end of the session of a broker that was taken for crashed, and zero for any

@@ -28,6 +28,8 @@ type session struct {
 	// lastContact is the time of the latest heartbeat. An unfenced broker that has sent none gets the time at which
 	// this node began to expect one. While it is zero, the session is not valid, but does not expire either.
 	lastContact time.Time
+	// expired says that a fencing was queued since the latest heartbeat.
+	expired bool
 	// host is the IP address that sent the latest heartbeat.
 	host string
 	// unanswered counts the heartbeats that wait in the writer, and that the broker has sent while it was fenced.
@@ -65,7 +67,9 @@ func (t *Tracker) ensureSession(id int32, epoch int64) *session {
 	s := t.sessionOf(id, epoch)
 	if s == nil {
 		s = &session{epoch: epoch, metadataOffset: noOffset, shutdownOffset: noOffset}
-		t.ensureRecord(id).session = s
+		record := t.ensureRecord(id)
+		record.session = s
+		record.endedSession = nil
 	}
 	return s
 }
@@ -109,6 +113,7 @@ func (t *Tracker) Heartbeat(
 	if now.After(s.lastContact) {
 		s.lastContact = now
 		s.host = host
+		s.expired = false
 	}
 	s.pings.excused = false
 	if published >= 0 {
@@ -182,6 +187,7 @@ func (s *session) noteAnswer(now time.Time, timeout time.Duration) {
 func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 	for _, record := range t.brokers {
 		record.session = nil
+		record.endedSession = nil
 		record.sessionEndAfterCrash = time.Time{}
 		record.deferred = nil
 	}
@@ -259,7 +265,30 @@ func (t *Tracker) endSession(id int32, epoch int64) {
 	if record.takenForCrashed() {
 		return
 	}
+	record.endedSession = record.session
 	record.session = nil
+}
+
+// resumeEndedSessions puts back each session that a plan has ended, if the log has lost the records of that plan.
+// Otherwise a dead broker would get a whole new session, outlast one that has died later, and stay last in their ISRs.
+func (t *Tracker) resumeEndedSessions(head *image.Image) {
+	resets := t.writer.HeadResets()
+	if resets == t.resetsAtResume {
+		return
+	}
+	t.resetsAtResume = resets
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for b := range head.Brokers() {
+		record := t.brokers[b.ID]
+		if b.Fenced || record == nil || record.endedSession == nil || record.endedSession.epoch != b.Epoch {
+			continue
+		}
+		record.session = record.endedSession
+		record.endedSession = nil
+	}
 }
 
 // Alive reports whether a broker has a valid session in this epoch. It implements plan.Sessions.
