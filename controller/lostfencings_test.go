@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -86,12 +87,20 @@ func TestOrderOfDeathsOutlastsAFullDisk(t *testing.T) {
 				s.run(3*time.Second, last)
 				last.losePower()
 
-				s.l.hook(func(records.Batch) error { return syscall.ENOSPC }, nil)
+				var refused atomic.Int32
+				s.l.hook(func(records.Batch) error {
+					refused.Add(1)
+					return syscall.ENOSPC
+				}, nil)
 				s.pass(time.Second)
 				meanwhile(s)
 				s.pass(testSession + time.Second)
+				if n := refused.Load(); n > 20 {
+					s.t.Errorf("the full disk has refused %d batches, want only a few attempts", n)
+				}
+
 				s.l.hook(nil, nil)
-				s.pass(time.Second)
+				s.pass(2 * time.Second)
 				first.wantFenced(true)
 				last.wantFenced(true)
 				if expired := s.c.Metrics().Expired; expired != 2 {
@@ -121,7 +130,7 @@ func TestQueuedExpiryDoesNotOvertakeALostOne(t *testing.T) {
 		lose := s.l.loseNextBatch()
 		s.pass(2 * time.Second)
 		lose()
-		s.pass(time.Second)
+		s.pass(2 * time.Second)
 
 		first.restart()
 		s.wantLeader(records.NoLeader)

@@ -6,7 +6,7 @@ package liveness
 //
 // Brokers must leave their ISRs in the order of their deaths, because the last member is trusted to have all records.
 // So if the log loses a batch, which may have fenced one that died earlier, all queued fencings are called off.
-// The next tick decides on them anew.
+// A later tick decides on them anew.
 
 import (
 	"slices"
@@ -37,23 +37,35 @@ func (t *Tracker) FenceDue(now time.Time) {
 	t.resumeEndedSessions(head)
 	t.excuseSilence(head, now)
 	for _, due := range t.updateSessions(head, now) {
-		t.fenceExpired(due)
+		t.fenceExpired(due, now)
 	}
 }
 
-// fenceExpired queues the fencing of a broker whose session has ended.
-func (t *Tracker) fenceExpired(due expiry) {
+// retryDelay is how long all expiries wait after a loss of records has hit one. By then the others are called off too,
+// so all are queued again in their order. It also keeps a full disk from causing a plan and a log line at each tick.
+const retryDelay = time.Second
+
+// fenceExpired queues the fencing of a broker whose session has ended, unless that has to wait for a later tick.
+func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	b := due.broker
 	if !b.Fenced && !due.repeated {
 		t.cfg.Logger.Warn("broker session expired; fencing the broker", "broker", b.ID, "timeout", t.cfg.SessionTimeout)
 	}
 
+	if now.Sub(t.expiryLostAt).Abs() < retryDelay { // The clock may have gone back.
+		return
+	}
+
+	f := t.expiryFencing(b.ID, b.Epoch)
 	settled := func(result fencingResult) {
-		if !b.Fenced && result == committed {
+		if result == committed && !b.Fenced {
 			t.Expired.Add(1)
 		}
+		if result != committed && f.recordsLost() {
+			t.expiryLostAt = t.cfg.Clock()
+		}
 	}
-	t.queueFencing("BrokerSessionExpiry", t.expiryFencing(b.ID, b.Epoch), settled)
+	t.queueFencing("BrokerSessionExpiry", f, settled)
 }
 
 // sweepRecords forgets the processes of brokers that are not registered. It also stops waiting for brokers that were
@@ -88,7 +100,7 @@ type expiry struct {
 	broker *image.Broker
 	// lastContact is that of the session.
 	lastContact time.Time
-	// repeated says that a fencing was queued before, since the broker's last heartbeat.
+	// repeated says that an earlier tick has found this too.
 	repeated bool
 }
 

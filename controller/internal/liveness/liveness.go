@@ -102,6 +102,8 @@ type Tracker struct {
 	noEvidenceBefore time.Time
 	// resetsAtResume is the writer's HeadResets at the latest call of resumeEndedSessions.
 	resetsAtResume uint64
+	// expiryLostAt is when a loss of records last kept the fencing of an expired session from being committed.
+	expiryLostAt time.Time
 	// limit keeps early fencings within one rack at a time.
 	limit domainLimit
 	// nextCheck has the crashed brokers that could not be fenced early, with the time before which they are not tried again.
@@ -114,7 +116,7 @@ type brokerRecord struct {
 
 	// session is what the broker's heartbeats have shown. It is nil if the broker has no session.
 	session *session
-	// endedSession is the session that a plan has ended, until the broker has another one. The log may yet lose that plan.
+	// endedSession is the session that a plan has ended, in case the log loses that plan. The next session replaces it.
 	endedSession *session
 	// process has the signs of a crash. It is nil without early fencing.
 	process *process

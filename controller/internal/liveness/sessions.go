@@ -6,6 +6,7 @@ package liveness
 // plan.View, and change them through ChangeSession.
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -28,7 +29,7 @@ type session struct {
 	// lastContact is the time of the latest heartbeat. An unfenced broker that has sent none gets the time at which
 	// this node began to expect one. While it is zero, the session is not valid, but does not expire either.
 	lastContact time.Time
-	// expired says that a fencing was queued since the latest heartbeat.
+	// expired says that a tick has found the session run out, since the latest heartbeat.
 	expired bool
 	// host is the IP address that sent the latest heartbeat.
 	host string
@@ -211,7 +212,7 @@ func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
 	for _, record := range t.brokers {
 		postpone(&record.sessionEndAfterCrash, by, latestSessionEnd)
 
-		s := record.session
+		s := cmp.Or(record.session, record.endedSession)
 		if s == nil {
 			continue
 		}
