@@ -132,11 +132,11 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 }
 
 // makesRequestsFail reports whether clients suffer from an unfenced broker, although no partition counts as offline yet.
-// The partitions of a crashed leader serve nobody. And if a silent broker leaves none that may serve, either all are
-// dead, or none can pass a change to the controllers.
+// The partitions of a crashed leader serve nobody. A silent broker counts if all others are out of service too. Then
+// either all are dead, or none can pass a change to the controllers.
 func (c *cluster) makesRequestsFail(broker int32) bool {
-	leavesNone := c.brokerConditions[broker] == query.Silent && len(c.usableBrokers) == 0
-	return leavesNone || c.isCrashedLeader(broker)
+	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.usableBrokers) == 0
+	return noneIsLeft || c.isCrashedLeader(broker)
 }
 
 // checkFailedDisks warns of unfenced brokers with a failed log directory. It must run after the scan of the
