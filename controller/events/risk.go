@@ -32,8 +32,8 @@ func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broke
 		return ""
 	}
 
-	noneIsEligible := len(p.ISR) == 0 && len(p.ELR) == 0
-	if noneIsEligible && slices.Equal(p.LastKnownELR, []int32{next}) {
+	// The ELR may still have others: the record that takes the last of them out of it also elects the last leader.
+	if len(p.ISR) == 0 && !hasAllRecords(p, next) && slices.Equal(p.LastKnownELR, []int32{next}) {
 		return LastKnownLeader
 	}
 

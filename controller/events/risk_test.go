@@ -52,6 +52,15 @@ func TestChangesThatMayLoseRecords(t *testing.T) {
 			"the last known leader leads", before{Leader: none, LastKnownELR: ids{1}},
 			change{Leader: 1, ISR: ids{1}, LeaderRecoveryState: image.Recovering}, events.LastKnownLeader,
 		},
+		{
+			"it leads as the last eligible replica restarts", before{Leader: none, ELR: ids{2}, LastKnownELR: ids{1}},
+			change{Leader: 1, ISR: ids{1}, EligibleLeaderReplicas: ids{}, LeaderRecoveryState: image.Recovering},
+			events.LastKnownLeader,
+		},
+		{
+			"it is still eligible", before{Leader: none, ELR: ids{1, 2}, LastKnownELR: ids{1}},
+			change{Leader: 1, ISR: ids{1}}, "",
+		},
 		{"the last member has restarted", before{Leader: none, ISR: ids{9}}, change{Leader: 9}, events.UncleanShutdown},
 		{
 			"an eligible replica has a new disk", before{Leader: none, Replicas: ids{1, 2}, ELR: ids{1}, Directories: dirs(1, 2)},
