@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -255,7 +256,7 @@ func (op *operator) setFinalGoals(n *node) {
 		}
 		switch {
 		case g.Kind == query.GoalDrain && len(w.brokers)-drains < most,
-			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.oracle.rulesOf(img, g.Topic).minISR):
+			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.highestMinISR(img, g.Topic)):
 			if i < len(query.Goals(img)) {
 				change.Undo = append(change.Undo, g)
 			}
@@ -271,6 +272,22 @@ func (op *operator) setFinalGoals(n *node) {
 			op.final = append([]query.Goal{}, change.Add...)
 		}
 	})
+}
+
+// highestMinISR returns the highest min.insync.replicas that any broker applies to a topic. Without eligible leader
+// replicas, a broker can have a value of its own.
+func (w *world) highestMinISR(img *image.Image, topic string) int {
+	highest := w.oracle.rulesOf(img, topic).minISR
+	if _, ofTopic := img.Config(image.ConfigTopic, topic, minISR); ofTopic {
+		return highest
+	}
+
+	for _, b := range w.brokers {
+		value, _ := img.Config(image.ConfigBroker, fmt.Sprint(b.id), minISR)
+		ofBroker, _ := strconv.Atoi(value) // 0 if it has none
+		highest = max(highest, ofBroker)
+	}
+	return highest
 }
 
 // checkReached looks at the cluster after the balancer has said that it is done.
