@@ -113,25 +113,32 @@ type turn struct {
 	roundEnd int64
 }
 
-// roundEndFor returns turn.roundEnd for a broker whose log ends at end. round is the present length of a round.
-func (p *pace) roundEndFor(end int64, round time.Duration) int64 {
-	if round == 0 || end != p.releasedStart {
-		return 0
+// nextTurn begins a round if one is due, and returns what a broker may have whose log ends at end. round is the present
+// length of a round. The caller sets turn.hurried if the broker may have to wait.
+func (p *pace) nextTurn(end, highWatermark int64, round time.Duration, now time.Time) turn {
+	t := turn{end: highWatermark}
+	t.wait = p.advance(highWatermark, round, now)
+	if t.wait > 0 {
+		t.end = p.releasedEnd
 	}
-	return p.releasedEnd
+	if round > 0 && end == p.releasedStart {
+		t.roundEnd = p.releasedEnd
+	}
+	return t
 }
 
-// takeTurn begins a round if one is due, and returns what a broker may have whose log ends at end. The caller holds mu.
+// takeTurn returns the next turn of an unfenced broker. The caller holds mu.
 func (c *catchUp) takeTurn(p *progress, end, highWatermark int64, round time.Duration, now time.Time) turn {
-	wait := c.pace.advance(highWatermark, round, now)
-	roundEnd := c.pace.roundEndFor(end, round)
+	t := c.pace.nextTurn(end, highWatermark, round, now)
 
 	// No round delays a broker that lacks a change which it has forwarded, because a client waits for that.
 	lacksForwardedChange := end < p.forwardedEnd
-	if wait <= 0 || lacksForwardedChange {
-		return turn{end: highWatermark, wait: wait, roundEnd: roundEnd}
+	if lacksForwardedChange {
+		t.end = highWatermark
+	} else if t.wait > 0 {
+		t.hurried = p.hurried.next()
 	}
-	return turn{end: c.pace.releasedEnd, wait: wait, hurried: p.hurried.next(), roundEnd: roundEnd}
+	return t
 }
 
 // takeFencedTurn is takeTurn for a fenced broker. No response waits for that one, but when all brokers start together,
@@ -143,16 +150,14 @@ func (c *catchUp) takeFencedTurn(id int32, end, highWatermark int64, waited bool
 	c.remove(id)
 	c.fenced[id] = true
 
-	round := c.roundLength()
-	wait := c.pace.advance(highWatermark, round, now)
-	roundEnd := c.pace.roundEndFor(end, round)
+	t := c.pace.nextTurn(end, highWatermark, c.roundLength(), now)
 	if waited {
 		c.pace.noteWaitingFetch(end, now)
 	}
-	if wait <= 0 {
-		return turn{end: highWatermark, roundEnd: roundEnd}
+	if t.wait > 0 {
+		t.hurried = c.fencedHurried.next()
 	}
-	return turn{end: c.pace.releasedEnd, wait: wait, hurried: c.fencedHurried.next(), roundEnd: roundEnd}
+	return t
 }
 
 // awaitNext returns when the observer may have its next turn, or with the error of ctx.
