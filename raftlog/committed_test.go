@@ -37,6 +37,22 @@ func (c rewinding) acknowledge(changes int) {
 	c.converge()
 }
 
+// settle takes the result of an action, and waits until the nodes within reach have its entries.
+func (c rewinding) settle(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	time.Sleep(5 * time.Second) // virtual
+}
+
+// writeUpToSurvivorsLastEntry commits changes until the leader's next entry gets the index of the survivor's last one.
+func (c rewinding) writeUpToSurvivorsLastEntry(leader *node) {
+	for leader.raft.LastIndex()+1 < c.nodes[survivor].raft.LastIndex() {
+		leader.set("after", "the rewind")
+	}
+}
+
 // compact lets nodes delete all entries that they have now.
 func (c rewinding) compact(leader *node, nodes ...int) {
 	for round := range 3 {
@@ -169,6 +185,41 @@ func TestSurvivorKeepsWhatARewoundMajorityLacks(t *testing.T) {
 					leader.set("after", fmt.Sprint(i))
 				}
 				c.letLead(c.others(leader)[0], 0, 1)
+			},
+		},
+		"both logs end with a barrier": {
+			before: func(c rewinding) {
+				leader := c.letLead(1, 0, 1, 2)
+				c.acknowledge(1)
+				c.settle(leader.raft.Barrier(0).Error())
+			},
+			after: func(c rewinding, leader *node) {
+				c.writeUpToSurvivorsLastEntry(leader)
+				c.settle(leader.raft.Barrier(0).Error())
+				c.letLead(c.others(leader)[0], 0, 1)
+			},
+		},
+		"only the leader's log ends with a barrier": {
+			before: func(c rewinding) {
+				c.letLead(1, 0, 1, 2)
+				c.acknowledge(1)
+			},
+			after: func(c rewinding, leader *node) {
+				c.writeUpToSurvivorsLastEntry(leader)
+				c.settle(leader.raft.Barrier(0).Error())
+				c.letLead(c.others(leader)[0], 0, 1)
+			},
+		},
+		"both logs end with the no-op of a new leader": {
+			before: func(c rewinding) {
+				leader := c.letLead(1, 0, 1, 2)
+				c.acknowledge(1)
+				c.settle(localNode{leader.Log}.Transfer(c.nodes[0].self))
+			},
+			after: func(c rewinding, leader *node) {
+				c.writeUpToSurvivorsLastEntry(leader)
+				c.settle(localNode{leader.Log}.Transfer(c.nodes[c.others(leader)[0]].self))
+				c.letLead(slices.Index(c.nodes, leader), 0, 1)
 			},
 		},
 		"the survivor has compacted the difference": {

@@ -6,9 +6,9 @@ package raftlog
 // the first one may then have another entry under the index and term that a request names as its previous entry. raft
 // would append to it, and leave a mixture of two logs, from which no quorum could be recovered.
 //
-// So a leader sends a fingerprint of the previous entry: its type and the checksum of its data. It does that only
-// outside raft's pipeline, which begins after such a request has succeeded. The fingerprint travels in the deprecated
-// field Leader, which raft does not read beside the address in the header. So older releases ignore it.
+// So a leader sends a fingerprint of its log up to the previous entry. It does that only outside raft's pipeline, which
+// begins after such a request has succeeded. The fingerprint travels in the deprecated field Leader, which raft does not
+// read beside the address in the header. So older releases ignore it.
 
 import (
 	"bytes"
@@ -18,11 +18,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fingerprintMark begins a fingerprint. An older release sends its own id and address in that field.
-const fingerprintMark = "previous entry "
+const (
+	// fingerprintMark begins a fingerprint. An older release sends its own id and address in that field.
+	fingerprintMark = "entry "
+	// maxEmptyEntries limits the search for an entry with data. Each election leaves two entries without any.
+	maxEmptyEntries = 100
+)
 
-// WithFingerprint is called by link on the leader. It returns a copy of a request with the fingerprint of its previous
-// entry, or the request itself if that entry has none.
+// WithFingerprint is called by link on the leader. It returns a copy of a request with the fingerprint of the log
+// that it continues, or the request itself if there is none.
 func (n localNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	fingerprint, known := n.log.fingerprintOf(previousEntryOf(req))
 	if !known {
@@ -35,7 +39,7 @@ func (n localNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendE
 	return &marked
 }
 
-// checkFingerprint runs on a follower. If that has another previous entry than the leader, it is set aside: it keeps
+// checkFingerprint runs on a follower. If its log has another fingerprint, it is set aside: it keeps
 // its log as it is, and takes no more part in the quorum.
 func (l *Log) checkFingerprint(req *raft.AppendEntriesRequest) {
 	//lint:ignore SA1019 the field is free because it is deprecated
@@ -51,18 +55,42 @@ func (l *Log) checkFingerprint(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// fingerprintOf returns the fingerprint of an entry. known is false if the log has nothing to compare.
-func (l *Log) fingerprintOf(id entryID) (fingerprint []byte, known bool) {
-	var entry raft.Log
-	err := l.store.Entry(id.Index, &entry)
-	if err != nil || entry.Term != id.Term {
+// fingerprintOf returns the fingerprint of the log up to an entry. known is false if the log lacks that entry, or has
+// nothing to compare.
+//
+// No-ops and barriers are the same in any log, and so the last entry with data stands for the log. A no-op may also
+// stand for the last entry of a snapshot. No entry precedes that one, so it has no fingerprint.
+func (l *Log) fingerprintOf(last entryID) (fingerprint []byte, known bool) {
+	if !l.hasEntry(last) {
 		return nil, false
 	}
-	// A no-op may stand for the last entry of a snapshot, of which another node has the original.
-	if entry.Type == raft.LogNoop {
+
+	// raft may replace the end of the log during the search. Entries of two logs must not set a healthy node aside.
+	entry, found := l.lastEntryWithData(last.Index)
+	if !found || !l.hasEntry(last) {
 		return nil, false
 	}
 
 	checksum := crc32.ChecksumIEEE(entry.Data)
-	return fmt.Appendf(nil, "%s%d %08x", fingerprintMark, entry.Type, checksum), true
+	return fmt.Appendf(nil, "%s%d %d %d %08x", fingerprintMark, entry.Index, entry.Term, entry.Type, checksum), true
+}
+
+// hasEntry reports whether the log has an entry with this index and term.
+func (l *Log) hasEntry(id entryID) bool {
+	own, found := l.idAt(id.Index)
+	return found && own == id
+}
+
+// lastEntryWithData returns the entry at an index, or the nearest one before it, that is neither a no-op nor a barrier.
+func (l *Log) lastEntryWithData(index uint64) (_ *raft.Log, found bool) {
+	for skipped := range min(index, maxEmptyEntries) {
+		var entry raft.Log
+		if err := l.store.Entry(index-skipped, &entry); err != nil {
+			return nil, false
+		}
+		if entry.Type != raft.LogNoop && entry.Type != raft.LogBarrier {
+			return &entry, true
+		}
+	}
+	return nil, false
 }

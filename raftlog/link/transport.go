@@ -58,7 +58,7 @@ type logGuard interface {
 	CheckEntries(req *raft.AppendEntriesRequest) error
 	// CheckSnapshot returns an error if raft must not see a request. The same goroutine calls it.
 	CheckSnapshot(req *raft.InstallSnapshotRequest) error
-	// WithFingerprint returns what a leader sends in the place of a request. It may add a fingerprint of the entry
+	// WithFingerprint returns what a leader sends in the place of a request. It may add a fingerprint of the log
 	// that the request continues, for the follower's CheckEntries.
 	WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest
 }
