@@ -21,7 +21,8 @@ import (
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, commit string) {
 		old := exportedAPI(t, harness.KeptSourceOf(t, commit), "./...")
-		if want := map[string]int{released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22}[commit]; len(old.Packages) != want {
+		want := map[string]int{released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22}[commit]
+		if len(old.Packages) != want {
 			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)
 		}
 		for _, change := range breaks(old, exportedAPI(t, today, "./...")) {

@@ -70,11 +70,16 @@ func (s stored) copied(t *testing.T) stored {
 	return s
 }
 
-// opensWhole starts a program on a directory. The node must serve the metadata, except for the
-// paths that may change, and accept a change. opensWhole returns the metadata after that change.
+// opensWhole starts a program on a directory, and checks the node with servesWhole.
 func opensWhole(t *testing.T, p program, dir, metadata string, mayChange *regexp.Regexp) string {
 	t.Helper()
-	y := p.serve(t, dir, withSecurity...)
+	return servesWhole(t, p, p.serve(t, dir, withSecurity...), metadata, mayChange)
+}
+
+// servesWhole checks that a node of a program serves the metadata, except for the paths that may
+// change, and accepts a change. It stops the node, and returns the metadata after that change.
+func servesWhole(t *testing.T, p program, y *harness.Yakt, metadata string, mayChange *regexp.Regexp) string {
+	t.Helper()
 	_, served := call(t, y, "GET", "/get_metadata", "")
 	before, after := values(t, metadata, mayChange), values(t, served, mayChange)
 	if p == todaysProgram(t) {

@@ -37,7 +37,7 @@ func movingGoals(t *testing.T, y *harness.Yakt) names {
 // program must know them as its own: only then does an undo take them back, with their throttles.
 func TestGoalsOfTheReleaseOpenWhole(t *testing.T) {
 	long(t)
-	for _, commit := range []string{withBalancer, withPolicies} {
+	for _, commit := range []string{withBalancer, withPolicies, withJavaHome} {
 		t.Run(commit, func(t *testing.T) { goalsOpenWhole(t, commit) })
 	}
 }

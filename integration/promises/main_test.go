@@ -8,9 +8,10 @@
 //	v1_test.go          /openapi.json, --json and the codes of checks
 //	data_test.go        data directories, their history, and backups
 //	goals_test.go       goals and running moves
-//	policies_test.go    policies
+//	policies_test.go    policies and exemptions
 //	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
+//	javahome_test.go    the directories that Kafka's scripts format and start
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
 package promises
@@ -35,10 +36,12 @@ const (
 	withBalancer = "6b80c1f"
 	// withPolicies adds policies, moves in two steps, verdicts and the take-over from combined nodes.
 	withPolicies = "4171c717"
+	// withJavaHome adds exemptions from policies, and the start by Kafka's scripts.
+	withJavaHome = "039352a4"
 )
 
 // releases are the commits whose interfaces are promised, from the oldest.
-var releases = []string{released, withHistory, withBalancer, withPolicies}
+var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome}
 
 // eachRelease runs a test for each commit whose interfaces are promised.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {

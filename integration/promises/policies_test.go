@@ -9,7 +9,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// storedPolicies returns the values of all policies, the protected topics and the hold.
+// storedPolicies returns the values of all policies, the protected and the exempt topics, and the hold.
 func storedPolicies(t *testing.T, y *harness.Yakt) names {
 	t.Helper()
 	status, body := call(t, y, "GET", "/v1/policies", "")
@@ -22,7 +22,13 @@ func storedPolicies(t *testing.T, y *harness.Yakt) names {
 // TestPoliciesOfTheReleaseOpenWhole sets each policy with the released program. Today's must show and enforce them.
 func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
 	long(t)
-	old, current := programOf(t, withPolicies), todaysProgram(t)
+	for _, commit := range []string{withPolicies, withJavaHome} {
+		t.Run(commit, func(t *testing.T) { policiesOpenWhole(t, commit) })
+	}
+}
+
+func policiesOpenWhole(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	y := old.serve(t, newDir(t))
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"billing-eu","numPartitions":1,"replicationFactor":1}`)
@@ -60,6 +66,46 @@ func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
 // addResultsOfPolicies adds the fields of the commands that show policies, or repeat one.
 func (n names) addResultsOfPolicies(t *testing.T, p program, y *harness.Yakt) {
 	for _, command := range []string{"policy", "policy set repair.after=30m", "protect billing-*"} {
+		n.addResult(t, p, command+" --server ADDR", "ADDR", y.Addr)
+	}
+}
+
+// TestExemptionsOfTheReleaseOpenWhole exempts topics with the released program, which then stores the confirmation of
+// the policies under another key. A program that overlooked that key would take the policies for paused.
+func TestExemptionsOfTheReleaseOpenWhole(t *testing.T) {
+	long(t)
+	old, current := programOf(t, withJavaHome), todaysProgram(t)
+	y := old.serve(t, newDir(t))
+	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
+	call(t, y, "POST", "/v1/topics", `{"name":"pinned","numPartitions":1,"replicationFactor":1}`)
+	harness.Eventually(t, patience, "the controller has registered", func() error {
+		_, _, err := old.try(t, "policy", "set", "repair.after=30m", "--server", y.Addr)
+		return err
+	})
+	old.run(t, "policy", "exempt", "pinned", "audit-*", "--server", y.Addr)
+
+	want := storedPolicies(t, y)
+	names{".exempt[0] = audit-*": true, ".exempt[1] = pinned": true, ".paused = false": true}.
+		keptIn(t, want, "the released program has not stored")
+	fields := names{}
+	fields.addResultsOfExemptions(t, old, y)
+	y.Kill()
+
+	y = current.serve(t, y.Dir)
+	want.keptIn(t, storedPolicies(t, y), "today's program has lost")
+	todaysFields := names{}
+	todaysFields.addResultsOfExemptions(t, current, y)
+	fields.keptIn(t, todaysFields, "today's program lacks")
+
+	current.run(t, "policy", "exempt", "pinned", "--undo", "--server", y.Addr)
+	y.Stop(t)
+	names{".exempt = 1 elements": true, ".exempt[0] = audit-*": true, ".paused = false": true}.
+		keptIn(t, storedPolicies(t, old.serve(t, y.Dir)), "after today's program has lifted one, the released one lacks")
+}
+
+// addResultsOfExemptions adds the fields of the commands that came with exemptions. None of them changes anything here.
+func (n names) addResultsOfExemptions(t *testing.T, p program, y *harness.Yakt) {
+	for _, command := range []string{"policy exempt pinned", "policy try --dead 501", "quorum readmit 1/ADDR"} {
 		n.addResult(t, p, command+" --server ADDR", "ADDR", y.Addr)
 	}
 }

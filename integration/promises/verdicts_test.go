@@ -14,7 +14,13 @@ import (
 // one of them aside. Today's program must not let that directory serve, even while its rival is down.
 func TestVerdictOfTheReleaseStillHolds(t *testing.T) {
 	long(t)
-	old, current := programOf(t, withPolicies), todaysProgram(t)
+	for _, commit := range []string{withPolicies, withJavaHome} {
+		t.Run(commit, func(t *testing.T) { verdictStillHolds(t, commit) })
+	}
+}
+
+func verdictStillHolds(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	original := old.serve(t, newDir(t))
 	backup := filepath.Join(t.TempDir(), "backup")
 	old.run(t, "backup", backup, "--server", original.Addr)

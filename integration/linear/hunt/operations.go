@@ -31,6 +31,7 @@ var operations = []*kind{
 
 	upgradeFrom("6b80c1f"),
 	upgradeFrom("4171c717"),
+	upgradeFrom("039352a4"),
 }
 
 // insist repeats a command until it succeeds.
