@@ -27,7 +27,7 @@ const (
 )
 
 // TestBalancerLosesNothing reaches a goal while a producer sends with acks=all, and kills the active
-// controller on the way. The number in YAKT_BALANCE selects the goal, and CI takes it from the commit.
+// controller on the way. The number in YAKT_BALANCE selects the goal, and CI takes it from its seed.
 func TestBalancerLosesNothing(t *testing.T) {
 	t.Parallel()
 	needJava(t)

@@ -30,7 +30,7 @@ var wrongOrders = []struct {
 }
 
 // TestWrongOrdersLoseNothing migrates a cluster in the wrong order that the number in YAKT_ORDER
-// selects. CI takes that number from the commit. YAKT_ORDER=all migrates one cluster in each order,
+// selects. CI takes that number from its seed. YAKT_ORDER=all migrates one cluster in each order,
 // and hands it back in between.
 func TestWrongOrdersLoseNothing(t *testing.T) {
 	t.Parallel()

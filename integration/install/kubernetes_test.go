@@ -23,8 +23,8 @@ func TestChartFormsAQuorumThatSurvivesALostVolume(t *testing.T) {
 		{"TLS", "tls.secretName=tls"},
 		{"CombinedPEM", "tls.secretName=tls,tls.combinedKey=both.pem"},
 	}
-	if os.Getenv("YAKT_INSTALL") != "all" { // CI has time for one case, which the commit chooses.
-		chosen := crc32.ChecksumIEEE([]byte(run(t, "", "git", "rev-parse", "HEAD"))) % uint32(len(cases))
+	if os.Getenv("YAKT_INSTALL") != "all" { // CI has time for one case, which its seed chooses.
+		chosen := crc32.ChecksumIEEE([]byte(os.Getenv("YAKT_SEED"))) % uint32(len(cases))
 		cases = cases[chosen : chosen+1]
 	}
 
