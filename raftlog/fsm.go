@@ -81,6 +81,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	}
 	lastIndex := entries[len(entries)-1].Index
 	f.log.store.NoteCommitted(lastIndex)
+	f.log.transport.AnnounceCommit(lastIndex) // This comes first, so that the followers apply while the leader does.
 
 	effects := entryEffects{batches: make([]records.Batch, 0, len(entries))}
 	for i, entry := range entries {

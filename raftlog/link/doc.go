@@ -13,6 +13,8 @@
 // raft's messages:
 //
 //	transport.go    raft's transport, and the requests that it sends
+//	pipeline.go     sends entries to a follower without waiting for its responses
+//	notices.go      tells the followers of a commit
 //	inbound.go      checks the requests of other nodes, and passes them to raft
 //	progress.go     knows how far each follower is, from the responses to raft's entries
 //	position.go     asks a server of any release where its log ends

@@ -70,6 +70,7 @@ type logGuard interface {
 //   - An accepted AppendEntries or InstallSnapshot proves the leader of its term. Nothing else
 //     proves it without a race.
 //   - Each response shows how far a follower is, see progress.go.
+//   - Followers learn of a commit at once, see notices.go.
 //   - A leader sends nothing while its disk hangs, so that another node can win. It sends no
 //     heartbeats while only those get through, see undelivered.go.
 //   - A deposed leader sends nothing. raft may wait ten seconds before its replication to an
@@ -102,6 +103,8 @@ type Transport struct {
 	unreachable unreachableFollowers
 	// delivery notices when this leader's entries reach no majority.
 	delivery deliveryWatch
+	// notices knows which followers have to be told of a commit.
+	notices commitNotices
 
 	// transfer has the change of leader that this node has announced, or has agreed to. It is nil without one.
 	transfer atomic.Pointer[announcement]
@@ -152,6 +155,7 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		addresses:     addressTable{known: map[raft.ServerID]string{}},
 		progress:      progressTracker{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
 		unreachable:   unreachableFollowers{recovered: map[raft.ServerID]chan struct{}{}},
+		notices:       commitNotices{pending: map[*pipeline]*raft.AppendEntriesRequest{}},
 		silence:       leaderSilence{ownTurn: make(chan struct{}, 1)},
 		toRaft:        make(chan raft.RPC),
 		started:       make(chan struct{}),
@@ -346,15 +350,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 	if err != nil {
 		return nil, err
 	}
-
-	p := &pipeline{
-		AppendPipeline: inner,
-		checkMaySend:   t.checkMaySend,
-		responses:      make(chan raft.AppendFuture),
-		done:           make(chan struct{}),
-	}
-	p.relaying.Go(func() { p.relayResponses(id, &t.progress, &t.conns.traffic) })
-	return p, nil
+	return t.newPipeline(id, inner), nil
 }
 
 // RequestVote implements raft.Transport. A response with an impossible term is an error, so raft does not adopt it.

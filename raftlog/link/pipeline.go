@@ -1,0 +1,100 @@
+package link
+
+// This file wraps the pipeline in which raft sends entries to a follower. raft opens one after a single request has
+// shown that the follower's log matches. It closes it at the first failure, before a snapshot, and when its term ends.
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A pipeline is raft's own pipeline to one follower, in which requests do not wait for each other's responses.
+// It adds the checks and the notes that Transport.AppendEntries makes for a single request, and the commit notices.
+type pipeline struct {
+	raft.AppendPipeline
+	transport *Transport
+	// sending holds a token while a request is sent, because raft's pipeline allows only one sender at a time. That
+	// may wait for the follower, and in a mutex it would stop the virtual time of tests.
+	sending chan struct{}
+	// noticeTimer calls sendNotice.
+	noticeTimer *time.Timer
+	// responses passes the completed requests on to raft.
+	responses chan raft.AppendFuture
+
+	// done is closed by Close, and ends relayResponses.
+	done      chan struct{}
+	relaying  sync.WaitGroup
+	closeOnce sync.Once
+}
+
+// newPipeline wraps raft's pipeline to a follower.
+func (t *Transport) newPipeline(id raft.ServerID, inner raft.AppendPipeline) *pipeline {
+	p := &pipeline{
+		AppendPipeline: inner,
+		transport:      t,
+		sending:        make(chan struct{}, 1),
+		responses:      make(chan raft.AppendFuture),
+		done:           make(chan struct{}),
+	}
+	p.noticeTimer = time.AfterFunc(math.MaxInt64, p.sendNotice) // It runs only once commitNotices has set it.
+	p.relaying.Go(func() { p.relayResponses(id) })
+	return p
+}
+
+// relayResponses notes each response of a follower and passes it on to raft, until Close.
+func (p *pipeline) relayResponses(id raft.ServerID) {
+	for {
+		var future raft.AppendFuture
+		select {
+		case future = <-p.AppendPipeline.Consumer():
+		case <-p.done:
+			return
+		}
+
+		if future.Error() == nil {
+			p.transport.progress.noteResponse(id, future.Start(), future.Request(), future.Response())
+			p.transport.conns.traffic.responses.Add(1)
+		}
+
+		select {
+		case p.responses <- future:
+		case <-p.done:
+			return
+		}
+
+		// raft reads no response after a failure. A sender would wait for room for ever, and raft would never
+		// replicate to this follower again.
+		if !future.Response().Success {
+			p.AppendPipeline.Close()
+			return
+		}
+	}
+}
+
+// AppendEntries implements raft.AppendPipeline.
+func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	p.sending <- struct{}{}
+	defer func() { <-p.sending }()
+
+	if err := p.transport.checkMaySend(req.Term); err != nil {
+		return nil, err
+	}
+	p.transport.notices.noteRequest(p, req)
+	return p.AppendPipeline.AppendEntries(req, resp)
+}
+
+// Consumer implements raft.AppendPipeline.
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
+
+// Close implements raft.AppendPipeline.
+func (p *pipeline) Close() error {
+	p.transport.notices.forget(p)
+	err := p.AppendPipeline.Close()
+	p.closeOnce.Do(func() { close(p.done) })
+	p.relaying.Wait()
+	return err
+}

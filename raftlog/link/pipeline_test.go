@@ -1,0 +1,181 @@
+package link
+
+import (
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// deposableNode leads term 1 until it is deposed.
+type deposableNode struct {
+	leadingNode
+	deposed atomic.Bool
+}
+
+func (n *deposableNode) Leading() (int32, bool) { return 1, !n.deposed.Load() }
+
+// acceptOnce is a raft.StreamLayer that accepts one connection.
+type acceptOnce struct {
+	singleConnLayer
+	accepted atomic.Bool
+}
+
+func (l *acceptOnce) Accept() (net.Conn, error) {
+	if l.accepted.Swap(true) {
+		return l.singleConnLayer.Accept()
+	}
+	return l.conn, nil
+}
+
+// pipelineRig is a leader's pipeline to a follower that only records its requests. The test takes the place of raft.
+type pipelineRig struct {
+	*pipeline
+	t      *testing.T
+	leader *deposableNode
+	refuse atomic.Bool
+
+	mu sync.Mutex
+	// commits has the commit index of each request without entries.
+	commits []uint64
+}
+
+func newPipelineRig(t *testing.T) *pipelineRig {
+	logger := slog.New(slog.DiscardHandler)
+	r := &pipelineRig{t: t, leader: &deposableNode{}}
+	transport := NewTransport(Listen(nil, nil, Hello{From: "1:a"}, nil, Anyone, logger), "", r.leader, 0, logger)
+	transport.Start()
+
+	near, far := net.Pipe()
+	nearLayer := singleConnLayer{conn: near, closed: make(chan struct{})}
+	farLayer := &acceptOnce{singleConnLayer: singleConnLayer{conn: far, closed: make(chan struct{})}}
+	sender := raft.NewNetworkTransportWithLogger(nearLayer, 0, 0, NewRaftLogger(logger))
+	receiver := raft.NewNetworkTransportWithLogger(farLayer, 0, 0, NewRaftLogger(logger))
+	inner, err := sender.AppendEntriesPipeline("2:b", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.pipeline = transport.newPipeline("2:b", inner)
+	t.Cleanup(func() {
+		r.Close()
+		sender.Close()
+		receiver.Close()
+		transport.Close()
+	})
+
+	go r.follow(receiver.Consumer())
+	go r.readResponses()
+	return r
+}
+
+// follow answers the requests, and checks that no notice names an entry beyond the one which the follower compares.
+func (r *pipelineRig) follow(requests <-chan raft.RPC) {
+	for {
+		select {
+		case rpc := <-requests:
+			req := rpc.Command.(*raft.AppendEntriesRequest)
+			if len(req.Entries) == 0 {
+				if req.LeaderCommitIndex > req.PrevLogEntry {
+					r.t.Errorf("a notice commits entry %d, but proves only %d", req.LeaderCommitIndex, req.PrevLogEntry)
+				}
+				r.mu.Lock()
+				r.commits = append(r.commits, req.LeaderCommitIndex)
+				r.mu.Unlock()
+			}
+			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: !r.refuse.Load()}, nil)
+		case <-r.t.Context().Done():
+			return
+		}
+	}
+}
+
+// readResponses stops at the first failure, as raft does.
+func (r *pipelineRig) readResponses() {
+	for {
+		select {
+		case future := <-r.Consumer():
+			if !future.Response().Success {
+				return
+			}
+		case <-r.t.Context().Done():
+			return
+		}
+	}
+}
+
+// send sends one entry, with a commit index.
+func (r *pipelineRig) send(index, commitIndex uint64) error {
+	req := &raft.AppendEntriesRequest{
+		Term: 1, PrevLogEntry: index - 1, PrevLogTerm: 1, LeaderCommitIndex: commitIndex,
+		Entries: []*raft.Log{{Index: index, Term: 1}},
+	}
+	_, err := r.AppendEntries(req, new(raft.AppendEntriesResponse))
+	return err
+}
+
+func TestOnlyTrueAndNeededNoticesAreSent(t *testing.T) {
+	type step func(*pipelineRig)
+	send := func(index, commitIndex uint64) step {
+		return func(r *pipelineRig) {
+			if err := r.send(index, commitIndex); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+	}
+	commit := func(index uint64) step { return func(r *pipelineRig) { r.transport.AnnounceCommit(index) } }
+	depose := func(r *pipelineRig) { r.leader.deposed.Store(true) }
+
+	for name, tc := range map[string]struct {
+		steps []step
+		want  []uint64
+	}{
+		"the last entry is committed":             {[]step{send(5, 4), commit(5)}, []uint64{5}},
+		"others have committed it before it left": {[]step{commit(5), send(5, 4)}, []uint64{5}},
+		"its own request says so":                 {[]step{commit(5), send(5, 5)}, nil},
+		"it is not committed yet":                 {[]step{send(5, 4), send(6, 4), commit(5)}, nil},
+		"the follower is behind":                  {[]step{send(5, 4), commit(7)}, nil},
+		"it catches up":                           {[]step{send(5, 4), commit(6), send(6, 5)}, []uint64{6}},
+		"the next leader has committed the index": {[]step{send(5, 4), depose, commit(5)}, nil},
+		"a busy leader has nothing more to send":  {[]step{commit(4), send(5, 4), commit(5)}, []uint64{5}},
+		"a busy leader sends the next entry":      {[]step{commit(4), send(5, 4), commit(5), send(6, 5)}, nil},
+		"it is deposed while the notice waits":    {[]step{commit(4), send(5, 4), commit(5), depose}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newPipelineRig(t)
+				for _, step := range tc.steps {
+					step(r)
+					synctest.Wait()
+				}
+				time.Sleep(time.Minute) // virtual
+
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				if !slices.Equal(r.commits, tc.want) {
+					t.Errorf("the follower has got notices of %v, want %v", r.commits, tc.want)
+				}
+			})
+		})
+	}
+}
+
+// TestNoSenderWaitsInAFailedPipeline goes on sending after a refusal, as raft may for a moment. synctest reports a
+// deadlock if a request waits for raft to read the earlier responses.
+func TestNoSenderWaitsInAFailedPipeline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPipelineRig(t)
+		r.refuse.Store(true)
+		for index := range uint64(10) {
+			if err := r.send(index+1, 0); err != nil {
+				return
+			}
+		}
+		t.Error("a failed pipeline still takes requests")
+	})
+}
