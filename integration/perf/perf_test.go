@@ -16,6 +16,7 @@
 //	attack_test.go        hostile clients beside a broker and a client
 //	secure_test.go        clients that do not log in
 //	costs_test.go         what TLS and the history add to a change
+//	standby_test.go       how soon standbys have a change, and what an idle quorum costs
 package perf
 
 import (
