@@ -1,0 +1,62 @@
+// This is the application of ../README.md with three libraries. Arguments: library, bootstrap address, name.
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// The size of each topic.
+const (
+	partitions = 4
+	replicas   = 2
+)
+
+// application has the commands.
+type application interface {
+	create(topic string) error
+	describe(topic string) (led int, err error)
+	produce(value string) error
+	subscribe() error
+}
+
+var libraries = map[string]func(bootstrap, name string) (application, error){
+	"franz-go": newFranzGo,
+	"sarama":   newSarama,
+	"kafka-go": newKafkaGo,
+}
+
+func main() {
+	library, bootstrap, name := os.Args[1], os.Args[2], os.Args[3]
+	app, err := libraries[library](bootstrap, name)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		if result, err := run(app, input.Text()); err != nil {
+			fmt.Println("reply failed", err)
+		} else {
+			fmt.Println("reply ok", result)
+		}
+	}
+}
+
+func run(app application, line string) (result string, err error) {
+	command, argument, _ := strings.Cut(line, " ")
+	switch command {
+	case "create":
+		return "", app.create(argument)
+	case "describe":
+		led, err := app.describe(argument)
+		return strconv.Itoa(led), err
+	case "produce":
+		return "", app.produce(argument)
+	case "subscribe":
+		return "", app.subscribe()
+	}
+	return "", fmt.Errorf("unknown command %s", command)
+}
