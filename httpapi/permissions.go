@@ -63,6 +63,7 @@ func (s *Server) callerOf(r *http.Request) access.Caller {
 	client.Host = clientAddr.Unmap().String()
 	client.Internal = false // The client does not inherit the controller's freedom from ACLs.
 	client.Forwarder = direct.Host
+	client.ForwardedOverHTTP = true
 	if !isController {
 		client.ForwarderPrincipal = direct.Principal // The history names it beside the client.
 	}
@@ -115,8 +116,12 @@ func (s *Server) checkPermission(r *http.Request, op access.Operation, on access
 	if v.may(op, on) {
 		return nil
 	}
+	return s.deny(r, v.caller, op, on)
+}
 
-	s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
+// deny logs that a caller lacks a permission, and returns the response.
+func (s *Server) deny(r *http.Request, caller access.Caller, op access.Operation, on access.Resource) *problem {
+	s.config.Logger.Warn("request denied", "principal", caller.Principal, "host", caller.Host,
 		"path", r.URL.Path, "operation", op, "resource", on)
 	return permissionDenied(op, on)
 }

@@ -30,6 +30,9 @@ type Caller struct {
 	// ForwarderPrincipal is the principal of that broker. Principal and Host are then only what the
 	// broker claims. ForwarderPrincipal is empty if the forwarder has proved to be a controller.
 	ForwarderPrincipal string
+	// ForwardedOverHTTP says that the forwarder is no broker, but a node that has passed on an HTTP request. Unlike
+	// a broker, it has not checked what the request asks for.
+	ForwardedOverHTTP bool
 	// ClientID is the name that the client gives itself. It proves nothing.
 	ClientID string
 	// Listener is the name of this node's listener that received the request.

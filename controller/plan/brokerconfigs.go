@@ -139,7 +139,7 @@ func (v *View) checkBrokerConfigChange(node string, change configChange, before 
 			change.key)
 	}
 
-	checkedByBroker := v.Caller.Forwarder != ""
+	checkedByBroker := v.Caller.Forwarder != "" && !v.Caller.ForwardedOverHTTP
 	if checkedByBroker {
 		return nil
 	}
