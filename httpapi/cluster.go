@@ -214,12 +214,9 @@ func configSets(img *image.Image, v viewer) iter.Seq[configJSON] {
 }
 
 func toQuota(q *image.Quota) quotaJSON {
-	converted := quotaJSON{Quotas: map[string]float64{}}
+	converted := quotaJSON{Quotas: quotasByKey(q)}
 	for _, part := range q.Entity {
 		converted.Entity = append(converted.Entity, quotaEntityJSON{EntityType: part.Type, EntityName: part.Name})
-	}
-	for _, limit := range q.Values {
-		converted.Quotas[limit.Key] = limit.Value
 	}
 	return converted
 }

@@ -59,6 +59,7 @@ var statusByKafkaError = map[*kerr.Error]int{
 	kerr.InvalidUpdateVersion:        http.StatusConflict,
 	kerr.InconsistentTopicID:         http.StatusConflict,
 	kerr.BrokerNotAvailable:          http.StatusConflict, // Only the broker itself can make the change.
+	kerr.SecurityDisabled:            http.StatusConflict, // There are no ACLs without an authorizer.
 
 	kerr.SaslAuthenticationFailed:   http.StatusUnauthorized,
 	kerr.TopicAuthorizationFailed:   http.StatusForbidden,

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -71,7 +72,15 @@ func (f *fakeController) take(ctx context.Context, from access.Caller, request a
 
 func (f *fakeController) Handle(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
 	_, err := f.take(ctx, from, req)
-	if _, ok := req.(*kmsg.DeleteTopicsRequest); ok {
+	q := &query.Context{Image: f.Image(), Authorizer: new(access.Authorizer)}
+	switch req := req.(type) {
+	case *kmsg.DescribeACLsRequest:
+		return query.DescribeACLs(q, req), err
+	case *kmsg.DescribeClientQuotasRequest:
+		return query.DescribeClientQuotas(q, req), err
+	case *kmsg.IncrementalAlterConfigsRequest:
+		return &kmsg.IncrementalAlterConfigsResponse{Resources: make([]kmsg.IncrementalAlterConfigsResponseResource, 1)}, err
+	case *kmsg.DeleteTopicsRequest:
 		return &kmsg.DeleteTopicsResponse{Topics: make([]kmsg.DeleteTopicsResponseTopic, 1)}, err
 	}
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)

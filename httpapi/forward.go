@@ -21,6 +21,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,7 +38,7 @@ const (
 	// maxIdleToLeader is how many idle connections to the leader a node keeps.
 	maxIdleToLeader = 16
 	// maxForwardedResponse is how many bytes of the leader's response a node inspects. Any response to a change is
-	// shorter, unless it lists the balancer's moves.
+	// shorter, unless it has a long list, such as that of deleted ACLs.
 	maxForwardedResponse = 1 << 20
 	// catchUpTimeout limits the wait for a committed change to reach this node. The node may have lost the leader
 	// meanwhile, and the change still counts.
@@ -130,6 +131,9 @@ func (s *Server) catchUp(response *http.Response) error {
 		Offset int64  `json:"offset"`
 		Error  string `json:"error"`
 	}
+	if len(body) == maxForwardedResponse {
+		body = firstFieldOf(body) // The rest is cut off. A response that can be so long begins with its offset.
+	}
 	if err := json.Unmarshal(body, &outcome); err != nil {
 		return nil // The client gets the response as it is.
 	}
@@ -149,6 +153,12 @@ func (s *Server) catchUp(response *http.Response) error {
 		s.config.Logger.Info("committed change has not reached this node yet", "offset", outcome.Offset, "err", err)
 	}
 	return nil
+}
+
+// firstFieldOf returns a JSON object with only the first field of another one. Its value must contain no comma.
+func firstFieldOf(object []byte) []byte {
+	beginning, _, _ := bytes.Cut(object, []byte(","))
+	return slices.Concat(beginning, []byte("}"))
 }
 
 // peekBody returns up to maxForwardedResponse bytes of a response's body. It replaces the body with one that still

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net"
@@ -11,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -248,5 +252,26 @@ func TestLongBodiesAreNotForwarded(t *testing.T) {
 	err := json.Unmarshal([]byte(body), &p)
 	if err != nil || response.StatusCode != 413 || p.Status != 413 || leader.asked != nil {
 		t.Errorf("response %d %s %v, the leader got %v", response.StatusCode, body, err, leader.asked)
+	}
+}
+
+// deletingController answers a deletion with more ACLs than a forwarding node inspects.
+type deletingController struct{ fakeController }
+
+func (*deletingController) Handle(context.Context, access.Caller, kmsg.Request) (kmsg.Response, error) {
+	deleted := make([]kmsg.DeleteACLsResponseResultMatchingACL, 10_000)
+	return &kmsg.DeleteACLsResponse{Results: []kmsg.DeleteACLsResponseResult{{MatchingACLs: deleted}}}, nil
+}
+
+func TestFollowerWaitsForAChangeWithALongResponse(t *testing.T) {
+	leader := &deletingController{fakeController{image: fullImage()}}
+	follower := followerOf(t, serving(t, serverOf(leader)))
+
+	w := send(follower, "DELETE", "/v1/acls?principal=User:bob", "")
+	if w.Code != 200 || w.Body.Len() <= maxForwardedResponse || !json.Valid(w.Body.Bytes()) {
+		t.Fatalf("status %d with %d bytes: %.100s", w.Code, w.Body.Len(), w.Body)
+	}
+	if waited := follower.config.Controller.(*fakeController).waited; waited != leader.image.EndOffset() {
+		t.Errorf("the follower waited for offset %d, want %d", waited, leader.image.EndOffset())
 	}
 }

@@ -188,3 +188,30 @@ func pathParameter(r *http.Request, name string) string {
 	}
 	return unescaped
 }
+
+// booleanParameter returns a parameter of the query string that is true or false, or the fallback if it is missing.
+func booleanParameter(query url.Values, name string, fallback bool) (bool, *problem) {
+	if !query.Has(name) {
+		return fallback, nil
+	}
+
+	text := query.Get(name)
+	if text != "true" && text != "false" {
+		return false, badRequest("The parameter %s must be true or false, not %s.", name, quoted(text))
+	}
+	return text == "true", nil
+}
+
+// nameParameter returns a parameter of the query string that selects something by its name, or nil if it is missing.
+// An empty one is refused. It comes from an unset variable of a script, which must not then act on other things.
+func nameParameter(query url.Values, name string) (*string, *problem) {
+	if !query.Has(name) {
+		return nil, nil
+	}
+
+	text := query.Get(name)
+	if text == "" {
+		return nil, badRequest("The parameter %s is empty; give it a value.", name)
+	}
+	return &text, nil
+}

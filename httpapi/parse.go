@@ -110,6 +110,10 @@ func (f *bodyFields) checkComplete() *problem {
 
 // wrongValue returns the response to a value that does not fit the type of its field.
 func wrongValue(name string, fieldType reflect.Type, value json.RawMessage) *problem {
+	// Configs may contain secrets, and scripts write problems into their logs.
+	if fieldType == reflect.TypeFor[configValues]() {
+		return badRequest("The field %s must be %s.", name, expectedValues(fieldType))
+	}
 	return badRequest("The field %s must be %s, not %s.", name, expectedValues(fieldType), excerpt(value))
 }
 

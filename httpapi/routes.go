@@ -20,6 +20,9 @@ func (s *Server) routeTable() []route {
 	return slices.Concat(
 		s.topicRoutes(),
 		s.brokerRoutes(),
+		s.configRoutes(),
+		s.aclRoutes(),
+		s.quotaRoutes(),
 		s.electionRoutes(),
 		s.goalRoutes(),
 		s.policyRoutes(),

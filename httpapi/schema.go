@@ -7,7 +7,7 @@ package httpapi
 //	enum:"a,b"       all values of a string
 //	nullable:"true"  a list or a map of a response may be null
 //
-// A type with its own encoding has a method schema, and a body with further rules a method refine.
+// A type with its own encoding has a method schema, and a struct with further rules a method refine.
 // Libraries for this job know neither the rules of parseBody nor unexported methods, and adapting
 // one takes as much code as this file has.
 //
@@ -41,6 +41,7 @@ type schema struct {
 	// Enum has all allowed strings. It is nil if any is allowed. MarshalJSON adds null if that is allowed too.
 	Enum      []string `json:"-"`
 	Pattern   string   `json:"pattern,omitempty"`
+	MinLength int      `json:"minLength,omitempty"`
 	MaxLength int      `json:"maxLength,omitempty"`
 	Minimum   *int64   `json:"minimum,omitempty"`
 	Maximum   *int64   `json:"maximum,omitempty"`
@@ -114,6 +115,8 @@ func forbiddenSchema() schema { return schema{Not: new(schema)} }
 
 func stringSchema() schema { return schema{Type: jsonTypes{"string"}} }
 
+func nonEmptyStringSchema() schema { return schema{Type: jsonTypes{"string"}, MinLength: 1} }
+
 // stringMatching returns the schema of the strings that a regular expression matches as a whole. Alternatives
 // must be in parentheses, or the anchors would bind only the first and the last.
 func stringMatching(pattern string) schema {
@@ -155,6 +158,14 @@ func (s schema) orNull() schema {
 	return s
 }
 
+// need makes the schema of an object require a field, with another value than null.
+func (s *schema) need(name string) {
+	field := s.Properties[name]
+	field.Nullable = false
+	s.Properties[name] = field
+	s.Required = append(s.Required, name)
+}
+
 // needOneOf makes the schema of an object require at least one of some fields, with another value than null.
 func (s *schema) needOneOf(fields ...string) {
 	for _, name := range fields {
@@ -177,9 +188,9 @@ type hasOwnSchema interface {
 	schema() schema
 }
 
-// refinedBody is the body of a request with rules that do not follow from the types of its fields.
-type refinedBody interface {
-	// refine adds those rules to the body's schema. That only describes them, and enforces nothing.
+// refinedStruct is a struct with rules that do not follow from the types of its fields.
+type refinedStruct interface {
+	// refine adds those rules to the struct's schema. That only describes them, and enforces nothing.
 	refine(*schema)
 }
 
@@ -206,7 +217,7 @@ func (b *schemaBuilder) ofBody(t reflect.Type) schema {
 		}
 	}
 
-	if body, ok := reflect.New(t).Interface().(refinedBody); ok {
+	if body, ok := reflect.New(t).Interface().(refinedStruct); ok {
 		body.refine(&s)
 	}
 	return s
@@ -307,6 +318,9 @@ func (b *schemaBuilder) componentName(t reflect.Type) string {
 func (b *schemaBuilder) ofFields(t reflect.Type) schema {
 	object := emptyObjectSchema()
 	b.addFields(&object, t)
+	if refined, ok := reflect.New(t).Interface().(refinedStruct); ok {
+		refined.refine(&object)
+	}
 	return object
 }
 

@@ -26,6 +26,8 @@
 //
 //	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	topicstates.go     the state of a topic, and the filters of /v1/topics
+//	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
+//	v1configs.go       the dynamic configs of one broker, and of all
 //	pages.go           paging and search for lists
 //	v1goals.go         /v1/goals: the balancer
 //	v1policies.go      /v1/policies

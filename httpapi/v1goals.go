@@ -76,7 +76,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return lacksMethod("GoalProgress")
 	}
-	withBrokers, p := wantsBrokerLoads(r)
+	withBrokers, p := booleanParameter(r.URL.Query(), "brokers", true)
 	if p != nil {
 		return p
 	}
@@ -105,24 +105,6 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	}
 	writeJSON(w, http.StatusOK, result)
 	return nil
-}
-
-// wantsBrokerLoads reports whether the response is to list the brokers. It does unless the request has brokers=false.
-func wantsBrokerLoads(r *http.Request) (bool, *problem) {
-	values := r.URL.Query()
-	if !values.Has("brokers") {
-		return true, nil
-	}
-
-	text := values.Get("brokers")
-	switch text {
-	case "true":
-		return true, nil
-	case "false":
-		return false, nil
-	default:
-		return false, badRequest("The parameter brokers must be true or false, not %s.", quoted(text))
-	}
 }
 
 // voterAddresses returns the addresses of the voters in an image. The result is never nil, which would become null.

@@ -77,6 +77,29 @@ func (m *stringMap) UnmarshalJSON(text []byte) error {
 	})
 }
 
+// quotaValues has quotas by key, with nil for a null.
+type quotaValues map[string]*float64
+
+func (*quotaValues) expected() string {
+	return `an object with numbers or null, each name once, such as {"producer_byte_rate": 1048576}`
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (q *quotaValues) UnmarshalJSON(text []byte) error {
+	members := quotaValues{}
+	*q = members
+	return eachMember(text, func(name string, value json.RawMessage) error {
+		if _, ok := members[name]; ok {
+			return errors.New("repeated name")
+		}
+
+		var parsed *float64
+		err := json.Unmarshal(value, &parsed)
+		members[name] = parsed
+		return err
+	})
+}
+
 // configValues has configs as people write them in JSON: strings, numbers, booleans, lists of strings, or null. For
 // Kafka each value is a string, and the method texts converts them.
 type configValues map[string]json.RawMessage
@@ -118,8 +141,9 @@ func (c configValues) texts() (map[string]*string, *problem) {
 	for _, name := range slices.Sorted(maps.Keys(c)) {
 		text, ok := configText(c[name])
 		if !ok {
-			return nil, badRequest("The config %s must be a string, a number, true, false, a list of strings "+
-				"or null, not %s.", quoted(name), excerpt(c[name]))
+			// The problem does not repeat the value, which may be a secret.
+			return nil, badRequest("The config %s must be a string, a number, true, false, a list of strings or null.",
+				quoted(name))
 		}
 		all[name] = text
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -19,10 +20,10 @@ import (
 // must follow these changes, and HTTP responses must show the changes of Kafka's tools. One of the
 // registered brokers has no process.
 func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, "--config", propertiesFile(t, authorized...))
 	callHTTP(t, y, "POST", "/register_broker",
 		`{"brokerId":900,"brokerHost":"127.0.0.1","brokerPort":9,"rackId":"nowhere"}`, nil)
-	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
+	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y), authorized...)
 	b.WaitRunning(t)
 
 	var registered struct {
@@ -72,6 +73,8 @@ func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
 		t.Errorf("HTTP shows the topic of kafka-topics as %+v", topic)
 	}
 
+	aclsQuotasAndConfigsOverHTTP(t, y, b)
+
 	// The broker is alive, so its next heartbeat unfences it.
 	callHTTP(t, y, "PUT", "/broker_registration_change", `{"brokerId":101,"fenced":true}`, nil)
 	b.WaitUnfenced(t)
@@ -81,6 +84,51 @@ func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
 	callHTTP(t, y, "PUT", "/delete_broker/101", "", nil)
 	if m := y.MustMetadata(t); len(m.Brokers) != 0 {
 		t.Errorf("brokers after both were deleted: %+v", m.Brokers)
+	}
+}
+
+// aclsQuotasAndConfigsOverHTTP sets and deletes each of them over HTTP. Kafka's tools must see both at the broker.
+func aclsQuotasAndConfigsOverHTTP(t *testing.T, y *harness.Yakt, b *Broker) {
+	const (
+		aclsTool = "org.apache.kafka.tools.AclCommand"
+		user     = "CN=a b,OU=c/d"
+		acl      = `{"resourceType":"TOPIC","resourceName":"by-","patternType":"PREFIXED","principal":"User:` + user +
+			`","operation":"WRITE","permissionType":"DENY"}`
+	)
+	tools := OpenToolbox(t)
+	ofUser := "/v1/quotas?defaultClientId=true&user=" + url.QueryEscape(user)
+	changes := []struct{ method, path, body, deletion, tool, args, shown string }{{
+		"POST", "/v1/acls", acl, "/v1/acls?principal=" + url.QueryEscape("User:"+user),
+		aclsTool, "--list --topic by-hand --resource-pattern-type match",
+		"(principal=User:" + user + ", host=*, operation=WRITE, permissionType=DENY)",
+	}, {
+		"PATCH", ofUser, `{"quotas":{"producer_byte_rate":1024}}`, ofUser,
+		configsTool, "--describe --entity-type users --entity-type clients",
+		"user-principal '" + user + "', the default client-id are producer_byte_rate=1024.0",
+	}, {
+		"PATCH", "/v1/quotas?ip=2001:db8::1", `{"quotas":{"connection_creation_rate":7}}`, "/v1/quotas?ip=2001:db8::1",
+		configsTool, "--describe --entity-type ips", "ip '2001:db8::1' are connection_creation_rate=7.0",
+	}, {
+		"PATCH", "/v1/cluster/configs", `{"configs":{"log.retention.ms":7777777}}`, "/v1/cluster/configs/log.retention.ms",
+		configsTool, "--describe --all --broker 101", "DYNAMIC_DEFAULT_BROKER_CONFIG:log.retention.ms=7777777",
+	}, {
+		"PATCH", "/v1/brokers/101/configs", `{"configs":{"max.connections":888}}`, "/v1/brokers/101/configs/max.connections",
+		configsTool, "--describe --all --broker 101", "DYNAMIC_BROKER_CONFIG:max.connections=888",
+	}}
+	for _, c := range changes {
+		waitUntilShown := func(want bool) {
+			harness.Eventually(t, runningTimeout, "the broker follows "+c.path, func() error {
+				out := tools.MustRun(t, c.tool, strings.Fields("--bootstrap-server "+b.Addr+" "+c.args)...)
+				if strings.Contains(out, c.shown) != want {
+					return fmt.Errorf("want %q to be shown: %v\n%s", c.shown, want, out)
+				}
+				return nil
+			})
+		}
+		callHTTP(t, y, c.method, c.path, c.body, nil)
+		waitUntilShown(true)
+		callHTTP(t, y, "DELETE", c.deletion, "", nil)
+		waitUntilShown(false)
 	}
 }
 

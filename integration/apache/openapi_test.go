@@ -18,7 +18,7 @@ func TestRoutesAgreeWithOpenAPI(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
 	python := pythonWith(t, "schemathesis", "schemathesis==4.32.5", "hypothesis==6.178.0", "jsonschema_rs==0.60.3")
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, "--config", propertiesFile(t, authorized...))
 	// With brokers and topics, lists have entries, and the simplest generated names exist.
 	for _, request := range [][2]string{
 		{"/register_broker", `{"brokerId":0,"brokerHost":"127.0.0.1","brokerPort":1,"rackId":"left"}`},

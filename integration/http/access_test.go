@@ -77,7 +77,10 @@ var ownAPIs = []kmsg.Key{kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeCl
 // tokenAPIs handle the tokens of the client.
 var tokenAPIs = []kmsg.Key{kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken}
 
-const newBroker = `{"brokerId":5,"brokerHost":"h","brokerPort":1}`
+const (
+	newBroker = `{"brokerId":5,"brokerHost":"h","brokerPort":1}`
+	newACL    = `{"resourceType":"GROUP","resourceName":"g","principal":"User:bob","operation":"READ","permissionType":"ALLOW"}`
+)
 
 // routes has a request for each route of HTTP.
 var routes = map[string]struct {
@@ -113,6 +116,22 @@ var routes = map[string]struct {
 
 	"DELETE /v1/brokers/{id}": {url: "/v1/brokers/6"},
 	"POST /v1/elections":      {url: "/v1/elections", body: `{"topic":"none"}`},
+
+	"GET /v1/acls":    {url: "/v1/acls"},
+	"POST /v1/acls":   {url: "/v1/acls", body: newACL},
+	"DELETE /v1/acls": {url: "/v1/acls?principal=User:nobody"},
+
+	"GET /v1/quotas":    {url: "/v1/quotas"},
+	"PATCH /v1/quotas":  {url: "/v1/quotas?user=nobody", body: `{"quotas":{"producer_byte_rate":1}}`},
+	"DELETE /v1/quotas": {url: "/v1/quotas?user=nobody"},
+
+	"GET /v1/cluster/configs":           {url: "/v1/cluster/configs"},
+	"PATCH /v1/cluster/configs":         {url: "/v1/cluster/configs", body: `{"configs":{"a":"b"}}`},
+	"DELETE /v1/cluster/configs/{name}": {url: "/v1/cluster/configs/a"},
+
+	"GET /v1/brokers/{id}/configs":           {url: "/v1/brokers/6/configs"},
+	"PATCH /v1/brokers/{id}/configs":         {url: "/v1/brokers/6/configs", body: `{"configs":{"a":"b"}}`},
+	"DELETE /v1/brokers/{id}/configs/{name}": {url: "/v1/brokers/6/configs/a"},
 
 	"GET /v1/goals":  {url: "/v1/goals"},
 	"POST /v1/goals": {url: "/v1/goals", body: `{"add":[{"kind":"rebalance"}]}`},

@@ -29,7 +29,7 @@ func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	y := harness.StartYakt(t)
+	y := startWithAuthorizer(t)
 	c := comparison{learned: map[string]string{}}
 	_, port, err := net.SplitHostPort(y.Addr)
 	if err != nil {

@@ -1,7 +1,9 @@
 // Package http tests the HTTP routes of the built program, also beside Kafka clients.
 //
 //	docs_test.go     runs the commands of docs/http.md and the README
-//	v1_test.go       /v1/topics on a standby, with the permissions of the caller
+//	openapi_test.go  runs the examples of /openapi.json
+//	v1_test.go       changes on a standby, with the permissions of the caller
+//	acls_test.go quotas_test.go configs_test.go    their routes, with odd names and mistakes
 //	routes_test.go   invalid requests, read-only nodes, nodes without HTTP
 //	access_test.go   each API and each route with each kind of credential
 //	issuer_test.go   tokens for it
@@ -12,7 +14,7 @@
 //	load_test.go     mixed reads and writes of 64 clients
 //	web_test.go      sends requests and reads responses
 //
-// The test of /openapi.json is in integration/apache, beside the other tests that need Python.
+// The test that generates requests from /openapi.json is in integration/apache, because it needs Python.
 package http
 
 import (

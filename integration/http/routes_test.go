@@ -116,6 +116,12 @@ func TestHTTPReadModeRefusesChanges(t *testing.T) {
 			t.Errorf("%s: %v %v", path, a, err)
 		}
 	}
+	for name, route := range routes {
+		if method, _, _ := strings.Cut(name, " "); method != "GET" {
+			expect(t, y, method, route.url, route.body, 403, "--http=read")
+		}
+	}
+	expect(t, y, "GET", "/v1/quotas", "", 200, "")
 	registration := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
 	a, err := ask(t.Context(), nil, "POST", "http://"+y.Addr+"/register_broker", registration)
 	if err != nil || a.Status != 403 || a.Type != "application/problem+json" {

@@ -10,14 +10,15 @@ import (
 	"yakt/integration/harness"
 )
 
-// TestStandbyChangesTopicsAsItsCaller gives alice one permission after the other. Each of her
-// requests goes to a standby, which must show her own change at once.
-func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
-	t.Parallel()
+// expectFunc sends a request as a user. It ends the test unless the response has a status and contains a text.
+type expectFunc func(user, method, path, body string, status int, part string)
+
+// startSecuredQuorum returns a quorum with an authorizer, and a function that sends requests to one of its standbys.
+func startSecuredQuorum(t *testing.T) (*harness.Quorum, expectFunc) {
 	files := harness.NewSecured(t, "mtls")
 	q := files.StartQuorum(t)
 	standby := q.Nodes[(q.Leader(t)+1)%len(q.Nodes)]
-	expect := func(user, method, path, body string, status int, part string) {
+	return q, func(user, method, path, body string, status int, part string) {
 		t.Helper()
 		transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: files.Client(t, user)}
 		client := &http.Client{Transport: transport}
@@ -26,6 +27,13 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 			t.Fatalf("%s %s %s by %s: %v %v, want %d with %s", method, path, body, user, a, err, status, part)
 		}
 	}
+}
+
+// TestStandbyChangesTopicsAsItsCaller gives alice one permission after the other. Each of her
+// requests goes to a standby, which must show her own change at once.
+func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
+	t.Parallel()
+	q, expect := startSecuredQuorum(t)
 	allow := func(op kmsg.ACLOperation) {
 		t.Helper()
 		req := kmsg.NewPtrCreateACLsRequest()
@@ -80,4 +88,70 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 	expect("alice", "DELETE", topic, "", 404, "UNKNOWN_TOPIC_OR_PARTITION")
 	expect("admin", "DELETE", broker, "", 200, `"brokerId":5`)
 	expect("admin", "GET", broker, "", 404, "BROKER_ID_NOT_REGISTERED")
+}
+
+// TestStandbyChangesACLsQuotasAndConfigsAsItsCaller is the same for the routes that need permissions on the cluster.
+func TestStandbyChangesACLsQuotasAndConfigsAsItsCaller(t *testing.T) {
+	t.Parallel()
+	_, expect := startSecuredQuorum(t)
+	grant := func(permission, operation string) {
+		t.Helper()
+		expect("admin", "POST", "/v1/acls", `{"resourceType":"CLUSTER","resourceName":"kafka-cluster",`+
+			`"principal":"User:alice","operation":"`+operation+`","permissionType":"`+permission+`"}`, 201, "")
+	}
+	const (
+		quotas = "/v1/quotas?user=bob"
+		quota  = `{"quotas":{"producer_byte_rate":1000}}`
+		ofFive = "/v1/brokers/5/configs"
+		config = `{"configs":{"max.connections":1000}}`
+		ofBob  = "/v1/acls?principal=User:bob"
+		denied = "CLUSTER_AUTHORIZATION_FAILED"
+	)
+	expect("admin", "POST", "/register_broker", newBroker, 200, "")
+	expect("alice", "GET", ofBob, "", 403, denied)
+	grant("ALLOW", "DESCRIBE")
+	expect("alice", "GET", ofBob, "", 200, `"acls":[]`)
+	expect("alice", "GET", quotas, "", 403, denied)
+	expect("alice", "GET", "/v1/brokers/6/configs", "", 403, denied) // not 404, which would tell her too much
+
+	grant("ALLOW", "DESCRIBE_CONFIGS")
+	expect("alice", "PATCH", quotas, quota, 403, denied)
+	expect("alice", "DELETE", quotas, "", 403, denied)
+	expect("alice", "PATCH", ofFive, config, 403, denied)
+	expect("alice", "DELETE", ofFive+"/max.connections", "", 403, denied)
+
+	grant("ALLOW", "ALTER_CONFIGS")
+	expect("alice", "PATCH", quotas, quota, 200, "")
+	expect("alice", "GET", quotas, "", 200, `"producer_byte_rate":1000`)
+	expect("alice", "PATCH", ofFive, config, 200, "")
+	expect("alice", "GET", ofFive, "", 200, `"max.connections":"1000"`)
+	expect("alice", "POST", "/v1/acls", newACL, 403, denied)
+	expect("alice", "DELETE", ofBob, "", 403, denied)
+
+	// A standby is no broker, which would have checked this value. It would make the broker drop all later changes.
+	expect("alice", "PATCH", ofFive, `{"configs":{"log.retention.ms":"soon"}}`, 400, "INVALID_CONFIG")
+	expect("alice", "PATCH", ofFive, `{"configs":{"num.io.threads":1000}}`, 400, "Only a broker can check")
+
+	grant("ALLOW", "ALTER")
+	expect("alice", "POST", "/v1/acls", newACL, 201, "")
+	expect("alice", "DELETE", ofBob+"&resourceName=a;b", "", 400, "invalid") // A proxy would drop that parameter.
+	expect("alice", "GET", ofBob, "", 200, `"total":1`)
+	expect("alice", "DELETE", ofBob, "", 200, `"resourceName":"g"`)
+	expect("alice", "GET", ofBob, "", 200, `"total":0`)
+
+	for eventType, request := range map[string]string{
+		"acl.created": "CreateACLs", "acl.deleted": "DeleteACLs",
+		"quota.changed": "AlterClientQuotas", "broker.configured": "IncrementalAlterConfigs",
+	} {
+		expect("admin", "GET", "/v1/events?principal=User:alice&type="+eventType, "", 200, `"request":"`+request+`"`)
+	}
+
+	// The response to a change is no way around a denial.
+	grant("DENY", "DESCRIBE_CONFIGS")
+	expect("alice", "PATCH", quotas, quota, 200, `"quotas":null`)
+	expect("alice", "DELETE", quotas, "", 200, `"deleted":null`)
+	expect("admin", "GET", quotas, "", 200, `"total":0`)
+	expect("alice", "PATCH", ofFive, config, 200, `"configs":null`)
+	expect("alice", "DELETE", ofFive+"/max.connections", "", 200, `"deleted":null`)
+	expect("admin", "GET", ofFive, "", 200, `"configs":{}`)
 }

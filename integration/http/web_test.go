@@ -83,3 +83,21 @@ func decode(text []byte) (any, error) {
 	err := d.Decode(&v)
 	return v, err
 }
+
+// expect sends a request and returns the body of the response. The test fails unless that has a status and contains
+// a text.
+func expect(t testing.TB, y *harness.Yakt, method, path, body string, status int, part string) string {
+	t.Helper()
+	a, err := ask(t.Context(), nil, method, "http://"+y.Addr+path, body)
+	if err != nil || a.Status != status || !strings.Contains(string(a.Body), part) {
+		t.Errorf("%s %s %s: %v %v, want %d with %s", method, path, body, a, err, status, part)
+	}
+	return string(a.Body)
+}
+
+// startWithAuthorizer starts a controller that has ACLs, and lets the test do everything.
+func startWithAuthorizer(t testing.TB) *harness.Yakt {
+	t.Helper()
+	return harness.StartYakt(t, "--config", propertiesFile(t,
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"))
+}

@@ -1,0 +1,369 @@
+package httpapi
+
+// This file has the routes of /v1/acls: list, create and delete. Each builds Kafka's request (KIP-140) and passes it to
+// the controller, which checks the permission and the ACL. A list and a deletion take the same filter, so the list
+// shows what the deletion would remove.
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+)
+
+// aclRequestsVersion is the newest version of Kafka's DescribeAcls, CreateAcls and DeleteAcls.
+const aclRequestsVersion = 3
+
+// aclRoutes returns the routes of /v1/acls.
+func (s *Server) aclRoutes() []route {
+	const needsAuthorizer = " The status is 409 if the controllers have no authorizer."
+	paging := pageParameters("Only ACLs with this text in their resourceName or principal.", stringSchema())
+	return []route{{
+		method:  "GET",
+		pattern: "/v1/acls",
+		summary: "List ACLs",
+		description: "The list has the ACLs that match all parameters, grouped by resource. " +
+			"It needs the permission Describe on the cluster." + needsAuthorizer,
+		parameters:      append(aclFilterParameters(), paging...),
+		read:            s.listACLs,
+		responses:       jsonOf[aclPageJSON](),
+		problemStatuses: []int{http.StatusConflict},
+	}, {
+		method:  "POST",
+		pattern: "/v1/acls",
+		summary: "Create an ACL",
+		description: "It also succeeds if the ACL exists already. It needs the permission Alter on the cluster." +
+			needsAuthorizer,
+		change: changeBy(s.createACL),
+		status: http.StatusCreated,
+	}, {
+		method:  "DELETE",
+		pattern: "/v1/acls",
+		summary: "Delete the ACLs that match a filter",
+		description: "The filter must have a `principal` or a `resourceName`, and may match up to 10,000 ACLs. A GET " +
+			"with the same parameters lists them. It needs the permission Alter on the cluster." + needsAuthorizer,
+		parameters: aclFilterParameters(),
+		change:     changeBy(s.deleteACLs),
+	}}
+}
+
+// aclEnum is one of the four fields of an ACL that Kafka's requests have as a number, and these routes as a name.
+type aclEnum struct {
+	// field is the name of the field in a body, and of the parameter in a filter.
+	field string
+	// wildcards has the names that only a filter may use. Kafka numbers them from 1 on.
+	wildcards []string
+	// values has the names that an ACL may have. Their numbers follow those of the wildcards.
+	values []string
+}
+
+var (
+	aclResourceTypes   = aclEnum{"resourceType", []string{"ANY"}, namesFrom(access.TopicType)}
+	aclPatternTypes    = aclEnum{"patternType", []string{"ANY", "MATCH"}, []string{"LITERAL", "PREFIXED"}}
+	aclOperations      = aclEnum{"operation", []string{"ANY"}, namesFrom(access.All)}
+	aclPermissionTypes = aclEnum{"permissionType", []string{"ANY"}, []string{"DENY", "ALLOW"}}
+)
+
+// namesFrom returns the names of all values of an enumeration of package access, given its first value.
+func namesFrom[E interface {
+	~int8
+	Valid() bool
+	String() string
+}](first E) []string {
+	var names []string
+	for value := first; value.Valid(); value++ {
+		names = append(names, value.String())
+	}
+	return names
+}
+
+// all returns the names that a filter may use, in the order of their numbers.
+func (e aclEnum) all() []string { return slices.Concat(e.wildcards, e.values) }
+
+// name returns the name for a number. A later Kafka may have stored an unknown one, which is shown as it is.
+func (e aclEnum) name(number int8) string {
+	index := int(number) - 1 - len(e.wildcards)
+	if index < 0 || index >= len(e.values) {
+		return strconv.Itoa(int(number))
+	}
+	return e.values[index]
+}
+
+// number returns the number for a name, which must be among the allowed ones.
+func (e aclEnum) number(name string, allowed []string) (int8, *problem) {
+	if !slices.Contains(allowed, name) {
+		return 0, badRequest("The %s cannot be %s; use one of %s.", e.field, quoted(name), strings.Join(allowed, ", "))
+	}
+	return int8(1 + slices.Index(e.all(), name)), nil
+}
+
+// parameter describes the field as a parameter of a filter.
+func (e aclEnum) parameter(description string) param {
+	return param{name: e.field, description: description, schema: schema{Type: jsonTypes{"string"}, Enum: e.all()}}
+}
+
+// aclBindingJSON is one ACL.
+type aclBindingJSON struct {
+	ResourceType   string `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
+	ResourceName   string `json:"resourceName" doc:"The name or the prefix of those resources. A literal * stands for all."`
+	PatternType    string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix."`
+	Principal      string `json:"principal" doc:"Whom the ACL applies to, such as User:alice. User:* stands for everybody."`
+	Host           string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or * for any."`
+	Operation      string `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
+	PermissionType string `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
+}
+
+// refine says in /openapi.json which names an ACL may have.
+func (aclBindingJSON) refine(s *schema) {
+	for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
+		field := s.Properties[e.field]
+		field.Enum = e.values
+		s.Properties[e.field] = field
+	}
+}
+
+// aclFilterParameters describes the parameters that parseACLFilter reads.
+func aclFilterParameters() []param {
+	return []param{
+		aclResourceTypes.parameter("Only ACLs for this type of resources."),
+		{
+			name:        "resourceName",
+			description: "Only ACLs with exactly this name or prefix. A * selects only the ACLs that have a * there.",
+			schema:      nonEmptyStringSchema(),
+		},
+		aclPatternTypes.parameter("Only ACLs with this pattern type. MATCH selects each ACL that applies to the " +
+			"resource called `resourceName`, including those for its prefixes and for *."),
+		{
+			name:        "principal",
+			description: "Only ACLs with exactly this principal. User:* selects only the ACLs for everybody.",
+			schema:      nonEmptyStringSchema(),
+		},
+		{name: "host", description: "Only ACLs with exactly this text as their host.", schema: nonEmptyStringSchema()},
+		aclOperations.parameter("Only ACLs with this operation. ALL selects only the ACLs that have ALL there."),
+		aclPermissionTypes.parameter("Only ACLs that allow, or only those that deny."),
+	}
+}
+
+// parseACLFilter returns the filter in a query string. A parameter that is missing matches everything.
+func parseACLFilter(query url.Values) (kmsg.DeleteACLsRequestFilter, *problem) {
+	var first *problem
+	number := func(e aclEnum) int8 {
+		name := "ANY"
+		if query.Has(e.field) {
+			name = query.Get(e.field)
+		}
+		n, p := e.number(name, e.all())
+		first = cmp.Or(first, p)
+		return n
+	}
+	text := func(name string) *string {
+		value, p := nameParameter(query, name)
+		first = cmp.Or(first, p)
+		return value
+	}
+
+	filter := kmsg.DeleteACLsRequestFilter{
+		ResourceType:        kmsg.ACLResourceType(number(aclResourceTypes)),
+		ResourceName:        text("resourceName"),
+		ResourcePatternType: kmsg.ACLResourcePatternType(number(aclPatternTypes)),
+		Principal:           text("principal"),
+		Host:                text("host"),
+		Operation:           kmsg.ACLOperation(number(aclOperations)),
+		PermissionType:      kmsg.ACLPermissionType(number(aclPermissionTypes)),
+	}
+	return filter, first
+}
+
+// aclPageJSON is the response to GET /v1/acls.
+type aclPageJSON struct {
+	pageJSON
+	ACLs []aclBindingJSON `json:"acls" doc:"The ACLs of this page."`
+}
+
+// listACLs answers with one page of the ACLs that match a filter.
+func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
+	asked, p := parsePage(r)
+	if p != nil {
+		return p
+	}
+	filter, p := parseACLFilter(r.URL.Query())
+	if p != nil {
+		return p
+	}
+
+	// Each page needs all matches, of which there can be very many. So this waits for its share of the processors.
+	var page aclPageJSON
+	var err error
+	runInTurn(func() { page, err = s.aclPage(r, filter, asked) })
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, page)
+	return nil
+}
+
+// aclPage asks the controller for the ACLs that match a filter, and returns one page of them.
+func (s *Server) aclPage(r *http.Request, filter kmsg.DeleteACLsRequestFilter, asked pageRequest) (aclPageJSON, error) {
+	req := &kmsg.DescribeACLsRequest{
+		Version:             aclRequestsVersion,
+		ResourceType:        filter.ResourceType,
+		ResourceName:        filter.ResourceName,
+		ResourcePatternType: filter.ResourcePatternType,
+		Principal:           filter.Principal,
+		Host:                filter.Host,
+		Operation:           filter.Operation,
+		PermissionType:      filter.PermissionType,
+	}
+
+	// The offset is read first. A later one could promise a change that the response lacks.
+	offset := s.config.Controller.Image().EndOffset()
+	resp, err := s.config.Controller.Handle(r.Context(), s.callerOf(r), req)
+	if err != nil {
+		return aclPageJSON{}, err
+	}
+	described := resp.(*kmsg.DescribeACLsResponse)
+	if err := kafkaError(described.ErrorCode, described.ErrorMessage); err != nil {
+		return aclPageJSON{}, err
+	}
+
+	var matches []aclBindingJSON
+	for _, resource := range described.Resources {
+		for _, entry := range resource.ACLs {
+			if !asked.matches(resource.ResourceName) && !asked.matches(entry.Principal) {
+				continue
+			}
+			matches = append(matches, aclBindingJSON{
+				ResourceType:   aclResourceTypes.name(int8(resource.ResourceType)),
+				ResourceName:   resource.ResourceName,
+				PatternType:    aclPatternTypes.name(int8(resource.ResourcePatternType)),
+				Principal:      entry.Principal,
+				Host:           entry.Host,
+				Operation:      aclOperations.name(int8(entry.Operation)),
+				PermissionType: aclPermissionTypes.name(int8(entry.PermissionType)),
+			})
+		}
+	}
+
+	page := aclPageJSON{pageJSON: pageJSON{Offset: offset, Total: len(matches)}}
+	page.ACLs, page.Next = pageByFields(matches, asked, func(a aclBindingJSON) []string {
+		return []string{a.ResourceType, a.ResourceName, a.PatternType, a.Principal, a.Host, a.Operation, a.PermissionType}
+	})
+	return page, nil
+}
+
+// createACLBody is the body of POST /v1/acls. An entry of a list is a valid one.
+type createACLBody struct {
+	ResourceType   string  `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
+	ResourceName   string  `json:"resourceName" doc:"A name or a prefix. A literal * stands for all resources, and the cluster is called kafka-cluster."`
+	PatternType    *string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix. The default is LITERAL."`
+	Principal      string  `json:"principal" doc:"Whom the ACL applies to, such as User:alice. User:* stands for everybody."`
+	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. An IPv6 address matches only as Java writes it, such as 0:0:0:0:0:0:0:1."`
+	Operation      string  `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
+	PermissionType string  `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
+}
+
+// refine says in /openapi.json which names an ACL may have.
+func (createACLBody) refine(s *schema) { aclBindingJSON{}.refine(s) }
+
+// createdACLJSON is the response to POST /v1/acls.
+type createdACLJSON struct {
+	aclBindingJSON
+	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+}
+
+// createACL creates one ACL. Its defaults are those of kafka-acls.sh.
+func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON, error) {
+	acl := aclBindingJSON{
+		ResourceType:   body.ResourceType,
+		ResourceName:   body.ResourceName,
+		PatternType:    valueOr(body.PatternType, "LITERAL"),
+		Principal:      body.Principal,
+		Host:           valueOr(body.Host, "*"),
+		Operation:      body.Operation,
+		PermissionType: body.PermissionType,
+	}
+
+	var first *problem
+	number := func(e aclEnum, name string) int8 {
+		n, p := e.number(name, e.values)
+		first = cmp.Or(first, p)
+		return n
+	}
+	creation := kmsg.CreateACLsRequestCreation{
+		ResourceType:        kmsg.ACLResourceType(number(aclResourceTypes, acl.ResourceType)),
+		ResourceName:        acl.ResourceName,
+		ResourcePatternType: kmsg.ACLResourcePatternType(number(aclPatternTypes, acl.PatternType)),
+		Principal:           acl.Principal,
+		Host:                acl.Host,
+		Operation:           kmsg.ACLOperation(number(aclOperations, acl.Operation)),
+		PermissionType:      kmsg.ACLPermissionType(number(aclPermissionTypes, acl.PermissionType)),
+	}
+	if first != nil {
+		return createdACLJSON{}, first
+	}
+
+	req := &kmsg.CreateACLsRequest{Version: aclRequestsVersion, Creations: []kmsg.CreateACLsRequestCreation{creation}}
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	if err != nil {
+		return createdACLJSON{}, err
+	}
+	created := resp.(*kmsg.CreateACLsResponse).Results[0]
+	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
+		return createdACLJSON{}, err
+	}
+
+	// Kafka's response has no offset. But the change is committed, so the present image contains it.
+	return createdACLJSON{aclBindingJSON: acl, Offset: s.config.Controller.Image().EndOffset()}, nil
+}
+
+// deletedACLsJSON is the response to DELETE /v1/acls.
+type deletedACLsJSON struct {
+	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
+	Offset  int64            `json:"offset" doc:"A read with at least this offset includes the change."`
+	Deleted []aclBindingJSON `json:"deleted" doc:"All ACLs that were deleted. Each is a valid body to create it again."`
+}
+
+// deleteACLs deletes the ACLs that match a filter, all or none.
+func (s *Server) deleteACLs(r *changeRequest, _ noBody) (deletedACLsJSON, error) {
+	filter, p := parseACLFilter(r.URL.Query())
+	if p != nil {
+		return deletedACLsJSON{}, p
+	}
+
+	// Kafka accepts a filter that matches everything, which would lock out all clients. The other five parameters are
+	// no protection: in many clusters each ACL is ALLOW, LITERAL and for the host *.
+	if filter.Principal == nil && filter.ResourceName == nil {
+		return deletedACLsJSON{}, badRequest("A deletion of ACLs needs the parameter principal or resourceName, so " +
+			"that a mistake cannot remove them all. A GET with the same parameters lists what they match.")
+	}
+
+	req := &kmsg.DeleteACLsRequest{Version: aclRequestsVersion, Filters: []kmsg.DeleteACLsRequestFilter{filter}}
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	if err != nil {
+		return deletedACLsJSON{}, err
+	}
+	result := resp.(*kmsg.DeleteACLsResponse).Results[0]
+	if err := kafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
+		return deletedACLsJSON{}, err
+	}
+
+	deleted := []aclBindingJSON{}
+	for _, acl := range result.MatchingACLs {
+		deleted = append(deleted, aclBindingJSON{
+			ResourceType:   aclResourceTypes.name(int8(acl.ResourceType)),
+			ResourceName:   acl.ResourceName,
+			PatternType:    aclPatternTypes.name(int8(acl.ResourcePatternType)),
+			Principal:      acl.Principal,
+			Host:           acl.Host,
+			Operation:      aclOperations.name(int8(acl.Operation)),
+			PermissionType: aclPermissionTypes.name(int8(acl.PermissionType)),
+		})
+	}
+	return deletedACLsJSON{Offset: s.config.Controller.Image().EndOffset(), Deleted: deleted}, nil
+}

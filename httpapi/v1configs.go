@@ -1,0 +1,218 @@
+package httpapi
+
+// This file has the routes for the dynamic configs (KIP-226) of one broker, and for those that are the default of all
+// brokers. Kafka stores both as configs of a broker resource, whose name is the id or empty.
+//
+// Reads show what the metadata stores, and nothing from a broker's properties file. Changes build Kafka's
+// IncrementalAlterConfigs and pass it to the controller, which checks the permission, the broker and the values.
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+const (
+	// alterConfigsVersion is the newest version of Kafka's IncrementalAlterConfigs.
+	alterConfigsVersion = 1
+	// allBrokers is the name of the resource that has the defaults of all brokers.
+	allBrokers = ""
+)
+
+// configRoutes returns the routes of /v1/cluster/configs and /v1/brokers/{id}/configs.
+func (s *Server) configRoutes() []route {
+	id := param{name: "id", description: "The id of a broker, or of a controller.", schema: brokerIDSchema()}
+	ofCluster := configResource{
+		server: s,
+		nameIn: func(*http.Request) (string, *problem) { return allBrokers, nil },
+	}
+	ofBroker := configResource{
+		server: s,
+		nameIn: func(r *http.Request) (string, *problem) {
+			id, p := parseBrokerID(pathParameter(r, "id"))
+			return idText(id), p
+		},
+	}
+	return slices.Concat(
+		ofCluster.routes("/v1/cluster/configs", "all brokers"),
+		ofBroker.routes("/v1/brokers/{id}/configs", "one broker", id),
+	)
+}
+
+// configResource serves the configs below one path.
+type configResource struct {
+	server *Server
+	// nameIn returns the name of the broker resource that a request is about.
+	nameIn func(*http.Request) (string, *problem)
+}
+
+// routes returns the three routes below a path. owner says in words whose configs they are.
+func (c configResource) routes(path, owner string, inPath ...param) []route {
+	const changeRule = "A change that only a broker can check, such as one of a key store, is refused. " +
+		"It needs the permission AlterConfigs on the cluster."
+	name := param{name: "name", description: "The config, such as log.retention.ms.", schema: nonEmptyStringSchema()}
+	return []route{{
+		method:  "GET",
+		pattern: path,
+		summary: "List the dynamic configs of " + owner,
+		description: "The list has only what is stored for " + owner + " in the metadata, and no value that is " +
+			"inherited or comes from a properties file. It needs the permission DescribeConfigs on the cluster.",
+		parameters: inPath,
+		read:       c.list,
+		responses:  jsonOf[dynamicConfigsJSON](),
+	}, {
+		method:      "PATCH",
+		pattern:     path,
+		summary:     "Set or remove dynamic configs of " + owner,
+		description: "If any config is refused, nothing changes. " + changeRule,
+		parameters:  inPath,
+		change:      changeBy(c.patch),
+	}, {
+		method:      "DELETE",
+		pattern:     path + "/{name}",
+		summary:     "Delete a dynamic config of " + owner,
+		description: changeRule,
+		parameters:  slices.Concat(inPath, []param{name}),
+		change:      changeBy(c.delete),
+	}}
+}
+
+// dynamicConfigsJSON is the response to a GET.
+type dynamicConfigsJSON struct {
+	Configs map[string]string `json:"configs" doc:"The stored configs by name. A secret or unknown one has the value redacted."`
+	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
+}
+
+// list answers with the stored configs.
+func (c configResource) list(w http.ResponseWriter, r *http.Request) error {
+	resource, p := c.nameIn(r)
+	if p != nil {
+		return p
+	}
+
+	// The permission comes first, so that the response does not tell others whether the broker exists.
+	v := c.server.viewerOf(r)
+	stored := v.visibleConfigs(v.image, image.ConfigBroker, resource)
+	if stored == nil {
+		return c.server.deny(r, v.caller, access.DescribeConfigs, access.Cluster)
+	}
+
+	// An empty list must not hide a mistake in the id. Controllers have such configs too.
+	if len(stored) == 0 && resource != allBrokers {
+		id, _ := parseBrokerID(resource)
+		_, isController := c.server.config.Voters().Address(id)
+		if _, unknown := brokerNamed(v.image, resource); unknown != nil && !isController {
+			return unknown
+		}
+	}
+
+	writeJSON(w, http.StatusOK, dynamicConfigsJSON{Configs: stored, Offset: v.image.EndOffset()})
+	return nil
+}
+
+// patchConfigsBody is the body of a PATCH.
+type patchConfigsBody struct {
+	Configs configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
+}
+
+// refine says in /openapi.json that the body must have its field.
+func (patchConfigsBody) refine(s *schema) { s.need("configs") }
+
+// changedConfigsJSON is the response to a PATCH.
+type changedConfigsJSON struct {
+	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
+	Offset  int64             `json:"offset" doc:"A read with at least this offset includes the change."`
+	Configs map[string]string `json:"configs" nullable:"true" doc:"All stored configs after the change, with secrets redacted. Null if the caller lacks DescribeConfigs."`
+}
+
+// patch sets and removes configs, all or nothing.
+func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedConfigsJSON, error) {
+	resource, p := c.nameIn(r.Request)
+	if p != nil {
+		return changedConfigsJSON{}, p
+	}
+	values, p := body.Configs.texts()
+	if p != nil {
+		return changedConfigsJSON{}, p
+	}
+	if values == nil {
+		return changedConfigsJSON{}, badRequest("The body asks for no change; send configs.")
+	}
+	if p := checkNoPlaceholder(values); p != nil {
+		return changedConfigsJSON{}, p
+	}
+	if err := c.alter(r, resource, values); err != nil {
+		return changedConfigsJSON{}, err
+	}
+
+	// Kafka's response has no offset. But the change is committed, so the present image contains it.
+	after := c.server.viewerOf(r.Request)
+	return changedConfigsJSON{
+		Offset:  after.image.EndOffset(),
+		Configs: after.visibleConfigs(after.image, image.ConfigBroker, resource),
+	}, nil
+}
+
+// checkNoPlaceholder refuses the text that responses show instead of a secret, as the new value of that secret. A script
+// that reads the configs, changes one and sends them all back would otherwise destroy it.
+func checkNoPlaceholder(values map[string]*string) *problem {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		placeholder := query.PublicConfig(image.ConfigBroker, name, "") // It stays empty for a config that is no secret.
+		if placeholder != "" && valueOr(values[name], "") == placeholder {
+			return badRequest("The config %s is %s, which only stands for a secret in responses; "+
+				"send the real value, or leave the config out.", quoted(name), quoted(placeholder))
+		}
+	}
+	return nil
+}
+
+// deletedConfigJSON is the response to a DELETE.
+type deletedConfigJSON struct {
+	Deleted map[string]string `json:"deleted" nullable:"true" doc:"The config with the value that it had when the request arrived, redacted if secret. Empty if it was not set, and null if the caller lacks DescribeConfigs."`
+	Offset  int64             `json:"offset" doc:"A read with at least this offset includes the change."`
+}
+
+// delete removes one config.
+func (c configResource) delete(r *changeRequest, _ noBody) (deletedConfigJSON, error) {
+	resource, p := c.nameIn(r.Request)
+	if p != nil {
+		return deletedConfigJSON{}, p
+	}
+	name := pathParameter(r.Request, "name")
+
+	before := c.server.viewerOf(r.Request)
+	deleted := before.visibleConfigs(before.image, image.ConfigBroker, resource)
+	maps.DeleteFunc(deleted, func(other, _ string) bool { return other != name })
+
+	if err := c.alter(r, resource, map[string]*string{name: nil}); err != nil {
+		return deletedConfigJSON{}, err
+	}
+	return deletedConfigJSON{Deleted: deleted, Offset: c.server.config.Controller.Image().EndOffset()}, nil
+}
+
+// alter sends Kafka's request for one resource, and returns its error. A nil value removes the config.
+func (c configResource) alter(r *changeRequest, resource string, values map[string]*string) error {
+	entry := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: resource}
+	for name, value := range values {
+		config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+		if value == nil {
+			config.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		entry.Configs = append(entry.Configs, config)
+	}
+
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: alterConfigsVersion}
+	req.Resources = append(req.Resources, entry)
+	resp, err := c.server.config.Controller.Handle(r.ctx, r.caller, req)
+	if err != nil {
+		return err
+	}
+	altered := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
+	return kafkaError(altered.ErrorCode, altered.ErrorMessage)
+}

@@ -1,0 +1,346 @@
+package httpapi
+
+// This file has the routes of /v1/quotas: list, change and delete. Each builds Kafka's request (KIP-546) and passes it
+// to the controller, which checks the permission, the entity and the values.
+//
+// Quotas belong to an *entity*: a user, a client id, a pair of the two, or an IP address. The query string names it,
+// because a name can be any text. For the same reason, no name stands for the default of a type: that has a parameter of
+// its own, such as defaultUser=true.
+
+import (
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// quotaRequestsVersion is the newest version of Kafka's DescribeClientQuotas and AlterClientQuotas.
+const quotaRequestsVersion = 1
+
+// quotaRoutes returns the routes of /v1/quotas.
+func (s *Server) quotaRoutes() []route {
+	const entityRule = "The parameters name exactly one entity: a user, a client id, a pair of the two, or an IP " +
+		"address. It needs the permission AlterConfigs on the cluster."
+	paging := pageParameters("Only entities with this text in a name.", stringSchema())
+	return []route{{
+		method:  "GET",
+		pattern: "/v1/quotas",
+		summary: "List client quotas",
+		description: "The list has each entity with the parts that the parameters name, so `user` also finds that " +
+			"user's pairs with client ids. It needs the permission DescribeConfigs on the cluster.",
+		parameters: append(quotaEntityParameters(), paging...),
+		read:       s.listQuotas,
+		responses:  jsonOf[quotaPageJSON](),
+	}, {
+		method:      "PATCH",
+		pattern:     "/v1/quotas",
+		summary:     "Set or remove quotas of an entity",
+		description: "If any quota is refused, nothing changes. " + entityRule,
+		parameters:  quotaEntityParameters(),
+		change:      changeBy(s.patchQuotas),
+	}, {
+		method:      "DELETE",
+		pattern:     "/v1/quotas",
+		summary:     "Delete all quotas of an entity",
+		description: entityRule,
+		parameters:  quotaEntityParameters(),
+		change:      changeBy(s.deleteQuotas),
+	}}
+}
+
+// quotaEntityTypes has the types of an entity's parts, sorted as the image has them.
+var quotaEntityTypes = []struct {
+	// inKafka is the type in Kafka's requests.
+	inKafka string
+	// byName is the parameter that names such a part, and asDefault the one that stands for the default.
+	byName, asDefault string
+	// inWords is what descriptions call the type.
+	inWords string
+}{
+	{image.QuotaClientID, "clientId", "defaultClientId", "client id"},
+	{image.QuotaIP, "ip", "defaultIp", "IP address"},
+	{image.QuotaUser, "user", "defaultUser", "user"},
+}
+
+// quotaEntityParameters describes the parameters that parseQuotaEntity reads.
+func quotaEntityParameters() []param {
+	var all []param
+	for _, t := range quotaEntityTypes {
+		all = append(all, param{
+			name:        t.byName,
+			description: "The " + t.inWords + " of the entity, compared as text.",
+			schema:      nonEmptyStringSchema(),
+		}, param{
+			name:        t.asDefault,
+			description: "If true, the entity has the default " + t.inWords + " instead of `" + t.byName + "`.",
+			schema:      booleanSchema(),
+		})
+	}
+	return all
+}
+
+// parseQuotaEntity returns the parts of an entity that a query string names, if any.
+func parseQuotaEntity(query url.Values) ([]records.QuotaEntity, *problem) {
+	var entity []records.QuotaEntity
+	for _, t := range quotaEntityTypes {
+		name, p := nameParameter(query, t.byName)
+		if p != nil {
+			return nil, p
+		}
+		isDefault, p := booleanParameter(query, t.asDefault, false)
+		if p != nil {
+			return nil, p
+		}
+
+		if name != nil && isDefault {
+			return nil, badRequest("The parameters %s and %s exclude each other; give one.", t.byName, t.asDefault)
+		}
+		if name != nil || isDefault {
+			entity = append(entity, records.QuotaEntity{Type: t.inKafka, Name: name})
+		}
+	}
+	return entity, nil
+}
+
+// entityJSON is an entity, with the names of the parameters that select it.
+type entityJSON struct {
+	User            *string `json:"user,omitempty" doc:"The entity's user, such as alice for the principal User:alice."`
+	DefaultUser     bool    `json:"defaultUser,omitempty" doc:"If true, the entity stands for each user without a quota of its own."`
+	ClientID        *string `json:"clientId,omitempty" doc:"The entity's client id."`
+	DefaultClientID bool    `json:"defaultClientId,omitempty" doc:"If true, the entity stands for each client id without a quota of its own."`
+	IP              *string `json:"ip,omitempty" doc:"The entity's IP address."`
+	DefaultIP       bool    `json:"defaultIp,omitempty" doc:"If true, the entity stands for each IP address without a quota of its own."`
+}
+
+func toEntity(parts []records.QuotaEntity) entityJSON {
+	var e entityJSON
+	for _, part := range parts {
+		isDefault := part.Name == nil
+		switch part.Type {
+		case image.QuotaUser:
+			e.User, e.DefaultUser = part.Name, isDefault
+		case image.QuotaClientID:
+			e.ClientID, e.DefaultClientID = part.Name, isDefault
+		case image.QuotaIP:
+			e.IP, e.DefaultIP = part.Name, isDefault
+		}
+	}
+	return e
+}
+
+// entityQuotasJSON is an entity with its quotas.
+type entityQuotasJSON struct {
+	entityJSON
+	Quotas map[string]float64 `json:"quotas" doc:"The entity's quotas by key, such as producer_byte_rate."`
+}
+
+// quotaPageJSON is the response to GET /v1/quotas.
+type quotaPageJSON struct {
+	pageJSON
+	Entities []entityQuotasJSON `json:"entities" doc:"The entities of this page, each with its quotas."`
+}
+
+// listQuotas answers with one page of the entities that have some parts.
+func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
+	asked, p := parsePage(r)
+	if p != nil {
+		return p
+	}
+	parts, p := parseQuotaEntity(r.URL.Query())
+	if p != nil {
+		return p
+	}
+
+	// Each page needs all matches, of which there can be very many. So this waits for its share of the processors.
+	var page quotaPageJSON
+	var err error
+	runInTurn(func() { page, err = s.quotaPage(r, parts, asked) })
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, page)
+	return nil
+}
+
+// quotaPage asks the controller for the entities that have some parts, and returns one page of them.
+func (s *Server) quotaPage(r *http.Request, parts []records.QuotaEntity, asked pageRequest) (quotaPageJSON, error) {
+	req := &kmsg.DescribeClientQuotasRequest{Version: quotaRequestsVersion}
+	for _, part := range parts {
+		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
+		if part.Name == nil {
+			component.MatchType = kmsg.QuotasMatchTypeDefault
+		}
+		req.Components = append(req.Components, component)
+	}
+
+	// The offset is read first. A later one could promise a change that the response lacks.
+	offset := s.config.Controller.Image().EndOffset()
+	resp, err := s.config.Controller.Handle(r.Context(), s.callerOf(r), req)
+	if err != nil {
+		return quotaPageJSON{}, err
+	}
+	described := resp.(*kmsg.DescribeClientQuotasResponse)
+	if err := kafkaError(described.ErrorCode, described.ErrorMessage); err != nil {
+		return quotaPageJSON{}, err
+	}
+
+	var matches []entityQuotasJSON
+	for _, entry := range described.Entries {
+		var entity []records.QuotaEntity
+		found := false
+		for _, part := range entry.Entity {
+			entity = append(entity, records.QuotaEntity{Type: part.Type, Name: part.Name})
+			found = found || asked.matches(valueOr(part.Name, ""))
+		}
+		if !found {
+			continue
+		}
+
+		quotas := map[string]float64{}
+		for _, quota := range entry.Values {
+			quotas[quota.Key] = finiteQuota(quota.Value)
+		}
+		matches = append(matches, entityQuotasJSON{entityJSON: toEntity(entity), Quotas: quotas})
+	}
+
+	page := quotaPageJSON{pageJSON: pageJSON{Offset: offset, Total: len(matches)}}
+	page.Entities, page.Next = pageByFields(matches, asked, func(e entityQuotasJSON) []string {
+		return []string{
+			valueOr(e.IP, ""), strconv.FormatBool(e.DefaultIP),
+			valueOr(e.User, ""), strconv.FormatBool(e.DefaultUser),
+			valueOr(e.ClientID, ""), strconv.FormatBool(e.DefaultClientID),
+		}
+	})
+	return page, nil
+}
+
+// finiteQuota returns a quota as a number that JSON can have. The log of another controller may contain an infinite
+// value or NaN. Neither limits a client, and nor does the largest number.
+func finiteQuota(value float64) float64 {
+	if math.IsInf(value, 0) || math.IsNaN(value) {
+		return math.MaxFloat64
+	}
+	return value
+}
+
+// quotasByKey returns the quotas of one entity of the image. q is nil for an entity without any.
+func quotasByKey(q *image.Quota) map[string]float64 {
+	byKey := map[string]float64{}
+	if q == nil {
+		return byKey
+	}
+	for _, quota := range q.Values {
+		byKey[quota.Key] = finiteQuota(quota.Value)
+	}
+	return byKey
+}
+
+// patchQuotasBody is the body of PATCH /v1/quotas.
+type patchQuotasBody struct {
+	Quotas quotaValues `json:"quotas" doc:"Quotas to set: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or connection_creation_rate for an IP address. The value null removes one, and all others stay."`
+}
+
+// refine says in /openapi.json that the body must have its field.
+func (patchQuotasBody) refine(s *schema) { s.need("quotas") }
+
+// changedQuotasJSON is the response to PATCH /v1/quotas.
+type changedQuotasJSON struct {
+	entityJSON
+	Quotas map[string]float64 `json:"quotas" nullable:"true" doc:"All quotas of the entity after the change. Null if the caller lacks DescribeConfigs."`
+	Offset int64              `json:"offset" doc:"A read with at least this offset includes the change."`
+}
+
+// patchQuotas sets and removes quotas of one entity, all or nothing.
+func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuotasJSON, error) {
+	entity, p := entityToChange(r)
+	if p != nil {
+		return changedQuotasJSON{}, p
+	}
+	if body.Quotas == nil {
+		return changedQuotasJSON{}, badRequest("The body asks for no change; send quotas.")
+	}
+	if err := s.alterQuotas(r, entity, body.Quotas); err != nil {
+		return changedQuotasJSON{}, err
+	}
+
+	// Kafka's response has no offset. But the change is committed, so the present image contains it.
+	after := s.viewerOf(r.Request)
+	result := changedQuotasJSON{entityJSON: toEntity(entity), Offset: after.image.EndOffset()}
+	if after.seesQuotas() {
+		stored, _ := after.image.Quota(entity...)
+		result.Quotas = quotasByKey(stored)
+	}
+	return result, nil
+}
+
+// deletedQuotasJSON is the response to DELETE /v1/quotas.
+type deletedQuotasJSON struct {
+	entityJSON
+	Deleted map[string]float64 `json:"deleted" nullable:"true" doc:"The quotas that the entity had when the request arrived. Null if the caller lacks DescribeConfigs."`
+	Offset  int64              `json:"offset" doc:"A read with at least this offset includes the change."`
+}
+
+// deleteQuotas removes all quotas of one entity. Kafka's request can only remove quotas by their keys.
+func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (deletedQuotasJSON, error) {
+	entity, p := entityToChange(r)
+	if p != nil {
+		return deletedQuotasJSON{}, p
+	}
+
+	before := s.viewerOf(r.Request)
+	stored, _ := before.image.Quota(entity...)
+	deleted := quotasByKey(stored)
+	removals := quotaValues{}
+	for key := range deleted {
+		removals[key] = nil
+	}
+
+	// The request is also sent if there is nothing to remove, so that the permission and the entity are checked.
+	if err := s.alterQuotas(r, entity, removals); err != nil {
+		return deletedQuotasJSON{}, err
+	}
+
+	result := deletedQuotasJSON{entityJSON: toEntity(entity), Offset: s.config.Controller.Image().EndOffset()}
+	if before.seesQuotas() {
+		result.Deleted = deleted
+	}
+	return result, nil
+}
+
+// entityToChange returns the entity that a change names.
+func entityToChange(r *changeRequest) ([]records.QuotaEntity, *problem) {
+	entity, p := parseQuotaEntity(r.URL.Query())
+	if p == nil && len(entity) == 0 {
+		return nil, badRequest("The request names no entity; add parameters such as user=alice, clientId=app, " +
+			"ip=192.0.2.1 or defaultUser=true.")
+	}
+	return entity, p
+}
+
+// alterQuotas sends Kafka's request for one entity, and returns its error.
+func (s *Server) alterQuotas(r *changeRequest, entity []records.QuotaEntity, values quotaValues) error {
+	var entry kmsg.AlterClientQuotasRequestEntry
+	for _, part := range entity {
+		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: part.Type, Name: part.Name})
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		value := values[key]
+		op := kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: valueOr(value, 0), Remove: value == nil}
+		entry.Ops = append(entry.Ops, op)
+	}
+
+	req := &kmsg.AlterClientQuotasRequest{Version: quotaRequestsVersion, Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	if err != nil {
+		return err
+	}
+	altered := resp.(*kmsg.AlterClientQuotasResponse).Entries[0]
+	return kafkaError(altered.ErrorCode, altered.ErrorMessage)
+}
