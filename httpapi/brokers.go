@@ -23,14 +23,14 @@ import (
 // brokerJSON is the registration of a broker.
 type brokerJSON struct {
 	BrokerID             int32          `json:"brokerId"`
-	BrokerEpoch          int64          `json:"brokerEpoch"`
-	IncarnationID        records.UUID   `json:"incarnationId"`
-	Fenced               bool           `json:"fenced"`
-	InControlledShutdown bool           `json:"inControlledShutdown"`
-	Rack                 *string        `json:"rack"`
-	EndPoints            []endpointJSON `json:"endPoints"`
-	Features             []featureRange `json:"features"`
-	LogDirs              []records.UUID `json:"logDirs"`
+	BrokerEpoch          int64          `json:"brokerEpoch" doc:"The number of this registration. Each new one of the broker has a higher number."`
+	IncarnationID        records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
+	Fenced               bool           `json:"fenced" doc:"A fenced broker leads no partition, and clients are not told of it."`
+	InControlledShutdown bool           `json:"inControlledShutdown" doc:"Whether the broker has begun to stop, and so gives up the partitions that it leads."`
+	Rack                 *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
+	EndPoints            []endpointJSON `json:"endPoints" doc:"The listeners that the broker advertises."`
+	Features             []featureRange `json:"features" doc:"The feature levels that the broker supports."`
+	LogDirs              []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
 	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
 }
 
@@ -39,14 +39,14 @@ type endpointJSON struct {
 	Name             string `json:"name"`
 	Host             string `json:"host"`
 	Port             uint16 `json:"port"`
-	SecurityProtocol int16  `json:"securityProtocol"`
+	SecurityProtocol int16  `json:"securityProtocol" doc:"0 is PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT and 3 SASL_SSL."`
 }
 
 // featureRange has the versions of a feature that a broker or a controller supports.
 type featureRange struct {
 	Name                string `json:"name"`
-	MinSupportedVersion int16  `json:"minSupportedVersion"`
-	MaxSupportedVersion int16  `json:"maxSupportedVersion"`
+	MinSupportedVersion int16  `json:"minSupportedVersion" doc:"The lowest level of the feature that the node supports."`
+	MaxSupportedVersion int16  `json:"maxSupportedVersion" doc:"The highest level of the feature that the node supports."`
 }
 
 func toBroker(b *image.Broker) brokerJSON {
@@ -89,8 +89,8 @@ func toFeatureRanges(features []records.FeatureRange) []featureRange {
 
 // allBrokersJSON describes the response that getAllBrokers streams, for /openapi.json.
 type allBrokersJSON struct {
-	Offset  int64        `json:"offset"`
-	Brokers []brokerJSON `json:"brokers"`
+	Offset  int64        `json:"offset" doc:"The response shows the metadata up to this offset."`
+	Brokers []brokerJSON `json:"brokers" doc:"All registered brokers, also the fenced ones, sorted by id."`
 }
 
 // getAllBrokers answers with all registered brokers, also the fenced ones.
@@ -140,17 +140,17 @@ func parseBrokerID(text string) (int32, *problem) {
 // brokerResult is the response to a new or changed registration.
 type brokerResult struct {
 	BrokerID    int32 `json:"brokerId"`
-	BrokerEpoch int64 `json:"brokerEpoch"`
-	Offset      int64 `json:"offset"`
+	BrokerEpoch int64 `json:"brokerEpoch" doc:"The number of the broker's registration."`
+	Offset      int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
-// registerBrokerBody is the body of POST /register_broker. Without a security protocol, the listener has PLAINTEXT.
+// registerBrokerBody is the body of POST /register_broker.
 type registerBrokerBody struct {
 	BrokerID         int32             `json:"brokerId"`
-	BrokerHost       string            `json:"brokerHost"`
-	BrokerPort       uint16            `json:"brokerPort"`
-	SecurityProtocol *securityProtocol `json:"securityProtocol"`
-	RackID           *string           `json:"rackId"`
+	BrokerHost       string            `json:"brokerHost" doc:"The host that clients are told to connect to."`
+	BrokerPort       uint16            `json:"brokerPort" doc:"The port that clients are told to connect to."`
+	SecurityProtocol *securityProtocol `json:"securityProtocol" doc:"The protocol of the broker's one listener, which is named after it. The default is PLAINTEXT."`
+	RackID           *string           `json:"rackId" doc:"The broker's rack. By default it has none."`
 }
 
 // registerBroker registers a broker that sends no heartbeats. It stays unfenced until a request
@@ -176,7 +176,7 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 // deletedBrokerJSON is the response to PUT /delete_broker.
 type deletedBrokerJSON struct {
 	BrokerID int32 `json:"brokerId"`
-	Offset   int64 `json:"offset"`
+	Offset   int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // deleteBroker unregisters a broker. Its partitions get other leaders first. Like Kafka's UnregisterBroker, it even
@@ -197,9 +197,9 @@ func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, er
 // registrationChangeBody is the body of PUT /broker_registration_change. What it omits stays as it is.
 type registrationChangeBody struct {
 	BrokerID             int32    `json:"brokerId"`
-	Fenced               *bool    `json:"fenced"`
-	InControlledShutdown *bool    `json:"inControlledShutdown"`
-	LogDirs              uuidList `json:"logDirs"`
+	Fenced               *bool    `json:"fenced" doc:"True fences the broker. False unfences it, but only if it has no process."`
+	InControlledShutdown *bool    `json:"inControlledShutdown" doc:"True starts a controlled shutdown, which only a new registration ends."`
+	LogDirs              uuidList `json:"logDirs" doc:"The ids of all its log directories. Only a broker without a process accepts them."`
 }
 
 // refine says in /openapi.json that the body must ask for some change.

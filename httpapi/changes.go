@@ -23,32 +23,31 @@ import (
 
 // changeJSON is one committed record.
 type changeJSON struct {
-	Offset    int64           `json:"offset"`
-	Timestamp int64           `json:"timestamp"`
-	Type      string          `json:"type"`
-	Version   int16           `json:"version"`
-	Data      json.RawMessage `json:"data"`
+	Offset    int64           `json:"offset" doc:"The place of the record in the metadata log."`
+	Timestamp int64           `json:"timestamp" doc:"The time of the record, in milliseconds since 1970."`
+	Type      string          `json:"type" doc:"Kafka's name for the type of the record, such as TopicRecord."`
+	Version   int16           `json:"version" doc:"The version of that type in which the record was written."`
+	Data      json.RawMessage `json:"data" doc:"The fields of the record, as Kafka names them. Default values and secrets are left out."`
 }
 
 // clientChangeJSON is a change for clients.
 type clientChangeJSON struct {
 	changeJSON
-	// Broker comes with each record about a broker. It has the present state of that broker, or null if clients cannot
-	// use it. A record that only unfences a broker would not be enough for a client that has not seen the registration.
+	// A record that only unfences a broker would not be enough for a client that has not seen the registration.
 	//
 	// The state may be newer than the record. The records in between follow, so a client that reads all changes ends
 	// with the right state.
-	Broker json.RawMessage `json:"broker,omitempty"`
+	Broker json.RawMessage `json:"broker,omitempty" doc:"For a record about a broker: its present registration, or null if it is fenced or deleted."`
 }
 
 // changesJSON describes the response that writeChanges streams, for /openapi.json.
 type changesJSON[Image, Change any] struct {
 	ClusterID    string      `json:"clusterId"`
-	ControllerID int32       `json:"controllerId"`
-	Epoch        int32       `json:"epoch"`
-	Voters       []voterJSON `json:"voters"`
+	ControllerID int32       `json:"controllerId" doc:"The id of the controller that has written this node's newest record, or -1 if that is unknown."`
+	Epoch        int32       `json:"epoch" doc:"The leader epoch of that record. It grows with each election of a controller."`
+	Voters       []voterJSON `json:"voters" doc:"The present voters of the quorum."`
 	Full         *Image      `json:"full" doc:"The whole state, if the log lacks some of the changes."`
-	Changes      []Change    `json:"changes"`
+	Changes      []Change    `json:"changes" doc:"The records after the requested time, in the order of the log. Empty if full is set."`
 	Timestamp    int64       `json:"timestamp" doc:"The timestamp to pass in the next request."`
 	More         bool        `json:"more" doc:"Whether further changes can be read at once."`
 }
@@ -62,8 +61,8 @@ type (
 // clientImageJSON describes the object that writeClientImage streams, for /openapi.json.
 type clientImageJSON struct {
 	positionJSON
-	Brokers []brokerJSON `json:"brokers"`
-	Topics  []topicJSON  `json:"topics"`
+	Brokers []brokerJSON `json:"brokers" doc:"The unfenced brokers, sorted by id."`
+	Topics  []topicJSON  `json:"topics" doc:"The topics that the caller may describe, sorted by name."`
 }
 
 // changesFormat has the two parts in which the responses of the routes differ.

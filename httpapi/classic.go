@@ -44,14 +44,14 @@ func (s *Server) classicReads() []route {
 		method:     "GET",
 		pattern:    "/get_topic/{topic_name}",
 		summary:    "Read the partitions of a topic",
-		parameters: []param{{name: "topic_name", schema: topicNameSchema()}},
+		parameters: []param{{name: "topic_name", description: "The name of the topic.", schema: topicNameSchema()}},
 		read:       s.getTopic,
 		responses:  jsonOf[topicJSON](),
 	}, {
 		method:          "GET",
 		pattern:         "/get_partitions",
 		summary:         "Read the partitions of all topics, or of one",
-		parameters:      []param{{name: "topic", schema: topicNameSchema()}},
+		parameters:      []param{{name: "topic", description: "Only the partitions of this topic.", schema: topicNameSchema()}},
 		read:            s.getPartitions,
 		responses:       jsonOf[allPartitionsJSON](),
 		problemStatuses: []int{http.StatusNotFound},
@@ -120,7 +120,9 @@ func (s *Server) classicChanges() []route {
 }
 
 // brokerIDParameters describes the parameters of a route that has only the id of a broker in its path.
-func brokerIDParameters() []param { return []param{{name: "broker_id", schema: brokerIDSchema()}} }
+func brokerIDParameters() []param {
+	return []param{{name: "broker_id", description: "The id of the broker.", schema: brokerIDSchema()}}
+}
 
 // changesParameters describes the parameters of /broker_mgmt and /client_mgmt.
 func changesParameters() []param {

@@ -16,17 +16,17 @@ import (
 
 // controllerJSON is the registration of a controller.
 type controllerJSON struct {
-	ControllerID  int32          `json:"controllerId"`
-	IncarnationID records.UUID   `json:"incarnationId"`
-	EndPoints     []endpointJSON `json:"endPoints"`
-	Features      []featureRange `json:"features"`
+	ControllerID  int32          `json:"controllerId" doc:"The controller's node.id."`
+	IncarnationID records.UUID   `json:"incarnationId" doc:"The id of the controller's process, which is new after each start."`
+	EndPoints     []endpointJSON `json:"endPoints" doc:"The listeners that the controller advertises."`
+	Features      []featureRange `json:"features" doc:"The feature levels that the controller supports."`
 }
 
 // voterJSON is one member of the quorum.
 type voterJSON struct {
-	VoterID          int32               `json:"voterId"`
-	VoterDirectoryID records.UUID        `json:"voterDirectoryId"`
-	Endpoints        []voterEndpointJSON `json:"endpoints"`
+	VoterID          int32               `json:"voterId" doc:"The voter's node.id."`
+	VoterDirectoryID records.UUID        `json:"voterDirectoryId" doc:"The id of the voter's data directory."`
+	Endpoints        []voterEndpointJSON `json:"endpoints" doc:"The listeners at which the voter can be reached."`
 }
 
 // voterEndpointJSON is one listener of a voter.
@@ -38,65 +38,64 @@ type voterEndpointJSON struct {
 
 // configJSON has the configs that are set for one resource, such as a topic or a broker.
 type configJSON struct {
-	ResourceType int8              `json:"resourceType"`
-	ResourceName string            `json:"resourceName"`
-	Configs      map[string]string `json:"configs"`
+	ResourceType int8              `json:"resourceType" doc:"2 is a topic, 4 a broker, 16 a subscription to client metrics, and 32 a group."`
+	ResourceName string            `json:"resourceName" doc:"The name or id of the resource. For brokers, an empty one stands for the defaults of all."`
+	Configs      map[string]string `json:"configs" doc:"The configs that are set for the resource. A secret or unknown one has the value redacted."`
 }
 
 // quotaJSON has the quotas of one entity, such as a user together with a client id.
 type quotaJSON struct {
-	Entity []quotaEntityJSON  `json:"entity"`
-	Quotas map[string]float64 `json:"quotas"`
+	Entity []quotaEntityJSON  `json:"entity" doc:"Whom the quotas limit: one part, or a user together with a client id."`
+	Quotas map[string]float64 `json:"quotas" doc:"The entity's quotas by key, such as producer_byte_rate."`
 }
 
 // quotaEntityJSON is one part of such an entity.
 type quotaEntityJSON struct {
-	EntityType string `json:"entityType"`
-	// EntityName is null for the default entity of the type.
-	EntityName *string `json:"entityName"`
+	EntityType string  `json:"entityType" doc:"user, client-id or ip."`
+	EntityName *string `json:"entityName" doc:"The user, the client id or the address. Null stands for the default of the type."`
 }
 
 // scramJSON is a SCRAM credential without its salt and keys.
 type scramJSON struct {
-	Name       string `json:"name"`
-	Mechanism  int8   `json:"mechanism"`
-	Iterations int32  `json:"iterations"`
+	Name       string `json:"name" doc:"The name of the user."`
+	Mechanism  int8   `json:"mechanism" doc:"1 is SCRAM-SHA-256, and 2 is SCRAM-SHA-512."`
+	Iterations int32  `json:"iterations" doc:"The number of rounds with which the password was hashed."`
 }
 
 // tokenJSON is a delegation token. Its secret is computed from a config and not part of the image.
 type tokenJSON struct {
-	TokenID             string   `json:"tokenId"`
-	Owner               string   `json:"owner"`
-	Requester           string   `json:"requester"`
-	Renewers            []string `json:"renewers"`
-	IssueTimestamp      int64    `json:"issueTimestamp"`
-	MaxTimestamp        int64    `json:"maxTimestamp"`
-	ExpirationTimestamp int64    `json:"expirationTimestamp"`
+	TokenID             string   `json:"tokenId" doc:"The id of the token, which its holder sends as the user name."`
+	Owner               string   `json:"owner" doc:"The principal that the token authenticates."`
+	Requester           string   `json:"requester" doc:"The principal that has asked for the token."`
+	Renewers            []string `json:"renewers" doc:"Further principals that may renew the token."`
+	IssueTimestamp      int64    `json:"issueTimestamp" doc:"When the token was issued, in milliseconds since 1970."`
+	MaxTimestamp        int64    `json:"maxTimestamp" doc:"The time beyond which no renewal extends the token, in milliseconds since 1970."`
+	ExpirationTimestamp int64    `json:"expirationTimestamp" doc:"When the token expires unless it is renewed, in milliseconds since 1970."`
 }
 
 // positionJSON describes the fields that writePosition streams, for /openapi.json.
 type positionJSON struct {
 	ClusterID    string `json:"clusterId"`
-	ControllerID int32  `json:"controllerId"`
-	Offset       int64  `json:"offset"`
-	Epoch        int32  `json:"epoch"`
-	Timestamp    int64  `json:"timestamp"`
+	ControllerID int32  `json:"controllerId" doc:"The id of the controller that has written the last record of this metadata, or -1 if that is unknown."`
+	Offset       int64  `json:"offset" doc:"The response shows the metadata up to this offset."`
+	Epoch        int32  `json:"epoch" doc:"The leader epoch of the last record. It grows with each election of a controller."`
+	Timestamp    int64  `json:"timestamp" doc:"The time of the last record, in milliseconds since 1970."`
 }
 
 // metadataJSON describes the object that writeImage streams, for /openapi.json.
 type metadataJSON struct {
 	positionJSON
-	Features             map[string]int16  `json:"features"`
-	Voters               []voterJSON       `json:"voters"`
-	Controllers          []controllerJSON  `json:"controllers"`
-	Brokers              []brokerJSON      `json:"brokers"`
-	Topics               []topicJSON       `json:"topics"`
-	ProducerIDs          producerIDsJSON   `json:"producerIds"`
-	Configs              []configJSON      `json:"configs"`
-	ClientQuotas         []quotaJSON       `json:"clientQuotas"`
+	Features             map[string]int16  `json:"features" doc:"The levels of the features that are on, by name."`
+	Voters               []voterJSON       `json:"voters" doc:"The voters of the quorum."`
+	Controllers          []controllerJSON  `json:"controllers" doc:"The registered controllers. One that has left the quorum stays until it is unregistered."`
+	Brokers              []brokerJSON      `json:"brokers" doc:"All registered brokers, also the fenced ones, sorted by id."`
+	Topics               []topicJSON       `json:"topics" doc:"The topics that the caller may describe, sorted by name."`
+	ProducerIDs          producerIDsJSON   `json:"producerIds" doc:"The producer ids that have been given to brokers."`
+	Configs              []configJSON      `json:"configs" doc:"The resources with configs of their own, as far as the caller may describe those."`
+	ClientQuotas         []quotaJSON       `json:"clientQuotas" doc:"The entities with quotas. Empty if the caller lacks DescribeConfigs on the cluster."`
 	ACLs                 []json.RawMessage `json:"acls" doc:"Kafka's AccessControlEntryRecords."`
-	UserScramCredentials []scramJSON       `json:"userScramCredentials"`
-	DelegationTokens     []tokenJSON       `json:"delegationTokens"`
+	UserScramCredentials []scramJSON       `json:"userScramCredentials" doc:"The SCRAM users, once for each of their mechanisms, without salts and keys."`
+	DelegationTokens     []tokenJSON       `json:"delegationTokens" doc:"The delegation tokens that the caller may describe, without their secrets."`
 }
 
 // getMetadata answers with the whole image at one offset.

@@ -20,13 +20,10 @@ import (
 
 // problem is the body of an error response (RFC 9457). It has no member "type", which means about:blank.
 type problem struct {
-	// Title is the standard text of the status.
-	Title  string `json:"title"`
-	Status int    `json:"status"`
-	// Detail says what has failed, and what the client can do.
-	Detail string `json:"detail"`
-	// Name is the name of the Kafka error, such as NOT_CONTROLLER, if there is one.
-	Name string `json:"error,omitempty"`
+	Title  string `json:"title" doc:"The standard text of the status, such as Bad Request."`
+	Status int    `json:"status" doc:"The HTTP status of the response."`
+	Detail string `json:"detail" doc:"What has failed, and what the client can do."`
+	Name   string `json:"error,omitempty" doc:"The name of Kafka's error, such as NOT_CONTROLLER, if there is one."`
 }
 
 // Error implements error.

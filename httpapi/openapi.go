@@ -6,6 +6,7 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"reflect"
@@ -51,11 +52,12 @@ type openAPIOperation struct {
 
 // openAPIParameter describes a parameter in the path, the query string or the header.
 type openAPIParameter struct {
-	Name        string `json:"name"`
-	In          string `json:"in"`
-	Description string `json:"description,omitempty"`
-	Required    bool   `json:"required,omitempty"`
-	Schema      schema `json:"schema"`
+	Name        string          `json:"name"`
+	In          string          `json:"in"`
+	Description string          `json:"description,omitempty"`
+	Required    bool            `json:"required,omitempty"`
+	Schema      schema          `json:"schema"`
+	Example     json.RawMessage `json:"example,omitempty"`
 }
 
 // openAPIBody describes the body of a request, or a response.
@@ -69,7 +71,8 @@ type openAPIBody struct {
 
 // openAPIMedia describes one form of a body. Only JSON has a schema.
 type openAPIMedia struct {
-	Schema schema `json:"schema,omitzero"`
+	Schema  schema          `json:"schema,omitzero"`
+	Example json.RawMessage `json:"example,omitempty"`
 }
 
 // statusDescriptions explains each status of an error.
@@ -107,9 +110,11 @@ func openAPI(table []route) openAPIDocument {
 	problemContent := builder.ofContents([]content{
 		{mediaType: "application/problem+json", goType: reflect.TypeFor[problem]()},
 	})
+	examples := examplesByRoute()
 
 	for _, row := range table {
 		op := row.operation(builder)
+		op.addExample(examples[row.method+" "+row.path()], row.successStatus())
 		for _, status := range row.errorStatuses() {
 			op.Responses[strconv.Itoa(status)] = document.addProblemResponse(status, problemContent)
 		}

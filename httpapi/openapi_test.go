@@ -1,12 +1,14 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -146,5 +148,91 @@ func TestNullableAlwaysStandsBesideAType(t *testing.T) {
 	}
 	if walk("", document); found == 0 {
 		t.Error("the document has no nullable field")
+	}
+}
+
+// selfExplaining has the names of the fields that need no sentence.
+var selfExplaining = []string{
+	"brokerId", "clusterId", "host", "name", "partition", "partitionId", "port", "topic", "topicId", "topicName",
+}
+
+func TestEachFieldAndParameterHasASentence(t *testing.T) {
+	isSentence := func(text string) bool { return strings.Contains(text, " ") && strings.HasSuffix(text, ".") }
+	fields := 0
+	var walk func(path string, s schema)
+	walk = func(path string, s schema) {
+		for name, field := range s.Properties {
+			// An alternative without a type only requires a field that its object describes.
+			if s.Type != nil && !isSentence(field.Description) && !slices.Contains(selfExplaining, name) {
+				t.Errorf("%s.%s needs a sentence in its tag doc", path, name)
+			}
+			if field.Ref != "" && field.Description != "" {
+				t.Errorf("%s.%s has its sentence beside a reference, where tools ignore it", path, name)
+			}
+			fields++
+			walk(path+"."+name, field)
+		}
+		for _, part := range slices.Concat(s.AllOf, s.AnyOf) {
+			walk(path, part)
+		}
+		for _, element := range []*schema{s.Items, s.AdditionalProperties} {
+			if element != nil {
+				walk(path+"[]", *element)
+			}
+		}
+	}
+
+	document := openAPI(testServer(nil).routeTable())
+	for name, s := range document.Components.Schemas {
+		walk(name, s)
+	}
+	for path, operations := range document.Paths {
+		for method, op := range operations {
+			for _, p := range op.Parameters {
+				if !isSentence(p.Description) {
+					t.Errorf("%s %s: the parameter %s needs a sentence", method, path, p.Name)
+				}
+			}
+			if op.Body != nil {
+				walk(method+" "+path, op.Body.Content["application/json"].Schema)
+			}
+		}
+	}
+	if fields < 500 {
+		t.Errorf("found only %d fields", fields)
+	}
+}
+
+// A test in integration/http checks that the examples are right.
+func TestEachRouteHasAnExample(t *testing.T) {
+	table := testServer(func(c *Config) { c.Metrics = http.NotFoundHandler() }).routeTable()
+	document, examples := openAPI(table), examplesByRoute()
+	for _, row := range table {
+		name := row.method + " " + row.path()
+		e, ok := examples[name]
+		if !ok {
+			t.Errorf("%s needs an entry in examples.json", name)
+			continue
+		}
+
+		op := document.Paths[row.path()][strings.ToLower(row.method)]
+		shown := 0
+		for _, p := range op.Parameters {
+			if p.Example != nil {
+				shown++
+			}
+		}
+		if shown != len(e.Parameters) {
+			t.Errorf("%s shows %d of the %d parameters in its example", name, shown, len(e.Parameters))
+		}
+		if op.Body != nil && op.Body.Content["application/json"].Example == nil {
+			t.Errorf("%s has no example of its body", name)
+		}
+
+		response := op.Responses[strconv.Itoa(row.successStatus())].Content[cmp.Or(e.MediaType, "application/json")]
+		isBinary := e.MediaType == "application/octet-stream"
+		if response.Example == nil && !isBinary {
+			t.Errorf("%s has no example of its response; examples.go says how to record one", name)
+		}
 	}
 }

@@ -11,17 +11,15 @@ import (
 
 // producerIDsJSON says which producer ids have been given out.
 type producerIDsJSON struct {
-	// NextProducerID is the first id that no block has had yet.
-	NextProducerID int64 `json:"nextProducerId"`
-	// Blocks has the last block of each broker. Snapshots do not keep these, so a restarted node may know fewer.
-	Blocks []producerBlockJSON `json:"blocks"`
+	NextProducerID int64               `json:"nextProducerId" doc:"The first id that no block has had yet."`
+	Blocks         []producerBlockJSON `json:"blocks" doc:"The last block of each broker. Snapshots do not keep these, so a restarted node may know fewer."`
 }
 
 // producerBlockJSON is a range of producer ids that belongs to one broker.
 type producerBlockJSON struct {
 	BrokerID        int32 `json:"brokerId"`
-	ProducerIDStart int64 `json:"producerIdStart"`
-	ProducerIDLen   int64 `json:"producerIdLen"`
+	ProducerIDStart int64 `json:"producerIdStart" doc:"The first id of the block."`
+	ProducerIDLen   int64 `json:"producerIdLen" doc:"The number of ids in the block."`
 }
 
 // producerIDs returns what an image knows about producer ids.
@@ -39,7 +37,7 @@ func producerIDs(img *image.Image) producerIDsJSON {
 
 // allProducerIDsJSON is the response to GET /get_producer_ids.
 type allProducerIDsJSON struct {
-	Offset int64 `json:"offset"`
+	Offset int64 `json:"offset" doc:"The response shows the metadata up to this offset."`
 	producerIDsJSON
 }
 
@@ -53,8 +51,7 @@ func (s *Server) getProducerIDs(w http.ResponseWriter, _ *http.Request) error {
 // allocatedBlockJSON is the response to POST /register_producer.
 type allocatedBlockJSON struct {
 	producerBlockJSON
-	// Offset is the first one at which a node's metadata contains the block.
-	Offset int64 `json:"offset"`
+	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // registerProducer allocates the next block of producer ids to a broker.

@@ -15,7 +15,7 @@ import (
 )
 
 // routeTable returns all routes. Each file has the rows of its resource. A new route also needs a request in
-// integration/http/access_test.go.
+// integration/http/access_test.go, and one in examples.json.
 func (s *Server) routeTable() []route {
 	return slices.Concat(
 		s.topicRoutes(),

@@ -34,6 +34,7 @@ type schema struct {
 	// Type may name several types, unlike in OpenAPI. MarshalJSON converts it.
 	Type     jsonTypes `json:"-"`
 	Nullable bool      `json:"nullable,omitempty"`
+	AllOf    []schema  `json:"allOf,omitempty"`
 	AnyOf    []schema  `json:"anyOf,omitempty"`
 	Not      *schema   `json:"not,omitempty"`
 
@@ -155,6 +156,16 @@ func (s schema) orNull() schema {
 		s = schema{AnyOf: []schema{s}}
 	}
 	s.Nullable = true
+	return s
+}
+
+// described returns a schema with a description, unless that is empty.
+func (s schema) described(description string) schema {
+	// Tools ignore all that stands beside a reference, so it is wrapped.
+	if s.Ref != "" && description != "" {
+		s = schema{AllOf: []schema{s}}
+	}
+	s.Description = description
 	return s
 }
 
@@ -369,8 +380,7 @@ func (b *schemaBuilder) ofField(field reflect.StructField, nullable bool) schema
 	if nullable {
 		s = s.orNull()
 	}
-	s.Description = field.Tag.Get("doc")
-	return s
+	return s.described(field.Tag.Get("doc"))
 }
 
 // capitalized returns a word of ASCII letters with its first one in upper case.

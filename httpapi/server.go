@@ -40,6 +40,7 @@
 //	topics.go brokers.go producers.go cluster.go changes.go    their handlers, one resource each
 //	health.go          /livez, /readyz and /metrics
 //	openapi.go schema.go    /openapi.json, made from the table of routes and from Go types
+//	examples.go        the example of each route in that document, from examples.json
 //	webpage.go         the web page, from internal/page
 //	pprof.go           Go's profiler, only for this machine
 //

@@ -72,7 +72,7 @@ func (s *Server) statusRoutes() []route {
 		pattern: "/v1/why/{topic}",
 		summary: "Explain the state of a topic's partitions",
 		parameters: []param{
-			{name: "topic", schema: topicNameSchema()},
+			{name: "topic", description: "The name of the topic.", schema: topicNameSchema()},
 			{name: "partition", description: "Explain only the partition with this id.", schema: integerIn(0, math.MaxInt32)},
 		},
 		read:      s.getWhy,

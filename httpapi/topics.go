@@ -25,17 +25,17 @@ import (
 // partitionJSON is the state of one partition.
 type partitionJSON struct {
 	PartitionID            int32          `json:"partitionId"`
-	Leader                 int32          `json:"leader"`
-	LeaderEpoch            int32          `json:"leaderEpoch"`
-	PartitionEpoch         int32          `json:"partitionEpoch"`
-	Replicas               []int32        `json:"replicas"`
-	ISR                    []int32        `json:"isr"`
-	AddingReplicas         []int32        `json:"addingReplicas"`
-	RemovingReplicas       []int32        `json:"removingReplicas"`
-	LeaderRecoveryState    int8           `json:"leaderRecoveryState"`
-	Directories            []records.UUID `json:"directories"`
-	EligibleLeaderReplicas []int32        `json:"eligibleLeaderReplicas"`
-	LastKnownELR           []int32        `json:"lastKnownElr"`
+	Leader                 int32          `json:"leader" doc:"The broker that leads the partition, or -1 if none does."`
+	LeaderEpoch            int32          `json:"leaderEpoch" doc:"A number that grows with each change that sets the leader."`
+	PartitionEpoch         int32          `json:"partitionEpoch" doc:"A number that grows with each change of the partition."`
+	Replicas               []int32        `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
+	ISR                    []int32        `json:"isr" doc:"The replicas that are in sync with the leader."`
+	AddingReplicas         []int32        `json:"addingReplicas" doc:"The replicas that a running reassignment adds."`
+	RemovingReplicas       []int32        `json:"removingReplicas" doc:"The replicas that a running reassignment removes."`
+	LeaderRecoveryState    int8           `json:"leaderRecoveryState" doc:"It is 1 from an unclean election until the leader has recovered its log, and otherwise 0."`
+	Directories            []records.UUID `json:"directories" doc:"The id of each replica's log directory, in the order of replicas. Reserved ids, which begin with AAAAAAAA, mean unknown or lost."`
+	EligibleLeaderReplicas []int32        `json:"eligibleLeaderReplicas" doc:"Replicas that have left the ISR, but still have all records that were acknowledged with acks=all."`
+	LastKnownELR           []int32        `json:"lastKnownElr" doc:"The last leader of a partition that is offline, if Kafka's rules have recorded it."`
 }
 
 func toPartition(id int32, p *image.Partition) partitionJSON {
@@ -59,7 +59,7 @@ func toPartition(id int32, p *image.Partition) partitionJSON {
 type topicJSON struct {
 	Name       string          `json:"name"`
 	TopicID    records.UUID    `json:"topicId"`
-	Partitions []partitionJSON `json:"partitions"`
+	Partitions []partitionJSON `json:"partitions" doc:"All partitions of the topic, sorted by id."`
 }
 
 // streamedTopic returns a function that writes a topic as JSON. It encodes one partition at a time, because a topic
@@ -129,8 +129,8 @@ type topicPartitionJSON struct {
 
 // allPartitionsJSON describes the response that getPartitions streams, for /openapi.json.
 type allPartitionsJSON struct {
-	Offset     int64                `json:"offset"`
-	Partitions []topicPartitionJSON `json:"partitions"`
+	Offset     int64                `json:"offset" doc:"The response shows the metadata up to this offset."`
+	Partitions []topicPartitionJSON `json:"partitions" doc:"The partitions of the named topic, or of all topics that the caller may describe."`
 }
 
 // getPartitions answers with the partitions of all topics that the caller may describe, or of the one that it names.
@@ -177,9 +177,9 @@ const (
 // createTopicBody is the body of POST /create_topic.
 type createTopicBody struct {
 	Name              string    `json:"name"`
-	NumPartitions     *int32    `json:"numPartitions"`
-	ReplicationFactor *int16    `json:"replicationFactor"`
-	Configs           stringMap `json:"configs"`
+	NumPartitions     *int32    `json:"numPartitions" doc:"The default, also for -1, is the controller's num.partitions."`
+	ReplicationFactor *int16    `json:"replicationFactor" doc:"The default, also for -1, is the controller's default.replication.factor."`
+	Configs           stringMap `json:"configs" doc:"The topic's own configs, such as retention.ms."`
 }
 
 // refine says in /openapi.json which names and numbers are valid.
@@ -195,7 +195,7 @@ type createdTopicJSON struct {
 	TopicID           records.UUID `json:"topicId"`
 	NumPartitions     int32        `json:"numPartitions" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
 	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
-	Offset            int64        `json:"offset"`
+	Offset            int64        `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // createTopic creates one topic, with the same request that a client of Kafka would send.
@@ -240,12 +240,10 @@ func (body createTopicBody) toKafka() kmsg.CreateTopicsRequestTopic {
 
 // createPartitionBody is the body of POST /create_partition. It names the topic by its name or its id.
 type createPartitionBody struct {
-	TopicName *string       `json:"topicName"`
-	TopicID   *records.UUID `json:"topicId"`
-	// PartitionID is the id that the client expects the new partition to get. It makes a retry safe.
-	PartitionID *int32 `json:"partitionId"`
-	// Replicas has the brokers of the new partition. If it is missing, the controller chooses them.
-	Replicas idList `json:"replicas"`
+	TopicName   *string       `json:"topicName"`
+	TopicID     *records.UUID `json:"topicId"`
+	PartitionID *int32        `json:"partitionId" doc:"The id that the new partition is expected to get. It makes a retry safe."`
+	Replicas    idList        `json:"replicas" doc:"The brokers of the new partition, the preferred leader first. By default the controller chooses them."`
 }
 
 // refine says in /openapi.json that the body must name a topic.
@@ -255,7 +253,7 @@ func (createPartitionBody) refine(s *schema) { s.needOneOf("topicName", "topicId
 type createdPartitionJSON struct {
 	TopicID     records.UUID `json:"topicId"`
 	PartitionID int32        `json:"partitionId"`
-	Offset      int64        `json:"offset"`
+	Offset      int64        `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // createPartition adds the next partition to a topic.

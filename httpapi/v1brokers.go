@@ -21,7 +21,7 @@ import (
 
 // brokerRoutes returns the routes of /v1/brokers.
 func (s *Server) brokerRoutes() []route {
-	idInPath := []param{{name: "id", schema: brokerIDSchema()}}
+	idInPath := []param{{name: "id", description: "The id of the broker.", schema: brokerIDSchema()}}
 	cursor := schema{Type: jsonTypes{"string"}, Pattern: "^[0-9]*$"}
 	return []route{{
 		method:        "GET",
@@ -56,15 +56,15 @@ type brokerPageJSON struct {
 	pageJSON
 	TotalReplicas int                 `json:"totalReplicas" doc:"The replicas on the matching brokers of all pages."`
 	TotalLeaders  int                 `json:"totalLeaders" doc:"The partitions that the matching brokers of all pages lead."`
-	Brokers       []brokerSummaryJSON `json:"brokers"`
+	Brokers       []brokerSummaryJSON `json:"brokers" doc:"The brokers of this page."`
 }
 
 // brokerSummaryJSON is one broker of that list.
 type brokerSummaryJSON struct {
 	BrokerID    int32          `json:"brokerId"`
 	State       string         `json:"state" enum:"active,stopping,fenced" doc:"A stopping broker is in a controlled shutdown."`
-	Rack        *string        `json:"rack"`
-	Endpoints   []listenerJSON `json:"endpoints"`
+	Rack        *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
+	Endpoints   []listenerJSON `json:"endpoints" doc:"The listeners that the broker advertises."`
 	NumReplicas int            `json:"numReplicas" doc:"Its replicas, in topics that the caller may describe."`
 	NumLeaders  int            `json:"numLeaders" doc:"The partitions that it leads, in topics that the caller may describe."`
 }
@@ -222,11 +222,11 @@ func idText(id int32) string { return strconv.Itoa(int(id)) }
 // brokerDetailJSON is the response to GET /v1/brokers/{id}.
 type brokerDetailJSON struct {
 	brokerSummaryJSON
-	Offset          int64          `json:"offset"`
-	BrokerEpoch     int64          `json:"brokerEpoch"`
-	IncarnationID   records.UUID   `json:"incarnationId"`
-	Features        []featureRange `json:"features"`
-	LogDirs         []records.UUID `json:"logDirs"`
+	Offset          int64          `json:"offset" doc:"The response shows the metadata up to this offset."`
+	BrokerEpoch     int64          `json:"brokerEpoch" doc:"The number of this registration. Each new one of the broker has a higher number."`
+	IncarnationID   records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
+	Features        []featureRange `json:"features" doc:"The feature levels that the broker supports."`
+	LogDirs         []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
 	CordonedLogDirs []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
 
 	Configs map[string]string `json:"configs" nullable:"true" doc:"Its dynamic configs. Null if the caller lacks DescribeConfigs."`
@@ -257,7 +257,7 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 type retiredBrokerJSON struct {
 	BrokerID    int32 `json:"brokerId"`
 	NumReplicas int   `json:"numReplicas" doc:"The replicas that stay assigned to its id, in topics that the caller may describe."`
-	Offset      int64 `json:"offset"`
+	Offset      int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // brokerRetirer is the part of the controller that DELETE needs. It is not in Controller, because

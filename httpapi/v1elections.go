@@ -50,21 +50,20 @@ type electBody struct {
 // electionsJSON is the response.
 type electionsJSON struct {
 	DryRun     bool           `json:"dryRun" doc:"If true, nothing has changed, and the other fields say what would happen."`
-	Elected    int            `json:"elected"`
-	Failed     int            `json:"failed"`
+	Elected    int            `json:"elected" doc:"The number of partitions that have got a new leader."`
+	Failed     int            `json:"failed" doc:"The number of partitions that needed an election, and have got no new leader."`
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
 	Waiting    int            `json:"waiting" doc:"The failed elections whose preferred leader may soon have all records."`
 	WaitMillis int64          `json:"waitMillis" doc:"The milliseconds after which to repeat the request for the waiting ones."`
 
-	// Offset is the end of the metadata log after the elections. Metadata of that offset or later shows their outcome.
-	Offset int64 `json:"offset"`
+	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // electionJSON is the outcome for one partition.
 type electionJSON struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Elected   bool   `json:"elected"`
+	Elected   bool   `json:"elected" doc:"Whether the election has succeeded, or would in a dry run."`
 	Leader    int32  `json:"leader" doc:"The leader after the election, or -1 if there is none."`
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }

@@ -62,9 +62,9 @@ type goalsJSON struct {
 	PoliciesPaused    bool      `json:"policiesPaused" doc:"If true, no automatic move starts until the goals are resumed."`
 	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero" doc:"No automatic move starts before this time."`
 
-	Brokers     []query.BrokerLoad `json:"brokers"`
+	Brokers     []query.BrokerLoad `json:"brokers" doc:"What each broker holds now and once the goals are reached. Empty with brokers=false."`
 	Controllers []string           `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
-	Offset      int64              `json:"offset"`
+	Offset      int64              `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
 // progressTimeout limits how long another node waits for the active controller's answer to GET /v1/goals.
@@ -125,7 +125,7 @@ func voterAddresses(img *image.Image) []string {
 
 // goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
-	Add          goalList `json:"add"`
+	Add          goalList `json:"add" doc:"Goals to set, beside those that are stored."`
 	Undo         goalList `json:"undo" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
 	Rate         *int64   `json:"rate" doc:"Bytes a second that each broker may receive."`
 	DiskLimit    *int32   `json:"diskLimit" doc:"The percentage of a log directory that moves may fill."`
@@ -211,12 +211,12 @@ func (*goalList) schema() schema {
 	goal := schema{
 		Type: jsonTypes{"object"},
 		Properties: map[string]schema{
-			"kind":     kind,
-			"broker":   brokerIDSchema(),
-			"topic":    topicNameSchema(),
-			"replicas": integerIn(1, math.MaxInt16),
-			"topics":   stringSchema(),
-			"except":   stringSchema(),
+			"kind":     kind.described("The command that sets such a goal."),
+			"broker":   brokerIDSchema().described("For drain and demote: the broker."),
+			"topic":    topicNameSchema().described("For replicas: the topic."),
+			"replicas": integerIn(1, math.MaxInt16).described("For replicas: the new replication factor."),
+			"topics":   stringSchema().described("For rebalance: the topics to move, as names or patterns with commas."),
+			"except":   stringSchema().described("For rebalance: the topics to leave alone, in the same form."),
 		},
 		Required:             []string{"kind"},
 		AdditionalProperties: new(forbiddenSchema()),

@@ -63,7 +63,7 @@ var (
 type policiesJSON struct {
 	query.Policies
 	Notes  []string `json:"notes" doc:"Warnings about a change, such as a pattern that matches no topic."`
-	Offset int64    `json:"offset"`
+	Offset int64    `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
 // policies returns the policies in the viewer's image, without notes.

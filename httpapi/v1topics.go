@@ -22,7 +22,7 @@ import (
 
 // topicRoutes returns the routes of /v1/topics.
 func (s *Server) topicRoutes() []route {
-	nameInPath := []param{{name: "name", schema: topicNameSchema()}}
+	nameInPath := []param{{name: "name", description: "The name of the topic.", schema: topicNameSchema()}}
 	return []route{{
 		method:      "GET",
 		pattern:     "/v1/topics",
@@ -68,7 +68,7 @@ func (s *Server) topicRoutes() []route {
 type topicPageJSON struct {
 	pageJSON
 	TotalPartitions int                `json:"totalPartitions" doc:"The partitions of the matching topics of all pages."`
-	Topics          []topicSummaryJSON `json:"topics"`
+	Topics          []topicSummaryJSON `json:"topics" doc:"The topics of this page."`
 }
 
 // topicSummaryJSON is a topic with figures about its partitions instead of the partitions themselves.
@@ -76,13 +76,13 @@ type topicSummaryJSON struct {
 	Name                      string       `json:"name"`
 	TopicID                   records.UUID `json:"topicId"`
 	Internal                  bool         `json:"internal" doc:"Whether Kafka itself uses the topic."`
-	NumPartitions             int          `json:"numPartitions"`
+	NumPartitions             int          `json:"numPartitions" doc:"The number of its partitions."`
 	ReplicationFactor         int          `json:"replicationFactor" doc:"The replication factor of partition 0."`
 	OfflinePartitions         int          `json:"offlinePartitions" doc:"The partitions without a leader."`
 	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The partitions whose ISR lacks a replica."`
 
 	State             health.State `json:"state" doc:"The state of its worst partition, as in /v1/why."`
-	PartitionsInState int          `json:"partitionsInState"`
+	PartitionsInState int          `json:"partitionsInState" doc:"The number of its partitions that are in that state."`
 }
 
 // toTopicSummary sums up the partitions of a topic.
@@ -160,13 +160,13 @@ func (v viewer) topicPage(asked pageRequest, filter topicFilter, stateOf partiti
 // topicDetailJSON describes the response that readTopic streams, for /openapi.json.
 type topicDetailJSON struct {
 	topicHeadJSON
-	Partitions []judgedPartitionJSON `json:"partitions"`
+	Partitions []judgedPartitionJSON `json:"partitions" doc:"All partitions of the topic, sorted by id."`
 }
 
 // topicHeadJSON is all of that response but the partitions. It is small enough to be encoded in one piece.
 type topicHeadJSON struct {
 	topicSummaryJSON
-	Offset  int64             `json:"offset"`
+	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
 }
 
@@ -271,8 +271,7 @@ func (patchTopicBody) refine(s *schema) { s.needOneOf("numPartitions", "configs"
 type changedTopicJSON struct {
 	Name    string       `json:"name"`
 	TopicID records.UUID `json:"topicId"`
-	// Offset is one from which on a node's metadata contains the change.
-	Offset int64 `json:"offset"`
+	Offset  int64        `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 
 // topicChanger is the part of the controller that PATCH needs. It is not in Controller, because

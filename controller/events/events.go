@@ -20,83 +20,60 @@ import (
 )
 
 // Event is one change of the metadata. Names, values, principals and client ids are text that
-// users have chosen, so escape them for display.
+// users have chosen, so escape them for display. HTTP serves this type and its parts as they are, and the
+// tags "doc" describe their fields in its OpenAPI document.
 type Event struct {
-	// ID is the event's Position as text. It is the same on all nodes.
-	ID string `json:"id"`
-	// Time is when the change was made, by the clock of the active controller and in UTC.
-	Time time.Time `json:"time"`
-	// Offset is the place of the change in the metadata log.
-	Offset int64 `json:"offset"`
-	Type   Type  `json:"type"`
-	// Text describes the change in one sentence, without its author.
-	Text string `json:"text"`
+	ID     string    `json:"id" doc:"The event's position as EPOCH-OFFSET. It is the same on all nodes."`
+	Time   time.Time `json:"time" doc:"When the change was made, by the clock of the active controller and in UTC."`
+	Offset int64     `json:"offset" doc:"The place of the change in the metadata log."`
+	Type   Type      `json:"type" doc:"The kind of the event, such as topic.deleted. Later releases may add types."`
+	Text   string    `json:"text" doc:"The change in one sentence, without its author."`
 
-	// Topic is the topic that has changed, if the event is about a single one.
-	Topic string `json:"topic,omitempty"`
-	// Broker is the broker that has changed, or that has caused a change of partitions.
-	Broker *int32 `json:"broker,omitempty"`
-	// Name is the name of any other object that has changed, such as a user or a feature.
-	Name  string `json:"name,omitempty"`
-	Cause Cause  `json:"cause,omitempty"`
+	Topic  string `json:"topic,omitempty" doc:"The topic that has changed, if the event is about a single one."`
+	Broker *int32 `json:"broker,omitempty" doc:"The broker that has changed, or that has caused a change of partitions."`
+	Name   string `json:"name,omitempty" doc:"The name of any other object that has changed, such as a user or a feature."`
+	Cause  Cause  `json:"cause,omitempty" doc:"Why partitions have changed or a broker was fenced, such as session-expired."`
 
-	// Count is the number of partitions that were created, deleted or changed.
-	Count int `json:"count,omitempty"`
-	// Leaders counts those of the partitions that have got a new leader.
-	Leaders int `json:"leaders,omitempty"`
-	// Offline counts those of the partitions that have lost their leader.
-	Offline int `json:"offline,omitempty"`
-	// Shrank counts the partitions whose ISR has lost a member. It is only set with the cause LeaderRequest.
-	Shrank int `json:"shrank,omitempty"`
-	// Grew counts the partitions whose ISR has gained a member. It is only set with the cause LeaderRequest.
-	Grew int `json:"grew,omitempty"`
-	// Brokers has the brokers that have gained or lost a role in the partitions.
-	Brokers []int32 `json:"brokers,omitempty"`
+	Count   int     `json:"count,omitempty" doc:"The number of partitions that were created, deleted or changed."`
+	Leaders int     `json:"leaders,omitempty" doc:"The number of those partitions that have got a new leader."`
+	Offline int     `json:"offline,omitempty" doc:"The number of those partitions that have lost their leader."`
+	Shrank  int     `json:"shrank,omitempty" doc:"The number of partitions whose ISR has lost a member. It is only set with the cause leader-request."`
+	Grew    int     `json:"grew,omitempty" doc:"The number of partitions whose ISR has gained a member. It is only set with the cause leader-request."`
+	Brokers []int32 `json:"brokers,omitempty" doc:"The brokers that have gained or lost a role in the partitions."`
 
-	// Values has the configs, quotas or other properties that the event is about.
-	Values []Value `json:"values,omitempty"`
-	// Partitions has the changed partitions of Topic in detail, at most 100 of them.
-	Partitions []Partition `json:"partitions,omitempty"`
+	Values     []Value     `json:"values,omitempty" doc:"The configs, quotas or other properties that the event is about."`
+	Partitions []Partition `json:"partitions,omitempty" doc:"The changed partitions of the topic in detail, at most 100 of them."`
 
-	// Request names the request, such as DeleteTopics, or the controller's own work.
-	Request string `json:"request,omitempty"`
-	// Principal, ClientID and Address name the author of the request. They are absent from the controller's own
-	// work, and for callers without the permission DESCRIBE on the cluster.
-	Principal string `json:"principal,omitempty"`
-	ClientID  string `json:"clientId,omitempty"`
-	Address   string `json:"address,omitempty"`
-	// ForwardedBy names whoever has sent the request in the author's name, as a broker does.
-	ForwardedBy string `json:"forwardedBy,omitempty"`
+	Request     string `json:"request,omitempty" doc:"The name of the request, such as DeleteTopics, or of the controller's own work."`
+	Principal   string `json:"principal,omitempty" doc:"The author of the request. It is absent from the controller's own work, and if the caller lacks Describe on the cluster."`
+	ClientID    string `json:"clientId,omitempty" doc:"The author's client id, or its User-Agent over HTTP. It is absent whenever principal is."`
+	Address     string `json:"address,omitempty" doc:"The author's IP address. It is absent whenever principal is."`
+	ForwardedBy string `json:"forwardedBy,omitempty" doc:"Whoever has sent the request in the author's name, as a broker does."`
 }
 
 // Value is a config, a quota or another property before and after an event. Nil means not set.
 type Value struct {
 	Name   string  `json:"name"`
-	Before *string `json:"before,omitempty"`
-	After  *string `json:"after,omitempty"`
-	// Secret says that the value is not recorded. Before and After then point to an empty text where it is set.
-	Secret bool `json:"secret,omitempty"`
+	Before *string `json:"before,omitempty" doc:"The value before the event. It is absent if it was not set."`
+	After  *string `json:"after,omitempty" doc:"The value after the event. It is absent if it is not set."`
+	Secret bool    `json:"secret,omitempty" doc:"If true, the value is not recorded, and before and after are empty where it is set."`
 }
 
 // Partition is one partition before and after an event.
 type Partition struct {
 	ID     int32          `json:"partition"`
-	Before PartitionState `json:"before"`
-	After  PartitionState `json:"after"`
+	Before PartitionState `json:"before" doc:"The roles of its brokers before the event."`
+	After  PartitionState `json:"after" doc:"The roles of its brokers after the event."`
 }
 
 // PartitionState has the roles of a partition's brokers.
 type PartitionState struct {
-	// Leader is -1 if the partition has no leader.
-	Leader   int32   `json:"leader"`
-	Replicas []int32 `json:"replicas"`
-	// ISR has the replicas that are in sync with the leader.
-	ISR []int32 `json:"isr"`
-	// ELR has the replicas that have left the ISR, but still have all acknowledged records (KIP-966).
-	ELR []int32 `json:"elr,omitempty"`
-	// Adding and Removing have the replicas that a running reassignment adds and removes (KIP-455).
-	Adding   []int32 `json:"adding,omitempty"`
-	Removing []int32 `json:"removing,omitempty"`
+	Leader   int32   `json:"leader" doc:"The broker that leads the partition, or -1 if none does."`
+	Replicas []int32 `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
+	ISR      []int32 `json:"isr" doc:"The replicas that are in sync with the leader."`
+	ELR      []int32 `json:"elr,omitempty" doc:"The replicas that have left the ISR, but still have all acknowledged records (KIP-966)."`
+	Adding   []int32 `json:"adding,omitempty" doc:"The replicas that a running reassignment adds (KIP-455)."`
+	Removing []int32 `json:"removing,omitempty" doc:"The replicas that a running reassignment removes."`
 }
 
 // Type is the kind of an event. Later releases may add types.

@@ -63,22 +63,13 @@ type Query struct {
 
 // Page is a part of the history.
 type Page struct {
-	// Events has the events that match, the oldest first.
-	Events []Event `json:"events"`
-	// Next is the position at which later events continue. Pass it as the parameter after.
-	Next string `json:"next"`
-	// More says that there may be such later events.
-	More bool `json:"more"`
-	// Previous continues a page of the newest events with earlier ones, as the parameter before.
-	// It is absent if there are none.
-	Previous string `json:"previous,omitempty"`
-	// Begins is the time from which on this node has a history.
-	Begins time.Time `json:"begins"`
-	// Whole says that Begins is the creation of the cluster.
-	Whole bool `json:"whole"`
-	// Thinned is the time up to which this node has dropped the changes of ISRs and leaders, to
-	// make room. It has kept all other events.
-	Thinned time.Time `json:"thinned,omitzero"`
+	Events   []Event   `json:"events" doc:"The events that match, the oldest first."`
+	Next     string    `json:"next" doc:"The position at which later events continue. Pass it as the parameter after."`
+	More     bool      `json:"more" doc:"Whether there may be such later events."`
+	Previous string    `json:"previous,omitempty" doc:"Pass it as the parameter before to continue a page of the newest events with earlier ones. It is absent if there are none."`
+	Begins   time.Time `json:"begins" doc:"The time from which on this node has a history."`
+	Whole    bool      `json:"whole" doc:"Whether the history begins with the creation of the cluster."`
+	Thinned  time.Time `json:"thinned,omitzero" doc:"The time up to which this node has dropped the changes of ISRs and leaders, to make room. It has kept all other events."`
 }
 
 // ParseSince reads a time in RFC 3339, a date with an optional time in the zone of now, or an age

@@ -61,56 +61,56 @@ type GoalChange struct {
 
 // Preview is the work that all goals together mean after a change.
 type Preview struct {
-	Stored        bool             `json:"stored"`
+	Stored        bool             `json:"stored" doc:"Whether the change was stored. If false, this was only a dry run."`
 	Moves         int              `json:"moves" doc:"Replicas to copy."`
 	Drops         int              `json:"drops" doc:"Replicas to remove without a copy on another broker."`
-	LeaderChanges int              `json:"leaderChanges"`
+	LeaderChanges int              `json:"leaderChanges" doc:"The number of partitions that get another leader."`
 	Bytes         int64            `json:"bytes" doc:"The bytes to copy, or 0 if the sizes are unknown."`
 	Sized         bool             `json:"sized" doc:"Whether all serving brokers have reported their replicas' sizes."`
 	Rate          int64            `json:"rate" doc:"Bytes a second that each broker may receive."`
 	Seconds       int64            `json:"seconds" doc:"The expected duration, or 0 if the sizes are unknown."`
-	Brokers       []BrokerLoad     `json:"brokers"`
+	Brokers       []BrokerLoad     `json:"brokers" doc:"What each broker holds now and once the goals are reached."`
 	Blocked       NamedPartitions  `json:"blocked" doc:"The partitions that cannot move now."`
 	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that take no writes while they move."`
 	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
-	Notes         []string         `json:"notes"`
+	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
-	Offset        int64            `json:"offset"`
+	Offset        int64            `json:"offset" doc:"A read with at least this offset includes the change. A dry run was planned on the metadata up to it."`
 }
 
 // BrokerLoad is what a broker holds now, and once the goals are reached.
 type BrokerLoad struct {
-	Broker int32  `json:"broker"`
-	Rack   string `json:"rack,omitempty"`
-	Now    Load   `json:"now"`
-	Goal   Load   `json:"goal"`
+	Broker int32  `json:"broker" doc:"The id of the broker."`
+	Rack   string `json:"rack,omitempty" doc:"The broker's rack. Missing if it has none."`
+	Now    Load   `json:"now" doc:"What it holds at present, without replicas that are still being copied to it."`
+	Goal   Load   `json:"goal" doc:"What it will hold after the planned moves."`
 }
 
 // Load is what a broker holds.
 type Load struct {
-	Replicas int   `json:"replicas"`
-	Leaders  int   `json:"leaders"`
+	Replicas int   `json:"replicas" doc:"The number of its replicas."`
+	Leaders  int   `json:"leaders" doc:"The number of partitions that it leads."`
 	Bytes    int64 `json:"bytes" doc:"The size of its replicas, or 0 if the sizes are unknown."`
 }
 
 // NamedPartitions counts partitions, and names the first 100.
 type NamedPartitions struct {
-	Count int              `json:"count"`
-	First []NamedPartition `json:"first"`
+	Count int              `json:"count" doc:"The number of all such partitions."`
+	First []NamedPartition `json:"first" doc:"The first 100 of them, without those of topics that the caller may not describe."`
 }
 
 // NamedPartition is a partition with the reason why it is listed.
 type NamedPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Reason    string `json:"reason"`
+	Reason    string `json:"reason" doc:"Why the partition is listed, in words."`
 }
 
 // PartitionOrder is one row of a file for kafka-reassign-partitions.
 type PartitionOrder struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Replicas  []int32 `json:"replicas"`
+	Replicas  []int32 `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
 }
 
 // GoalState is what the balancer does.
@@ -132,18 +132,18 @@ const (
 
 // Progress says how far the stored goals are.
 type Progress struct {
-	Goals      []Goal          `json:"goals"`
+	Goals      []Goal          `json:"goals" doc:"The stored goals, also those that policies have set."`
 	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
 	Moves      int             `json:"moves" doc:"Replicas to copy, as of the latest change of the goals."`
-	MovesLeft  int             `json:"movesLeft"`
-	Bytes      int64           `json:"bytes"`
-	BytesLeft  int64           `json:"bytesLeft"`
-	Sized      bool            `json:"sized"`
-	Rate       int64           `json:"rate"`
+	MovesLeft  int             `json:"movesLeft" doc:"The replicas that remain to be copied, including those that are being copied."`
+	Bytes      int64           `json:"bytes" doc:"The bytes to copy, as of the latest change of the goals."`
+	BytesLeft  int64           `json:"bytesLeft" doc:"The bytes that remain to be copied."`
+	Sized      bool            `json:"sized" doc:"Whether all serving brokers have reported their replicas' sizes. If not, the bytes may be too low."`
+	Rate       int64           `json:"rate" doc:"Bytes a second that each broker may receive."`
 	RateNeeded int64           `json:"rateNeeded,omitempty" doc:"The rate that a move needs to catch up, if the present one is too low."`
-	Running    []RunningMove   `json:"running"`
-	Blocked    NamedPartitions `json:"blocked"`
+	Running    []RunningMove   `json:"running" doc:"The moves that run now, in topics that the caller may describe."`
+	Blocked    NamedPartitions `json:"blocked" doc:"The partitions that cannot move now."`
 }
 
 // RunningMove is a replica that is being copied.
@@ -151,9 +151,9 @@ type RunningMove struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	From      int32  `json:"from" doc:"The broker whose replica the move replaces, or -1 if it only adds one."`
-	To        int32  `json:"to"`
-	Bytes     int64  `json:"bytes"`
-	Copied    int64  `json:"copied"`
+	To        int32  `json:"to" doc:"The broker that gets the replica."`
+	Bytes     int64  `json:"bytes" doc:"The bytes that the new replica has to copy in all, or 0 if that is unknown."`
+	Copied    int64  `json:"copied" doc:"The part of those bytes that it had at its last report."`
 	Problem   string `json:"problem,omitempty" doc:"Why the move is slow, or what it waits for."`
 }
 

@@ -112,24 +112,21 @@ type Watch struct {
 
 // Disk is the file system of a broker's log directory.
 type Disk struct {
-	Broker        int32  `json:"broker"`
-	Path          string `json:"path"`
-	TotalBytes    int64  `json:"totalBytes"`
-	FreeBytes     int64  `json:"freeBytes"`
+	Broker        int32  `json:"broker" doc:"The id of the broker."`
+	Path          string `json:"path" doc:"The path of the log directory on that broker."`
+	TotalBytes    int64  `json:"totalBytes" doc:"The size of the directory's file system."`
+	FreeBytes     int64  `json:"freeBytes" doc:"The bytes of that file system that the broker can still use."`
 	Percent       int    `json:"percent" doc:"The percentage of the file system that is used or reserved."`
 	FullInSeconds int64  `json:"fullInSeconds,omitempty" doc:"When it is full at its recent growth. Missing if it does not grow."`
 	Filling       bool   `json:"filling" doc:"Whether it is above the threshold, and that threatens the broker."`
-	Cordoned      bool   `json:"cordoned"`
+	Cordoned      bool   `json:"cordoned" doc:"Whether the directory is to get no new replicas."`
 }
 
 // Intent is a move that a policy has yet to begin, or cannot go on with.
 type Intent struct {
-	Policy string `json:"policy"`
-	Broker int32  `json:"broker"`
-	// Seconds is the time until the move begins, unless it is held back.
-	Seconds int64 `json:"seconds"`
-	// Reason says why the move waits.
-	Reason string `json:"reason"`
-	// Held is set if the move is held back, so that it does not begin by waiting alone.
-	Held bool `json:"held"`
+	Policy  string `json:"policy" doc:"The name of the policy, such as repair.after."`
+	Broker  int32  `json:"broker" doc:"The broker that would give up replicas."`
+	Seconds int64  `json:"seconds" doc:"The time until the move begins, unless it is held back."`
+	Reason  string `json:"reason" doc:"Why the move waits. It may be empty."`
+	Held    bool   `json:"held" doc:"If true, the move is held back, so that it does not begin by waiting alone."`
 }

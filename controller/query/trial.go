@@ -18,23 +18,23 @@ type TrialAssumptions struct {
 type PolicyTrial struct {
 	Goals   []Goal          `json:"goals" doc:"The goals that the policies would have, with those that they have already."`
 	Moves   int             `json:"moves" doc:"Replicas that would begin to move."`
-	Bytes   int64           `json:"bytes"`
+	Bytes   int64           `json:"bytes" doc:"The bytes that those moves would copy."`
 	Rate    int64           `json:"rate" doc:"Bytes a second that each broker may receive."`
 	First   []PlannedMove   `json:"first" doc:"The first 1,000 moves, in the order in which they would start."`
 	Blocked NamedPartitions `json:"blocked" doc:"The partitions that a repair could not move."`
 	Waits   []Intent        `json:"waits" doc:"The repairs and reliefs that would wait, with the reason."`
-	Brokers []BrokerLoad    `json:"brokers"`
-	Notes   []string        `json:"notes"`
-	Offset  int64           `json:"offset"`
+	Brokers []BrokerLoad    `json:"brokers" doc:"What each broker holds now and after those moves."`
+	Notes   []string        `json:"notes" doc:"Remarks on the trial, such as that partitions would go offline."`
+	Offset  int64           `json:"offset" doc:"The trial was made on the metadata up to this offset."`
 }
 
 // PlannedMove is a replica that would move.
 type PlannedMove struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	From      int32  `json:"from"`
-	To        int32  `json:"to"`
-	Bytes     int64  `json:"bytes"`
+	From      int32  `json:"from" doc:"The broker that would give up the replica."`
+	To        int32  `json:"to" doc:"The broker that would get it."`
+	Bytes     int64  `json:"bytes" doc:"The bytes to copy, or 0 if that is unknown."`
 }
 
 // Visible returns a copy that names only the topics that isVisible accepts. Its totals still count all.

@@ -74,43 +74,43 @@ type Source struct {
 	NodeID   int32     `json:"nodeId" doc:"This is the id of the node that has answered."`
 	LeaderID int32     `json:"leaderId" doc:"This is the id of the quorum's leader, or -1 if the node has no majority."`
 	Offset   int64     `json:"offset" doc:"The node's metadata ends at this offset. It is 0 if the node has none."`
-	Time     time.Time `json:"time"`
+	Time     time.Time `json:"time" doc:"This is when the node has made the answer, by its own clock."`
 	Stale    bool      `json:"stale" doc:"If true, the node may lack the newest metadata."`
 }
 
 // Report is the health of a cluster, as Status returns it.
 type Report struct {
-	Verdict   Severity `json:"verdict" enum:"ok,warning,failure"`
-	Summary   string   `json:"summary"`
+	Verdict   Severity `json:"verdict" enum:"ok,warning,failure" doc:"This is the severity of the worst check. Notes leave it ok."`
+	Summary   string   `json:"summary" doc:"This is the summary of the worst check, or says that the cluster is healthy."`
 	ClusterID string   `json:"clusterId"`
 	Source
 	Checks      []Check      `json:"checks" doc:"These checks have found something. The worst come first."`
-	Controllers []Controller `json:"controllers"`
+	Controllers []Controller `json:"controllers" doc:"These are the members of the quorum."`
 	Brokers     []Broker     `json:"brokers" doc:"These are all registered brokers, sorted by id."`
 	Disks       []query.Disk `json:"disks" doc:"These are the log directories that the brokers report, sorted by broker."`
-	Counts      Counts       `json:"counts"`
+	Counts      Counts       `json:"counts" doc:"These numbers cover the whole cluster, also topics that the caller may not describe."`
 	Partitions  []Partition  `json:"partitions" doc:"These partitions are in trouble. The worst come first."`
 
 	MetadataVersion string           `json:"metadataVersion" doc:"This names the level of metadata.version. It is empty without metadata."`
 	Features        map[string]int16 `json:"features" doc:"These are the levels of the features that are on, by name."`
 }
 
-// Check is what one check has found, with its remedy. Total counts all objects, and Objects lists the first ones.
+// Check is what one check has found, with its remedy.
 type Check struct {
 	Code     string   `json:"code" doc:"This stable code names the check, such as PARTITIONS_OFFLINE."`
-	Severity Severity `json:"severity" enum:"note,warning,failure"`
-	Summary  string   `json:"summary"`
-	Objects  []Object `json:"objects"`
-	Total    int      `json:"total"`
+	Severity Severity `json:"severity" enum:"note,warning,failure" doc:"A failure means that some requests fail, a warning that someone should act, and a note neither."`
+	Summary  string   `json:"summary" doc:"This says in words what the check has found."`
+	Objects  []Object `json:"objects" doc:"These are the first 100 things that the check has found."`
+	Total    int      `json:"total" doc:"The check has found this many things, including those that are not listed."`
 	Remedy   string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
-	Steps    []Step   `json:"steps"`
+	Steps    []Step   `json:"steps" doc:"These are the steps of the remedy, for programs. All of them are necessary."`
 }
 
 // Step is a part of a remedy. All steps of a remedy are necessary.
 type Step struct {
 	Action Action  `json:"action" doc:"This stable code says what to do, such as start or wait."`
 	Kind   string  `json:"kind" doc:"The ids are of this kind: broker or controller. It is empty if the step concerns no node."`
-	IDs    []int32 `json:"ids"`
+	IDs    []int32 `json:"ids" doc:"The step concerns the nodes with these ids."`
 }
 
 // Service says whether a node serves, which means that recent evidence shows it to do its work.
@@ -125,29 +125,29 @@ const (
 
 // Account is all that is known about whether a node serves.
 type Account struct {
-	State  Service         `json:"state" enum:"serves,does-not-serve,unknown"`
+	State  Service         `json:"state" enum:"serves,does-not-serve,unknown" doc:"A node serves if recent evidence shows that it does its work. Without evidence it is unknown."`
 	Reason query.Condition `json:"reason" doc:"This stable code, such as fenced, says why. It is serving if all is well."`
 	Detail string          `json:"detail" doc:"This gives the reason in words."`
 }
 
 // Broker is a registered broker.
 type Broker struct {
-	ID int32 `json:"id"`
+	ID int32 `json:"id" doc:"This is the broker's node.id."`
 	Account
 }
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature"`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature" doc:"This says what kind of thing the name stands for."`
 	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic or a feature."`
-	Detail string `json:"detail"`
+	Detail string `json:"detail" doc:"This says what the check has found about it."`
 }
 
 // Controller is a member of the quorum.
 type Controller struct {
-	ID        int32  `json:"id"`
-	Address   string `json:"address"`
-	Role      string `json:"role" enum:"leader,voter,observer"`
+	ID        int32  `json:"id" doc:"This is the controller's node.id."`
+	Address   string `json:"address" doc:"This is the controller's HOST:PORT."`
+	Role      string `json:"role" enum:"leader,voter,observer" doc:"An observer copies the log, but does not vote yet."`
 	Lag       int64  `json:"lag" doc:"The controller is this many records behind. It is -1 if that is unknown."`
 	Reachable bool   `json:"reachable" doc:"If true, the controller has just answered."`
 	CaughtUp  bool   `json:"caughtUp" doc:"If true, the controller had the whole log within the last few seconds."`
@@ -156,11 +156,11 @@ type Controller struct {
 
 // Counts has the size of a cluster.
 type Counts struct {
-	Brokers        int `json:"brokers"`
+	Brokers        int `json:"brokers" doc:"This many brokers are registered."`
 	ActiveBrokers  int `json:"activeBrokers" doc:"This many brokers are known to serve."`
-	UnknownBrokers int `json:"unknownBrokers"`
-	Topics         int `json:"topics"`
-	Partitions     int `json:"partitions"`
+	UnknownBrokers int `json:"unknownBrokers" doc:"For this many brokers it is unknown whether they serve."`
+	Topics         int `json:"topics" doc:"The cluster has this many topics."`
+	Partitions     int `json:"partitions" doc:"The cluster has this many partitions."`
 	Troubled       int `json:"troubled" doc:"This many partitions are under-replicated or worse."`
 	Uncertain      int `json:"uncertain" doc:"This many further partitions are in sync on a broker that may not serve."`
 }
@@ -190,48 +190,40 @@ const (
 type Partition struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
-	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok"`
-	Severity  Severity `json:"severity" enum:"ok,warning,failure"`
-	Reason    string   `json:"reason"`
+	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok" doc:"This is the worst state that applies. The values are listed from the worst to the best."`
+	Severity  Severity `json:"severity" enum:"ok,warning,failure" doc:"A failure means that some requests for the partition fail, and a warning that someone should act."`
+	Reason    string   `json:"reason" doc:"This says in words why the partition is in its state."`
 	Remedy    string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
-	Steps     []Step   `json:"steps"`
+	Steps     []Step   `json:"steps" doc:"These are the steps of the remedy, for programs. All of them are necessary."`
 
 	Leader   int32   `json:"leader" doc:"This broker leads the partition. It is -1 if there is no leader."`
-	Replicas []int32 `json:"replicas"`
-	ISR      []int32 `json:"isr"`
-	ELR      []int32 `json:"eligibleLeaderReplicas"`
+	Replicas []int32 `json:"replicas" doc:"These brokers hold the partition. The first is the preferred leader."`
+	ISR      []int32 `json:"isr" doc:"These replicas are in sync with the leader."`
+	ELR      []int32 `json:"eligibleLeaderReplicas" doc:"These replicas have left the ISR, but still have all records that were acknowledged with acks=all."`
 	MinISR   int     `json:"minIsr,omitzero" doc:"The minimum ISR size is missing if unknown, or if the caller may not describe configs."`
 
-	// WaitsFor has the brokers that have to return or catch up. If the partition is offline, one of them is
-	// enough, provided that this broker has shut down cleanly.
-	WaitsFor []int32 `json:"waitsFor"`
-	// UncleanElection says what an unclean election would risk. Only offline partitions have it.
-	UncleanElection string `json:"uncleanElection,omitzero"`
-	// LastChange is the change that has led to the state. Only Explain sets it, and only if the history reaches
-	// back that far.
-	LastChange *Change `json:"lastChange,omitzero"`
+	WaitsFor        []int32 `json:"waitsFor" doc:"These brokers have to return or catch up. For an offline partition one is enough, if it has shut down cleanly."`
+	UncleanElection string  `json:"uncleanElection,omitzero" doc:"This says what an unclean election would risk. Only offline partitions have it."`
+	LastChange      *Change `json:"lastChange,omitzero" doc:"This change has led to the state. Only /v1/why has it, and only if the history reaches back that far."`
 }
 
 // Change is an event of the history.
 type Change struct {
-	Time   time.Time `json:"time"`
-	Offset int64     `json:"offset"`
+	Time   time.Time `json:"time" doc:"The change was made at this time."`
+	Offset int64     `json:"offset" doc:"This is the place of the change in the metadata log."`
 	Cause  string    `json:"cause" doc:"This gives the cause of the change in words."`
 	Broker int32     `json:"broker" doc:"This broker has caused the change. It is -1 if no broker has."`
 }
 
 // Why explains the partitions of a topic, as Explain returns it.
 type Why struct {
-	Verdict Severity `json:"verdict" enum:"ok,warning,failure"`
-	Summary string   `json:"summary"`
+	Verdict Severity `json:"verdict" enum:"ok,warning,failure" doc:"This is the worst severity of the partitions. It is at least a warning if the metadata is stale."`
+	Summary string   `json:"summary" doc:"This says in words how the topic or the partition is doing."`
 	Topic   string   `json:"topic"`
 	Source
-	// Partitions has the partition that was asked for. For a whole topic, it has the worst that are not ok.
-	Partitions []Partition `json:"partitions"`
-	Total      int         `json:"total"`
-	// HistoryBegins is the time back to which the history reaches. It is only set if the last change of a
-	// partition is older than that.
-	HistoryBegins time.Time `json:"historyBegins,omitzero"`
+	Partitions    []Partition `json:"partitions" doc:"This has the partition that was asked for. For a whole topic, it has the worst 100 that are not ok."`
+	Total         int         `json:"total" doc:"This counts those partitions, including the ones that are not listed."`
+	HistoryBegins time.Time   `json:"historyBegins,omitzero" doc:"The history reaches back to this time. It is only set if the last change of a partition is older."`
 }
 
 // Answer says whether nodes can stop.
@@ -246,13 +238,12 @@ const (
 
 // Stop says what would happen if some nodes stopped together, as CanStop returns it.
 type Stop struct {
-	Answer      Answer  `json:"answer" enum:"yes,no,unknown"`
-	Summary     string  `json:"summary"`
-	Brokers     []int32 `json:"brokers"`
-	Controllers []int32 `json:"controllers"`
+	Answer      Answer  `json:"answer" enum:"yes,no,unknown" doc:"This says whether the nodes can stop together. It is unknown if evidence is missing."`
+	Summary     string  `json:"summary" doc:"This gives the answer in words."`
+	Brokers     []int32 `json:"brokers" doc:"These of the ids belong to brokers."`
+	Controllers []int32 `json:"controllers" doc:"These of the ids belong to controllers."`
 	Source
-	// Checks has the reasons against the stop. A failure means no, and a warning means unknown.
-	Checks []Check `json:"checks"`
+	Checks []Check `json:"checks" doc:"These are the reasons against the stop. A failure means no, and a warning means unknown."`
 }
 
 // NodeStop is the answer for the stop of one node, in short. Controllers send it as JSON.
