@@ -152,7 +152,11 @@ func parseGroupNumber(digits string) int {
 
 // principal returns the principal of a certificate. As in Kafka, its name may be empty.
 func (rules mappingRules) principal(c *x509.Certificate) (string, error) {
-	subjectText := subject(c)
+	return rules.principalOf(subject(c))
+}
+
+// principalOf returns the principal for the text of a subject.
+func (rules mappingRules) principalOf(subjectText string) (string, error) {
 	for _, rule := range rules {
 		name, ok := rule.apply(subjectText)
 		if !ok {

@@ -10,6 +10,7 @@
 //	reload.go      loads changed stores, unless connections would fail with them
 //	own.go         what a peer would find in this side's own certificate
 //	principals.go  from the subject of a certificate to a principal
+//	owners.go      what a principal proves about the owner of a certificate
 //	subject.go     the text of a subject, as Java writes it
 //
 // It opens no connections and starts no goroutines.
@@ -156,9 +157,16 @@ func (t *TLS) Warnings() []string {
 			"add ssl.truststore.location with the CA of the clients")
 	}
 
-	_, err := t.Self()
-	if err != nil && t.verifiesClients() {
+	if !t.verifiesClients() {
+		return warnings
+	}
+	principal, err := t.Self()
+	switch {
+	case err != nil:
 		warnings = append(warnings, "this node's own certificate has no principal: "+err.Error())
+	case t.NamesNobody(t.refreshStores().keyStore.certificate.Leaf):
+		warnings = append(warnings, fmt.Sprintf("this node's own certificate has the principal %q, which other owners "+
+			"get too, so ACLs cannot tell them apart; check its subject and ssl.principal.mapping.rules", principal))
 	}
 	return warnings
 }

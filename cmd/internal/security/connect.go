@@ -136,7 +136,8 @@ func (l *Listener) checkServerCertificate(conn *ssl.Conn) error {
 	if err != nil {
 		return err
 	}
-	if l.isControllerCertificate(principal) || l.certificateIsEligible(principal) {
+	leaf := conn.ConnectionState().PeerCertificates[0]
+	if l.isControllerCertificate(leaf, principal) || l.certificateIsEligible(principal) {
 		return nil
 	}
 	return l.notControllerError(principal)

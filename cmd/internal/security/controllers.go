@@ -6,15 +6,19 @@ package security
 //
 // With authentication, a peer is a controller if one of these holds (decision 21):
 //
-//  1. It has this node's own principal.
+//  1. It has this node's own PLAIN user, or a certificate like this node's own.
 //  2. Its principal is listed in yakt.controller.principals.
-//  3. There is no such list, and its credential also answers at a controller's address. voters.go has that rule.
+//  3. Its credential also answers at a controller's address. voters.go has that rule, and says who may use it.
+//
+// The principal of a certificate is not enough for the first two, because a mapping rule can give it to applications
+// too. One that is empty, or that every certificate gets, makes nobody a controller.
 //
 // The credential must be a certificate, or a password of PLAIN, which is in the files of the controllers. The other
 // mechanisms check the users of the cluster, and an administrator of those must not be able to change the quorum.
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -27,9 +31,6 @@ import (
 	"yakt/wire"
 	"yakt/wire/sasl"
 )
-
-// emptySubject is the principal of a certificate with an empty subject.
-const emptySubject = "User:"
 
 // errUnrecognizable is the error for a listener that demands authentication, but offers controllers no way to pass it.
 var errUnrecognizable = errors.New("the controllers cannot recognize each other; add " +
@@ -44,11 +45,11 @@ func (l *Listener) IsController(p wire.Peer) bool {
 	return l.hasControllerPrincipal(p) || l.recognizeByAddress(p)
 }
 
-// hasControllerPrincipal reports whether a peer has this node's own principal or a listed one. If the peer has logged
+// hasControllerPrincipal reports whether a peer is a controller by its credential alone. If the peer has logged
 // in, only that login counts, and not its certificate.
 func (l *Listener) hasControllerPrincipal(p wire.Peer) bool {
 	if p.Login == nil {
-		return p.Certificate != "" && l.isControllerCertificate(p.Certificate)
+		return p.Certificate != "" && l.isControllerCertificate(p.Leaf, p.Certificate)
 	}
 
 	if !l.usesControllerMechanism(p) {
@@ -62,28 +63,14 @@ func (l *Listener) usesControllerMechanism(p wire.Peer) bool {
 	return l.login != nil && p.Mechanism == sasl.Plain
 }
 
-// isControllerCertificate reports whether the principal of a certificate is listed, or is this node's own and may
-// count for that reason.
-func (l *Listener) isControllerCertificate(principal string) bool {
-	if slices.Contains(l.listedPrincipals, principal) {
+// isControllerCertificate reports whether a valid certificate with a principal is a controller's, wherever it answers.
+func (l *Listener) isControllerCertificate(certificate *x509.Certificate, principal string) bool {
+	if slices.Contains(l.listedPrincipals, principal) && !l.TLS.NamesNobody(certificate) {
 		return true
 	}
 
-	own, err := l.TLS.Self()
-	if err != nil || principal != own {
-		return false
-	}
-
 	// If controllers log in with a password, brokers often have the same certificate as they do.
-	if l.login != nil {
-		return false
-	}
-	// Some CAs give everyone an empty subject. Since a controller's certificate needs no login, all their clients
-	// could skip SASL.
-	if l.SASL != nil && own == emptySubject {
-		return false
-	}
-	return true
+	return l.login == nil && l.TLS.IsLikeOwn(certificate)
 }
 
 // canAdmitControllers reports whether other controllers have a way in: by PLAIN, by certificate, or because the

@@ -69,7 +69,8 @@ type Listener struct {
 	acceptsOwnLogin bool
 	// resolver dials other controllers by host name.
 	resolver resolver
-	// listedPrincipals is yakt.controller.principals. If it has any entry, no controller is recognized by its address.
+	// listedPrincipals is yakt.controller.principals. If it has any entry, no other principal is recognized by its
+	// address, apart from this node's own.
 	listedPrincipals []string
 	// voters recognizes controllers that have credentials of their own.
 	voters *voterCredentials

@@ -62,7 +62,7 @@ func (l *Listener) rehearseCertificate(conn *ssl.Conn) error {
 	// If the voter cannot use this certificate as a client, it calls with another one. That one never answers at its
 	// address, so this node would not recognize it by the address.
 	leaf := conn.ConnectionState().PeerCertificates[0]
-	if isServerOnly(leaf) && l.SASL == nil && !l.isControllerCertificate(principal) {
+	if isServerOnly(leaf) && l.SASL == nil && !l.isControllerCertificate(leaf, principal) {
 		return fmt.Errorf("the certificate of %s is only for servers, so it calls with another one; "+
 			"list the principals of both in %s=%[1]s;…", principal, config.ControllersKey)
 	}

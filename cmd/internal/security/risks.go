@@ -104,7 +104,6 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 		return
 	}
 	skipsHostCheck := n.TLS.AcceptsAnyHost()
-	authenticates := n.Authenticates()
 
 	if n.login != nil && skipsHostCheck {
 		risks.add("host names are not checked; any certificate of the CA is enough to obtain the controllers' password",
@@ -112,14 +111,9 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 	}
 
 	// The empty principal is no super user. If even that is eligible, each certificate is.
-	if authenticates && skipsHostCheck && n.certificateIsEligible("") {
+	if n.Authenticates() && skipsHostCheck && n.certificateIsEligible("") {
 		risks.add("any certificate of the CA that answers at a voter's address can vote",
 			"remove ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
-	}
-
-	if authenticates && n.isControllerCertificate(emptySubject) {
-		risks.add("every certificate with an empty subject counts as a controller's",
-			"give the certificates of controllers a subject")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -29,13 +30,16 @@ func TestOnlyNamedPrincipalsAreControllers(t *testing.T) {
 	ca := harness.NewCA(t)
 	file := cmdtest.SecureFile(t, ca)
 	s := cmdtest.Security(t, file+"yakt.controller.principals=User:k2; User:k3")
-	for principal, want := range map[string]bool{
-		"User:controller": true, "User:k2": true, "User:k3": true,
-		"User:broker": false, "User:admin": false, "User:ANONYMOUS": false, "": false,
+	for name, want := range map[string]bool{
+		"controller": true, "k2": true, "k3": true, "broker": false, "admin": false, "ANONYMOUS": false,
 	} {
-		if got := s.IsController(wire.Peer{Certificate: principal}); got != want {
-			t.Errorf("%s: %v", principal, got)
+		leaf, _ := ca.Pair(t, name)
+		if got := s.IsController(wire.Peer{Certificate: "User:" + name, Leaf: leaf}); got != want {
+			t.Errorf("%s: %v", name, got)
 		}
+	}
+	if s.IsController(wire.Peer{}) {
+		t.Error("a client without a certificate is a controller")
 	}
 	plain := cmdtest.Security(t, "")
 	if plain.IsController(wire.Peer{}) || plain.CheckController(wire.Peer{}) != nil {
@@ -46,7 +50,9 @@ func TestOnlyNamedPrincipalsAreControllers(t *testing.T) {
 // TestSharedCertificatesGiveNoRights has one certificate for brokers and controllers. Only the
 // controllers have the password.
 func TestSharedCertificatesGiveNoRights(t *testing.T) {
-	file := strings.Join(append(harness.NewCA(t).Stores(t, "kafka"),
+	ca := harness.NewCA(t)
+	leaf, _ := ca.Pair(t, "kafka")
+	file := strings.Join(append(ca.Stores(t, "kafka"),
 		"listener.security.protocol.map=CONTROLLER:SASL_SSL",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512",
 		`ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/`,
@@ -59,7 +65,7 @@ func TestSharedCertificatesGiveNoRights(t *testing.T) {
 		want bool
 	}{{file, true}, {file + password, false}, {file + password + "yakt.controller.principals=User:kafka", true}} {
 		s := cmdtest.Security(t, test.file)
-		if got := s.IsController(wire.Peer{Encrypted: true, Certificate: "User:kafka"}); got != test.want {
+		if got := s.IsController(wire.Peer{Encrypted: true, Certificate: "User:kafka", Leaf: leaf}); got != test.want {
 			t.Errorf("a client without a login is a controller: %v, want %v", got, test.want)
 		}
 	}
@@ -178,7 +184,7 @@ func namelessStore(t *testing.T) string {
 }
 
 func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
-	store := namelessStore(t)
+	store, otherStore := namelessStore(t), namelessStore(t)
 	stores := fmt.Sprintf("ssl.keystore.type=PEM\nssl.keystore.location=%s\n"+
 		"ssl.truststore.type=PEM\nssl.truststore.location=%[1]s\n", store)
 	s := cmdtest.Settings(t, stores+"listener.security.protocol.map=CONTROLLER:SSL\nssl.client.auth=required\n"+
@@ -204,10 +210,33 @@ func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
 		t.Errorf("status %d, risks %q", resp.StatusCode, risks)
 	}
 
-	withSASL := stores + "listener.security.protocol.map=CONTROLLER:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\n"
-	for file, want := range map[string]bool{withSASL: false, withSASL + config.ControllersKey + "=User:": true} {
-		if got := cmdtest.Security(t, file).IsController(wire.Peer{Certificate: "User:"}); got != want {
-			t.Errorf("a client without a login is a controller: %v, want %v", got, want)
+	stranger, err := tls.LoadX509KeyPair(otherStore, otherStore)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, lines := range []string{
+		"listener.security.protocol.map=CONTROLLER:SSL\nssl.client.auth=required\n",
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\n",
+	} {
+		for _, list := range []string{"", config.ControllersKey + "=User:"} {
+			if cmdtest.Security(t, stores+lines+list).IsController(wire.Peer{Certificate: "User:", Leaf: stranger.Leaf}) {
+				t.Errorf("another certificate without a subject is a controller's with:\n%s", lines+list)
+			}
+		}
+	}
+}
+
+// TestNobodyLogsInWithAnEmptyName covers the other credential by which controllers recognize each other.
+func TestNobodyLogsInWithAnEmptyName(t *testing.T) {
+	const file = "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n" +
+		"sasl.mechanism.controller.protocol=PLAIN\nlistener.name.controller.plain.sasl.jaas.config=" +
+		"org.apache.kafka.common.security.plain.PlainLoginModule required "
+	for _, users := range []string{
+		`username="" password="p" user_k="p";`,
+		`username="k" password="p" user_k="p" user_="p";`,
+	} {
+		if _, err := cmdtest.ParseSettings(t, file+users); err == nil {
+			t.Errorf("a node starts with %s", users)
 		}
 	}
 }

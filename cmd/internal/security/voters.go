@@ -143,8 +143,8 @@ func (n *Node) controllerAddresses() (all []string, complete bool) {
 	return slices.Compact(all), len(voters) > 0 && log.Replayed()
 }
 
-// usesAddressRule reports whether this listener recognizes controllers by their addresses at all. Only the first
-// listener does, and a list in yakt.controller.principals replaces the rule.
+// usesAddressRule reports whether this listener recognizes controllers with other principals by their addresses. Only
+// the first listener does, and a list in yakt.controller.principals replaces the rule.
 func (l *Listener) usesAddressRule() bool { return l.voters != nil && len(l.listedPrincipals) == 0 }
 
 // principalIsEligible reports whether a principal counts as a controller's if it answers at a controller's address. As
@@ -159,6 +159,12 @@ func (l *Listener) certificateIsEligible(principal string) bool {
 	// If controllers log in with PLAIN, certificates only encrypt, and brokers often have the same one.
 	if l.login != nil {
 		return false
+	}
+	// Controllers may share a principal that proves too little by itself. They need no further setting for that.
+	own, _ := l.TLS.Self() // It is empty after an error.
+	hasOwnPrincipal := principal != "" && principal == own
+	if hasOwnPrincipal || slices.Contains(l.listedPrincipals, principal) {
+		return l.voters != nil
 	}
 	// With SASL, super.users names the users of SASL and no certificates, so it cannot be a condition.
 	if l.SASL != nil {
@@ -191,10 +197,11 @@ func (l *Listener) recognizeByAddress(p wire.Peer) bool {
 		return true
 	}
 
-	// With SASL, only a controller's certificate spares its owner the login, so the answer is needed now. Without
+	// Only a controller's certificate spares its owner the login and the ACLs, so the answer is needed now. But without
 	// SASL, a super user's certificate is enough for everything but raft, and there provisionalRefusal probes later.
 	isCertificate := c.publicKey != ""
-	if l.SASL != nil && isCertificate {
+	canWait := l.SASL == nil && l.voters.authorizer.Trusts(access.Caller{Principal: p.Certificate})
+	if isCertificate && !canWait {
 		withSameSubject := l.voters.addressesWhere(func(known credential) bool { return known.subject == c.subject })
 		l.probeUntilKnown(c, withSameSubject)
 	}

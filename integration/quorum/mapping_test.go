@@ -1,0 +1,163 @@
+package quorum
+
+// This file has quorums whose ssl.principal.mapping.rules give several subjects the same principal.
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+)
+
+// These rules give all certificates of a harness.CA one name, apart from that of admin.
+const (
+	emptyName    = `RULE:^CN=(admin),.*$/$1/,RULE:^CN=(.*?),?.*$/$1/`
+	constantName = `RULE:^CN=(admin),.*$/$1/,RULE:^.*$/kafka/`
+	nameOfUnit   = `RULE:^CN=(admin),.*$/$1/,RULE:^CN=[^,]*,OU=([^,]*),.*$/$1/`
+)
+
+// withMapping returns the properties of a node with mutual TLS, whose only super user is admin.
+func withMapping(rules string, more ...string) []string {
+	return append([]string{
+		"listener.security.protocol.map=CONTROLLER:SSL", "ssl.client.auth=required",
+		withAuthorizer[0], "super.users=User:admin", "ssl.principal.mapping.rules=" + rules,
+	}, more...)
+}
+
+// mappedQuorum prepares three listed voters, with the certificates node1 to node3.
+func mappedQuorum(t *testing.T, ca *harness.CA, properties []string) *harness.Quorum {
+	q := harness.ListedQuorum(t)
+	for i, y := range q.Nodes {
+		y.TLS = ca.Client(t, "admin")
+		y.Configure(t, slices.Concat(properties, ca.Stores(t, fmt.Sprint("node", i+1)))...)
+	}
+	return q
+}
+
+// TestSharedNameMakesNoApplicationAController has an application on node7, which gets the principal of the controllers.
+func TestSharedNameMakesNoApplicationAController(t *testing.T) {
+	t.Parallel()
+	for name, properties := range map[string][]string{
+		"empty":           withMapping(emptyName),
+		"empty, listed":   withMapping(emptyName, "yakt.controller.principals=User:"),
+		"constant":        withMapping(constantName),
+		"constant listed": withMapping(constantName, "yakt.controller.principals=User:kafka"),
+		"unit":            withMapping(nameOfUnit),
+	} {
+		t.Run(name, func(t *testing.T) {
+			ca := harness.NewCA(t)
+			q := mappedQuorum(t, ca, properties)
+			q.StartAll(t)
+			forwards(t, q, 100)
+
+			leader := q.Nodes[q.Leader(t)]
+			if why := handshake(t, ca, "node7", leader); !strings.Contains(why, "is not a controller") {
+				t.Errorf("the application may speak raft: %q", why)
+			}
+			checkNeedsACLs(t, leader, ca.Client(t, "node7"))
+		})
+	}
+}
+
+// checkNeedsACLs fails the test unless a node refuses a client, both over HTTP and in Kafka's protocol.
+func checkNeedsACLs(t *testing.T, y *harness.Yakt, client *tls.Config) {
+	t.Helper()
+	application := harness.Login{TLS: client}.Adopt(t, y.Process(), y.Addr, y.Dir)
+
+	resp, err := application.Do("GET", "/get_metadata", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusForbidden {
+		t.Errorf("the application asks for all metadata, and gets %s", resp.Status)
+	}
+
+	conn, err := application.Dial(t.Context(), "application")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	described, err := conn.Request(&kmsg.DescribeQuorumRequest{Version: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code := described.(*kmsg.DescribeQuorumResponse).ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+		t.Errorf("the application describes the quorum, and gets the error code %d", code)
+	}
+}
+
+// TestControllersWithOneNameJoinFromAnyAddress starts nodes with -e, so the first knows no address of the others.
+func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
+	t.Parallel()
+	for name, properties := range map[string][]string{
+		"numbered":    withMapping(`RULE:^CN=node[0-9]+,.*$/controller/,RULE:^CN=([^,]+),.*$/$1/`),
+		"listed unit": withMapping(nameOfUnit, "yakt.controller.principals=User:kafka"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			ca := harness.NewCA(t)
+			q := &harness.Quorum{Nodes: []*harness.Yakt{
+				ca.Yakt(t, "node1", properties...), ca.Yakt(t, "node2", properties...),
+			}}
+			q.Nodes[1].Args = append(q.Nodes[1].Args, "-i", "2", "-e", "1/"+q.Nodes[0].Addr)
+			for _, y := range q.Nodes {
+				y.Start(t)
+			}
+			q.WaitVoters(t, 2)
+		})
+	}
+}
+
+// TestUpgradeKeepsAQuorumWithASharedName begins with a release for which the name alone was enough.
+func TestUpgradeKeepsAQuorumWithASharedName(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	for name, properties := range map[string][]string{
+		"SSL": withMapping(nameOfUnit),
+		"SASL_SSL": withMapping(nameOfUnit, "listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",
+			"listener.name.controller.plain.sasl.jaas.config="+plainLogin+`user_admin="admin-secret";`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			ca := harness.NewCA(t)
+			q := mappedQuorum(t, ca, properties)
+			for _, y := range q.Nodes {
+				y.Program = harness.BinaryOf(t, "039352a4")
+				if name == "SASL_SSL" {
+					y.Login = y.WithPlain("admin", "admin-secret")
+				}
+			}
+			q.StartAll(t)
+
+			for i, y := range q.Nodes {
+				y.Stop(t)
+				y.Program = harness.Binary(t)
+				ca.Issue(t, "node"+strconv.Itoa(i+1)) // It returns with a key that the others have not seen.
+				y.Start(t)
+				q.WaitVoters(t, 3)
+				forwards(t, q, 100+10*i)
+			}
+			if name == "SASL_SSL" {
+				return // There, a controller at a new address has to be listed.
+			}
+
+			fourth := ca.Yakt(t, "node4", properties...)
+			all := fmt.Sprintf("1/%s,2/%s,3/%s", q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr)
+			fourth.Args = append(fourth.Args, "-i", "4", "--wait", "-e", all)
+			fourth.Launch()
+			admin := toolConfig(t, ca, "admin")
+			harness.Eventually(t, stepTimeout, "the fourth node is added", func() error {
+				_, err := quorumCommand(t, q.Nodes[0], "add", "4/"+fourth.Addr, admin)
+				return err
+			})
+			q.WaitVoters(t, 4)
+		})
+	}
+}
