@@ -55,7 +55,7 @@ func TestUnreadableSnapshotsAreKept(t *testing.T) {
 		syscall.EACCES: errorfs.OpOpen, syscall.EMFILE: errorfs.OpOpen, syscall.EIO: errorfs.OpFileRead,
 	} {
 		_, err := tryOpen(t, refusing(fs, kind, ".checkpoint", cause), "d")
-		if !errors.Is(err, cause) || mentions(err, store.DamageAdvice) {
+		if !errors.Is(err, cause) || mentions(err, store.AdviceOnDamage()) {
 			t.Errorf("%v: %v", cause, err)
 		}
 	}
@@ -75,7 +75,7 @@ func TestMissingFilesCanBePutBack(t *testing.T) {
 		for _, name := range names {
 			must(fs.Rename(fs.PathJoin(fs.PathDir(prefix), name), name))
 		}
-		if _, err := tryOpen(t, fs, "d"); !mentions(err, store.DamageAdvice) {
+		if _, err := tryOpen(t, fs, "d"); !mentions(err, store.AdviceOnDamage()) {
 			t.Fatalf("without %s: %v", prefix, err)
 		}
 		for _, name := range names {

@@ -30,9 +30,9 @@ import (
 // originTimeout is how long the leader waits for a node to tell the origin of its log.
 const originTimeout = 2 * requestTimeout
 
-// emptyItAdvice tells an operator what to do with a node that has another log.
-const emptyItAdvice = "start it with an empty data directory (with --take-over, remove the folder yakt in " +
-	"Apache's directory), and it copies the log from the others"
+// rejoinAdvice tells an operator what to do with a node that has another log.
+const rejoinAdvice = "move its data elsewhere (under Kafka's scripts or with --take-over, the folder yakt); " +
+	"with an empty data directory, it copies the log from the others"
 
 // errOtherLog is wrapped by the error about a node whose log has another origin.
 var errOtherLog = errors.New("has another log than this quorum")
@@ -136,7 +136,7 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 	}
 	if !own.Admits(theirs) {
 		return fmt.Errorf("%w: node %d %w, because it has missed a migration, a restore or a recovery; %s",
-			os.ErrInvalid, server.ID, errOtherLog, emptyItAdvice)
+			os.ErrInvalid, server.ID, errOtherLog, rejoinAdvice)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (f *fsm) checkDropped(entry *raft.Log) error {
 
 	return fmt.Errorf("raftlog: this node has another log than its quorum: offset %d of epoch %d does not continue "+
 		"the log in %s, which ends at %d of epoch %d; %s",
-		batch.BaseOffset(), entry.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, emptyItAdvice)
+		batch.BaseOffset(), entry.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, rejoinAdvice)
 }
 
 // showsMissedRecords reports whether a dropped batch proves that its leader has records that this node has missed.

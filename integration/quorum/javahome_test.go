@@ -63,25 +63,50 @@ func TestJavaNeverTakesItselfForTheRealOne(t *testing.T) {
 	}
 }
 
-func TestNodeOfKafkasScriptsBeginsOnlyOneCluster(t *testing.T) {
-	t.Parallel()
-	java := linkedJava(t) + "/java"
-	addr := harness.FreeAddr(t)
-	dir := harness.TempDir(t)
-	file := filepath.Join(harness.TempDir(t), "controller.properties")
+// scripted is a controller that runs under Kafka's scripts, with the node id 1 in the cluster -first.
+type scripted struct {
+	java, addr, dir, file string
+}
+
+// newScripted writes the properties of a controller that is its own bootstrap server, unless a further line says otherwise.
+func newScripted(t *testing.T, lines ...string) scripted {
+	c := scripted{
+		java: linkedJava(t) + "/java",
+		addr: harness.FreeAddr(t),
+		dir:  harness.TempDir(t),
+		file: filepath.Join(harness.TempDir(t), "controller.properties"),
+	}
 	properties := fmt.Sprintf("process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://%s\n"+
-		"controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=%[1]s\nlog.dirs=%s\n", addr, dir)
-	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		"controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=%[1]s\nlog.dirs=%s\n", c.addr, c.dir)
+	if err := os.WriteFile(c.file, []byte(properties+strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// format is `kafka-storage.sh format --ignore-formatted`, with the option that says how the quorum begins.
+func (c scripted) format(t *testing.T, quorum string) {
+	t.Helper()
+	format := exec.Command(c.java, "kafka.tools.StorageTool", "format", "-t=-first", "-c="+c.file, "-g", quorum)
+	if output, err := format.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+}
+
+// launch is `kafka-server-start.sh`.
+func (c scripted) launch(t *testing.T) *harness.Process {
+	return harness.StartProcess(t, "yakt", exec.Command(c.java, "-Xmx1G", "kafka.Kafka", c.file))
+}
+
+func TestNodeOfKafkasScriptsBeginsOnlyOneCluster(t *testing.T) {
+	t.Parallel()
+	c := newScripted(t)
+	addr, dir := c.addr, c.dir
 
 	// As under Strimzi, each start has a format before it.
 	start := func() *harness.Process {
-		format := exec.Command(java, "kafka.tools.StorageTool", "format", "-t=-first", "-c="+file, "-g", "--standalone")
-		if output, err := format.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, output)
-		}
-		return harness.StartProcess(t, "yakt", exec.Command(java, "-Xmx1G", "kafka.Kafka", file))
+		c.format(t, "--standalone")
+		return c.launch(t)
 	}
 
 	for _, state := range []string{"(new)", "(existing)"} {

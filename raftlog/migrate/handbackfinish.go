@@ -200,8 +200,8 @@ func (h *HandBack) checkShortLog(from *offline.Directory, logDir string) error {
 		return nil
 	}
 	return fmt.Errorf("the log of this node ends before YAKt's quorum had formed. Once Apache's other controllers "+
-		"have a leader, empty %s, format it for this cluster, and start Apache's controller. If they get none, empty "+
-		"only %s, and start this node with --take-over", h.ApacheDir, h.dataDir())
+		"have a leader, move the files in %s elsewhere, format it for this cluster, and start Apache's controller. "+
+		"If they get none, move only %s, and start this node with --take-over", h.ApacheDir, h.dataDir())
 }
 
 // sealDataDir seals the data directory. If that is also Apache's, YAKt's files then move into its InnerFolder, which

@@ -104,7 +104,7 @@ func (d *Directory) termAfterRecovery(r records.Restoration) (uint64, error) {
 	// A node would not start on a directory with such a term.
 	newTerm := uint64(r.Epoch(int32(oldTerm)))
 	if err := store.CheckTerm(newTerm, r.Time); err != nil {
-		return 0, fmt.Errorf("%w. The log in %s cannot continue; start a new cluster with an empty directory",
+		return 0, fmt.Errorf("%w. The log in %s cannot continue; keep it, and start a new cluster in another directory",
 			err, d.dir)
 	}
 	return newTerm, nil

@@ -165,7 +165,7 @@ func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req 
 func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Request) (reply Reply, final bool) {
 	// Entries that this directory has acknowledged are gone, and it must not vote as if it had them.
 	if member.Voter && req.Kind == Join {
-		return refuse("directory %s has voted here and its log is gone: start node %d with an empty directory",
+		return refuse("directory %s has voted here and its log is gone: move it elsewhere, and start node %d with a new one",
 			member.DirectoryID, member.ID), true
 	}
 

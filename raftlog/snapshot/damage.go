@@ -141,7 +141,7 @@ func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVot
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: the log in %s is damaged at offset %d: %w. %s",
-			dir, sequence.End, err, store.DamageAdvice)
+			dir, sequence.End, err, store.AdviceOnDamage())
 	}
 	return voters, nil
 }
@@ -158,14 +158,14 @@ func checkLogMeetsSnapshots(dir string, log *store.Store, snapshots *Store) (bas
 	if hasSnapshot && !endsInLog {
 		return Snapshot{}, fmt.Errorf("raftlog: the log in %s is damaged: "+
 			"it has entries %d to %d, but snapshot %s ends at %d. %s", dir,
-			first, last, newest.ID.FileName(), newest.Row.Index, store.DamageAdvice)
+			first, last, newest.ID.FileName(), newest.Row.Index, store.AdviceOnDamage())
 	}
 
 	base, hasBase := snapshots.Base(anyIndex)
 	if !hasBase {
 		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, "+
 			"and no good snapshot has the entries before. If the files of %s are elsewhere, put them back. "+
-			"If not: %s", dir, first, store.MetadataDir, store.DamageAdvice)
+			"If not: %s", dir, first, store.MetadataDir, store.AdviceOnDamage())
 	}
 	return base, nil
 }

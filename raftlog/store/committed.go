@@ -76,7 +76,7 @@ func (s *Store) loadCommitted() error {
 	}
 	if len(value) != uint64Len {
 		return fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8. %s",
-			committedName, len(value), DamageAdvice)
+			committedName, len(value), AdviceOnDamage())
 	}
 
 	s.committed = binary.BigEndian.Uint64(value)

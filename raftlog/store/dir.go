@@ -40,7 +40,7 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 	}
 	if hasSnapshotDir && s.Term() == 0 {
 		return true, fmt.Errorf("raftlog: the log of %s is gone: the database in %s is empty. %s",
-			dir, fs.PathJoin(dir, DatabaseDir), DamageAdvice)
+			dir, fs.PathJoin(dir, DatabaseDir), AdviceOnDamage())
 	}
 
 	// If only that folder is lost, the database shows that the node has got further than Bootstrap. If both are lost,
@@ -64,7 +64,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir) // A data file in even a partial list matters more than the error.
 	if slices.ContainsFunc(names, isPebbleDataFile) {
 		return fmt.Errorf("raftlog: the database in %s lacks its file marker.manifest.*. If that is elsewhere, "+
-			"put it back. If not: %s", dir, DamageAdvice)
+			"put it back. If not: %s", dir, AdviceOnDamage())
 	}
 	return err
 }

@@ -132,7 +132,7 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 		// Without this function Pebble calls Fatalf, with a page of stack. The call that has read the damaged
 		// data returns the error too.
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			s.fail(fmt.Errorf("raftlog: %s is damaged: %w. %s", info.Path, firstLine(info.Details), DamageAdvice))
+			s.fail(fmt.Errorf("raftlog: %s is damaged: %w. %s", info.Path, firstLine(info.Details), AdviceOnDamage()))
 		},
 	}
 }

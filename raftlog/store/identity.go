@@ -88,7 +88,7 @@ func (id Identity) checkConfigured(dir, cluster string, node int32) error {
 	}
 	if cluster != "" && cluster != id.Cluster {
 		return fmt.Errorf("raftlog: %s belongs to cluster %s, not to %s. "+
-			"Start it without --cluster-id, or with an empty directory", dir, id.Cluster, cluster)
+			"Start it without --cluster-id, or with another directory", dir, id.Cluster, cluster)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func checkEmpty(fs vfs.FS, dir string) error {
 		hasOnlyLockFile := slices.Equal(names, []string{"LOCK"})
 		if len(names) > 0 && !hasOnlyLockFile {
 			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. "+
-				"Restore that file, or start with an empty directory", dir, folder, MetaFile)
+				"Restore that file, or keep this directory and start with another one", dir, folder, MetaFile)
 		}
 	}
 	return nil
@@ -159,7 +159,7 @@ func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, er
 	if former != id.databaseText() {
 		// The files of two directories were mixed. The node would vote under one name with the log of another.
 		return id, true, fmt.Errorf("raftlog: the database in %s was written with a different %s, with %q instead of %q. "+
-			"Restore the directory, or start with an empty one", dir, MetaFile, stored, id.databaseText())
+			"Restore the directory, or keep it and start with another one", dir, MetaFile, stored, id.databaseText())
 	}
 
 	// The database has only the three ids. A recovery keeps Joined, and empties Listed.

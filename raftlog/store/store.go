@@ -130,8 +130,17 @@ const pebbleFormat = pebble.FormatValueSeparation
 // ErrClosed means that the store was closed.
 var ErrClosed = errors.New("raftlog: closed")
 
-// DamageAdvice ends each error about a damaged log.
+// DamageAdvice is the advice that earlier releases gave for a damaged log.
+//
+// Deprecated: It can cost the last copy of the log. Use AdviceOnDamage.
 const DamageAdvice = "This node must not vote with an incomplete log. Start it with an empty directory, as a new member"
+
+// AdviceOnDamage ends each error about a damaged log. The node cannot know whether another one has its records.
+func AdviceOnDamage() string {
+	return "This node must not vote with an incomplete log. Keep its directory, which may have the last copy of some " +
+		"changes. If the other controllers have a leader, move it elsewhere, and let the node join them with an empty " +
+		"directory. If not, see docs/recovery.md"
+}
 
 // Open opens or creates the database in dir, the DatabaseDir of a locked data directory. onFail
 // receives the first failure after ReportFailures, on the goroutine that encounters it.
@@ -198,7 +207,7 @@ func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
 
 	db, err := s.openDatabase(dir, opts)
 	if pebble.IsCorruptionError(err) {
-		return nil, fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", dir, firstLine(err), DamageAdvice)
+		return nil, fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", dir, firstLine(err), AdviceOnDamage())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: open the database in %s: %w", dir, err)

@@ -107,7 +107,7 @@ func checkWALTail(fs vfs.FS, dir string) error {
 	if lastIntactOffset >= 0 {
 		where = fmt.Sprintf("after offset %d", lastIntactOffset)
 	}
-	return fmt.Errorf("raftlog: %s is damaged at byte %d, %s. %s", path, position, where, DamageAdvice)
+	return fmt.Errorf("raftlog: %s is damaged at byte %d, %s. %s", path, position, where, AdviceOnDamage())
 }
 
 // readWAL returns the whole content of a write-ahead log.

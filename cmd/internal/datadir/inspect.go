@@ -39,6 +39,10 @@ func Inspect(dir string) (isNew bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("cannot read the data directory: %w", err)
 	}
+	if layout := Locate(dir); layout.IsNested() {
+		return false, fmt.Errorf("the node of %s keeps its data in %s; start it with Kafka's scripts and YAKt's JAVA_HOME, "+
+			"or with --take-over again", dir, layout.Data)
+	}
 	if listing.belongsToApache() {
 		return false, apacheDirError(dir)
 	}
@@ -47,7 +51,7 @@ func Inspect(dir string) (isNew bool, err error) {
 	// an empty one under the same identity.
 	if listing.has(store.MetaFile) && !listing.has(store.DatabaseDir) {
 		return false, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Put that folder back. "+
-			"If it is lost: %s", dir, store.MetaFile, store.DatabaseDir, store.DamageAdvice)
+			"If it is lost: %s", dir, store.MetaFile, store.DatabaseDir, store.AdviceOnDamage())
 	}
 
 	// A migration or a restore puts the identity in place last. Until then its directory would pass for a new one.

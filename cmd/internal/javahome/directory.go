@@ -88,8 +88,7 @@ func isFormatted(dir string) (bool, error) {
 
 	signs := []string{store.MetaFile, store.SealedFile, store.MetadataDir, store.DatabaseDir, bootstrapFile}
 	isSign := func(entry os.DirEntry) bool { return slices.Contains(signs, entry.Name()) }
-	hasInnerData := datadir.Exists(dir, migrate.InnerFolder, store.MetaFile)
-	return hasInnerData || slices.ContainsFunc(entries, isSign), err
+	return datadir.Locate(dir).IsNested() || slices.ContainsFunc(entries, isSign), err
 }
 
 // writeFormat formats a directory. The identity comes last, so the next format repeats one that was interrupted.

@@ -94,7 +94,8 @@ func checkDirectory(dir string) error {
 	// Such a directory has a valid identity and no seal, so Apache's controller would start on it.
 	if migrate.BelongsToYakt(dir) {
 		return fmt.Errorf("%s is a data directory of `yakt server`, which nothing protects from Apache's controller; "+
-			"go on with `yakt server`, or empty and format it while the other controllers run, so that this node joins them", dir)
+			"go on with `yakt server`, or move its files elsewhere and format it while the other controllers run, "+
+			"so that this node joins them", dir)
 	}
 	return nil
 }
@@ -180,7 +181,7 @@ func isOnlyFormattedByApache(dir string) bool {
 // refuseOrWarnOfApacheFormat tells the operator why a node on such a directory begins no cluster.
 func (s *Server) refuseOrWarnOfApacheFormat(settings *config.Settings) error {
 	text := fmt.Sprintf("Apache Kafka has formatted %s, which has no log, so this node can only join other controllers; "+
-		"to begin a new cluster, empty it and run `kafka-storage.sh format` with this JAVA_HOME", s.dir)
+		"to begin a new cluster, move its files elsewhere and run `kafka-storage.sh format` with this JAVA_HOME", s.dir)
 	if len(settings.ControllerAddrs()) == 0 {
 		return errors.New(text)
 	}

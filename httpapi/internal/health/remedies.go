@@ -93,7 +93,7 @@ var sentences = []struct {
 	{AdmitAddress, "If the node has moved, admit its address with the change of settings that this check names, " +
 		"and restart NODES."},
 	{StopCopy, "Stop a node that runs on a copy of a directory, or keep it away from these controllers. " +
-		"If it is to replace the member, start it with an empty directory."},
+		"If it is to replace the member, set that directory aside, and start it with an empty one."},
 	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},
 	{FixCredential, "Correct the credential of NODES. " +
 		"A controller's certificate must be valid for servers and for clients."},

@@ -34,6 +34,10 @@ type Recover struct {
 // maxPrintedBatches limits how many uncommitted batches are printed.
 const maxPrintedBatches = 20
 
+// joinUnderScripts says how the other controllers join a recovered or restored one, if they get no flags.
+const joinUnderScripts = "Under Kafka's scripts, format their new directories with --no-initial-controllers. " +
+	"Their files must list this node."
+
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
 	storedLog
@@ -46,8 +50,8 @@ type recovery struct {
 	// Uncommitted has the first batches that are not known to be committed, and that the recovery commits.
 	Uncommitted []json.RawMessage `json:"uncommittedBatches"`
 
-	// dir is the data directory.
-	dir string
+	// layout has the directory that the operator has named.
+	layout datadir.Layout
 	// addr is the address of the node, at which the other controllers will join it.
 	addr string
 	// members has a line of text for each member of the old quorum.
@@ -58,13 +62,19 @@ type recovery struct {
 
 // Run implements cli.Command.
 func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err error) {
-	stopped, err := datadir.OpenStopped(c.Dir)
+	layout := datadir.Locate(c.Dir)
+	stopped, err := datadir.OpenStopped(layout.Data)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, stopped.Close()) }()
 
-	result := &recovery{storedLog: storedLogOf(stopped), SetAside: stopped.Verdict(), dir: c.Dir, addr: stopped.Self().Addr}
+	result := &recovery{
+		storedLog: storedLogOf(stopped),
+		SetAside:  stopped.Verdict(),
+		layout:    layout,
+		addr:      stopped.Self().Addr,
+	}
 	// Even an only voter does not serve while it is set aside.
 	result.Needed = !stopped.Alone() || result.SetAside != ""
 	if !result.Needed {
@@ -171,7 +181,8 @@ func (r *recovery) printUncommitted(w io.Writer) {
 		fmt.Fprintf(w, "  %s\n", batch)
 	}
 	if r.moreBatches > 0 {
-		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n", r.moreBatches, query.Command("dump", []string{r.dir}))
+		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n",
+			r.moreBatches, query.Command("dump", []string{r.layout.Dir}))
 	}
 }
 
@@ -195,6 +206,9 @@ func (r *recovery) printNextStep(w io.Writer) {
 		fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
 			"Never start another old controller on its old data directory.\n"+
 			"Move these directories elsewhere, and start their controllers with empty ones and: -e %[1]d/%s\n", r.NodeID, r.addr)
+		if r.layout.IsNested() {
+			fmt.Fprintln(w, joinUnderScripts)
+		}
 		return
 	}
 
@@ -203,5 +217,5 @@ func (r *recovery) printNextStep(w io.Writer) {
 		condition = "To continue this log and give up theirs"
 	}
 	fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
-		condition, query.Command("quorum recover", []string{r.dir}, "--yes"))
+		condition, query.Command("quorum recover", []string{r.layout.Dir}, "--yes"))
 }

@@ -45,6 +45,9 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return nil, errors.New("name the data directory to write with -d, or add --check to only read the backup")
 	}
 
+	layout := datadir.Locate(c.DataDir)
+	c.DataDir = layout.Data
+
 	// The reservation keeps a second command from removing or completing the unfinished files of this one.
 	var result restored
 	err := migrate.Reserve(c.DataDir, func() (err error) {
@@ -54,6 +57,7 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	result.nested = layout.IsNested()
 	return result, nil
 }
 
@@ -225,6 +229,8 @@ type restored struct {
 
 	// brokers has the ids of the brokers in the backup. Each has a copy of the log, which may be newer.
 	brokers []string
+	// nested says that DataDir is a folder in a directory that Kafka's scripts have formatted.
+	nested bool
 }
 
 func (r restored) Text(w io.Writer) {
@@ -233,14 +239,21 @@ func (r restored) Text(w io.Writer) {
 		r.explain(w)
 		return
 	}
-	fmt.Fprintf(w, `
+
+	dir, addr := query.ShellWord(r.DataDir), query.ShellWord(r.Addr)
+	if r.nested {
+		fmt.Fprintf(w, "\n%s is complete. Start node %d as usual, and then the others on new directories.\n%s\n",
+			dir, r.NodeID, joinUnderScripts)
+	} else {
+		fmt.Fprintf(w, `
 %s is complete. FILE is the properties file of the controller. Start the node:
   yakt server -i %d -a %s -d %[1]s --config FILE
 On each other controller, with an empty directory:
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
-Never start an old controller again. This command names each broker that knows newer records:
-  yakt quorum status --server %[3]s
-`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr))
+`, dir, r.NodeID, addr)
+	}
+	fmt.Fprintf(w, "Never start an old controller again. This command names each broker that knows newer records:\n"+
+		"  yakt quorum status --server %s\n", addr)
 }
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.

@@ -33,6 +33,10 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 		return nil, err
 	}
 
+	if err := datadir.Locate(c.Dir).CheckApacheDir(); err != nil {
+		return nil, err
+	}
+
 	// The directory stays sealed until the last step. So the node cannot start on a part of the new log, and the command
 	// can be repeated after an interruption.
 	if err := migrate.Seal(c.Dir); err != nil {

@@ -53,6 +53,13 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		return nil, errors.New("the id is negative; set -i to 0 or more")
 	}
 
+	for _, dir := range c.dirs() {
+		if err := datadir.Locate(dir).CheckApacheDir(); err != nil {
+			return nil, err
+		}
+	}
+	c.DataDir = datadir.Locate(c.DataDir).Data
+
 	job := &byhand.In{
 		Dirs:       c.dirs(),
 		DataDir:    c.DataDir,

@@ -53,6 +53,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if c.To == "" {
 		return nil, errors.New("--to is missing; add a new directory for the folders of Apache's controllers")
 	}
+	c.Dir = datadir.Locate(c.Dir).Data
 	if c.Undo {
 		return c.undo()
 	}

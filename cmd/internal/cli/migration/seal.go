@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/raftlog/migrate"
+	"yakt/raftlog/store"
 )
 
 // Seal is `yakt migrate seal`, for the directories of the controllers whose log is not continued. A seal is a marker
@@ -25,7 +26,8 @@ type Seal struct {
 // Run implements cli.Command. After an error, the result has the directories before it.
 func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
 	done := seals{}
-	for _, dir := range c.Dirs {
+	for _, named := range c.Dirs {
+		dir := c.target(named)
 		if err := c.sealOrUndo(dir); err != nil {
 			return done, datadir.WithStopAdvice(err)
 		}
@@ -35,6 +37,17 @@ func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
 		done = append(done, seal{Dir: dir, Sealed: !c.Undo, HasLog: hasLog})
 	}
 	return done, nil
+}
+
+// target returns the directory whose seal changes. In a nested layout the outer seal only keeps Apache's controller out,
+// so a node of YAKt needs a second one on its data. An undo lifts that one first.
+func (c *Seal) target(dir string) string {
+	data := datadir.Locate(dir).Data
+	hasNoSealToLift := c.Undo && !datadir.Exists(data, store.SealedFile)
+	if !datadir.HasIdentity(data) || hasNoSealToLift {
+		return dir
+	}
+	return data
 }
 
 // sealOrUndo seals one directory, or with --undo removes its seal. GiveBack refuses that if a take-over has come too far.

@@ -31,6 +31,8 @@ type report struct {
 	Settings []config.Setting `json:"settings"`
 	// Ignored has the keys that have no effect on this node.
 	Ignored []string `json:"ignored"`
+	// Notes says what the command has assumed about the start.
+	Notes []string `json:"notes"`
 	// Warnings has the findings that do not make the command fail.
 	Warnings []string `json:"warnings"`
 	// Errors has the lines of the error with which the command fails.
@@ -48,11 +50,26 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 
 	settings, loadErr := config.Load(c.Flags)
+
+	// On a nested layout the node only runs as with --take-over, which Kafka's scripts imply. So that start is checked.
+	layout := datadir.Locate(settings.DataDir)
+	isNested := layout.IsNested() && settings.DataDir == settings.ApacheDir
+	if isNested {
+		flags := c.Flags
+		flags.TakeOver = true
+		settings, loadErr = config.Load(flags)
+	}
+
 	result := report{
 		Settings: []config.Setting{},
 		Ignored:  append([]string{}, settings.Ignored...),
 		Warnings: append([]string{}, settings.Values.Warnings...),
 		Errors:   []string{},
+		Notes:    []string{},
+	}
+	if isNested {
+		result.Notes = append(result.Notes, "the node keeps its data in "+layout.Data+
+			", so it runs under Kafka's scripts or with --take-over")
 	}
 	unreadable := loadErr != nil && len(settings.Properties) == 0
 	if !unreadable {
@@ -113,6 +130,7 @@ func (r report) Text(w io.Writer) {
 	_ = table.Flush() // Writes to w cannot fail; see cli.Result.
 
 	printSection(w, "These keys have no effect on this node", r.Ignored)
+	printSection(w, "Notes", r.Notes)
 	printSection(w, "Warnings", r.Warnings)
 	if len(r.Errors) == 0 {
 		fmt.Fprintln(w, "\nYAKt accepts these settings.")

@@ -79,7 +79,7 @@ func (m *mirror) Begin(cluster string) error {
 	if m.Copy != nil {
 		if cluster != m.cluster {
 			return fmt.Errorf("the controllers belong to cluster %s, but this node has followed %s; "+
-				"correct the file, or empty the data directory", cluster, m.cluster)
+				"correct the file, or move the data directory elsewhere", cluster, m.cluster)
 		}
 		return nil
 	}

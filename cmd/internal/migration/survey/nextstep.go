@@ -27,7 +27,7 @@ var stepTexts = map[agreement.Action]string{
 	agreement.AwaitApache: "Wait until Apache's controller at {address} has a leader; it may still be starting. " +
 		"It needs a majority of the controllers.",
 	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. " +
-		"If this lasts, and it or the active controller was formatted again, stop that one and empty its directory.",
+		"If this lasts, and it or the active controller was formatted again, stop that one and move its files elsewhere.",
 	agreement.AddVoter: "Node {node} runs Apache's controller, but does not vote. Add it with " +
 		"`kafka-metadata-quorum.sh add-controller`, after `remove-controller` if it has lost its directory, or stop it.",
 	agreement.StayOrReplace:  "Nothing, if the cluster stays with Apache's controllers. To migrate: " + replace,

@@ -101,11 +101,11 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 	switch whyNot {
 	case agreement.Superseded:
 		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
-			"if this node is to join it later, empty that directory", quorum.Epoch, t.settings.ApacheDir)
+			"if this node is to join it later, move the files of that directory elsewhere", quorum.Epoch, t.settings.ApacheDir)
 	case agreement.OtherVoters:
 		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
-			"them was formatted again. If that quorum is the real one, empty this directory; if not, stop that "+
-			"controller, and empty its directory",
+			"them was formatted again. If that quorum is the real one, move the files of this directory elsewhere; "+
+			"if not, stop that controller, and move its files elsewhere",
 			quorum.LeaderAddr, t.settings.ApacheDir)
 	}
 	return quorum, nil

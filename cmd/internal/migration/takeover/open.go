@@ -66,7 +66,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	if len(t.Addresses()) == 0 {
 		forNewCluster := "leave out --take-over"
 		if s.ByKafkaScripts { // The operator has not given that flag, and cannot remove it.
-			forNewCluster = "empty the directory and format it again"
+			forNewCluster = "move the files of the directory elsewhere and format it again"
 		}
 		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
 			"Mount its volume, or correct log.dirs. To start a new cluster, %s", s.ApacheDir, forNewCluster)
@@ -175,7 +175,7 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 
 	if phase == agreement.Open && hasLog(s.ApacheDir) {
 		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s continues "+
-			"Apache's log, run `%[3]s`. Only if it is left from a trial, empty it",
+			"Apache's log, run `%[3]s`. Only if it is left from a trial, move it elsewhere",
 			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
 	}
 	return true, nil

@@ -90,7 +90,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.describePeers())
 	case agreement.OtherVoters:
 		return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
-			"them was formatted again. If that quorum is the real one, empty that directory; "+
+			"them was formatted again. If that quorum is the real one, move the files of that directory elsewhere; "+
 			"if not, stop the quorum%s", quorum, s.ApacheDir, f.describePeers())
 	case agreement.LacksRecords:
 		return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
@@ -98,8 +98,8 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 			f.describeEvidence(), quorum, f.describePeers())
 	case agreement.NotAlone:
 		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
-			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
-			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.describePeers())
+			"formatted with --standalone by mistake, move its files elsewhere. If it is the real log, stop the "+
+			"others, and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.describePeers())
 	case agreement.Superseded:
 		return fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
 			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
