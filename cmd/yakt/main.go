@@ -125,6 +125,7 @@ func main() {
 
 // runAsJava carries out the command line of a JVM, with which Kafka's scripts have called the program.
 func runAsJava(args []string) error {
+	dumpThreadsOnSignal()
 	controller, err := javahome.Run(args, os.Environ(), os.Stdout, os.Stderr)
 	if controller == nil || err != nil {
 		return err
@@ -204,9 +205,11 @@ func run(field reflect.Value) error {
 
 // runSignpost runs `yakt signpost` with the log and the signals of a server.
 func runSignpost(command *migration.Signpost) error {
+	dumpThreadsOnSignal()
 	out := newOutput(os.Stdout, os.Stderr, "info", command.LogFormat)
 	if command.LogFormat == jsonFormat { // A collector must get nothing but JSON.
 		out.stdout = logWriter{logger: out.logger}
+		threadDumpLog.Store(out.logger)
 	}
 
 	ctx, stop := untilSignal(out)

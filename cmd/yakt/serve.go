@@ -22,6 +22,8 @@ type server struct{ config.Flags }
 
 // run runs a controller until a signal stops it, or it fails.
 func (c *server) run() error {
+	dumpThreadsOnSignal()
+
 	// Load returns a level and a format for the log even with an error, so that the error appears in that format.
 	settings, err := config.Load(c.Flags)
 	return runServer(settings, err, c.Config, nil)
@@ -38,6 +40,9 @@ func runServer(settings config.Settings, err error, file string, beside companio
 	}
 
 	keepHeapFloor()
+	if settings.LogFormat == jsonFormat {
+		threadDumpLog.Store(out.logger)
+	}
 
 	if len(settings.Ignored) > 0 {
 		out.logger.Warn("properties ignored; they have no effect on this node",

@@ -2,6 +2,7 @@ package main
 
 // This file has what signals do to a server. The first SIGTERM or SIGINT stops it in order, and a later one ends the
 // process at once. A server outlives its terminal and the reader of its output, so SIGHUP and SIGPIPE end nothing.
+// SIGQUIT asks for a thread dump; see threaddump.go.
 
 import (
 	"context"
@@ -18,7 +19,7 @@ import (
 // signal the process and then its process group.
 const repeatedSignalPeriod = 500 * time.Millisecond
 
-// untilSignal installs the handlers for all signals, and returns a context that ends at the first SIGTERM or SIGINT.
+// untilSignal installs the handlers for these signals, and returns a context that ends at the first SIGTERM or SIGINT.
 func untilSignal(out *output) (context.Context, context.CancelFunc) {
 	cli.SurviveClosedOutput()
 	ignoreHangups(out.logger)

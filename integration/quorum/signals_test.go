@@ -48,8 +48,13 @@ func TestServersOutliveTheirTerminal(t *testing.T) {
 	}
 	harness.Eventually(t, time.Minute, "both serve", serving)
 	for _, p := range processes {
-		if err := p.Signal(syscall.SIGHUP); err != nil {
-			t.Fatal(err)
+		// A JVM also survives all of these but the first.
+		for _, s := range []syscall.Signal{
+			syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGXFSZ, syscall.SIGUSR2, syscall.SIGWINCH,
+		} {
+			if err := p.Signal(s); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	if err := serving(); err != nil {

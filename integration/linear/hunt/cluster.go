@@ -329,7 +329,7 @@ func (c *cluster) inspect() {
 	asking.Wait()
 	for _, m := range c.controllers {
 		m.journal.resume()
-		m.process.Signal(syscall.SIGQUIT) // fails if it has ended
+		m.process.Signal(syscall.SIGABRT) // prints the goroutines and ends it; fails if it has ended
 	}
 	for _, m := range c.controllers {
 		m.process.Wait(time.Second)
