@@ -27,8 +27,8 @@ type api struct {
 	key, minVersion, maxVersion int16
 	// forwardable says that brokers may send the request in an envelope, for their clients (KIP-590).
 	forwardable bool
-	// neverWaits says that the finishFunc which begin returns does not block.
-	neverWaits bool
+	// mayWait reports whether the finishFunc which begin returns may block for a caller. Nil means that it always may.
+	mayWait func(*Controller, context.Context, access.Caller) bool
 
 	// permission is the operation on the cluster that a caller needs for any such request. If it is 0,
 	// the row's own function checks the permissions, or the response reveals and changes nothing.
@@ -75,7 +75,7 @@ func (row *api) answer(req kmsg.Request, outcome writer.Outcome) answer {
 	return answer{response: outcome.Response, end: outcome.End}
 }
 
-// apis is the table of APIs by key. The node advertises nothing else.
+// apis is the table of APIs by key. Clients are also told of those that only brokers serve, see clients.go.
 var apis = map[int16]*api{}
 
 // init fills the table. It cannot be the initial value of apis, because one row refers to envelope, which
@@ -84,18 +84,18 @@ func init() {
 	// Each row begins with the lowest and the highest version. The type of its function's request gives the key.
 	rows := []*api{
 		twoPhaseAPI(4, 18, fetch).needs(access.ClusterAction),
-		handlerAPI(0, 13, metadata).withoutWaiting(),
+		handlerAPI(0, 13, metadata).waitingOnlyIf(mayWaitForListing),
 		handlerAPI(0, 6, findCoordinator).withoutWaiting(),
 		queryAPI(0, 5, query.ListGroups),
 		queryAPI(0, 1, query.SASLHandshake),
-		queryAPI(0, 5, query.APIVersions),
+		queryAPI(0, 5, apiVersions),
 		changeAPI(2, 7, plan.CreateTopics, refuseCreateTopics).forwarded(),
 		changeAPI(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwarded(),
 		twoPhaseAPI(0, 5, initProducerID),
 		queryAPI(1, 3, query.DescribeACLs).needs(access.Describe),
 		changeAPI(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwarded().needs(access.Alter),
 		changeAPI(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwarded().needs(access.Alter),
-		queryAPI(1, 4, query.DescribeConfigs),
+		handlerAPI(1, 4, describeConfigs),
 		changeAPI(0, 2, plan.AlterConfigs, refuseAlterConfigs).forwarded(),
 		queryAPI(0, 2, query.SASLAuthenticate),
 		queryAPI(1, 5, query.DescribeLogDirs).needs(access.Describe),
@@ -219,7 +219,12 @@ func (row *api) forwarded() *api {
 
 // withoutWaiting declares that the handler of the API never blocks.
 func (row *api) withoutWaiting() *api {
-	row.neverWaits = true
+	return row.waitingOnlyIf(func(*Controller, context.Context, access.Caller) bool { return false })
+}
+
+// waitingOnlyIf declares when the handler of the API may block.
+func (row *api) waitingOnlyIf(mayWait func(*Controller, context.Context, access.Caller) bool) *api {
+	row.mayWait = mayWait
 	return row
 }
 
@@ -245,5 +250,5 @@ func versionsFor(from access.Caller) []query.APIVersion {
 // ReadsImage reports whether an API answers from the image alone, without waiting for the log.
 func ReadsImage(key int16) bool {
 	row, ok := apis[key]
-	return ok && row.query != nil
+	return ok && (row.query != nil || key == kmsg.DescribeConfigs.Int16())
 }

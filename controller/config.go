@@ -21,8 +21,14 @@ type Config struct {
 	// ListenerName is the name of the node's first listener, by which controllers reach each other.
 	ListenerName string
 	// HideController leaves the active controller out of the nodes that clients are told of. They see a
-	// broker as the controller instead, which forwards their requests.
+	// broker as the controller instead, which forwards their requests. Without it and ListController, the
+	// controller is left out for each client that a broker can serve.
 	HideController bool
+	// ListController always includes the active controller in those nodes.
+	ListController bool
+	// DummyBrokers is the number of brokers without a process that this node registers at its own address when it becomes
+	// active, unless the cluster has a real broker. It needs Settings.Self.
+	DummyBrokers int
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. For a broker with none of
 	// them, the controller chooses.
 	ClientListeners []string
@@ -68,6 +74,9 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
+	// ProbeForClients is like ProbeBroker. It shows whether any broker has an open port, without which clients are told of
+	// the active controller. With nil, the metadata alone decides whether a broker can serve them.
+	ProbeForClients func(ctx context.Context, addr string, done func(reached string, err error))
 	// PingRegistered checks whether a broker runs that may be unable to reach this controller. It calls answered
 	// later if the broker answers at one of its listeners; a proxy or another broker must not count. proved says
 	// that the answer has shown the broker's identity. It must not block. Without it and PingBroker, each broker
@@ -88,6 +97,9 @@ type Config struct {
 	// AskMinISR asks a broker for the min.insync.replicas in its own file. Its error tells an operator what to change.
 	// With nil, the balancer assumes that the brokers have the value of the controller's settings.
 	AskMinISR func(ctx context.Context, b *image.Broker) (int, error)
+	// AskDefaults asks a broker for the properties in its own file from which topics and groups inherit. With nil, clients
+	// are not told the configs that may come from there.
+	AskDefaults func(ctx context.Context, b *image.Broker) (map[string]string, error)
 	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
 	// balancer trusts an ISR once it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)

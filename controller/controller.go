@@ -25,6 +25,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/changes"
+	"yakt/controller/internal/clients"
 	"yakt/controller/internal/fair"
 	"yakt/controller/internal/liveness"
 	"yakt/controller/internal/observers"
@@ -43,6 +44,8 @@ type Controller struct {
 	clusterID        string
 	listenerName     string
 	hideController   bool
+	listController   bool
+	dummyBrokers     int
 	clientListeners  []string
 	settings         *plan.Settings
 	propertyDefaults map[string]string
@@ -61,6 +64,12 @@ type Controller struct {
 	observers *observers.Server
 	// referrals gets a request to a broker if only a broker can create its topic.
 	referrals *referrals.Referrals
+	// visitors knows what each client has asked lately.
+	visitors clients.Visitors
+	// brokerPorts knows whether a client on this machine can connect to any broker.
+	brokerPorts clients.Ports
+	// brokerFiles knows the defaults that topics and groups inherit from the brokers' files.
+	brokerFiles clients.Files
 	// balancing connects the balancer, which moves replicas and leaders, to the writer.
 	balancing balancing
 	// producerIDs has the ids that this node can give to idempotent producers.
@@ -113,12 +122,17 @@ func New(cfg Config) *Controller {
 		nodeID:           cfg.NodeID,
 		listenerName:     cfg.ListenerName,
 		hideController:   cfg.HideController,
+		listController:   cfg.ListController,
+		dummyBrokers:     cfg.DummyBrokers,
 		clientListeners:  cfg.ClientListeners,
 		logger:           cfg.Logger,
 		onPanic:          cfg.OnPanic,
 		clock:            cfg.Clock,
 		settings:         &cfg.Settings,
 		propertyDefaults: cfg.PropertyDefaults,
+		visitors:         clients.Visitors{Clock: cfg.Clock},
+		brokerPorts:      clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
+		brokerFiles:      clients.Files{Ask: cfg.AskDefaults, Clock: cfg.Clock, Logger: cfg.Logger},
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()

@@ -118,6 +118,7 @@ func (c *Controller) activated() {
 	}
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
 	c.tasks = c.periodicTasks(now)
+	c.hostDummies()
 
 	c.activeTerm.Store(w.Term())
 	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", numUnfenced)

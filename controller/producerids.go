@@ -1,7 +1,7 @@
 package controller
 
-// This file serves InitProducerId, which in Apache Kafka only brokers do. Clients that bootstrap from YAKt see the
-// active controller as a node, and an idempotent producer may ask any node for its id. Like a broker, this node takes a
+// This file serves InitProducerId, which in Apache Kafka only brokers do. An idempotent producer may ask any node
+// that it knows for its id, and a controller may be one of these. Like a broker, this node takes a
 // block of ids from the metadata log (KIP-730), and hands them out one by one.
 
 import (
@@ -113,10 +113,13 @@ func (c *Controller) checkInitProducerID(from access.Caller, req *kmsg.InitProdu
 		return c.checkMayProduce(from)
 	case *req.TransactionalID == "":
 		return kerr.InvalidRequest
-	default:
-		// A transactional producer must ask the coordinator of its id, which is a broker.
-		return kerr.NotCoordinator
 	}
+
+	// A transactional producer must ask the coordinator of its id, which is a broker. For a dummy, it would only come back.
+	if _, onlyDummies := c.placeFor(from).Coordinator(c.Image()); onlyDummies {
+		return kerr.PolicyViolation
+	}
+	return kerr.NotCoordinator
 }
 
 // takeProducerID takes an unused id, and waits for a new block if necessary. ok is false if no attempt got

@@ -96,7 +96,6 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 		ClientListeners:  c.clientListeners,
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
 		OwnEndpoints:     c.ownEndpoints,
-		HideController:   c.hideController,
 		Properties:       c.settings.Properties,
 		SecretProperties: c.settings.SecretProperties,
 		PropertyDefaults: c.propertyDefaults,

@@ -65,7 +65,9 @@ func describeCluster(
 		c.awaitLeader(ctx)
 	}
 
+	listed := wantsControllers || c.listsController(from)
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
+		q.HideController = !listed
 		return query.DescribeCluster(q, req)
 	})
 	return redirectIf(resp, c.shouldAskAnotherNode(wantsControllers))
@@ -75,10 +77,10 @@ func describeCluster(
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (answer, error) {
 	referral := c.referrals.Creation(ctx, c.Image(), from, req)
 
+	// A client that must repeat its request at a broker sees only brokers.
+	listed := !referral.ByClient && c.listsControllerInMetadata(ctx, from, req)
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
-		if referral.ByClient {
-			q.HideController = true // The client must repeat its request at a broker, so it sees only brokers.
-		}
+		q.HideController = !listed
 		return query.Metadata(q, req)
 	})
 

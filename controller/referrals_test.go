@@ -50,6 +50,7 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 				var relayed []string
 				c, _ := startWith(t, func(cfg *Config) {
 					cfg.Clock = clock.now
+					cfg.ListController = true
 					if tc.denied {
 						cfg.Settings.Authorizer, _ = access.New("", "false")
 					}

@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/brokerapis"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/observers"
 	"yakt/controller/internal/shared"
 	"yakt/controller/internal/writer"
 	"yakt/wire/shares"
@@ -38,6 +40,7 @@ const (
 func (c *Controller) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
+	c.visitors.Note(ctx, from, req)
 	finishAnswer, ready := c.begin(ctx, from, req)
 
 	// Even an answer that is ready may wait for the brokers. A standby's refusal does not.
@@ -93,9 +96,19 @@ func (c *Controller) awaitBrokersForDirectRequest(ctx context.Context, end int64
 // begin is Begin without the wait for the brokers, and with the whole answer, which an envelope needs.
 func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Request) (_ finishFunc, ready bool) {
 	row, ok := apis[req.Key()]
+	if !ok && brokerapis.Has(req) {
+		return func() (answer, error) { return c.answerForBroker(from, req) }, true
+	}
 	if !ok || !row.supports(req.GetVersion()) {
 		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
 		return func() (answer, error) { return answer{}, err }, true
+	}
+
+	// A consumer sends Fetch too, if a dummy broker at this address leads its partition.
+	if fetch, isFetch := req.(*kmsg.FetchRequest); isFetch && observers.ReplicaID(fetch) < 0 {
+		if resp, isConsumer := c.askerOf(from).AnswerConsumer(fetch); isConsumer {
+			return func() (answer, error) { return answer{response: resp}, nil }, true
+		}
 	}
 
 	refusal := c.checkClusterPermission(row, from)
@@ -111,7 +124,8 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 
 	switch {
 	case row.begin != nil:
-		return row.begin(c, ctx, from, req), row.neverWaits
+		mayWait := row.mayWait == nil || row.mayWait(c, ctx, from)
+		return row.begin(c, ctx, from, req), !mayWait
 	case row.query != nil:
 		return c.beginQuery(ctx, row, from, req)
 	default:

@@ -101,7 +101,11 @@ func (s *Signpost) Begin(
 // answer returns the response to any request other than Fetch. An error ends the connection, after the
 // response if there is one.
 func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, error) {
-	row := apis[req.Key()]
+	row, ok := apis[req.Key()]
+	if !ok {
+		return nil, errOnlyRedirects
+	}
+
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		// The broker may expect any node here, so the cluster and the node that it names are not checked.

@@ -158,18 +158,23 @@ var mayImport = map[string][]string{
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
+		"controller/internal/dummies",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
-		"controller/internal/printed", "controller/internal/shell",
+		"controller/internal/printed", "controller/internal/shell", "controller/internal/dummies",
 	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/balance", "controller/internal/brokerinfo", "controller/internal/goals",
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
-		"controller/internal/liveness", "controller/internal/errortext",
+		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
+		"controller/internal/clients", "controller/internal/dummies",
 	},
+	"controller/internal/brokerapis": {"records", "controller/image", "controller/query", "controller/internal/dummies"},
+	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query", "controller/internal/dummies"},
+	"controller/internal/dummies":    {"records", "controller/image"},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
 		"controller/internal/planner", "controller/configs", "controller/internal/printed", "controller/internal/shell",
@@ -399,7 +404,8 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
-		"cmd/internal/migration/election", "controller/internal/printed",
+		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
+		"controller/internal/dummies",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

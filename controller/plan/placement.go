@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/dummies"
 	"yakt/controller/internal/goals"
 )
 
@@ -70,6 +71,8 @@ type placementPool struct {
 	anyActive bool
 	// drained counts the brokers that the pool lacks only because they are being drained.
 	drained int
+	// dummies counts the brokers of --dummy-brokers that it lacks because the cluster has a real broker.
+	dummies int
 	// cordonAdvice names the brokers that it lacks because they are cordoned. It is empty if there are none.
 	cordonAdvice string
 }
@@ -120,8 +123,14 @@ func newPlacementPool(img *image.Image) *placementPool {
 	}
 	draining := goals.OfBrokers(img).Drain
 	racks := rackNumbering{named: map[string]int32{}}
+	_, hasReal := dummies.FirstReal(img)
 
 	for broker := range img.Brokers() {
+		// Nobody could write to a partition that a dummy leads, and a replica on it would only pretend to be a copy.
+		if hasReal && dummies.IsHosted(broker) {
+			pool.dummies++
+			continue
+		}
 		pool.anyActive = pool.anyActive || broker.Active()
 
 		// After a shutdown, a registration keeps its shutdown flag until the broker registers again. So a broker that is
@@ -194,6 +203,10 @@ func (pool *placementPool) checkFactor(factor int) *Refusal {
 	tooFewBrokers := factor > len(pool.brokers)
 
 	switch {
+	case pool.dummies > 0 && (noLeader || tooFewBrokers):
+		return refuse(kerr.InvalidReplicationFactor,
+			"The replication factor is %d, but too few real brokers run, and dummy brokers get no replicas beside them; "+
+				"lower it or start more brokers.", factor)
 	case !pool.anyActive:
 		return refuse(kerr.InvalidReplicationFactor,
 			"All brokers are fenced or shutting down; start another broker.")

@@ -20,7 +20,8 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$
 //
 // Version 3 added the features (KIP-584), and version 4 the features that may be off. Older clients
 // cannot read a supported level of 0. Since version 5 a client can name the node that it expects
-// (KIP-1242). If another node has its address now, the client must bootstrap again.
+// (KIP-1242). If another node has its address now, the client must bootstrap again. This node also
+// answers for the dummy brokers at its address.
 func APIVersions(q *Context, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	if err := q.checkClient(req); err != nil {
@@ -95,7 +96,7 @@ func (q *Context) checkClient(req *kmsg.ApiVersionsRequest) *kerr.Error {
 		return nil
 	}
 
-	if *req.ClusterID != q.ClusterID || req.NodeID != q.NodeID {
+	if *req.ClusterID != q.ClusterID || !q.answersFor(req.NodeID) {
 		return kerr.RebootstrapRequired
 	}
 	return nil

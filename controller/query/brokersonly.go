@@ -1,7 +1,7 @@
 package query
 
 // This file answers requests about what only brokers have. Some clients ask every known node for its groups, transactions
-// or log directories, and the active controller is one of these nodes. It has none of them, but an error would fail the
+// or log directories, and a controller may be one of these nodes. It has none of them, but an error would fail the
 // client's whole call.
 
 import (
@@ -10,11 +10,11 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/dummies"
 )
 
 // ConsumerGroupHeartbeat (v0-1, KIP-848) refers group members to their coordinator, which is a
-// broker. franz-go chooses the group protocol by the APIs of the first node that it connects to.
-// Without this API it would use the classic protocol.
+// broker.
 func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if denied := q.authorize(access.Read, access.Group(req.Group)); denied != nil {
@@ -24,6 +24,10 @@ func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest)
 
 	message := "This node is a controller; ask for the coordinator of the group."
 	resp.ErrorCode = kerr.NotCoordinator.Code
+	if _, onlyDummies := q.place().Coordinator(q.Image); onlyDummies {
+		message = dummies.NoMessages
+		resp.ErrorCode = kerr.PolicyViolation.Code // The client would only come back to this address.
+	}
 	resp.ErrorMessage = &message
 	return resp
 }

@@ -82,7 +82,7 @@ func (q *Context) eachConfigResource(kind int8, visit func(kind int8, name strin
 			visit(kind, t.Name)
 		}
 	case image.ConfigBroker, image.ConfigLogger:
-		for _, broker := range q.brokers(false) {
+		for _, broker := range q.brokers(true) { // A broker lists the fenced ones too.
 			visit(kind, strconv.Itoa(int(broker.id)))
 		}
 	default:

@@ -28,11 +28,11 @@ func TestConfigResourcesAreListedByType(t *testing.T) {
 		types   []int8
 		want    string
 	}{
-		{1, nil, "32:g 16:m 8:101 4:101 2:orders 2:plain"},
-		{1, []int8{}, "32:g 16:m 8:101 4:101 2:orders 2:plain"},
+		{1, nil, "32:g 16:m 8:101 8:102 4:101 4:102 2:orders 2:plain"},
+		{1, []int8{}, "32:g 16:m 8:101 8:102 4:101 4:102 2:orders 2:plain"},
 		{1, []int8{image.ConfigTopic}, "2:orders 2:plain"}, // also topics without configs
-		{1, []int8{image.ConfigBroker}, "4:101"},
-		{1, []int8{image.ConfigLogger, image.ConfigGroup}, "32:g 8:101"},
+		{1, []int8{image.ConfigBroker}, "4:101 4:102"},
+		{1, []int8{image.ConfigLogger, image.ConfigGroup}, "32:g 8:101 8:102"},
 		{1, []int8{image.ConfigTopic, 3}, "UNSUPPORTED_VERSION"},
 		{0, nil, "16:m"},
 	} {

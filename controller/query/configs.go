@@ -3,8 +3,10 @@ package query
 // This file answers DescribeConfigs, as Kafka's ConfigHelper does.
 //
 // A config of a topic or a group gets its value from the strongest place that has one. First comes the resource itself.
-// Then come the layers of broker configs: the dynamic ones of this node, the dynamic ones of all brokers, and this node's
-// properties. The default is last. In these layers a config has other names, such as log.retention.ms for retention.ms.
+// Then come the layers of broker configs: the dynamic ones of one broker, the dynamic ones of all brokers, and that broker's
+// properties. The default is last. In a cluster without real brokers, this node stands in for that broker.
+//
+// In these layers a config has other names, such as log.retention.ms for retention.ms.
 // A response can list each place with its name and value, and calls these the config's synonyms (KIP-226).
 
 import (
@@ -32,7 +34,9 @@ type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 //
 //   - Topics, groups and subscriptions have all their configs listed. This node has those that are
 //     set, and those that it applies. The defaults for all brokers have only those that are set.
-//   - A broker knows its own properties alone. Here only this node's can be asked for.
+//   - A config that could come from a broker's file is left out while that file is unknown.
+//   - A broker knows its own properties alone. Here only those of this node, and of the dummy brokers
+//     at its address, can be asked for.
 //   - Synonyms (v1, KIP-226) list the other places of a value, the strongest first.
 //   - Documentation (v3, KIP-569) is always empty.
 //
@@ -42,7 +46,6 @@ func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	describer := configDescriber{
 		query:        q,
-		layers:       q.nodeLayers(),
 		withSynonyms: req.IncludeSynonyms,
 		unconfigured: map[int8][]describedConfig{},
 	}
@@ -146,10 +149,10 @@ func (q *Context) configsOf(kind int8, name string) map[string]string {
 	return maps.Collect(q.Image.Configs(kind, name))
 }
 
-// nodeLayers returns the sources of this node's own configs.
-func (q *Context) nodeLayers() configs.Layers {
+// nodeLayers returns the sources of the configs of this node, or of a dummy broker for which it answers.
+func (q *Context) nodeLayers(id int32) configs.Layers {
 	return configs.Layers{
-		Node:    q.configsOf(image.ConfigBroker, strconv.Itoa(int(q.NodeID))),
+		Node:    q.configsOf(image.ConfigBroker, strconv.Itoa(int(id))),
 		Cluster: q.configsOf(image.ConfigBroker, ""),
 		Static:  q.Properties,
 		Secret:  q.SecretProperties,
@@ -160,13 +163,21 @@ func (q *Context) nodeLayers() configs.Layers {
 // configDescriber describes the resources of one request.
 type configDescriber struct {
 	query *Context
-	// layers has this node's own configs, from which topics and groups inherit.
-	layers configs.Layers
+	// inherited is nil until the first topic or group needs it. See inheritance.
+	inherited *inheritance
 	// withSynonyms is set if the request asks for the synonyms too.
 	withSynonyms bool
 	// unconfigured has, by type, the configs of a resource for which nothing is set. The response shares
 	// these lists: most resources have no configs of their own, and a request may name many.
 	unconfigured map[int8][]describedConfig
+}
+
+// inheritance returns what topics and groups inherit. Only the first call can cause a question to a broker.
+func (d *configDescriber) inheritance() *inheritance {
+	if d.inherited == nil {
+		d.inherited = d.query.inheritance()
+	}
+	return d.inherited
 }
 
 // describe returns all configs of a resource, or an error with a message.
@@ -201,9 +212,9 @@ func (d *configDescriber) describe(kind int8, name string) ([]describedConfig, *
 		return d.describeWith(kind, name, clientMetricsConfigs), nil, ""
 
 	case image.ConfigLogger:
-		nodeID := d.query.NodeID
-		if name != strconv.Itoa(int(nodeID)) {
-			return nil, kerr.InvalidRequest, fmt.Sprintf("This is node %d; ask each node for its own loggers.", nodeID)
+		id, err := strconv.ParseInt(name, 10, 32)
+		if err != nil || !d.query.answersFor(int32(id)) {
+			return nil, kerr.InvalidRequest, fmt.Sprintf("This is node %d; ask each node for its own loggers.", d.query.NodeID)
 		}
 		return nil, nil, "" // This node lists no loggers.
 	}
@@ -214,7 +225,7 @@ func (d *configDescriber) describe(kind int8, name string) ([]describedConfig, *
 // this node's id. For any other name it returns an error with a message, because only that node knows its properties.
 func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.Error, string) {
 	if name == "" {
-		all := brokerConfigs(configs.Layers{Cluster: d.layers.Cluster}, nil)
+		all := brokerConfigs(configs.Layers{Cluster: d.query.configsOf(image.ConfigBroker, "")}, nil)
 		d.dropUnwantedSynonyms(all)
 		return all, nil, ""
 	}
@@ -223,19 +234,19 @@ func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.
 	if err != nil {
 		return nil, kerr.InvalidRequest, "The name of a broker must be its id, or empty for all brokers."
 	}
-	if id != int64(d.query.NodeID) {
+	if !d.query.answersFor(int32(id)) {
 		return nil, kerr.InvalidRequest, fmt.Sprintf(
 			"This is node %d; ask node %d for its configs, or leave the name empty for those of all brokers.",
 			d.query.NodeID, id)
 	}
 
-	all := brokerConfigs(d.layers, d.query.PropertyDefaults)
+	all := brokerConfigs(d.query.nodeLayers(int32(id)), d.query.PropertyDefaults)
 	d.dropUnwantedSynonyms(all)
 	return all, nil, ""
 }
 
 // describeWith describes a topic, a group or a subscription. build gets the configs that are set for the resource itself,
-// and returns all known configs of its type. A config that is not set gets its value from this node, so all resources
+// and returns all known configs of its type. A config that is not set is inherited, so all resources
 // of a type without configs of their own have the same description.
 func (d *configDescriber) describeWith(
 	kind int8, name string, build func(own map[string]string) []describedConfig,
@@ -297,11 +308,16 @@ func (d *configDescriber) dropUnwantedSynonyms(all []describedConfig) {
 
 // topicConfigs returns all configs of a topic that has these of its own.
 func (d *configDescriber) topicConfigs(own map[string]string) []describedConfig {
-	layers := d.layers
+	inherited := d.inheritance()
+	layers := inherited.Layers
 	layers.Topic = own
 
 	var all []describedConfig
 	for _, effective := range configs.EffectiveTopic(layers) {
+		if inherited.dependsOnUnknownFile(effective) {
+			continue
+		}
+
 		def := effective.Def
 		c := newDescribed(def.Name, effective.Value, effective.Source, def.Type)
 		c.IsSensitive = effective.Secret() // The Value of a secret is nil already.
@@ -310,17 +326,22 @@ func (d *configDescriber) topicConfigs(own map[string]string) []describedConfig 
 			c.ConfigSynonyms = append(c.ConfigSynonyms, newSynonym(def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig))
 		}
 		c.ConfigSynonyms = append(c.ConfigSynonyms, inheritedSynonyms(def, layers)...)
-		all = append(all, c)
+		all = append(all, inherited.asByBroker(def, c))
 	}
 	return all
 }
 
 // groupConfigs returns all configs of a group that has these of its own.
 func (d *configDescriber) groupConfigs(own map[string]string) []describedConfig {
+	from := d.inheritance()
+
 	var all []describedConfig
 	for def := range configs.GroupsWith(d.query.Properties) {
-		inherited := def.Effective(d.layers)
+		inherited := def.Effective(from.Layers)
 		ownValue, isOwn := own[def.Name]
+		if !isOwn && from.dependsOnUnknownFile(inherited) {
+			continue
+		}
 
 		// A config that Kafka does not document is listed only where it is set.
 		setAnywhere := isOwn || inherited.Source != kmsg.ConfigSourceDefaultConfig
@@ -334,7 +355,7 @@ func (d *configDescriber) groupConfigs(own map[string]string) []describedConfig 
 			// No broker config stands for this one, so its default is listed under its own name.
 			c.ConfigSynonyms = []synonym{newSynonym(def.Name, inherited.Value, kmsg.ConfigSourceDefaultConfig)}
 		} else {
-			c.ConfigSynonyms = inheritedSynonyms(def, d.layers)
+			c.ConfigSynonyms = inheritedSynonyms(def, from.Layers)
 		}
 
 		// The group's own value replaces the inherited one, and is the strongest synonym.
@@ -343,7 +364,7 @@ func (d *configDescriber) groupConfigs(own map[string]string) []describedConfig 
 			c.Source = kmsg.ConfigSourceGroupConfig
 			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, newSynonym(def.Name, &ownValue, c.Source))
 		}
-		all = append(all, c)
+		all = append(all, from.asByBroker(def, c))
 	}
 	return all
 }
@@ -441,33 +462,6 @@ func brokerConfig(name string, layers []brokerLayer) describedConfig {
 	c.IsSensitive = strongest.Value == nil // Either the config is sensitive, or its layer has marked the value as secret.
 	c.ConfigSynonyms = synonyms
 	return c
-}
-
-// inheritedSynonyms returns the synonyms of a config of a topic or a group, without the resource's own value.
-func inheritedSynonyms(def *configs.Def, layers configs.Layers) []synonym {
-	var synonyms []synonym
-	for _, layer := range brokerLayers(layers) {
-		for _, s := range def.Synonyms {
-			value, ok := layer.values[s.Name]
-			if !ok {
-				continue
-			}
-
-			// As in Apache Kafka, the list begins at the strongest layer that sets the config's first synonym. So a
-			// broker that sets log.retention.hours, but not log.retention.ms, lists nothing for retention.ms.
-			hasBegun := len(synonyms) > 0
-			if hasBegun || s.Name == def.Synonyms[0].Name {
-				synonyms = append(synonyms, layer.synonym(s.Name, value))
-			}
-		}
-	}
-
-	// The default is listed under the first synonym's name, and only if that is the sole one. With several, Kafka's
-	// default may belong to a later one, such as log.retention.hours, which the rule above leaves out.
-	if len(def.Synonyms) == 1 {
-		synonyms = append(synonyms, newSynonym(def.Synonyms[0].Name, &def.Default, kmsg.ConfigSourceDefaultConfig))
-	}
-	return synonyms
 }
 
 func newDescribed(name string, value *string, source kmsg.ConfigSource, kind kmsg.ConfigType) describedConfig {

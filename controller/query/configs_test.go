@@ -94,7 +94,7 @@ func TestConfigsAreDescribedWithTheirSources(t *testing.T) {
 flush.ms=9 4 type 5
 max.message.bytes=7 2 type 3 [message.max.bytes=7 2] [message.max.bytes=1048588 5]
 min.insync.replicas=1 3 type 3 [min.insync.replicas=1 3] [min.insync.replicas=1 5]
-retention.ms=5 1 type 5 [retention.ms=5 1] [log.retention.ms=6 3]
+retention.ms=5 1 type 5 [retention.ms=5 1] [log.retention.ms=6 3] [log.retention.hours=168 5]
 segment.ms=7200000 3 type 5
 `},
 		{image.ConfigTopic, "orders", []string{"cleanup.policy", "made.up", "remote.storage.enable"}, `

@@ -1,7 +1,7 @@
 package query
 
-// This file answers FindCoordinator as a broker does. Clients may send it to any node that they know, and the active
-// controller is one of these.
+// This file answers FindCoordinator as a broker does. Clients may send it to any node that they know, and a controller may
+// be one of these.
 
 import (
 	"fmt"
@@ -118,6 +118,11 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 	operation, resource := coordinatorPermission(kind, key)
 	if denied := q.authorize(operation, resource); denied != nil {
 		return noCoordinator, denied, "You need permission to use this group, transactional id or share partition."
+	}
+
+	if dummy, onlyDummies := q.place().Coordinator(q.Image); onlyDummies {
+		e, _ := q.brokerEndpoint(dummy)
+		return node{id: dummy.ID, host: e.Host, port: int32(e.Port)}, nil, ""
 	}
 	return q.leaderForKey(topic, key)
 }

@@ -5,11 +5,11 @@ package query
 // So the operator can name it, and otherwise this node takes the one that a client of the controllers most likely reaches.
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/dummies"
 	"yakt/records"
 )
 
@@ -23,14 +23,10 @@ func (q *Context) brokerEndpoint(b *image.Broker) (records.Endpoint, bool) {
 		return records.Endpoint{}, false
 	}
 
-	candidates = narrow(candidates, func(e records.Endpoint) bool {
-		return slices.ContainsFunc(q.ClientListeners, func(name string) bool { return strings.EqualFold(name, e.Name) })
-	})
-	// A client uses one security protocol for all nodes.
-	candidates = narrow(candidates, func(e records.Endpoint) bool { return e.SecurityProtocol == q.SecurityProtocol })
+	candidates = narrow(candidates, q.isForClients)
+	candidates = narrow(candidates, q.hasClientsProtocol)
 	candidates = narrow(candidates, func(e records.Endpoint) bool { return e.Name == q.Listener })
-	// A loopback address would lead a client on another machine to itself.
-	candidates = narrow(candidates, func(e records.Endpoint) bool { return !isLoopback(e.Host) || isLoopback(q.Caller.Host) })
+	candidates = narrow(candidates, q.leadsToBroker)
 
 	return candidates[0], true
 }
@@ -43,11 +39,34 @@ func narrow(endpoints []records.Endpoint, wanted func(records.Endpoint) bool) []
 	return slices.DeleteFunc(slices.Clone(endpoints), func(e records.Endpoint) bool { return !wanted(e) })
 }
 
-// isLoopback reports whether a host name or an IP address stands for the machine of whoever uses it.
-func isLoopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	if err != nil {
-		return strings.EqualFold(host, "localhost")
-	}
-	return ip.IsLoopback()
+// isForClients reports whether the operator has named a listener as one for the clients of this node.
+func (q *Context) isForClients(e records.Endpoint) bool {
+	return slices.ContainsFunc(q.ClientListeners, func(name string) bool { return strings.EqualFold(name, e.Name) })
 }
+
+// hasClientsProtocol reports whether a listener has the caller's security protocol. A client uses one for all nodes.
+func (q *Context) hasClientsProtocol(e records.Endpoint) bool {
+	return e.SecurityProtocol == q.SecurityProtocol
+}
+
+// leadsToBroker is false for a loopback address if the caller is on another machine. It would lead that client to itself.
+func (q *Context) leadsToBroker(e records.Endpoint) bool {
+	return !dummies.IsLoopback(e.Host) || dummies.IsLoopback(q.Caller.Host)
+}
+
+// canServe reports whether the caller can use a broker at an endpoint, as far as the registration shows. The operator's choice
+// of a listener counts more than its address, because a client outside of Docker seems to be on another machine.
+func (q *Context) canServe(b *image.Broker, e records.Endpoint) bool {
+	if b.Fenced || (b.Manual() && !dummies.IsHosted(b)) {
+		return false
+	}
+	return q.hasClientsProtocol(e) && (q.leadsToBroker(e) || q.isForClients(e))
+}
+
+// place returns this node as the caller sees it.
+func (q *Context) place() dummies.Place {
+	return dummies.Place{Endpoints: q.OwnEndpoints, Client: q.Caller.Host}
+}
+
+// answersFor reports whether an id is that of this node, or of a dummy broker at its address.
+func (q *Context) answersFor(id int32) bool { return id == q.NodeID || q.place().HasID(q.Image, id) }

@@ -1,8 +1,8 @@
 package query
 
 // This file chooses the brokers and controllers that a response lists. endpoints.go chooses among a broker's listeners.
-// Unlike Apache's controllers, YAKt also answers ordinary clients, and lists the active controller beside the brokers
-// for them (decision 2).
+// Unlike Apache's controllers, YAKt also answers ordinary clients. It lists the active controller beside the brokers only
+// if none of those can serve the client (decision 2).
 
 import (
 	"cmp"
@@ -18,6 +18,12 @@ type node struct {
 	port   int32
 	rack   *string
 	fenced bool
+	// listener is the name of the endpoint. It is empty for a controller.
+	listener string
+	// dummy says that the broker has no process.
+	dummy bool
+	// serves says that the caller can use the broker, as far as the metadata shows.
+	serves bool
 }
 
 // bytes returns the encoded size of a node.
@@ -44,21 +50,58 @@ func (q *Context) brokers(withFenced bool) []node {
 		if b.Fenced && !withFenced {
 			continue
 		}
-		if e, ok := q.brokerEndpoint(b); ok {
-			nodes = append(nodes, node{id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced})
+		e, ok := q.brokerEndpoint(b)
+		if !ok {
+			continue
 		}
+
+		nodes = append(nodes, node{
+			id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced,
+			listener: e.Name, dummy: b.Manual(), serves: q.canServe(b, e),
+		})
 	}
 	return nodes
 }
 
-// clientNodes returns the nodes for clients of brokers, in the order of their ids, and the id of
-// the controller. Clients accept only a controller that is one of the nodes, so the active
-// controller is among them. Without one the id is -1, and clients retry.
+// standIn returns the broker that plays the controller for the caller, and forwards the requests that it gets in that role.
+// It returns false if no broker can serve the caller. A real broker comes before a dummy. Among equals the caller's port
+// chooses, so that a client which connects again gets past a broker that is dead, and not fenced yet.
+func (q *Context) standIn(brokers []node) (standIn node, found bool) {
+	for i := range brokers {
+		b := brokers[(i+int(q.Caller.Port))%len(brokers)]
+		switch {
+		case b.serves && !b.dummy:
+			return b, true
+		case b.serves && !found:
+			standIn, found = b, true
+		}
+	}
+	return standIn, found
+}
+
+// BrokerCanServe reports whether the metadata has a broker that the caller can use.
+func (q *Context) BrokerCanServe() bool {
+	for b := range q.Image.Brokers() {
+		if e, ok := q.brokerEndpoint(b); ok && q.canServe(b, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// clientNodes returns the nodes for clients of brokers, in the order of their ids, and the id of the controller. Clients
+// accept only a controller that is one of the nodes. If there is none, the id is -1, and clients retry.
 func (q *Context) clientNodes(withFenced bool) (nodes []node, controllerID int32) {
 	nodes = q.brokers(withFenced)
 	if q.HideController {
-		// A broker plays the controller, and forwards the requests that it gets in that role.
-		return nodes, firstUnfenced(nodes)
+		standIn, isServed := q.standIn(nodes)
+		if !isServed {
+			return nodes, firstUnfenced(nodes)
+		}
+
+		// A broker lists only the nodes that have its own listener, and a dummy's may have another name.
+		unlisted := func(n node) bool { return n.dummy && !standIn.dummy && n.listener != standIn.listener }
+		return slices.DeleteFunc(nodes, unlisted), standIn.id
 	}
 
 	active, ok := q.controller(q.LeaderID)

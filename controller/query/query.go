@@ -61,6 +61,10 @@ type Context struct {
 	Properties map[string]string
 	// SecretProperties has the keys of Properties whose values no response may show.
 	SecretProperties map[string]bool
+	// BrokerProperties returns the id of a broker, and the properties of its file from which topics and groups inherit.
+	// It returns false if they are unknown. A query calls it only for a resource that the caller may describe. If it is
+	// nil, topics and groups inherit from Properties.
+	BrokerProperties func() (broker int32, properties map[string]string, known bool)
 	// PropertyDefaults has the keys that this node applies, each with its default or "".
 	PropertyDefaults map[string]string
 	// TokenKey is the key of the delegation tokens, see plan.Settings.

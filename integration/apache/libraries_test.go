@@ -121,7 +121,6 @@ func needClients(t *testing.T) {
 	if os.Getenv("YAKT_CLIENTS") == "" {
 		t.Skip("runs on demand; set YAKT_CLIENTS=all")
 	}
-	t.Setenv("YAKT_LONG", "1")
 	needJava(t)
 }
 

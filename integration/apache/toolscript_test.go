@@ -32,18 +32,6 @@ var toolFiles = map[string]string{
 	"five.json":     `{"version":1,"partitions":[{"topic":"records","partition":0,"offset":5}]}`,
 }
 
-// Known differences of YAKt.
-var (
-	listsController   = listed("1 +127.0.0.1 PORT1 .*\n")
-	listsControllerID = listed(`\b1,`)
-)
-
-// listed returns the exception for tools that print the active controller as a broker.
-func listed(adds string) exceptions {
-	const why = "YAKt lists the active controller, because admin clients look for it among the nodes"
-	return exceptions{throughYakt: {why: why, adds: adds}}
-}
-
 // refusalText matches the reason why kafka-features could not change a feature.
 const refusalText = `[.] [A-Z].*`
 
@@ -51,11 +39,11 @@ const refusalText = `[.] [A-Z].*`
 var bothBrokersUp = []step{
 	{run: "kafka-cluster cluster-id @broker"},
 	{run: "kafka-cluster cluster-id @controller"},
-	{run: "kafka-cluster list-endpoints @broker", until: "PORT102", except: listsController},
+	{run: "kafka-cluster list-endpoints @broker", until: "PORT102"},
 	{run: "kafka-cluster list-endpoints @controller"},
 	{run: "kafka-cluster unregister @broker --id 103"},
 	{run: "kafka-broker-api-versions @broker",
-		shuffled: true, except: listed(`(?s)CONTROLLER \(id: 1 .*?\n\)\n`)},
+		shuffled: true},
 	{run: "kafka-features @broker describe", ignore: `Epoch: \d+`},
 	{run: "kafka-features @controller describe", ignore: `Epoch: \d+`},
 	{run: "kafka-features @broker upgrade --feature transaction.version=2"},
@@ -219,9 +207,8 @@ var bothBrokersUp = []step{
 	{run: "kafka-configs @broker --describe --entity-type brokers --entity-name 101",
 		until: "leader.replication.throttled.rate"},
 	{run: "kafka-reassign-partitions @broker --reassignment-json-file @files/move.json --verify",
-		until: "is completed", except: listsControllerID},
-	{run: "kafka-reassign-partitions @broker --reassignment-json-file @files/move.json --cancel",
-		except: listsControllerID},
+		until: "is completed"},
+	{run: "kafka-reassign-partitions @broker --reassignment-json-file @files/move.json --cancel"},
 	{run: "kafka-leader-election @broker --election-type preferred --topic orders --partition 0"},
 	{run: "kafka-leader-election @broker --election-type preferred --topic orders --partition 0"},
 	{run: "kafka-leader-election @broker --election-type unclean --topic orders --partition 0"},
@@ -263,8 +250,8 @@ var bothBrokersUp = []step{
 // oneBrokerDown runs while broker 102 is stopped. That broker has the only replica of the topic
 // served-by-102.
 var oneBrokerDown = []step{
-	{run: "kafka-cluster list-endpoints @broker", except: listsController},
-	{run: "kafka-cluster list-endpoints @broker --include-fenced-brokers", except: listsController},
+	{run: "kafka-cluster list-endpoints @broker"},
+	{run: "kafka-cluster list-endpoints @broker --include-fenced-brokers"},
 	{run: "kafka-topics @broker --describe --topic served-by-102", until: "Leader: none"},
 	{run: "kafka-topics @broker --describe --under-replicated-partitions --exclude-internal"},
 	{run: "kafka-topics @broker --describe --unavailable-partitions --exclude-internal"},

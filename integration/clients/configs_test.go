@@ -27,8 +27,7 @@ func configsOf(t *testing.T, described kadm.ResourceConfigs, err error, name str
 
 func TestConfigsAreChangedAndDescribed(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
-	harness.StartFakeBroker(t, y, 101)
+	y := harness.StartYakt(t, "--dummy-brokers", "1")
 	client, ctx := admin(t, y)
 	if _, err := client.CreateTopic(ctx, 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)

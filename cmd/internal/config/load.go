@@ -22,6 +22,10 @@ func Load(flags Flags) (Settings, error) {
 		err = errors.Join(s.checkBeside(), err)
 	}
 
+	if s.TakeOver && s.DummyBrokers > 0 {
+		err = errors.Join(err, errors.New("--dummy-brokers is only for tests, and --take-over for a real cluster; remove one of them"))
+	}
+
 	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.
 	for _, problem := range s.inputs.lenientProblems {
 		problem = s.Mask(s.withOrigin(problem, ""))

@@ -66,8 +66,10 @@ type Settings struct {
 	HTTP string
 	// Health is a separate address for health checks and metrics, or HealthOff. If it is empty, the node chooses.
 	Health string
-	// ListController includes the active controller in the metadata for clients.
-	ListController bool
+	// ListController says when the metadata for clients includes the active controller.
+	ListController Listing
+	// DummyBrokers is the number of brokers without a process that the node hosts, for tests.
+	DummyBrokers int
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. It may be empty.
 	ClientListeners []string
 	// EarlyFencing fences a broker as soon as its process has ended, and not only at the end of its session.
@@ -237,3 +239,15 @@ func (s *Settings) CleartextPlain() bool {
 	keyIsUnset := s.Properties[CleartextKey] == ""
 	return s.CleartextPasswords || keyIsUnset
 }
+
+// Listing says when clients are told of the active controller.
+type Listing int
+
+const (
+	// ListIfNeeded tells only those clients that no broker can serve.
+	ListIfNeeded Listing = iota
+	// ListAlways is --list-controller=true.
+	ListAlways
+	// ListNever is --list-controller=false.
+	ListNever
+)

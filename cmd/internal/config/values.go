@@ -128,6 +128,18 @@ func boolean(field *bool) value {
 	})
 }
 
+// listing returns a boolean value whose field also shows that it is not set.
+func listing(field *Listing) value {
+	var on bool
+	asBoolean := boolean(&on)
+	return parsed(field, booleanKind, func(text string) (Listing, error) {
+		if err := asBoolean.set(text); err != nil || !on {
+			return ListNever, err
+		}
+		return ListAlways, nil
+	})
+}
+
 // number returns a value that accepts a whole number from low to high. Both bounds must fit into T.
 func number[T int | int16 | int32 | int64](field *T, low, high int64) value {
 	return parsed(field, numberKind(low, high), func(text string) (T, error) {

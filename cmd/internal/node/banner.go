@@ -31,11 +31,13 @@ const (
 )
 
 // singleReplica has the properties for clusters of fewer than three brokers. With Kafka's defaults, the topics of
-// consumer groups and transactions could not be created there.
+// consumer groups, share groups and transactions could not be created there.
 var singleReplica = []string{
 	"offsets.topic.replication.factor=1",
 	"transaction.state.log.replication.factor=1",
 	"transaction.state.log.min.isr=1",
+	"share.coordinator.state.topic.replication.factor=1",
+	"share.coordinator.state.topic.min.isr=1",
 }
 
 // banner has the facts from which the text is written.
@@ -200,6 +202,9 @@ func (b banner) writeAddresses(w *lineWriter) {
 	}
 	w.line("  data        %s (%s)", settings.DataDir, dirState)
 	w.line("  cluster id  %s", b.clusterID)
+	if settings.DummyBrokers > 0 {
+		w.line("  brokers     dummies at this address, which store no messages")
+	}
 }
 
 // writeFirstBroker writes the properties and the commands with which the operator starts a broker.
@@ -211,7 +216,7 @@ func (b banner) writeFirstBroker(w *lineWriter) {
 
 	if len(b.otherVoters) > 0 { // For a single controller, brokerProperties has these already.
 		w.line("")
-		w.line("Consumer groups and transactions need three brokers. For a trial with fewer, add:")
+		w.line("Consumer groups, share groups and transactions need three brokers. For a trial with fewer, add:")
 		w.line("")
 		w.indented(singleReplica)
 	}

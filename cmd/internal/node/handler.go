@@ -6,6 +6,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,10 +30,10 @@ type handler struct {
 	receiver Receiver
 }
 
-// Versions implements wire.Handler. Each Receiver offers the APIs and versions of a controller.
+// Versions implements wire.Handler. Each Receiver gets the requests for a controller, and those that are meant for a broker.
 func (handler) Versions() []wire.APIVersions {
 	var served []wire.APIVersions
-	for _, versions := range controller.Versions() {
+	for _, versions := range slices.Concat(controller.Versions(), controller.BrokerVersions()) {
 		served = append(served, wire.APIVersions(versions))
 	}
 	return served

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -63,6 +64,15 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 		return nil, errors.Join(err, n.closeWithoutLog())
 	}
 	n.attachLog()
+
+	// A test must find its brokers with the first request.
+	if settings.DummyBrokers > 0 {
+		wait.setReason("it needs an active controller to register the dummy brokers")
+		if err := n.controller.AwaitDummyBrokers(ctx); err != nil {
+			n.stopBackground = func() {} // Nothing runs in the background yet.
+			return nil, errors.Join(fmt.Errorf("--dummy-brokers: %w; start without that flag", err), n.Close())
+		}
+	}
 
 	// The phase changes first, so that the fetches which endWait wakes go on to the controller.
 	n.enter(serving{node: n})

@@ -181,11 +181,15 @@ func (c *cluster) findSharedAddresses() map[int32]string {
 			address := addressOf(endpoint)
 			key := normalizeAddress(address)
 
+			if ofController[key] && b.Manual() {
+				continue // The controller answers for each dummy at its address.
+			}
+
 			other, taken := brokerAt[key]
 			if taken && other != b.ID {
 				shared[other] = address
 				shared[b.ID] = address
-			} else if ofController[key] && !b.Manual() {
+			} else if ofController[key] {
 				shared[b.ID] = address
 			}
 			brokerAt[key] = b.ID

@@ -1,7 +1,7 @@
 package health
 
-// This file checks what the registrations of the brokers show that clients will trip over: listeners that differ,
-// addresses that lead elsewhere, cordons, and features that are off. Each of these can be intended, so all are notes.
+// This file checks what the registrations of the brokers show that clients will trip over: dummy brokers, listeners that
+// differ, addresses that lead elsewhere, cordons, and features that are off. All but the first can be intended, and are notes.
 
 import (
 	"fmt"
@@ -75,6 +75,27 @@ func groupListeners(brokers []*image.Broker) []listenerGroup {
 		groups = append(groups, listenerGroup{name: fmt.Sprintf("%.100s", name), ofBroker: byName[name]})
 	}
 	return groups
+}
+
+// checkDummies warns of brokers without a process in a cluster that also has real ones. The other checks count a dummy as a
+// broker that serves, although nobody can write to its partitions, and its replicas hold nothing.
+func (c *cluster) checkDummies(checks *checkList) {
+	var found finding
+	hasReal := false
+	for b := range c.img.Brokers() {
+		if !b.Manual() {
+			hasReal = true
+			continue
+		}
+		replicas, _ := c.img.NumReplicas(b.ID)
+		found.addNode(kindBroker, b.ID, "it has no process, and "+counted(replicas, "replica"))
+	}
+	if !hasReal {
+		return
+	}
+
+	summary := found.subjectWith("is a dummy", "are dummies") + " beside real brokers. A dummy stores no messages."
+	checks.add("BROKERS_MIXED", Warning, found, summary, found.remedyForAll(RemoveDummies))
 }
 
 // checkListenersDiffer notes the brokers that lack a listener of the others, or have another protocol under its name.

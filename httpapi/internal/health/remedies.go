@@ -33,6 +33,7 @@ const (
 	AllowTopic       Action = "allow-topic"
 	AlignListeners   Action = "align-listeners"
 	RemoveBroker     Action = "remove-broker"
+	RemoveDummies    Action = "remove-dummies"
 	Uncordon         Action = "uncordon"
 	UpgradeFeatures  Action = "upgrade-features"
 	ReturnDisk       Action = "return-disk"
@@ -109,6 +110,7 @@ var sentences = []struct {
 		"listener.security.protocol.map of NODES, and restart what you change."},
 	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +
 		"Otherwise change advertised.listeners before the next start."},
+	{RemoveDummies, "Delete the topics that only dummies have, and then remove NODES with `yakt unregister ID`."},
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES. " +
 		"A change of the file needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},

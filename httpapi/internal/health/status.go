@@ -108,6 +108,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkUnevenBrokers(&checks, partitions)
 
 	// Will clients trip over something that the brokers have registered?
+	c.checkDummies(&checks)
 	c.checkListenersDiffer(&checks)
 	c.checkLocalAddresses(&checks)
 	c.checkReusedAddresses(&checks)

@@ -21,22 +21,17 @@ def check(condition, *message):
         sys.exit("%s: %s" % (name, " ".join(map(str, message))))
 
 
-def done(request, repeated=None, passing=None):
+def done(request, passing=None):
     """Send an admin request and return its results by resource.
 
-    After an election, librdkafka may ask the former leader. When a broker answers its question for
-    metadata, it drops its connection to the controller, and reports requests there as failed. The
-    next attempt then fails with the error "repeated", because the first one was carried out.
-    The error "passing" also causes another attempt.
+    After an election, librdkafka may ask the former leader. The error "passing" also causes another attempt.
     """
     for tries in range(timeout * 10):
         try:
             return {key: future.result(timeout) for key, future in request().items()}
         except KafkaException as e:
             error = e.args[0].name()
-            if tries > 0 and error == repeated:
-                return None
-            if error not in ("NOT_CONTROLLER", "_DESTROY_BROKER", passing) or tries == timeout * 10 - 1:
+            if error not in ("NOT_CONTROLLER", passing) or tries == timeout * 10 - 1:
                 raise
             admin.poll(0.1)
 
@@ -44,18 +39,18 @@ def done(request, repeated=None, passing=None):
 admin = AdminClient(common)
 
 cluster = admin.describe_cluster(request_timeout=timeout).result(timeout)
-check({101, 102} <= {node.id for node in cluster.nodes}, "nodes", [node.id for node in cluster.nodes])
+check({101, 102} == {node.id for node in cluster.nodes}, "nodes", [node.id for node in cluster.nodes])
 check(cluster.controller is not None, "the cluster has no controller")
 
-done(lambda: admin.create_topics([adm.NewTopic(name + "-records", 4, 1)]), "TOPIC_ALREADY_EXISTS")
+done(lambda: admin.create_topics([adm.NewTopic(name + "-records", 4, 1)]))
 topic = name + "-topic"
-done(lambda: admin.create_topics([adm.NewTopic(topic, 3, 1, config={"retention.ms": "7777777"})]), "TOPIC_ALREADY_EXISTS")
+done(lambda: admin.create_topics([adm.NewTopic(topic, 3, 1, config={"retention.ms": "7777777"})]))
 try:
     done(lambda: admin.create_topics([adm.NewTopic(topic, 3, 1)]))
     check(False, "the second creation of the topic succeeded")
 except KafkaException as e:
     check(e.args[0].name() == "TOPIC_ALREADY_EXISTS", e)
-done(lambda: admin.create_partitions([adm.NewPartitions(topic, 4)]), "INVALID_PARTITIONS")
+done(lambda: admin.create_partitions([adm.NewPartitions(topic, 4)]))
 
 resource = adm.ConfigResource(adm.ResourceType.TOPIC, topic)
 done(lambda: admin.incremental_alter_configs([adm.ConfigResource(adm.ResourceType.TOPIC, topic, incremental_configs=[
@@ -75,7 +70,7 @@ check(configs["segment.ms"].value == "8888888", "segment.ms", configs["segment.m
 check(configs["retention.ms"].value == "604800000", "retention.ms", configs["retention.ms"])
 
 # Records go to a topic that has never grown. Another broker may still lack the fourth partition.
-done(lambda: admin.delete_topics([topic]), "UNKNOWN_TOPIC_OR_PART")
+done(lambda: admin.delete_topics([topic]))
 topic = name + "-records"
 
 failed = []
@@ -96,36 +91,18 @@ for tries in range(timeout * 10):
 check(sum(o.offset for o in offsets.values()) == records, "offsets", offsets)
 
 
-def subscribe(group, protocol):
-    """Return a consumer that has been assigned partitions, and its first messages.
-
-    If librdkafka drops its connection to the controller while a consumer's first question for
-    metadata is under way there, that consumer does not join its group. A new one then takes its place.
-    """
-    for _ in range(4):
-        assigned = []
-        consumer = Consumer({**common, "group.id": group, "group.protocol": protocol,
-                             "auto.offset.reset": "earliest", "enable.auto.commit": False})
-        consumer.subscribe([topic], on_assign=lambda _, partitions: assigned.extend(partitions))
-        for _ in range(timeout * 2 // 4):
-            messages = consumer.consume(records, timeout=0.5)
-            if assigned or messages:
-                return consumer, messages
-        consumer.close()
-    check(False, protocol, "group got no partitions")
-
-
 for protocol in "classic", "consumer":
     group = name + "-" + protocol
-    consumer, messages = subscribe(group, protocol)
+    consumer = Consumer({**common, "group.id": group, "group.protocol": protocol,
+                         "auto.offset.reset": "earliest", "enable.auto.commit": False})
+    consumer.subscribe([topic])
     seen = set()
     for _ in range(timeout * 2):
-        for message in messages:
+        for message in consumer.consume(records, timeout=0.5):
             check(message.error() is None, "consume", message.error())
             seen.add(message.value())
         if len(seen) == records:
             break
-        messages = consumer.consume(records, timeout=0.5)
     check(len(seen) == records, protocol, "group saw", len(seen), "records")
     committed = consumer.commit(asynchronous=False)
     check(sum(p.offset for p in committed) == records, "committed", committed)
@@ -137,5 +114,5 @@ for protocol in "classic", "consumer":
     consumer.close()
     done(lambda: admin.delete_consumer_groups([group]))
 
-done(lambda: admin.delete_topics([topic]), "UNKNOWN_TOPIC_OR_PART")
+done(lambda: admin.delete_topics([topic]))
 print("librdkafka passed all checks through", bootstrap)

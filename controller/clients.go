@@ -1,0 +1,114 @@
+package controller
+
+// This file lets a client at this node's port see what a broker would show it: the same nodes, APIs and configs
+// (docs/decisions/0002-clients-see-what-a-broker-would-show.md). Package clients has what that needs beside the image.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/internal/brokerapis"
+	"yakt/controller/internal/clients"
+	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/observers"
+	"yakt/controller/query"
+)
+
+// controllerClientID is the client id with which all releases of YAKt ask whether an address belongs to a controller.
+const controllerClientID = "yakt-controller"
+
+// errNoAcks ends the connection of a producer that reads no responses. As at a broker, it then asks for the metadata.
+var errNoAcks = errors.New("controller: a controller stores no messages, and the producer has asked for no response")
+
+// BrokerVersions returns the APIs that only brokers serve, with their versions. A node advertises them to clients, and
+// answers them with an error.
+func BrokerVersions() []query.APIVersion { return brokerapis.All() }
+
+// apiVersions serves ApiVersions v0–5.
+func apiVersions(q *query.Context, req *kmsg.ApiVersionsRequest) kmsg.Response {
+	// Kafka's brokers and controllers send their node id as the client id. YAKt takes whoever offers Produce for a broker,
+	// also in the released versions that ask during an upgrade or a migration. So all of these see a plain controller.
+	id := brokerIDOf(q.Caller)
+	_, isRegistered := q.Image.Broker(id)
+	isKafkaNode := observers.IsKafkaNode(q.Caller) || isRegistered || (id >= 0 && req.ClientSoftwareName == clients.Java)
+
+	if !isKafkaNode && q.Caller.ClientID != controllerClientID {
+		q.Versions = slices.Concat(q.Versions, brokerapis.Of(q.Image))
+		slices.SortFunc(q.Versions, func(a, b query.APIVersion) int { return cmp.Compare(a.Key, b.Key) })
+	}
+	return query.APIVersions(q, req)
+}
+
+// answerForBroker answers a request that only brokers serve.
+func (c *Controller) answerForBroker(from access.Caller, req kmsg.Request) (answer, error) {
+	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
+		return answer{}, errNoAcks
+	}
+	return answer{response: c.askerOf(from).Answer(req)}, nil
+}
+
+// askerOf returns a caller whose request is meant for a broker.
+func (c *Controller) askerOf(from access.Caller) brokerapis.Asker {
+	img := c.Image()
+	mayDescribe := func(topic string) bool {
+		return c.settings.Authorizer.Allowed(img, from, access.Describe, access.Topic(topic))
+	}
+	return brokerapis.Asker{Image: img, Place: c.placeFor(from), MayDescribe: mayDescribe}
+}
+
+// listsController reports whether a caller that asks for the brokers is told of the active controller too. It may wait for
+// a moment.
+//
+// Brokers never list a controller. librdkafka drops a node that the next response lacks, together with its requests there.
+// So a client that can ask a broker must get the same nodes here.
+func (c *Controller) listsController(from access.Caller) bool {
+	if c.hideController || c.listController {
+		return c.listController
+	}
+	return !c.queryContext(from).BrokerCanServe() || c.brokerPorts.AllClosed(c.Image())
+}
+
+// listsControllerInMetadata is listsController for Metadata. Clients choose their connections by it, so it also has the
+// active controller for those that may be unable to reach a broker.
+func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
+	img := c.Image()
+	listed := c.listsController(from)
+	if _, hasReal := dummies.FirstReal(img); !hasReal || c.hideController {
+		return listed
+	}
+	listed = listed || c.visitors.WouldNotComeBack(ctx, from, img) || c.visitors.KeepsComingBack(ctx, from, img, req)
+
+	// A consumer has no use for a controller, and one of librdkafka would hang as soon as it gets through to a broker. So it
+	// is spared whatever the reason for the listing is, and even if that is a mistake.
+	return listed && !c.visitors.IsLibrdkafkaConsumer(ctx, from)
+}
+
+// mayWaitForListing reports whether listsControllerInMetadata may have to wait.
+func mayWaitForListing(c *Controller, ctx context.Context, from access.Caller) bool {
+	img := c.Image()
+	_, hasReal := dummies.FirstReal(img)
+	return hasReal && (!c.brokerPorts.Known(img) || c.visitors.IsLibrdkafka(ctx, from))
+}
+
+// describeConfigs serves DescribeConfigs v1–4. Topics and groups inherit from the files of the real brokers, if there are any.
+func describeConfigs(
+	c *Controller, ctx context.Context, from access.Caller, req *kmsg.DescribeConfigsRequest,
+) (answer, error) {
+	// A tool with --bootstrap-controller gets this node's own defaults, as it does from Apache's controller.
+	_, hasReal := dummies.FirstReal(c.Image())
+	isListed := func() bool { return c.listsController(from) || c.visitors.WouldNotComeBack(ctx, from, c.Image()) }
+	ofBrokers := hasReal && !c.visitors.UsesControllersOnly(ctx, from, isListed)
+
+	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
+		if ofBrokers {
+			q.BrokerProperties = func() (int32, map[string]string, bool) { return c.brokerFiles.Properties(ctx, q.Image) }
+		}
+		return query.DescribeConfigs(q, req)
+	})
+	return answer{response: resp}, nil
+}

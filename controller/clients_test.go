@@ -1,0 +1,231 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/clients"
+)
+
+// visitor is one connection of a client.
+type visitor struct {
+	t    *testing.T
+	c    *Controller
+	ctx  context.Context
+	from access.Caller
+	// apis is the answer to its first request.
+	apis []kmsg.ApiVersionsResponseApiKey
+}
+
+func visit(t *testing.T, c *Controller, host, clientID, software string) *visitor {
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	v := &visitor{t: t, c: c, ctx: ctx, from: access.Caller{Principal: access.Anonymous, Host: host, ClientID: clientID}}
+	resp := v.ask(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+	v.apis = resp.(*kmsg.ApiVersionsResponse).ApiKeys
+	return v
+}
+
+// ask returns a response as the client reads it.
+func (v *visitor) ask(req kmsg.Request) kmsg.Response {
+	v.t.Helper()
+	finish, _ := v.c.Begin(v.ctx, v.from, req)
+	sent, err := finish()
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	resp := req.ResponseKind()
+	if err := resp.ReadFrom(sent.AppendTo(nil)); err != nil {
+		v.t.Fatal(err)
+	}
+	return resp
+}
+
+func (v *visitor) expectNodes(when string, controller int32, want ...int32) {
+	v.t.Helper()
+	resp := v.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+	var got []int32
+	for _, b := range resp.Brokers {
+		got = append(got, b.NodeID)
+	}
+	if !slices.Equal(got, want) || resp.ControllerID != controller {
+		v.t.Errorf("%s: got the nodes %v and controller %d, want %v and %d", when, got, resp.ControllerID, want, controller)
+	}
+}
+
+// retention returns the retention.ms of the topic orders, or "" if it is left out.
+func (v *visitor) retention() string {
+	v.t.Helper()
+	resp := v.ask(&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders", ConfigNames: []string{"retention.ms"},
+	}}})
+	for _, config := range resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
+		return *config.Value
+	}
+	return ""
+}
+
+// startWithOrders returns a controller with the unfenced real broker 101 and the topic orders.
+func startWithOrders(t *testing.T, change func(*Config)) *Controller {
+	c, _ := startWith(t, func(cfg *Config) {
+		cfg.Clock = new(testClock).now
+		change(cfg)
+	})
+	heartbeatWith(t, c, register(t, c, 101).BrokerEpoch, false)
+	handle[*kmsg.CreateTopicsResponse](t, c, &kmsg.CreateTopicsRequest{
+		Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 1}},
+	})
+	return c
+}
+
+func heartbeatWith(t *testing.T, c *Controller, epoch int64, fenced bool) {
+	t.Helper()
+	resp := handle[*kmsg.BrokerHeartbeatResponse](t, c, &kmsg.BrokerHeartbeatRequest{
+		BrokerID: 101, BrokerEpoch: epoch, CurrentMetadataOffset: 1 << 40, WantFence: fenced,
+	})
+	if resp.IsFenced != fenced {
+		t.Fatalf("the heartbeat got %+v", resp)
+	}
+}
+
+func fenceBroker(t *testing.T, c *Controller) {
+	t.Helper()
+	b, _ := c.Image().Broker(101)
+	heartbeatWith(t, c, b.Epoch, true)
+}
+
+const elsewhere = "192.0.2.7"
+
+func TestControllerIsListedOnlyWhileNoBrokerServes(t *testing.T) {
+	c := startWithOrders(t, func(*Config) {})
+	client := visit(t, c, elsewhere, "app", "kgo")
+	client.expectNodes("with a broker", 101, 101)
+	fenceBroker(t, c)
+	client.expectNodes("with all brokers down", 1, 1)
+}
+
+func TestControllerIsListedWhileNoBrokerHasAnOpenPort(t *testing.T) {
+	for name, probe := range map[string]func(context.Context, string, func(string, error)){
+		"refused": func(_ context.Context, _ string, done func(string, error)) { done("", syscall.ECONNREFUSED) },
+		"silent":  func(context.Context, string, func(string, error)) {},
+	} {
+		c := startWithOrders(t, func(cfg *Config) { cfg.ProbeForClients = probe })
+		visit(t, c, elsewhere, "app", "kgo").expectNodes(name, 1, 1, 101)
+	}
+}
+
+func TestClientThatWouldNotComeBackIsToldOfTheControllerAtOnce(t *testing.T) {
+	c := startWithOrders(t, func(*Config) {})
+	visit(t, c, elsewhere, "app", "sarama").expectNodes("Sarama", 1, 1, 101)
+	visit(t, c, "127.0.0.1", "app", "sarama").expectNodes("Sarama on this machine", 101, 101)
+
+	register(t, c, 102)
+	client := visit(t, c, elsewhere, "app", "kgo")
+	client.expectNodes("franz-go with several brokers", 1, 1, 101)
+	visit(t, c, elsewhere, "app", "librdkafka").expectNodes("librdkafka", 101, 101)
+
+	described := client.ask(&kmsg.DescribeClusterRequest{}).(*kmsg.DescribeClusterResponse)
+	if len(described.Brokers) != 1 || described.ControllerID != 101 {
+		t.Errorf("DescribeCluster, by which no client connects, got %+v", described)
+	}
+}
+
+func TestConsumerOfLibrdkafkaIsNeverToldOfTheController(t *testing.T) {
+	c := startWithOrders(t, func(cfg *Config) { cfg.ListController = true })
+	visit(t, c, elsewhere, "rdkafka", "librdkafka").expectNodes("an admin client", 1, 1, 101)
+
+	consumer := visit(t, c, elsewhere, "rdkafka", "librdkafka")
+	consumer.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "readers"})
+	consumer.expectNodes("a consumer", 101, 101)
+}
+
+func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {
+	c := startWithOrders(t, func(*Config) {})
+	for _, tc := range []struct {
+		clientID, software string
+		told               bool
+	}{
+		{"kafkajs", "kafkajs", true},
+		{"7", "kafkajs", true},
+		{"adminclient-1", clients.Java, true},
+		{"raft-client-102", clients.Java, false},
+		{"102", clients.Java, false},
+		{"yakt-controller", "yakt-controller", false},
+	} {
+		isProduce := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == kmsg.Produce.Int16() }
+		if told := slices.ContainsFunc(visit(t, c, elsewhere, tc.clientID, tc.software).apis, isProduce); told != tc.told {
+			t.Errorf("%+v: told is %v", tc, told)
+		}
+	}
+}
+
+func TestDefaultsComeFromABrokerOrAreLeftOut(t *testing.T) {
+	var asked atomic.Int32
+	var refuses atomic.Bool
+	c := startWithOrders(t, func(cfg *Config) {
+		cfg.Settings.Properties = map[string]string{"log.retention.ms": "1"}
+		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+			asked.Add(1)
+			if refuses.Load() {
+				return nil, errors.New("refused")
+			}
+			return map[string]string{"log.retention.hours": "1"}, nil
+		}
+	})
+	client := visit(t, c, elsewhere, "app", "kgo")
+	expect := func(when, want string, questions int32) {
+		t.Helper()
+		for range 3 {
+			if got := client.retention(); got != want || asked.Load() != questions {
+				t.Fatalf("%s: got %q after %d questions, want %q after %d", when, got, asked.Load(), want, questions)
+			}
+		}
+	}
+
+	expect("with a broker", "3600000", 1)
+	if got := visit(t, c, elsewhere, "adminclient-1", clients.Java).retention(); got != "1" {
+		t.Errorf("a tool with --bootstrap-controller got %q, and not the controller's value", got)
+	}
+	fenceBroker(t, c)
+	expect("with the broker down", "3600000", 1)
+
+	// Another process may have another file.
+	refuses.Store(true)
+	handle[*kmsg.UnregisterBrokerResponse](t, c, &kmsg.UnregisterBrokerRequest{BrokerID: 101})
+	expect("without real brokers", "1", 1)
+	heartbeatWith(t, c, register(t, c, 101).BrokerEpoch, false)
+	expect("with a broker that refuses", "", 2)
+}
+
+func TestSilentBrokerDoesNotStallDescribeConfigs(t *testing.T) {
+	c := startWithOrders(t, func(cfg *Config) {
+		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+			<-t.Context().Done()
+			return nil, t.Context().Err()
+		}
+	})
+	if got := visit(t, c, elsewhere, "app", "kgo").retention(); got != "" {
+		t.Errorf("got %q from a broker that has not answered", got)
+	}
+}
+
+func TestDeniedClientCausesNoQuestionToABroker(t *testing.T) {
+	c := startWithOrders(t, func(cfg *Config) {
+		cfg.Settings.Authorizer = new(access.Authorizer)
+		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+			t.Error("a broker was asked")
+			return nil, nil
+		}
+	})
+	if got := visit(t, c, elsewhere, "app", "kgo").retention(); got != "" {
+		t.Errorf("a client without ACLs got %q", got)
+	}
+}

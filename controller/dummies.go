@@ -1,0 +1,118 @@
+package controller
+
+// This file hosts the brokers of --dummy-brokers. They are registered without a process, at the address of the active
+// controller, which answers clients in their place. Package dummies says how they are recognized.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/writer"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+const (
+	// firstDummyID is the lowest id that a hosted dummy gets.
+	firstDummyID = 101
+	// dummyPollInterval is how often AwaitDummyBrokers looks at the image. A test waits for it at each start.
+	dummyPollInterval = time.Millisecond
+)
+
+// hostDummies queues the registration of the dummies that are missing, or at another address. A new active controller
+// calls it before it takes requests, so that none of those sees the cluster without them.
+func (c *Controller) hostDummies() {
+	if len(c.dummyRegistrations(c.writer.Head(), 0)) == 0 {
+		return
+	}
+
+	c.writer.Schedule(&writer.Operation{Name: "HostDummies", Plan: func(v *plan.View) plan.Result {
+		return plan.Result{Records: c.dummyRegistrations(v.Image, v.NextOffset)}
+	}})
+}
+
+// dummyRegistrations returns the records after which an image has enough hosted dummies, all at this node's address. epoch is
+// the broker epoch for the new ones.
+func (c *Controller) dummyRegistrations(img *image.Image, epoch int64) []records.Record {
+	if c.settings.Self == nil {
+		return nil // This node knows no address of its own.
+	}
+	own := c.settings.Self.Listeners[0]
+	here := []records.Endpoint{{
+		Name: plan.SecurityProtocols[own.SecurityProtocol], Host: own.Host, Port: own.Port, SecurityProtocol: own.SecurityProtocol,
+	}}
+	isHere := func(e records.Endpoint) bool {
+		return e.Host == own.Host && e.Port == own.Port && e.SecurityProtocol == own.SecurityProtocol
+	}
+
+	// A dummy that moves keeps its epoch and its state, so its partitions stay as they were, and a fenced one stays fenced.
+	var recs []records.Record
+	missing := c.dummyBrokers
+	for b := range img.Brokers() {
+		if !dummies.IsHosted(b) {
+			continue
+		}
+		missing--
+		if !slices.ContainsFunc(b.EndPoints, isHere) {
+			recs = append(recs, &records.RegisterBroker{
+				BrokerID: b.ID, BrokerEpoch: b.Epoch, EndPoints: here, Features: b.Features,
+				Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs,
+			})
+		}
+	}
+
+	if _, hasReal := dummies.FirstReal(img); hasReal {
+		return recs // Its clients would be sent to brokers that cannot serve them.
+	}
+
+	features := append(records.SupportedFeatures(), records.FeatureRange{Name: dummies.HostedFeature, Max: 1})
+	for id := int32(firstDummyID); missing > 0; id++ {
+		// An id with replicas belongs to a broker that was unregistered. A dummy must not lead in its place.
+		_, registered := img.Broker(id)
+		replicas, _ := img.NumReplicas(id)
+		if registered || replicas > 0 || c.isController(id) {
+			continue
+		}
+		recs = append(recs, &records.RegisterBroker{BrokerID: id, BrokerEpoch: epoch, EndPoints: here, Features: features})
+		missing--
+	}
+	return recs
+}
+
+// AwaitDummyBrokers returns once this node has replayed the log and, if it leads, clients can see the brokers of
+// Config.DummyBrokers. It fails for a cluster that has a real broker, and if ctx ends.
+func (c *Controller) AwaitDummyBrokers(ctx context.Context) error {
+	poll := time.NewTicker(dummyPollInterval)
+	defer poll.Stop()
+
+	for {
+		// The image is loaded second, so that it has all that was replayed.
+		replayed := c.log.Replayed()
+		img := c.Image()
+
+		if b, hasReal := dummies.FirstReal(img); hasReal && replayed {
+			return fmt.Errorf("this cluster has the real broker %d, and dummy brokers are only for tests", b.ID)
+		}
+		leader, _ := c.Leader()
+		anotherLeads := leader >= 0 && leader != c.nodeID
+		if replayed && (anotherLeads || c.Active() && len(c.dummyRegistrations(img, 0)) == 0) {
+			return nil
+		}
+
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// placeFor returns this node as a caller sees it.
+func (c *Controller) placeFor(from access.Caller) dummies.Place {
+	return dummies.Place{Endpoints: c.ownEndpoints, Client: from.Host}
+}

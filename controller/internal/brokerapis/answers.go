@@ -1,0 +1,107 @@
+package brokerapis
+
+// This file answers the requests that are meant for a broker. A controller leads no partition and coordinates nothing, so it
+// says what a broker says about those of others, and the client looks up the right node. A client that has come for a dummy
+// broker at this address would only come back. It gets the answer of a broker without messages, or an error that ends its
+// attempts.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/dummies"
+	"yakt/records"
+)
+
+// notABroker is the message of an error that sends a client to a broker.
+const notABroker = "This node is a controller; ask for the metadata, and send this request to a broker."
+
+// Asker has what the answer to a client depends on.
+type Asker struct {
+	Image *image.Image
+	// Place is this controller as the client sees it.
+	Place dummies.Place
+	// MayDescribe reports whether the client may know of a topic.
+	MayDescribe func(topic string) bool
+}
+
+// Answer returns the response to a request for which Has is true.
+func (a Asker) Answer(req kmsg.Request) kmsg.Response {
+	row, _ := find(req)
+	elsewhere := newFailure(row.elsewhere, notABroker)
+	ofDummy := newFailure(row.ofDummy, dummies.NoMessages)
+
+	// Beside real brokers, dummies still lead the partitions that they had. So these two decide for each partition.
+	switch req := req.(type) {
+	case *kmsg.ProduceRequest:
+		resp := elsewhere.mirror(req).(*kmsg.ProduceResponse)
+		for _, topic := range resp.Topics {
+			for i := range topic.Partitions {
+				if p := &topic.Partitions[i]; a.isLedHere(topic.Topic, topic.TopicID, p.Partition) {
+					p.ErrorCode = ofDummy.code
+					p.ErrorMessage = ofDummy.message
+				}
+			}
+		}
+		return resp
+
+	case *kmsg.ListOffsetsRequest:
+		resp := elsewhere.mirror(req).(*kmsg.ListOffsetsResponse)
+		for t, topic := range req.Topics {
+			for i, asked := range topic.Partitions {
+				if p := &resp.Topics[t].Partitions[i]; a.isLedHere(topic.Topic, records.ZeroUUID, p.Partition) {
+					p.ErrorCode = 0
+					p.Offset = offsetInEmptyLog(asked.Timestamp)
+				}
+			}
+		}
+		return resp
+	}
+
+	if _, onlyDummies := a.Place.Coordinator(a.Image); onlyDummies {
+		return ofDummy.mirror(req)
+	}
+	return elsewhere.mirror(req)
+}
+
+// AnswerConsumer returns the response to a Fetch that has come for a dummy broker. For any other Fetch it returns false.
+func (a Asker) AnswerConsumer(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
+	forDummy := false
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			forDummy = forDummy || a.isLedHere(topic.Topic, topic.TopicID, p.Partition)
+		}
+	}
+	if !forDummy {
+		return nil, false
+	}
+
+	resp := newFailure(impossible, dummies.NoMessages).mirror(req).(*kmsg.FetchResponse)
+	resp.ErrorCode = 0 // Clients pass on the errors of partitions, and silently retry after this one.
+	return resp, true
+}
+
+// isLedHere reports whether a dummy at this address leads a partition that the client may know of. Depending on its version,
+// a request has the topic's name or its id.
+func (a Asker) isLedHere(name string, id records.UUID, partition int32) bool {
+	topic, exists := a.Image.TopicByName(name)
+	if !exists {
+		topic, exists = a.Image.Topic(id)
+	}
+	if !exists {
+		return false
+	}
+
+	p, exists := topic.Partition(partition)
+	return exists && a.Place.HasID(a.Image, p.Leader) && a.MayDescribe(topic.Name)
+}
+
+// offsetInEmptyLog returns what ListOffsets finds for a timestamp in a log that has never had a record. Negative timestamps
+// ask for special places. The log has a start and an end, and nothing else.
+func offsetInEmptyLog(timestamp int64) int64 {
+	const latest, earliest, earliestLocal = -1, -2, -4
+	if timestamp == latest || timestamp == earliest || timestamp == earliestLocal {
+		return 0
+	}
+	return -1
+}

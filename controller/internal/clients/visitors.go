@@ -1,0 +1,182 @@
+// Package clients has what a controller needs beside the metadata to show a client what a broker would show it.
+//
+//	visitors.go  what kind of client is on each connection
+//	stuck.go     whether a client seems unable to reach the brokers
+//	ports.go     whether the brokers' ports are open
+//	files.go     the defaults in the brokers' files
+package clients
+
+// This file notes what each client has asked. Kafka's protocol has no field for what a client is up to, so its first
+// requests have to show that.
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/query"
+)
+
+// Java is the name of Apache's clients in ApiVersions.
+const Java = "apache-kafka-java"
+
+const (
+	// coordinatorWait is how long a consumer of librdkafka may take to ask for its coordinator on a new connection. It does not
+	// wait for the answer to its first Metadata, so this has nothing to do with the network. A busy machine needs 20 ms.
+	coordinatorWait = 200 * time.Millisecond
+	// maxClients limits the clients that are remembered. Beyond it, all are forgotten, and a stuck one has to come back again.
+	maxClients = 10_000
+	// maxClientID is how much of a client id is remembered.
+	maxClientID = 200
+)
+
+// Visitors follows the requests of clients. Any goroutine may use it, once Clock is set. Each ctx ends with its connection.
+type Visitors struct {
+	Clock func() time.Time
+
+	// mu guards the maps, and all that they point to.
+	mu sync.Mutex
+	// connections has the open connections by the Done channel of their context.
+	connections map[<-chan struct{}]*connection
+	clients     map[clientKey]*client
+}
+
+// connection is what the requests on one connection have shown.
+type connection struct {
+	isJava       bool
+	isLibrdkafka bool
+	// asksOnce says that the client's library never asks its bootstrap server again, or gives up right afterwards.
+	asksOnce bool
+
+	askedForBrokers     bool
+	askedForCoordinator bool
+	// awaitedCoordinator says that a response has waited for coordinatorWait already.
+	awaitedCoordinator bool
+
+	// returns counts the questions of Java's client, which stays on its connection while it is stuck.
+	returns returns
+}
+
+// clientKey identifies a client across connections. Many processes share one, since each library has a default client id.
+type clientKey struct{ host, clientID string }
+
+// client is what the requests with one clientKey have shown.
+type client struct {
+	// wantsControllers says that its last question for nodes was for the controllers.
+	wantsControllers bool
+	returns          returns
+	// stuckAt is when it was last found to be stuck. It is zero if never.
+	stuckAt time.Time
+}
+
+// Note takes each request as it arrives.
+func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Request) {
+	switch req := req.(type) {
+	case *kmsg.ApiVersionsRequest:
+		v.with(ctx, from, func(conn *connection, _ *client) {
+			conn.isJava = req.ClientSoftwareName == Java
+			// Wrappers have names of their own. Most add librdkafka's version to theirs, or keep its default client id.
+			names := req.ClientSoftwareName + req.ClientSoftwareVersion + from.ClientID
+			conn.isLibrdkafka = strings.Contains(names, "rdkafka") || strings.HasPrefix(names, "confluent-kafka")
+			// kafka-go, aiokafka and KafkaJS use the versions that have no name.
+			conn.asksOnce = req.Version < 3 || req.ClientSoftwareName == "sarama"
+		})
+
+	case *kmsg.MetadataRequest:
+		v.with(ctx, from, func(conn *connection, c *client) {
+			conn.askedForBrokers = true
+			c.wantsControllers = false
+			if !asksOnlyForNodes(req) {
+				c.returns.retract(conn)
+			}
+		})
+
+	case *kmsg.DescribeClusterRequest:
+		v.with(ctx, from, func(conn *connection, c *client) {
+			c.wantsControllers = query.AsksForControllers(req)
+			conn.askedForBrokers = !c.wantsControllers
+		})
+
+	case *kmsg.FindCoordinatorRequest:
+		v.with(ctx, from, func(conn *connection, c *client) {
+			conn.askedForCoordinator = true
+			c.returns.retract(conn)
+		})
+	}
+}
+
+// with calls a function with the entries of a request's connection and client, and holds the lock meanwhile.
+func (v *Visitors) with(ctx context.Context, from access.Caller, use func(*connection, *client)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	if v.connections == nil {
+		v.connections = map[<-chan struct{}]*connection{}
+	}
+	conn := v.connections[ctx.Done()]
+	if conn == nil {
+		conn = new(connection)
+		v.connections[ctx.Done()] = conn
+		context.AfterFunc(ctx, func() {
+			v.mu.Lock()
+			defer v.mu.Unlock()
+			delete(v.connections, ctx.Done())
+		})
+	}
+
+	if v.clients == nil || len(v.clients) > maxClients {
+		v.clients = map[clientKey]*client{}
+	}
+	key := clientKey{host: from.Host, clientID: from.ClientID[:min(len(from.ClientID), maxClientID)]}
+	c := v.clients[key]
+	if c == nil {
+		c = new(client)
+		key.clientID = strings.Clone(key.clientID) // The whole id would stay in memory.
+		v.clients[key] = c
+	}
+
+	use(conn, c)
+}
+
+// IsLibrdkafka reports whether a client uses that library.
+func (v *Visitors) IsLibrdkafka(ctx context.Context, from access.Caller) (is bool) {
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isLibrdkafka })
+	return is
+}
+
+// IsLibrdkafkaConsumer reports whether a client is a consumer of librdkafka. Its first request looks like that of an admin
+// client, so the first call for a connection of that library may wait for the next request.
+func (v *Visitors) IsLibrdkafkaConsumer(ctx context.Context, from access.Caller) (is bool) {
+	mustWait := false
+	v.with(ctx, from, func(conn *connection, _ *client) {
+		mustWait = conn.isLibrdkafka && !conn.askedForCoordinator && !conn.awaitedCoordinator
+		conn.awaitedCoordinator = true
+	})
+	if mustWait {
+		select {
+		case <-time.After(coordinatorWait):
+		case <-ctx.Done():
+		}
+	}
+
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isLibrdkafka && conn.askedForCoordinator })
+	return is
+}
+
+// UsesControllersOnly reports whether a client is Java's admin client with bootstrap.controllers (KIP-919). isListed reports
+// whether it would be told of the active controller in its ordinary mode too. It may wait.
+func (v *Visitors) UsesControllersOnly(ctx context.Context, from access.Caller, isListed func() bool) bool {
+	var possible, wantsControllers, stuck bool
+	v.with(ctx, from, func(conn *connection, c *client) {
+		possible = conn.isJava && !conn.askedForBrokers
+		wantsControllers = c.wantsControllers
+		stuck = c.isStuck(v.Clock())
+	})
+
+	// It may have asked another node for the controllers. But an ordinary client of Java only comes to a listed node.
+	return possible && (wantsControllers || !(stuck || isListed()))
+}

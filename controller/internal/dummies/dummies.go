@@ -1,0 +1,94 @@
+// Package dummies tells the kinds of brokers apart. A real broker has a process. A dummy has none: either it was registered
+// over HTTP with any address, or it is hosted, which means that --dummy-brokers has given it the active controller's address.
+// The controller answers clients in the place of each dummy at its own address, so that tests need no JVM.
+package dummies
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// HostedFeature marks the registration of a hosted dummy. Brokers, Apache's controller and earlier releases ignore a feature
+// that they do not know.
+const HostedFeature = "yakt.hosted.dummy"
+
+// NoMessages is the reason that a client gets when it asks a dummy for the work of a real broker.
+const NoMessages = "This is a dummy broker of YAKt, which stores no messages and runs no groups or transactions; " +
+	"start a real broker for that."
+
+// IsHosted reports whether a broker is a dummy of --dummy-brokers.
+func IsHosted(b *image.Broker) bool {
+	isMark := func(f records.FeatureRange) bool { return f.Name == HostedFeature }
+	return b.Manual() && slices.ContainsFunc(b.Features, isMark)
+}
+
+// FirstReal returns the real broker with the lowest id, fenced or not. It returns false if there is none.
+func FirstReal(img *image.Image) (*image.Broker, bool) {
+	for b := range img.Brokers() {
+		if !b.Manual() {
+			return b, true
+		}
+	}
+	return nil, false
+}
+
+// Place is a controller as one client sees it.
+type Place struct {
+	// Endpoints are those that the controller advertises.
+	Endpoints []records.VoterEndpoint
+	// Client is the IP address of the client.
+	Client string
+}
+
+// Has reports whether a broker is a dummy whose address leads the client to this controller. A real broker never counts: if
+// it has advertised the controller's address by mistake, clients must find that out.
+func (p Place) Has(b *image.Broker) bool {
+	if !b.Manual() {
+		return false
+	}
+
+	for _, ofDummy := range b.EndPoints {
+		// A client on the controller's machine may call it localhost, whatever name it advertises.
+		isLocal := IsLoopback(ofDummy.Host) && IsLoopback(p.Client)
+		for _, own := range p.Endpoints {
+			if own.Port == ofDummy.Port && (isLocal || strings.EqualFold(own.Host, ofDummy.Host)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// HasID is Has for the broker with an id, which need not be registered.
+func (p Place) HasID(img *image.Image, id int32) bool {
+	b, registered := img.Broker(id)
+	return registered && p.Has(b)
+}
+
+// Coordinator returns the dummy that clients are told of as the coordinator of all groups and transactions. Only a cluster
+// without real brokers has one. Its clients would otherwise wait for an internal topic that nobody creates.
+func (p Place) Coordinator(img *image.Image) (*image.Broker, bool) {
+	if _, hasReal := FirstReal(img); hasReal {
+		return nil, false
+	}
+
+	for b := range img.Brokers() {
+		if !b.Fenced && p.Has(b) {
+			return b, true
+		}
+	}
+	return nil, false
+}
+
+// IsLoopback reports whether a host name or an IP address stands for the machine of whoever uses it.
+func IsLoopback(host string) bool {
+	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	if err != nil {
+		return strings.EqualFold(host, "localhost")
+	}
+	return ip.IsLoopback()
+}

@@ -1,0 +1,295 @@
+package clients
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+)
+
+// connect returns a client that bootstraps at YAKt.
+func connect(t *testing.T, y *harness.Yakt, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(y.Addr))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client
+}
+
+// The client retries nothing, so each call has to succeed at its first attempt.
+func TestDummyBrokersAnswerEachAdminCall(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "6")
+	client, ctx := kadm.NewClient(connect(t, y, kgo.RequestRetries(0))), t.Context()
+	check := func(call string, ok bool, result any, err error) {
+		t.Helper()
+		if err != nil || !ok {
+			t.Errorf("%s: got %+v and %v", call, result, err)
+		}
+	}
+
+	brokers, err := client.ListBrokers(ctx)
+	check("ListBrokers", slices.Equal(brokers.NodeIDs(), []int32{101, 102, 103, 104, 105, 106}), brokers, err)
+	created, err := client.CreateTopic(ctx, 6, int16(len(brokers)), nil, "orders")
+	check("CreateTopic", true, created, err)
+	for range 20 {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, connect(t, y, kgo.RequestRetries(0)))
+		check("Metadata", err == nil && len(resp.Topics) == 1, resp, err)
+	}
+
+	ends, err := client.ListEndOffsets(ctx, "orders")
+	check("ListEndOffsets", len(ends["orders"]) == 6 && ends["orders"][5].Offset == 0, ends, errors.Join(err, ends.Error()))
+	groups, err := client.ListGroups(ctx)
+	check("ListGroups", len(groups) == 0, groups, err)
+	described, err := client.DescribeGroups(ctx, "readers")
+	check("DescribeGroups", errors.Is(described["readers"].Err, kerr.GroupIDNotFound), described, err)
+	offsets, err := client.FetchOffsets(ctx, "readers")
+	check("FetchOffsets", len(offsets) == 0, offsets, err)
+	dirs, err := client.DescribeAllLogDirs(ctx, nil)
+	check("DescribeAllLogDirs", len(dirs) == 6, dirs, err)
+	producers, err := client.DescribeProducers(ctx, kadm.TopicsSet{"orders": {0: {}}})
+	check("DescribeProducers", len(producers.SortedProducers()) == 0, producers, err)
+	transactions, err := client.ListTransactions(ctx, nil, nil)
+	check("ListTransactions", len(transactions) == 0, transactions, err)
+
+	altered, err := client.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("5000")}}, 104)
+	check("AlterBrokerConfigs", len(altered) == 1 && altered[0].Err == nil, altered, err)
+	configs, err := client.DescribeBrokerConfigs(ctx, 104)
+	isAltered := func(c kadm.Config) bool { return c.Key == "log.retention.ms" && c.MaybeValue() == "5000" }
+	check("DescribeBrokerConfigs", len(configs) == 1 && slices.ContainsFunc(configs[0].Configs, isAltered), configs, err)
+
+	if out, err := harness.RunYakt(t, "status", "--server", y.Addr); err != nil {
+		t.Errorf("status: %v\n%s", err, out)
+	}
+}
+
+// These clients retry for ever after most errors.
+func TestMessagesFailAtDummyBrokers(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "3")
+	client, ctx := admin(t, y)
+	if _, err := client.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, err := range map[string]error{
+		"a producer":     connect(t, y).ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
+		"a transaction":  connect(t, y, kgo.TransactionalID("writer")).BeginTransaction(),
+		"a consumer":     connect(t, y, kgo.ConsumeTopics("orders")).PollFetches(ctx).Err(),
+		"a group member": connect(t, y, kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("readers")).PollFetches(ctx).Err(),
+	} {
+		if !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("%s got %v", name, err)
+		}
+	}
+}
+
+// changeRegistration fences or unfences a broker over HTTP.
+func changeRegistration(t *testing.T, y *harness.Yakt, broker int32, fenced bool) {
+	t.Helper()
+	body := fmt.Sprintf(`{"brokerId": %d, "fenced": %v}`, broker, fenced)
+	resp, err := y.Do("PUT", "/broker_registration_change", strings.NewReader(body))
+	if err != nil || resp.StatusCode/100 != 2 {
+		t.Fatalf("%s: %v %v", body, resp, err)
+	}
+	resp.Body.Close()
+}
+
+// checkBrokersAt fails unless a client at a node is told of these brokers, all at one address.
+func checkBrokersAt(t *testing.T, y *harness.Yakt, addr string, want ...int32) error {
+	client, ctx := admin(t, y)
+	brokers, err := client.ListBrokers(ctx)
+	elsewhere := func(b kadm.BrokerDetail) bool { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) != addr }
+	if err != nil || !slices.Equal(brokers.NodeIDs(), want) || slices.ContainsFunc(brokers, elsewhere) {
+		return fmt.Errorf("got %+v and %v, want %v at %s", brokers, err, want, addr)
+	}
+	return nil
+}
+
+func TestDummyBrokersFollowThePortAndKeepTheirState(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "3")
+	client, ctx := admin(t, y)
+	if _, err := client.CreateTopic(ctx, 6, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	changeRegistration(t, y, 102, true)
+	before := y.MustMetadata(t)
+
+	for _, args := range [][]string{{"--dummy-brokers", "3"}, {"--dummy-brokers", "1"}, nil} {
+		y.Kill()
+		y.Addr, y.Args = harness.FreeAddr(t), args
+		y.Start(t)
+		harness.Eventually(t, clientTimeout, "the dummies move", func() error { return checkBrokersAt(t, y, y.Addr, 101, 103) })
+		after := y.MustMetadata(t)
+		if !reflect.DeepEqual(after.Topics, before.Topics) || !reflect.DeepEqual(after.Brokers, before.Brokers) {
+			t.Errorf("with %v, the metadata has changed from\n%+v\nto\n%+v", args, before, after)
+		}
+	}
+}
+
+func TestDummyBrokersFollowTheActiveController(t *testing.T) {
+	t.Parallel()
+	q := harness.StartQuorum(t, "--dummy-brokers", "2")
+	first := q.Leader(t)
+	q.Nodes[first].Kill()
+
+	survivor := q.Nodes[(first+1)%3]
+	harness.Eventually(t, clientTimeout, "the dummies move", func() error {
+		return checkBrokersAt(t, survivor, q.Nodes[q.Leader(t)].Addr, 101, 102)
+	})
+}
+
+func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "2")
+	client, ctx := admin(t, y)
+	if _, err := client.CreateTopic(ctx, 2, 2, nil, "early"); err != nil {
+		t.Fatal(err)
+	}
+	real := harness.StartFakeBroker(t, y, 7)
+
+	if _, err := client.CreateTopic(ctx, 1, 2, nil, "late"); !errors.Is(err, kerr.InvalidReplicationFactor) {
+		t.Errorf("two replicas with one real broker: %v", err)
+	}
+	if _, err := client.CreateTopic(ctx, 6, 1, nil, "late"); err != nil {
+		t.Fatal(err)
+	}
+	late, _ := y.MustMetadata(t).Topic("late")
+	for _, p := range late.Partitions {
+		if !slices.Equal(p.Replicas, []int32{real.ID}) {
+			t.Errorf("a new partition has the replicas %v", p.Replicas)
+		}
+	}
+
+	y.Stop(t)
+	out, err := harness.RunYakt(t, "server", "-a", y.Addr, "-d", y.Dir, "--dummy-brokers", "2")
+	if err == nil || !strings.Contains(out, "real broker 7") {
+		t.Errorf("the flag beside a real broker: %v\n%s", err, out)
+	}
+	y.Args = nil
+	y.Start(t)
+
+	warns := func() bool {
+		out, _ := harness.RunYakt(t, "status", "--server", y.Addr, "--json")
+		return strings.Contains(out, "BROKERS_MIXED")
+	}
+	if !warns() {
+		t.Error("status does not warn of the dummies")
+	}
+
+	// This is the remedy.
+	client, ctx = admin(t, y)
+	if _, err := client.DeleteTopic(ctx, "early"); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"101", "102"} {
+		if out, err := harness.RunYakt(t, "unregister", id, "--server", y.Addr); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	if warns() {
+		t.Error("status still warns after the remedy")
+	}
+}
+
+func TestNodeAnswersOnlyForDummiesAtItsOwnAddress(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "1")
+	harness.StartFakeBrokerAt(t, y, 7, y.Addr) // Its advertised.listeners is wrong.
+	resp, err := y.Do("POST", "/register_broker", strings.NewReader(`{"brokerId": 8, "brokerHost": "127.0.0.1", "brokerPort": 1}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+
+	for _, tc := range []struct {
+		cluster string
+		node    int32
+		want    error
+	}{
+		{y.ClusterID, 1, nil},
+		{y.ClusterID, 101, nil},
+		{"another", 101, kerr.RebootstrapRequired},
+		{y.ClusterID, 7, kerr.RebootstrapRequired},
+		{y.ClusterID, 8, kerr.RebootstrapRequired},
+		{y.ClusterID, 9, kerr.RebootstrapRequired},
+	} {
+		conn, err := y.Dial(t.Context(), "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := conn.Request(&kmsg.ApiVersionsRequest{
+			Version: 5, ClientSoftwareName: "test", ClientSoftwareVersion: "1", ClusterID: &tc.cluster, NodeID: tc.node,
+		})
+		conn.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := kerr.ErrorForCode(resp.(*kmsg.ApiVersionsResponse).ErrorCode); got != tc.want {
+			t.Errorf("%+v: got %v", tc, got)
+		}
+	}
+}
+
+// TestExampleOfTheManualPasses runs the test in docs/testing.md, in a module of its own and with twelve dummies.
+// YAKT_EXAMPLE_RUNS repeats it.
+func TestExampleOfTheManualPasses(t *testing.T) {
+	harness.Long(t)
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join("..", "..", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	example := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(read("docs/testing.md"))
+	const three, twelve = `"--dummy-brokers", "3"`, `"--dummy-brokers", "12"`
+	if example == nil || !strings.Contains(example[1], three) {
+		t.Fatal("the page has no example with three dummies")
+	}
+
+	// With this project's versions of franz-go, the module needs no download.
+	dir := harness.TempDir(t)
+	for name, text := range map[string]string{
+		"go.mod":         strings.Replace(read("go.mod"), "module yakt", "module example", 1),
+		"go.sum":         read("go.sum"),
+		"topics_test.go": strings.Replace(example[1], three, twelve, 1),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink(harness.Binary(t), filepath.Join(dir, "yakt")); err != nil {
+		t.Fatal(err)
+	}
+
+	runs := os.Getenv("YAKT_EXAMPLE_RUNS")
+	if runs == "" {
+		runs = "5"
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-v", "-count", runs, ".")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	if passed := strings.Count(string(out), "--- PASS"); err != nil || strconv.Itoa(passed) != runs {
+		t.Fatalf("%d of %s runs have passed: %v\n%s", passed, runs, err, out)
+	}
+}
