@@ -163,6 +163,7 @@ func TestOlderBrokersOutliveTheLeader(t *testing.T) {
 			produce(t, ctx, client, "after", 100)
 			consume(t, ctx, client, 200)
 			believedOnlyForItself(t, q.Nodes[q.Leader(t)], b)
+			advertisesOnlyWhatTheBrokerHas(t, q.Nodes[q.Leader(t)], b)
 			b.Stop(t)
 		})
 	}
