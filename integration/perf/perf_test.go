@@ -21,6 +21,7 @@ package perf
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,7 +29,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
@@ -85,6 +88,32 @@ func firstResponse(ctx context.Context, addr string) error {
 		return kerr.ErrorForCode(code)
 	}
 	return nil
+}
+
+// BenchmarkTestCluster measures what a test with twelve dummy brokers waits for: the time from exec, on an empty directory,
+// until franz-go has created a topic and described it.
+func BenchmarkTestCluster(b *testing.B) {
+	harness.Binary(b)
+	for b.Loop() {
+		y := harness.NewYakt(b, "--dummy-brokers", "12")
+		y.Launch()
+		y.WaitUp(b)
+		client, err := kgo.NewClient(kgo.SeedBrokers(y.Addr))
+		if err != nil {
+			b.Fatal(err)
+		}
+		admin := kadm.NewClient(client)
+		_, createErr := admin.CreateTopic(b.Context(), 12, 3, nil, "orders")
+		topics, err := admin.ListTopics(b.Context(), "orders")
+		if err := errors.Join(createErr, err); err != nil || len(topics["orders"].Partitions) != 12 {
+			b.Fatalf("got %v and %v", topics, err)
+		}
+
+		b.StopTimer()
+		client.Close()
+		y.Kill()
+		b.StartTimer()
+	}
 }
 
 // BenchmarkResidentIdle reports the resident memory of a node that has just become ready.
