@@ -36,7 +36,7 @@ func StartSteadyQuorum(t testing.TB) *Quorum {
 	return StartQuorum(t, "--config", file)
 }
 
-// StartQuorum runs the three commands of the README, with further arguments for all nodes. It
+// StartQuorum starts three controllers as the README does, with further arguments for all nodes. It
 // returns when all three vote.
 func StartQuorum(t testing.TB, args ...string) *Quorum {
 	t.Helper()

@@ -85,19 +85,19 @@ func route(url string) string {
 	return path
 }
 
-// TestReadmeCommandsSucceed runs the commands in the section "Use HTTP" of the README.
+// TestReadmeCommandsSucceed runs the HTTP requests in the section "Try it without Java" of the README.
 func TestReadmeCommandsSucceed(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, ok := strings.Cut(string(text), "\n## Use HTTP\n")
+	_, section, ok := strings.Cut(string(text), "\n## Try it without Java\n")
 	if !ok {
-		t.Fatal(`the README has no section "Use HTTP"`)
+		t.Fatal(`the README has no section "Try it without Java"`)
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, "--dummy-brokers", "4")
 	commands := 0
 	for line := range strings.Lines(section) {
 		line, _, _ = strings.Cut(strings.TrimSpace(line), "  #")
@@ -109,13 +109,13 @@ func TestReadmeCommandsSucceed(t *testing.T) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		commands++
-		a, err := ask(t.Context(), nil, c.method, strings.Replace(c.url, documented, y.Addr, 1), c.body)
+		a, err := ask(t.Context(), nil, c.method, strings.Replace(c.url, "127.0.0.1:5040", y.Addr, 1), c.body)
 		if err != nil || a.Status/100 != 2 {
 			t.Errorf("%s: %v %v", line, a, err)
 		}
 	}
-	if commands < 7 {
-		t.Errorf("found only %d commands, want 7", commands)
+	if commands < 5 {
+		t.Errorf("found only %d commands, want 5", commands)
 	}
 }
 
