@@ -93,7 +93,8 @@ const (
 
 // Margin compares the in-sync replicas of a partition with those that it needs.
 type Margin struct {
-	// Serving has the members of the ISR that run. It is valid only until the margin of the next partition is found.
+	// Serving has the members of the ISR that run and could be elected. It is valid only until the margin of the next
+	// partition is found.
 	Serving []int32
 	// Needed is min.insync.replicas, whichever replica leads. Brokers never demand more than all replicas.
 	Needed int
@@ -112,7 +113,7 @@ func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Pa
 			brokerMinISR = clusterMinISR
 		}
 		serves := b.Active() && !gone[b.ID]
-		finder.brokers[b.ID] = marginBroker{id: b.ID, registered: true, serves: serves, minISR: brokerMinISR}
+		finder.brokers[b.ID] = marginBroker{id: b.ID, registration: b, serves: serves, minISR: brokerMinISR}
 	}
 	return finder.margin
 }
@@ -136,8 +137,8 @@ type marginFinder struct {
 
 // marginBroker is what a margin depends on in a broker. The zero value stands for one that is not registered.
 type marginBroker struct {
-	id         int32
-	registered bool
+	id           int32
+	registration *image.Broker
 	// serves is set if the broker is neither fenced nor shutting down, and does not count as stopped.
 	serves bool
 	// minISR is the min.insync.replicas that is set for the broker, or else for all brokers, or 0.
@@ -155,14 +156,16 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 	needed := f.topicMinISR
 	known := true
 	for _, id := range p.Replicas {
+		// No election takes a replica in a directory that its broker lacks, even if it is in sync.
 		b := f.broker(id)
-		if b.serves && p.InISR(id) {
+		dir, _ := p.Directory(id)
+		if b.serves && p.InISR(id) && b.registration.HasOnlineDir(dir) {
 			f.serving = append(f.serving, id)
 		}
 
 		// Without a value for the topic, that of its leader applies. Any replica may lead after the stop, so the highest
 		// value counts, and one broker without a value makes it unknown.
-		if f.topicMinISR == 0 && b.registered {
+		if f.topicMinISR == 0 && b.registration != nil {
 			needed = max(needed, b.minISR)
 			if b.minISR == 0 {
 				known = false
@@ -175,7 +178,7 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 // broker returns a broker through the cache. The result is valid until the next call.
 func (f *marginFinder) broker(id int32) *marginBroker {
 	cached := &f.recent[byte(id)]
-	if cached.id != id || !cached.registered {
+	if cached.id != id || cached.registration == nil {
 		*cached = f.brokers[id]
 	}
 	return cached

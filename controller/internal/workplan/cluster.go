@@ -90,9 +90,11 @@ func (c *Cluster) IsLiveCopy(p *image.Partition, broker int32) bool {
 }
 
 // IsServingCopy reports whether a broker has a replica of a partition that is in sync, and is known to serve. The ISR
-// alone does not show that, since a dead broker stays in it until it is fenced.
+// alone does not show that, since a dead broker stays in it until it is fenced, and a replica whose directory is lost
+// cannot lead.
 func (c *Cluster) IsServingCopy(p *image.Partition, broker int32) bool {
-	return p.InISR(broker) && c.Serves(broker)
+	dir, _ := p.Directory(broker)
+	return p.InISR(broker) && c.Serves(broker) && c.DirectoryOnline(broker, dir)
 }
 
 // liveCopies returns the number of a partition's replicas that are in sync and live.

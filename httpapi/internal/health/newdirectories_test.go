@@ -62,3 +62,38 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 		}
 	}
 }
+
+// TestReplicaThatCannotLeadIsNoSuccessor has a replica in the ISR whose partition names a lost directory, as an older
+// release or Apache's controller may leave it. The controller's own election says what a stop does.
+func TestReplicaThatCannotLeadIsNoSuccessor(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		w := newWorld(true)
+		pair := allThree[:2]
+		w.add(pair, pair)
+		w.setMinISR(image.ConfigTopic, "t", 1)
+		if lost {
+			w.replay(&records.BrokerRegistrationChange{BrokerID: 102, LogDirs: []records.UUID{{9, 9}}})
+		}
+
+		status, why := w.Status(w.img), w.why()
+		canStop, brief := w.CanStop(w.img, 101), w.Stops(w.img)[101]
+		canStopOther := w.CanStop(w.img, 102)
+		w.fence(true, 101)
+		if goesOffline := w.img.NumLeaderless() > 0; goesOffline != lost {
+			t.Fatalf("lost %v: the partition goes offline: %v", lost, goesOffline)
+		}
+
+		if (canStop.Answer == Yes) == lost || brief.Answer != canStop.Answer {
+			t.Errorf("lost %v: can-stop says %v, and in brief %v", lost, canStop.Answer, brief.Answer)
+		}
+		if canStopOther.Answer != Yes {
+			t.Errorf("lost %v: the follower's restart is the remedy, but can-stop says %+v", lost, canStopOther)
+		}
+		if (status.Verdict == OK) == lost || strings.Contains(codes(status.Checks), "NEXT_BROKER_FAILURE") != lost {
+			t.Errorf("lost %v: the status is %v, with %s", lost, status.Verdict, codes(status.Checks))
+		}
+		if strings.Contains(why.Reason, "broker 102 has lost the log directory") != lost {
+			t.Errorf("lost %v: why says %q", lost, why.Reason)
+		}
+	}
+}

@@ -119,6 +119,11 @@ func (c *cluster) hasDoubtfulISR(p *partition) bool {
 	return c.hasUnknownBroker && slices.ContainsFunc(p.ISR, c.notKnownToServe)
 }
 
+// isDoubtful reports whether a member of the ISR may be unable to take over from the leader.
+func (c *cluster) isDoubtful(p *partition, broker int32) bool {
+	return c.notKnownToServe(broker) || c.inMissingDirectory(p, broker)
+}
+
 // reassignmentIsBlocked reports whether a reassignment waits for a replica that cannot catch up.
 func (c *cluster) reassignmentIsBlocked(p *partition) bool {
 	return slices.ContainsFunc(p.Replicas, func(broker int32) bool {
@@ -200,7 +205,7 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	case Uncertain:
 		// The brokers that cause the doubt are inside the ISR. A replica outside it is one that a reassignment adds.
 		for _, broker := range p.Replicas {
-			if !p.InISR(broker) || c.notKnownToServe(broker) {
+			if !p.InISR(broker) || c.isDoubtful(p, broker) {
 				brokers = append(brokers, broker)
 			}
 		}

@@ -265,5 +265,9 @@ func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) boo
 		Replicas: without(before.Replicas, move.From),
 		ISR:      without(slices.Concat(before.ISR, before.Adding), move.From),
 	}
+	for _, broker := range after.Replicas {
+		dir, _ := before.Directory(broker)
+		after.Directories = append(after.Directories, dir)
+	}
 	return c.marginOf(topic, &after).Harm(&after, stopping...) != query.Harmless
 }

@@ -238,7 +238,7 @@ func (c *cluster) explainOnline(p *partition, awaited []int32) string {
 // describeDoubts returns a sentence about the members of the ISR that are not known to serve, after a space. It
 // returns "" if there are none.
 func (c *cluster) describeDoubts(p *partition) string {
-	doubtful := filter(p.ISR, c.notKnownToServe)
+	doubtful := filter(p.ISR, func(broker int32) bool { return c.isDoubtful(p, broker) })
 	if len(doubtful) == 0 {
 		return ""
 	}
