@@ -195,9 +195,13 @@ func (c *Controller) BrokerAccounts() map[int32]query.Account {
 	}
 
 	now := c.clock()
+	img := c.Image()
+	hasNewReplicas := query.BrokersWithNewReplicas(img)
 	accounts := map[int32]query.Account{}
-	for broker := range c.Image().Brokers() {
-		accounts[broker.ID] = c.brokers.Describe(broker, now)
+	for broker := range img.Brokers() {
+		account := c.brokers.Describe(broker, now)
+		account.NewDirectory = hasNewReplicas[broker.ID] && account.FailedDirs == 0
+		accounts[broker.ID] = account
 	}
 	return accounts
 }

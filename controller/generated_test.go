@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -325,6 +327,9 @@ func rightsFor(i *image.Image, r records.Record) []access.Denial {
 	case *records.RemoveTopic:
 		return append(cluster(access.Delete), topic(name(r.TopicID), access.Delete)...)
 	case *records.Config:
+		if r.ResourceName == goals.Resource && strings.HasPrefix(r.Name, goals.DeferredPrefix) {
+			return cluster(access.ClusterAction)
+		}
 		on := access.ConfigsOf(r.ResourceType, r.ResourceName)
 		return append(cluster(access.Create, access.Alter), access.Denial{Operation: access.AlterConfigs, Resource: on},
 			access.Denial{Operation: access.Create, Resource: on})

@@ -7,9 +7,18 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
+)
+
+const (
+	// pruneInterval is how long a deferred assignment stays stored once it no longer applies.
+	pruneInterval = 5 * time.Second
+	// locateInterval is the time between two searches for lost log directories. Only other controllers leave those, so
+	// the first search of a term finds all. The later ones make up for a batch that the log has lost.
+	locateInterval = 5 * time.Minute
 )
 
 // maintain does the periodic work of the active controller. On a standby it only tells the writer and the
@@ -101,7 +110,23 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   c.hasExpiredToken,
 	}
 
-	return []*periodicTask{balanceLeaders, writeNoOp, expireTokens}
+	pruneDeferred := &periodicTask{
+		name:     "PruneDeferredAssignments",
+		interval: pruneInterval,
+		plan:     plan.PruneDeferredAssignments,
+		needed:   func(time.Time) bool { return deferred.Stored(c.writer.Head()) },
+	}
+
+	// This one waits for the brokers' heartbeats, since only they show that no disk has failed.
+	locateReplicas := &periodicTask{
+		name:     "LocateReplicas",
+		interval: locateInterval,
+		plan:     plan.LocateReplicas,
+		ready:    func(time.Time) bool { return c.brokers.AllHeard(c.writer.Head()) },
+		needed:   func(time.Time) bool { return c.writer.Head().NumPartitions() > 0 },
+	}
+
+	return []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas}
 }
 
 // due reports whether an interval has passed since last. An interval of 0 never passes.

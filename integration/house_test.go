@@ -158,11 +158,11 @@ var mayImport = map[string][]string{
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
-		"controller/internal/dummies",
+		"controller/internal/dummies", "controller/internal/deferred",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
-		"controller/internal/printed", "controller/internal/shell", "controller/internal/dummies",
+		"controller/internal/printed", "controller/internal/shell", "controller/internal/dummies", "controller/internal/deferred",
 	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
@@ -170,7 +170,7 @@ var mayImport = map[string][]string{
 		"controller/internal/balance", "controller/internal/brokerinfo", "controller/internal/goals",
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
 		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
-		"controller/internal/clients", "controller/internal/dummies",
+		"controller/internal/clients", "controller/internal/dummies", "controller/internal/deferred",
 	},
 	"controller/internal/brokerapis": {"records", "controller/image", "controller/query", "controller/internal/dummies"},
 	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query", "controller/internal/dummies"},
@@ -196,6 +196,7 @@ var mayImport = map[string][]string{
 	"controller/internal/printed":   {},
 	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image", "controller/internal/printed"},
+	"controller/internal/deferred":  {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"controller/internal/changes":   {"records", "controller/image", "controller/internal/shared"},
 	"controller/internal/shared": {
@@ -204,11 +205,11 @@ var mayImport = map[string][]string{
 	"controller/internal/referrals": {"records", "controller/access", "controller/image"},
 	"controller/internal/writer": {
 		"records", "records/histogram", "controller/access", "controller/events", "controller/image",
-		"controller/plan", "controller/internal/fair",
+		"controller/plan", "controller/internal/fair", "controller/internal/goals",
 	},
 	"controller/internal/liveness": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/observers",
-		"controller/internal/writer", "controller/internal/goals",
+		"controller/internal/writer",
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
@@ -405,7 +406,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
-		"controller/internal/dummies",
+		"controller/internal/dummies", "controller/internal/deferred",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

@@ -18,6 +18,21 @@ func (i *Image) EachPartition(yield func(t *Topic, id int32, p *Partition) bool)
 	})
 }
 
+// EachPartitionFrom is EachPartition for the partitions from a place on.
+func (i *Image) EachPartitionFrom(from Place, yield func(t *Topic, id int32, p *Partition) bool) {
+	var view Partition
+	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
+		first := int32(0)
+		if name == from.Topic {
+			first = from.Partition
+		}
+		return t.eachBetween(first, MaxPartitions, func(id int32, p *partition) bool {
+			p.expandInto(&view)
+			return yield(t, id, &view)
+		})
+	})
+}
+
 // EachPartitionOfBroker is EachPartition for the partitions that can change with the broker's
 // state. The broker is their leader, an in-sync replica, or an eligible or last known leader
 // replica. The scan ends after the last of them, and costs nothing if there are none.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/internal/goals"
 	"yakt/records"
 )
@@ -42,7 +43,10 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 	}
 
 	total := countAssignments(req)
-	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), fullRequest: total >= fullRequestAssignments}
+	a := dirAssignment{
+		view: v, broker: b, fullRequest: total >= fullRequestAssignments,
+		changes: v.orderedChanges(), deferred: deferred.Of(v.Image, b),
+	}
 	for _, reqDir := range req.Directories {
 		respDir := kmsg.AssignReplicasToDirsResponseDirectory{ID: reqDir.ID}
 		for _, reqTopic := range reqDir.Topics {
@@ -51,20 +55,13 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 		resp.Directories = append(resp.Directories, respDir)
 	}
 
-	result := Result{Response: resp, Records: a.finalRecords()}
-	if len(a.deferred) == 0 {
-		return result
-	}
-	result.Session = &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, Deferred: &a.deferred}
-
 	// A broker repeats single refused assignments ten times a second, and logs each of them. It backs off only if the
-	// whole request fails. A full request must not fail (see postpone).
-	allDeferred := len(a.deferred) == total
-	if allDeferred && !a.fullRequest {
+	// whole request fails.
+	if a.refused > 0 && a.refused == total {
 		resp.ErrorCode = kerr.LeaderNotAvailable.Code
 		resp.Directories = nil
 	}
-	return result
+	return Result{Response: resp, Records: append(a.partitionRecords(), a.deferred.Records()...)}
 }
 
 // countAssignments returns the number of replicas in a request.
@@ -129,8 +126,10 @@ type dirAssignment struct {
 	changes *orderedChanges
 	// failed has the partitions whose replicas the request has assigned to failed directories.
 	failed []topicPartition
-	// deferred has the assignments that must wait until their partitions have a leader.
-	deferred map[goals.Partition]DeferredAssignment
+	// deferred has the broker's assignments that wait for their partitions to get a leader, with those of earlier requests.
+	deferred *deferred.Set
+	// refused counts the deferred assignments that the broker is to repeat.
+	refused int
 }
 
 // topicPartition identifies a partition by its topic's id.
@@ -179,6 +178,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	c.election = electOnline // The topic's permission for unclean elections does not apply to an assignment.
 	c.directories = map[int32]records.UUID{a.broker.ID: dir}
 	dirWorks := a.broker.HasOnlineDir(dir)
+	at := goals.Partition{Topic: t.ID, ID: partition}
 
 	// Once it is assigned, a new replica could be elected, and the others would truncate their logs to its empty one.
 	// So it waits, unless no replica with records can return: all are new, or there is no other.
@@ -188,7 +188,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 		// A report of a failed directory does not show that this replica's records are gone.
 		allNew := dirWorks && !c.othersMayHaveRecords(a.broker.ID)
 		if !allNew && len(p.Replicas) > 1 {
-			return a.postpone(goals.Partition{Topic: t.ID, ID: partition}, DeferredAssignment{From: oldDir, To: dir})
+			return a.postpone(at, deferred.Assignment{From: oldDir, To: dir})
 		}
 
 		// Accept all at once. Otherwise the others would wait for this replica, which no longer looks new.
@@ -196,28 +196,35 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	}
 
 	a.changes.add(c)
+	a.deferred.Delete(at)
 	if !dirWorks {
 		a.failed = append(a.failed, topicPartition{t.ID, partition})
 	}
 	return nil
 }
 
-// postpone defers an assignment, and returns the error that makes the broker repeat it.
+// postpone stores an assignment apart from its partition, and returns the broker's answer for it.
 //
-// A broker would repeat the same full request for ever, and never send its other assignments. So
-// those of a full request get no error. Only this controller then remembers them, and after a
-// failover the broker has to restart to report them again.
-func (a *dirAssignment) postpone(partition goals.Partition, assignment DeferredAssignment) *kerr.Error {
-	goals.Put(&a.deferred, partition, assignment)
+// That is an error, which makes the broker repeat it. So it also reaches a successor that does not read what is stored:
+// Apache's controller, or an older release. But a broker would repeat the same full request for ever, and never send
+// its other assignments. So those of a full request are acknowledged.
+func (a *dirAssignment) postpone(partition goals.Partition, assignment deferred.Assignment) *kerr.Error {
+	if a.broker.HasOnlineDir(assignment.To) {
+		a.deferred.Put(partition, assignment)
+	} else {
+		a.deferred.Delete(partition) // The replica is offline, which its partition shows already.
+	}
+
 	if a.fullRequest {
 		return nil
 	}
+	a.refused++
 	return kerr.LeaderNotAvailable
 }
 
-// finalRecords returns all records of the request: first the assignments, then the changes that take the replicas in
-// failed directories out of the ISRs.
-func (a *dirAssignment) finalRecords() []records.Record {
+// partitionRecords returns the request's changes of partitions: first the assignments, then the changes that take the
+// replicas in failed directories out of the ISRs.
+func (a *dirAssignment) partitionRecords() []records.Record {
 	recs := a.changes.records
 	if len(a.failed) == 0 {
 		return recs

@@ -193,7 +193,7 @@ func (c *partitionChange) canLead(broker int32) bool {
 		return false
 	}
 	dir, isReplica := c.old.Directory(broker)
-	return isReplica && b.HasOnlineDir(dir)
+	return isReplica && (b.HasOnlineDir(dir) || slices.Contains(c.located, broker))
 }
 
 // onlineBroker returns the broker if it is neither fenced nor shutting down after the transition, and otherwise nil.

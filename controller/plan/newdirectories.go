@@ -7,9 +7,9 @@ package plan
 // disk, so the replica is probably empty. If it led, the other replicas would truncate their logs to match it.
 //
 // A replica cannot lead while the partition names a directory that its broker lacks (canLead). So the controller defers
-// the assignment of a new replica while the partition has no leader (directories.go), and the broker repeats it.
-// Meanwhile the metadata stays as it is. That outlasts a failover, and a disk that returns finds its claim to lead: in
-// the in-sync replicas (ISR), in the eligible leader replicas (ELR, KIP-966), or as the last known leader.
+// the assignment of a new replica while the partition has no leader (directories.go), and stores it apart (package
+// deferred). Meanwhile the partition stays as it is, so a disk that returns finds its claim to lead: in the in-sync
+// replicas (ISR), in the eligible leader replicas (ELR, KIP-966), or as the last known leader.
 //
 // The wait ends when the partition gets a leader, or when all its replicas turn out to be new. Only an unclean election
 // can choose a new replica before that.
@@ -17,11 +17,13 @@ package plan
 import (
 	"slices"
 
+	"yakt/controller/image"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
-// DeferredAssignment is a broker's report of a new replica that the metadata does not show yet.
+// DeferredAssignment is a broker's report of a new replica that its partition does not show yet.
 type DeferredAssignment struct {
 	// From is the directory that the partition names, and that the broker lacks.
 	From records.UUID
@@ -29,34 +31,58 @@ type DeferredAssignment struct {
 	To records.UUID
 }
 
-// lostDirectory reports whether the partition names a directory that the replica's broker no longer
+// lostDirectory reports whether a partition names a directory that the replica's broker no longer
 // registers. The disk has failed, or it was replaced.
-func (c *partitionChange) lostDirectory(broker int32) bool {
-	b, registered := c.view.Image.Broker(broker)
-	dir, isReplica := c.old.Directory(broker)
+func (v *View) lostDirectory(p *image.Partition, broker int32) bool {
+	b, registered := v.Image.Broker(broker)
+	dir, isReplica := p.Directory(broker)
 	return registered && isReplica && !b.HasOnlineDir(dir)
+}
+
+// lostDirectory is [View.lostDirectory] for the present state of the partition.
+func (c *partitionChange) lostDirectory(broker int32) bool {
+	return c.view.lostDirectory(c.old, broker)
 }
 
 // newDirectory returns the working directory in which the running process of a broker has reported
 // its new replica. It returns false for any other replica, such as one on a failed disk.
 func (c *partitionChange) newDirectory(broker int32) (records.UUID, bool) {
-	v := c.view
-	if v.Deferred == nil || !c.lostDirectory(broker) {
+	if !c.lostDirectory(broker) {
 		return records.UUID{}, false
 	}
 
-	b, _ := v.Image.Broker(broker) // lostDirectory has found the broker and its replica.
-	report, reported := v.Deferred(b.ID, b.Epoch, goals.Partition{Topic: c.topic, ID: c.partition})
-	if !reported {
-		return records.UUID{}, false
-	}
-
-	// The report counts only while the partition still names the same lost directory, and the new one works.
-	oldDir, _ := c.old.Directory(broker)
-	if report.From != oldDir || !b.HasOnlineDir(report.To) {
+	b, _ := c.view.Image.Broker(broker) // lostDirectory has found the broker and its replica.
+	report, reported := c.view.deferredAssignment(b, goals.Partition{Topic: c.topic, ID: c.partition})
+	if !reported || !report.Applies(b, c.old) {
 		return records.UUID{}, false
 	}
 	return report.To, true
+}
+
+// deferredCache has deferred assignments of one image.
+type deferredCache struct {
+	// imageKey is the image's end offset plus one, so that the zero value matches no image.
+	imageKey int64
+	byBroker map[int32]*deferred.Set
+}
+
+// deferredAssignment returns the assignment that the registered process of a broker has made for a partition, if it had
+// to wait. It decodes those of a broker once for each image, because one plan may hold thousands of elections.
+func (v *View) deferredAssignment(b *image.Broker, partition goals.Partition) (deferred.Assignment, bool) {
+	imageKey := v.Image.EndOffset() + 1
+	if v.deferred.imageKey != imageKey {
+		v.deferred = deferredCache{imageKey: imageKey, byBroker: map[int32]*deferred.Set{}}
+	}
+	if v.deferred.byBroker[b.ID] == nil {
+		v.deferred.byBroker[b.ID] = deferred.Of(v.Image, b)
+	}
+
+	stored, found := v.deferred.byBroker[b.ID].Get(partition)
+	if found || v.Deferred == nil {
+		return stored, found
+	}
+	given, found := v.Deferred(b.ID, b.Epoch, partition)
+	return deferred.Assignment(given), found
 }
 
 // canLeadAsNew reports whether a replica is new, and its broker is online. Only an unclean election asks.
@@ -68,9 +94,17 @@ func (c *partitionChange) canLeadAsNew(broker int32) bool {
 // othersMayHaveRecords reports whether any replica besides the broker's is not known to be new.
 // That includes one whose broker is down or unregistered, or whose disk has failed: it may return.
 func (c *partitionChange) othersMayHaveRecords(broker int32) bool {
-	return slices.ContainsFunc(c.old.Replicas, func(id int32) bool {
+	others := without(c.old.Replicas, broker)
+
+	// This is the usual answer, and it spares the decoding of the others' assignments.
+	keepsDirectory := func(id int32) bool { return !c.lostDirectory(id) }
+	if slices.ContainsFunc(others, keepsDirectory) {
+		return true
+	}
+
+	return slices.ContainsFunc(others, func(id int32) bool {
 		_, isNew := c.newDirectory(id)
-		return id != broker && !isNew
+		return !isNew
 	})
 }
 
@@ -96,4 +130,18 @@ func (c *partitionChange) dropNewFromELR() {
 			c.elr = without(c.elr, id)
 		}
 	}
+}
+
+// PruneDeferredAssignments deletes the stored assignments that no longer apply, in steps. That includes those that an
+// election has accepted, and those of deleted topics, removed replicas and earlier processes.
+func PruneDeferredAssignments(v *View) Result { return pruneDeferredFrom(v, "") }
+
+// pruneDeferredFrom plans the step of PruneDeferredAssignments that begins at a key.
+func pruneDeferredFrom(v *View, from string) Result {
+	recs, next := deferred.Prune(v.Image, from, maxRecords)
+	if next == "" {
+		return Result{Records: recs}
+	}
+	rest := func(v *View) Result { return pruneDeferredFrom(v, next) }
+	return Result{Records: recs, Rest: rest}
 }

@@ -1,6 +1,10 @@
 package plan
 
 import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
@@ -12,11 +16,73 @@ import (
 )
 
 func init() {
-	// failover: forgets the deferred assignments, as a change of the active controller does.
+	storyCommands["prune"] = func(s *story, _ *datadriven.TestData) string {
+		return s.result(s.do(PruneDeferredAssignments))
+	}
+	storyCommands["locate"] = func(s *story, _ *datadriven.TestData) string { return s.result(s.do(LocateReplicas)) }
+
+	// failover: continues from a snapshot, and without anything that heartbeats have shown.
 	storyCommands["failover"] = func(s *story, _ *datadriven.TestData) string {
-		clear(s.sessions.deferred)
+		s.failOver()
 		return ""
 	}
+
+	// forget: deletes the deferred assignments. An older release stores none.
+	storyCommands["forget"] = func(s *story, _ *datadriven.TestData) string {
+		for key := range s.image.Configs(image.ConfigBroker, goals.Resource) {
+			s.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: key})
+		}
+		return ""
+	}
+
+	// other-controller orders-0 leader=1 isr=1,2: unfences and elects a leader as Apache's controller or an older
+	// release would, without regard to deferred assignments and lost directories.
+	storyCommands["other-controller"] = func(s *story, d *datadriven.TestData) string {
+		a := args{s.tb, d}
+		name, id := s.partitionName(d, d.CmdArgs[0].Key)
+		topic, _ := s.image.TopicByName(name)
+		change := records.NewPartitionChange(topic.ID, id)
+		change.Leader = int32(a.number("leader", 0))
+		change.ISR = a.ids("isr")
+		change.EligibleLeaderReplicas = []int32{}
+		change.LastKnownELR = []int32{}
+		leader, _ := s.image.Broker(change.Leader)
+		s.write(unfenceRecord(leader), change)
+		return ""
+	}
+}
+
+// failOver replaces the image with one that a snapshot has restored, and ends all sessions.
+func (s *story) failOver() {
+	s.sessions = newStorySessions()
+
+	var snapshot bytes.Buffer
+	if err := s.image.WriteCheckpoint(&snapshot, 0); err != nil {
+		s.tb.Fatal(err)
+	}
+	restored, err := image.ReadCheckpoint(records.SnapshotID{EndOffset: s.image.EndOffset(), Epoch: s.image.Epoch()}, &snapshot)
+	if err != nil {
+		s.tb.Fatal(err)
+	}
+	s.image = restored
+}
+
+// deferredText returns the short form of a record that stores deferred assignments.
+func (s *story) deferredText(r *records.Config) string {
+	key := strings.Split(strings.TrimPrefix(r.Name, goals.DeferredPrefix), ".")
+	dir := func(text string) string {
+		id, _ := records.ParseUUID(text)
+		return dirs([]records.UUID{id})
+	}
+
+	partitions := "none"
+	if r.Value != nil {
+		partitions = *r.Value
+		for topic := range s.image.Topics() {
+			partitions = strings.ReplaceAll(partitions, topic.ID.String(), topic.Name)
+		}
+	}
+	return fmt.Sprintf("Deferred(%s epoch=%s from=%s to=%s %s)", key[0], key[1], dir(key[2]), dir(key[3]), partitions)
 }
 
 // replacedDisk returns a story in which broker 2 was the last leader of all partitions of a topic, and
@@ -82,7 +148,8 @@ func TestManyDeferredAssignmentsHoldUpNoOthers(t *testing.T) {
 		t.Fatalf("%d partitions are offline, expected all %d", offline, partitions)
 	}
 
-	// An election accepts only the new replicas that the controller has heard of.
+	// An election accepts only the new replicas that the controller knows of.
+	s.failOver()
 	request(s, ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionTypeUnclean})
 	s.image.EachPartition(func(_ *image.Topic, id int32, p *image.Partition) bool {
 		if dir, _ := p.Directory(2); p.Leader != 1 || dir != dirID("new") {
@@ -90,6 +157,66 @@ func TestManyDeferredAssignmentsHoldUpNoOthers(t *testing.T) {
 		}
 		return true
 	})
+}
+
+// allSteps runs a plan to its end, and returns the number of its steps.
+func allSteps(s *story, plan func(*View) Result) (steps int) {
+	for ; plan != nil; steps++ {
+		plan = s.do(plan).Rest
+	}
+	return steps
+}
+
+// TestAssignmentsThatAnotherControllerHasIgnoredAreApplied has more partitions than one step of either plan takes.
+func TestAssignmentsThatAnotherControllerHasIgnoredAreApplied(t *testing.T) {
+	s, topic := replacedDisk(t, maxRecords/2)
+	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: maxRecords + 1000}}}
+	request(s, CreatePartitions, grow)
+
+	// All partitions wait for the old disk of broker 2.
+	changeAll := func(leader int32) {
+		var changes []records.Record
+		s.image.EachPartition(func(_ *image.Topic, id int32, _ *image.Partition) bool {
+			change := records.NewPartitionChange(topic, id)
+			change.Leader = leader
+			change.ISR = []int32{1}
+			change.EligibleLeaderReplicas = []int32{}
+			change.Replicas = []int32{1, 2}
+			change.Directories = []records.UUID{dirID("d1"), dirID("d2")}
+			changes = append(changes, change)
+			return true
+		})
+		for step := range slices.Chunk(changes, maxRecords) {
+			s.write(step...)
+		}
+	}
+	changeAll(records.NoLeader)
+	var waiting []int32
+	for id := range int32(s.image.NumPartitions()) {
+		waiting = append(waiting, id)
+	}
+	for len(waiting) >= fullRequestAssignments {
+		waiting = reportNewReplicas(s, topic, waiting)
+	}
+	reportNewReplicas(s, topic, waiting)
+
+	changeAll(1)
+	s.failOver()
+	allSteps(s, PruneDeferredAssignments)
+	if steps := allSteps(s, LocateReplicas); steps != 2 {
+		t.Errorf("the search took %d steps, expected 2", steps)
+	}
+	s.image.EachPartition(func(_ *image.Topic, id int32, p *image.Partition) bool {
+		if dir, _ := p.Directory(2); dir != dirID("new") {
+			t.Fatalf("partition %d is %+v, expected the new directory", id, *p)
+		}
+		return true
+	})
+
+	steps := allSteps(s, PruneDeferredAssignments)
+	if left := s.image.NumConfigs(image.ConfigBroker, goals.Resource); left > 0 || steps != 2 {
+		t.Errorf("%d configs are left after %d steps, expected none after 2", left, steps)
+	}
 }
 
 func TestOperatorCanElectANewReplica(t *testing.T) {

@@ -50,6 +50,8 @@ type partitionChange struct {
 	recovery int8
 	// directories has the log directory of each replica that is to get another one, by broker id.
 	directories map[int32]records.UUID
+	// located has the in-sync replicas whose lost directory this change replaces. They may win its election.
+	located []int32
 
 	// elr is the present ELR until buildRecord computes the new one.
 	elr []int32

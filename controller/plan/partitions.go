@@ -24,7 +24,8 @@ const anyBrokerEpoch = -1
 // also reports here that it has recovered from an unclean election (KIP-704).
 //
 // Version 3 has the epochs of the brokers (KIP-903). So a broker that has restarted meanwhile does
-// not count as in sync. If the new ISR completes a reassignment, the same record ends it.
+// not count as in sync. If the new ISR completes a reassignment, the same record ends it. A replica
+// joins the ISR only with a log directory from which it can lead (lostdirectories.go).
 //
 // A request may change more than 10,000 partitions. The response omits the excess, and the leader
 // sends those partitions again.
@@ -123,6 +124,9 @@ func (v *View) alterPartition(
 		c.isr[i] = member.BrokerID
 	}
 	c.recovery = proposal.LeaderRecoveryState
+	if joinersCanLead := c.locateInSyncReplicas(); !joinersCanLead {
+		return partitionError(kerr.IneligibleReplica), nil
+	}
 	r := c.buildRecord()
 
 	// The end of a reassignment may remove the sender from the replicas. The change is valid,

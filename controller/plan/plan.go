@@ -67,8 +67,13 @@ type View struct {
 	// directory as failed. Nil means that none did.
 	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
 
-	// Deferred returns the log directory in which a broker has reported its replica in this epoch, if that assignment
-	// had to wait for the partition to get a leader (newdirectories.go). Nil means that none had to.
+	// DirectoriesWork reports whether a broker has sent heartbeats in this epoch, and none has named a log directory as
+	// failed. Nil means that this is known of no broker.
+	DirectoriesWork func(broker int32, epoch int64) bool
+
+	// Deferred returns a deferred assignment that a broker has made in this epoch, and that the image lacks.
+	//
+	// Deprecated: Leave it nil. Plans store these assignments in the metadata.
 	Deferred func(broker int32, epoch int64, partition goals.Partition) (DeferredAssignment, bool)
 
 	// Crashed reports whether the process of a broker epoch is known to have ended, although its
@@ -100,6 +105,8 @@ type View struct {
 	survivors map[int32]int64
 	// demoted remembers which brokers an operator has demoted, once an election has asked.
 	demoted demotedCache
+	// deferred remembers the deferred assignments of each broker that a plan has asked about.
+	deferred deferredCache
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 }
@@ -229,8 +236,9 @@ type SessionChange struct {
 	// another process. A broker that may stop keeps its session until the timeout, as in Apache
 	// Kafka, because its process may still run.
 	End bool
-	// Deferred adds assignments to those that [View.Deferred] returns. It is a pointer, which may be
-	// nil, because programs may compare two SessionChanges.
+	// Deferred is always nil.
+	//
+	// Deprecated: The records of a plan store its deferred assignments.
 	Deferred *map[goals.Partition]DeferredAssignment
 }
 

@@ -41,18 +41,6 @@ type storySessions struct {
 	offsets  map[int32]int64
 	shutdown map[int32]int64
 	failed   map[int32][][16]byte
-	deferred map[deferredKey]DeferredAssignment
-}
-
-type deferredKey struct {
-	broker    int32
-	epoch     int64
-	partition goals.Partition
-}
-
-func (s *storySessions) deferredAssignment(id int32, epoch int64, p goals.Partition) (DeferredAssignment, bool) {
-	assignment, found := s.deferred[deferredKey{id, epoch, p}]
-	return assignment, found
 }
 
 func newStorySessions() *storySessions {
@@ -64,6 +52,10 @@ func newStorySessions() *storySessions {
 
 func (s *storySessions) directoryFailed(id int32, epoch int64, dir records.UUID) bool {
 	return s.is(id, epoch) && slices.Contains(s.failed[id], [16]byte(dir))
+}
+
+func (s *storySessions) directoriesWork(id int32, epoch int64) bool {
+	return s.is(id, epoch) && len(s.failed[id]) == 0
 }
 
 func (s *storySessions) is(id int32, epoch int64) bool {
@@ -100,11 +92,6 @@ func (s *storySessions) touch(id int32, epoch, metadataOffset int64) {
 }
 
 func (s *storySessions) change(c *SessionChange, end int64) {
-	if c.Deferred != nil {
-		for partition, assignment := range *c.Deferred {
-			goals.Put(&s.deferred, deferredKey{c.BrokerID, c.Epoch, partition}, assignment)
-		}
-	}
 	if !s.is(c.BrokerID, c.Epoch) {
 		return
 	}
@@ -156,7 +143,7 @@ func (s *story) view() *View {
 		Image: s.image, Now: s.now, NextOffset: s.image.EndOffset(), Sessions: s.sessions,
 		Rand: rand.New(rand.NewPCG(s.seed, 1)), Settings: &s.settings,
 		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image), DirectoryFailed: s.sessions.directoryFailed,
-		Deferred: s.sessions.deferredAssignment,
+		DirectoriesWork: s.sessions.directoriesWork,
 	}
 }
 
@@ -172,7 +159,9 @@ func (s *story) do(plan func(*View) Result) Result {
 	s.tb.Helper()
 	before := s.image
 	r, again := plan(s.view()), plan(s.view())
-	if len(r.Records) != len(again.Records) || len(r.Records) < 100 && !reflect.DeepEqual(r, again) {
+	first := r
+	first.Rest, again.Rest = nil, nil // Functions are never equal.
+	if len(r.Records) != len(again.Records) || len(r.Records) < 100 && !reflect.DeepEqual(first, again) {
 		s.tb.Fatalf("two plans of the same view differ:\n%s\n%s", s.result(r), s.result(again))
 	}
 	if s.image != before {
@@ -456,6 +445,9 @@ func (s *story) short(r records.Record) string {
 		}
 		return out + ")"
 	case *records.Config:
+		if strings.HasPrefix(r.Name, goals.DeferredPrefix) {
+			return s.deferredText(r)
+		}
 		value := "nothing"
 		if r.Value != nil {
 			value = *r.Value

@@ -3,7 +3,12 @@ package query
 // This file has the types in which a controller reports what it has seen of brokers. The metadata alone can look better
 // than the cluster is, so the health checks rely on these. Package liveness collects the evidence and fills them.
 
-import "time"
+import (
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/deferred"
+)
 
 // Account is what the active controller knows about a broker, from all evidence. Controllers
 // exchange it as JSON.
@@ -19,6 +24,10 @@ type Account struct {
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
 	NewDirectory bool `json:"newDirectory,omitzero"`
 }
+
+// BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
+// do not name until they have a leader (decision 36). A broker stays in the result for some seconds after that.
+func BrokersWithNewReplicas(img *image.Image) map[int32]bool { return deferred.Brokers(img) }
 
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string

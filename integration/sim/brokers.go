@@ -268,9 +268,17 @@ func (b *broker) changeLoop() {
 
 // change sends a request on the connection for changes. There is one at a time.
 func (b *broker) change(tries int, request func() kmsg.Request) {
+	b.changeThen(tries, request, func(kmsg.Response) {})
+}
+
+// changeThen is change with a function for the response, which is nil if there is none.
+func (b *broker) changeThen(tries int, request func() kmsg.Request, done func(kmsg.Response)) {
 	b.busy = true
 	c := &retriedCall{conn: b.changes, node: &b.node, timeout: b.w.pace.requestTimeout, tries: tries, request: request}
-	c.done = b.ifRunning(func(kmsg.Response) { b.busy = false })
+	c.done = b.ifRunning(func(resp kmsg.Response) {
+		b.busy = false
+		done(resp)
+	})
 	c.run()
 }
 

@@ -182,10 +182,16 @@ var defects = []struct {
 		New:  "if false && !allNew {",
 	}, "empty-disks-wipe-nothing"},
 	{harness.Defect{
+		Name: "admit-lost-directories", // a replica is in sync, but cannot lead
+		File: "controller/plan/lostdirectories.go",
+		Old:  "joinersCanLead = false",
+		New:  "joinersCanLead = true",
+	}, "in-sync-replicas-can-lead"},
+	{harness.Defect{
 		Name: "await-new-replicas", // a partition waits although all its replicas are new
 		File: "controller/plan/newdirectories.go",
-		Old:  "return id != broker && !isNew",
-		New:  "return id != broker || isNew",
+		Old:  "return !isNew",
+		New:  "return true || isNew",
 	}, "only-old-disks-are-awaited"},
 	{harness.Defect{
 		Name: "wait-after-each-deletion", // each deleted topic renews the wait of a relief

@@ -100,8 +100,9 @@ func (b *broker) assignReplicas() {
 	var replicas []partitionKey
 	online := b.dirs.online()
 	moves := w.chance(0.1)
-	b.follower.image.EachPartitionOfBroker(b.id, func(t *image.Topic, id int32, p *image.Partition) bool {
-		if dir, _ := p.Directory(b.id); !slices.Contains(online, dir) || moves && w.chance(0.1) {
+	b.follower.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		dir, isReplica := p.Directory(b.id)
+		if isReplica && (!slices.Contains(online, dir) || moves && w.chance(0.1)) {
 			replicas = append(replicas, partitionKey{t.ID, id})
 		}
 		return len(replicas) < 10

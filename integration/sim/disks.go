@@ -29,6 +29,9 @@ const (
 // assignInterval is the time after which a broker repeats its report of directories.
 const assignInterval = time.Second
 
+// fullRequestAssignments is the most that Kafka's broker puts into one AssignReplicasToDirs request.
+const fullRequestAssignments = 2250
+
 // runDisks runs the scenario.
 func (w *world) runDisks() {
 	w.startWithRecords(0)
@@ -96,7 +99,15 @@ func (b *broker) changeDisks() {
 	})
 }
 
-// assignLoop reports each replica that is not in the directory which the broker's metadata names.
+// report is the occasion on which a broker has reported the directory of a replica.
+type report struct {
+	epoch int64
+	// named is the other directory that the broker's metadata named.
+	named records.UUID
+}
+
+// assignLoop reports each replica that is not in the directory which the broker's metadata names. Like Kafka's broker, a
+// process does not repeat a report that was acknowledged.
 func (b *broker) assignLoop() {
 	b.after(assignInterval, b.assignLoop)
 	if !b.serves() || b.busy {
@@ -106,21 +117,56 @@ func (b *broker) assignLoop() {
 	req := kmsg.NewAssignReplicasToDirsRequest()
 	req.BrokerID = b.id
 	req.BrokerEpoch = b.epoch
+	reports := map[*replica]report{}
+	anyOffline := false
 	for _, dir := range b.dirs.registered {
 		var misplaced []partitionKey
 		for _, r := range b.storage.replicas {
 			named, known := r.state.Directory(b.id)
-			if known && r.dir == dir && named != dir {
+			if known && r.dir == dir && named != dir && r.acknowledged != (report{b.epoch, named}) {
 				misplaced = append(misplaced, r.key)
+				reports[r] = report{b.epoch, named}
+				anyOffline = anyOffline || !r.state.HasLeader()
 			}
 		}
 		if misplaced != nil {
 			req.Directories = append(req.Directories, replicasIn(dir, misplaced))
 		}
 	}
-	if req.Directories != nil {
-		b.change(1, func() kmsg.Request { return &req })
+	if req.Directories == nil {
+		return
 	}
+
+	// No broker here has enough replicas to fill a request, so in half of the seeds one of them stands for many.
+	if anyOffline && b.w.seed%4 < 2 {
+		first := &req.Directories[0].Topics[0]
+		first.Partitions = append(first.Partitions, slices.Repeat(first.Partitions[:1], fullRequestAssignments)...)
+	}
+	b.changeThen(1, func() kmsg.Request { return &req }, func(resp kmsg.Response) {
+		if acknowledgesAll(resp) {
+			for r, sent := range reports {
+				r.acknowledged = sent
+			}
+		}
+	})
+}
+
+// acknowledgesAll reports whether the response to AssignReplicasToDirs, which may be nil, has no error.
+func acknowledgesAll(resp kmsg.Response) bool {
+	assigned, answered := resp.(*kmsg.AssignReplicasToDirsResponse)
+	if !answered || assigned.ErrorCode != 0 {
+		return false
+	}
+	for _, dir := range assigned.Directories {
+		for _, topic := range dir.Topics {
+			for _, partition := range topic.Partitions {
+				if partition.ErrorCode != 0 {
+					return false
+				}
+			}
+		}
+	}
+	return true
 }
 
 // missingDirectory names a replica whose directory the controllers do not know.

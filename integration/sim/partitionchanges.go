@@ -93,6 +93,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	}
 	c.checkReassignment()
 	c.checkDirectories(now)
+	c.checkJoiners(now)
 	if o.w.operator != nil {
 		c.checkBalancer(now)
 	}
@@ -182,6 +183,22 @@ func (c *changeCheck) checkISR() {
 	}
 }
 
+// checkJoiners checks that a leader adds no replica to the ISR that could not succeed it for lack of its directory.
+func (c *changeCheck) checkJoiners(now *image.Image) {
+	if c.api != "AlterPartition" {
+		return
+	}
+	after := c.before
+	if c.record.Directories != nil {
+		after.Replicas, after.Directories = c.replicas, c.record.Directories
+	}
+	for _, id := range without(c.isr, c.before.ISR) {
+		if lacksDirectory(now, &after, id) {
+			c.fail("in-sync-replicas-can-lead", fmt.Sprintf("no replica %d in the ISR, or a directory that it has", id))
+		}
+	}
+}
+
 // checkELR checks that a replica stays eligible when it leaves an ISR that is too small for writes.
 // Such a replica has every acknowledged record. Once the ISR is large enough, others may have more.
 func (c *changeCheck) checkELR(now *image.Image) {
@@ -245,8 +262,8 @@ func (c *changeCheck) electsOutOfSync() bool {
 	return c.rules.unclean && slices.Equal(c.isr, []int32{leader}) && !slices.Contains(c.before.ISR, leader)
 }
 
-// checkDirectories checks that only a broker moves its replica to another directory. The end of an
-// outage may record the new directory of a replica whose old one is gone.
+// checkDirectories checks that only a broker moves its replica to another directory. A directory that
+// is gone may also be replaced once the partition has a leader.
 func (c *changeCheck) checkDirectories(now *image.Image) {
 	dirs := c.record.Directories
 	if len(dirs) == 0 {
@@ -261,7 +278,8 @@ func (c *changeCheck) checkDirectories(now *image.Image) {
 			continue
 		}
 		endsOutage := !c.before.HasLeader() && c.record.Leader >= 0
-		if !endsOutage || !lacksDirectory(now, &c.before, id) {
+		locates := c.before.HasLeader() && (c.api == "AlterPartition" || c.api == "LocateReplicas")
+		if !endsOutage && !locates || !lacksDirectory(now, &c.before, id) {
 			c.fail("directories-stay", fmt.Sprintf("replica %d stays in directory %v", id, old))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // partitionCondition is a claim about a partition in a committed state.
@@ -86,7 +87,7 @@ func (o *oracle) checkAlterPartition(k *call, req *kmsg.AlterPartitionRequest, r
 					p.PartitionEpoch == asked.PartitionEpoch+1
 			}))
 	case kerr.IneligibleReplica.Code:
-		o.checkClaim(k, "a member of the ISR is not active", ineligibleMember(asked))
+		o.checkClaim(k, "a member of the ISR could not lead", ineligibleMember(asked, partition))
 	default:
 		// This includes NOT_CONTROLLER for a partition. A broker knows only committed changes, and
 		// so does the leader.
@@ -120,8 +121,8 @@ func checkISRResponse(
 	}
 }
 
-// ineligibleMember holds if a broker of the new ISR is not active or has another epoch.
-func ineligibleMember(asked *kmsg.AlterPartitionRequestTopicPartition) condition {
+// ineligibleMember holds if a broker of the new ISR is not active or has another epoch, or joins without its directory.
+func ineligibleMember(asked *kmsg.AlterPartitionRequestTopicPartition, partition findPartition) condition {
 	members := slices.Clone(asked.NewEpochISR)
 	for _, id := range asked.NewISR {
 		members = append(members, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: -1})
@@ -129,7 +130,9 @@ func ineligibleMember(asked *kmsg.AlterPartitionRequestTopicPartition) condition
 	return func(s state) bool {
 		return slices.ContainsFunc(members, func(m kmsg.AlterPartitionRequestTopicPartitionNewEpochISR) bool {
 			b, ok := s.Broker(m.BrokerID)
-			return !ok || !b.Active() || m.BrokerEpoch != -1 && m.BrokerEpoch != b.Epoch
+			p, exists := partition(s)
+			joinsOffline := exists && !p.InISR(m.BrokerID) && lacksDirectory(s.Image, &p, m.BrokerID)
+			return !ok || !b.Active() || joinsOffline || m.BrokerEpoch != -1 && m.BrokerEpoch != b.Epoch
 		})
 	}
 }
@@ -162,7 +165,10 @@ func (o *oracle) checkDirectories(
 	}
 	for _, d := range resp.Directories {
 		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
+			sameAnswer := func(a, b kmsg.AssignReplicasToDirsResponseDirectoryTopicPartition) bool {
+				return a.Partition == b.Partition && a.ErrorCode == b.ErrorCode
+			}
+			for _, p := range slices.CompactFunc(slices.Clone(t.Partitions), sameAnswer) {
 				o.checkDirectory(k, req.BrokerID, d.ID, t.TopicID, p)
 			}
 		}
@@ -176,8 +182,12 @@ func (o *oracle) checkDirectory(
 	partition := byTopicID(topic, told.Partition)
 	switch told.ErrorCode {
 	case 0:
-		o.checkDone(k, "the replica is in the directory", func(s state) bool {
+		o.checkDone(k, "the replica is in the directory, or that is stored apart", func(s state) bool {
 			p, ok := partition(s)
+			if ok && !p.HasLeader() && lacksDirectory(s.Image, &p, broker) && query.BrokersWithNewReplicas(s.Image)[broker] {
+				o.w.count("deferred assignments acknowledged")
+				return true
+			}
 			at, hasReplica := p.Directory(broker)
 			// The same change may complete a reassignment that removes the replica.
 			return ok && (at == dir || !hasReplica && s.api == "AssignReplicasToDirs")

@@ -199,7 +199,7 @@ var mustHappen = map[Scenario][]string{
 		"seconds with a safe move", "shared disks", "crash loops", "lagging followers", "topics deleted", "goals set",
 		"topics exempted",
 	},
-	Disks:      {"starts with other disks", "assignments deferred", "elections of the best logs"},
+	Disks:      {"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

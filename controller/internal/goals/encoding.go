@@ -19,6 +19,10 @@ const (
 	prefix = Feature + "."
 	// repairValue is the value of a drain that a policy has set.
 	repairValue = "repair"
+
+	// DeferredPrefix begins the keys of package deferred, which are no state of the balancer. They stand among the policies,
+	// because older releases ignore an unknown key only there. Any other would wake their balancer, or show as a config.
+	DeferredPrefix = prefix + policyPrefix + "deferred."
 )
 
 // Read returns the state in an image. The caller may change it.
@@ -46,7 +50,7 @@ func OfBrokers(img *image.Image) State {
 // Stored reports whether an image has any state of the balancer.
 func Stored(img *image.Image) bool {
 	for key := range img.Configs(image.ConfigBroker, Resource) {
-		if IsKey(key) {
+		if IsKey(key) && !strings.HasPrefix(key, DeferredPrefix) {
 			return true
 		}
 	}
@@ -65,7 +69,7 @@ func HasWork(img *image.Image) bool {
 	return false
 }
 
-// IsKey reports whether the key of a config belongs to the balancer.
+// IsKey reports whether the key of a config belongs to the balancer or to package deferred, and so to no broker.
 func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 
 // Draining reports whether a broker has the goal to be drained, so that it is to get nothing new.

@@ -76,8 +76,6 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	s := t.sessionOf(b.ID, b.Epoch)
 	if s != nil {
 		account.FailedDirs = len(s.failedDirs)
-		reportedNewReplicas := len(t.deferredOf(b.ID, b.Epoch)) > 0
-		account.NewDirectory = reportedNewReplicas && len(s.failedDirs) == 0
 	}
 
 	p := t.processOf(b.ID, b.Epoch)

@@ -112,7 +112,7 @@ type Tracker struct {
 
 // brokerRecord is all that is known about one broker id. The zero value means that nothing is known.
 type brokerRecord struct {
-	// The next five fields are reset when a term begins.
+	// The next four fields are reset when a term begins.
 
 	// session is what the broker's heartbeats have shown. It is nil if the broker has no session.
 	session *session
@@ -123,9 +123,6 @@ type brokerRecord struct {
 	// sessionEndAfterCrash is the end of the session of a broker that was taken for crashed, and zero for any
 	// other broker. It outlasts the registration of the next process.
 	sessionEndAfterCrash time.Time
-	// deferred has the assignments of new replicas that the broker has reported, and that had to wait.
-	// It is nil without any.
-	deferred *deferredAssignments
 
 	// The remaining fields outlive a term. An operation may still be in the writer when the next term begins, and a
 	// process that was wrongly taken for crashed must not be fenced early again then.
@@ -218,7 +215,7 @@ func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 	view := plan.View{
 		Sessions:        t,
 		DirectoryFailed: t.directoryFailed,
-		Deferred:        t.deferredAssignment,
+		DirectoriesWork: t.directoriesWork,
 		Awaited:         t.isAwaited,
 		Impaired:        t.cachedImpaired(head, now),
 	}

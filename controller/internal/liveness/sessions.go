@@ -190,7 +190,6 @@ func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 		record.session = nil
 		record.endedSession = nil
 		record.sessionEndAfterCrash = time.Time{}
-		record.deferred = nil
 	}
 
 	for b := range t.writer.Head().Brokers() {
@@ -251,7 +250,6 @@ func (t *Tracker) ChangeSession(change *plan.SessionChange, end int64) {
 	case change.EndShutdown:
 		s.shutdownOffset = noOffset
 	}
-	t.noteDeferred(change)
 }
 
 // endSession removes the session of a broker in this epoch, unless it was taken for crashed. The caller holds mu.
@@ -341,6 +339,32 @@ func (t *Tracker) directoryFailed(id int32, epoch int64, dir records.UUID) bool 
 
 	s := t.sessionOf(id, epoch)
 	return s != nil && slices.Contains(s.failedDirs, [16]byte(dir))
+}
+
+// directoriesWork reports whether a broker has sent heartbeats in this epoch, and none has named a log directory as
+// failed. Each heartbeat names all that have failed, so the first of a term is enough. Plans call it as
+// plan.View.DirectoriesWork.
+func (t *Tracker) directoriesWork(id int32, epoch int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := t.sessionOf(id, epoch)
+	return s != nil && s.activity.heartbeatSeen && len(s.failedDirs) == 0
+}
+
+// AllHeard reports whether each unfenced broker that has a process has sent a heartbeat in this term.
+func (t *Tracker) AllHeard(head *image.Image) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for b := range head.Brokers() {
+		s := t.sessionOf(b.ID, b.Epoch)
+		heard := s != nil && s.activity.heartbeatSeen
+		if !heard && !b.Fenced && !b.Manual() {
+			return false
+		}
+	}
+	return true
 }
 
 // isAwaited reports whether a broker was taken for crashed, and its session has not ended yet. It may still run, so

@@ -2,9 +2,11 @@ package writer
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -74,7 +76,9 @@ func mayAllowElection(img *image.Image, r records.Record) bool {
 		return true
 
 	case *records.Config:
-		return r.Name == "unclean.leader.election.enable" || r.Name == "min.insync.replicas"
+		// A topic with unclean elections may elect the new replica of a deferred assignment.
+		defersAssignment := r.Value != nil && strings.HasPrefix(r.Name, goals.DeferredPrefix)
+		return defersAssignment || r.Name == "unclean.leader.election.enable" || r.Name == "min.insync.replicas"
 
 	case *records.PartitionChange:
 		// Any change of a partition without a leader may help it. For example, a replica may have moved

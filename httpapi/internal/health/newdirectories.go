@@ -22,8 +22,8 @@ func (c *cluster) inMissingDirectory(p *partition, broker int32) bool {
 	return !assigned || !b.HasOnlineDir(dir)
 }
 
-// isNewReplica reports whether a broker has started its replica again in another log directory. The metadata still
-// names the old directory then, so only the active controller can tell this from a failed disk.
+// isNewReplica reports whether a broker has started its replica again in another log directory. The partition still
+// names the old directory then. The active controller tells this from a failed disk, which only heartbeats report.
 func (c *cluster) isNewReplica(p *partition, broker int32) bool {
 	return c.active.Brokers[broker].NewDirectory && c.inMissingDirectory(p, broker)
 }
