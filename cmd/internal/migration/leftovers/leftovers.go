@@ -1,12 +1,14 @@
 // Package leftovers finds what Apache's controllers will treat differently once they have YAKt's log. A hand-back
-// prints that as warnings. There are two such things:
+// prints that as warnings. There are three such things:
 //
 //   - They ignore the goals of YAKt's balancer, and never remove its throttles.
 //   - They elect a replica whose log directory is gone, where YAKt keeps the partition offline.
+//   - They ignore the assignments of replicas to new log directories that YAKt has deferred.
 package leftovers
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,13 +23,18 @@ const maxNamed = 10
 func Warnings(img *image.Image) []string {
 	lines := query.GoalsLeft(img)
 
-	partitions := listPartitionsAtRisk(img)
-	if partitions == "" {
-		return lines
+	if partitions := listPartitionsAtRisk(img); partitions != "" {
+		lines = append(lines, "Some partitions are offline because a broker no longer has their log directory: "+partitions+". "+
+			"Apache's controller elects that broker even on an empty disk, and the other replicas then delete their records. "+
+			"Give these partitions a leader first, as `yakt status` says, or keep that broker stopped.")
 	}
-	return append(lines, "Some partitions are offline because a broker no longer has their log directory: "+partitions+". "+
-		"Apache's controller elects that broker even on an empty disk, and the other replicas then delete their records. "+
-		"Give these partitions a leader first, as `yakt status` says, or keep that broker stopped.")
+
+	if brokers := slices.Sorted(maps.Keys(query.BrokersWithNewReplicas(img))); len(brokers) > 0 {
+		lines = append(lines, fmt.Sprintf("These brokers have replicas of offline partitions in a new log directory: %v. "+
+			"Apache's controller may never learn of that directory, and could then not elect them even when they are in sync. "+
+			"Give these partitions a leader first, or restart the brokers once they have one.", brokers))
+	}
+	return lines
 }
 
 // listPartitionsAtRisk names the first partitions for which Apache's controller may elect an empty replica, and counts

@@ -4,7 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -39,5 +42,38 @@ func TestWarnsOfPartitionsThatWouldElectAnEmptyReplica(t *testing.T) {
 	lines := Warnings(edit.Image())
 	if len(lines) != 1 || !strings.Contains(lines[0], ": orders-4.") {
 		t.Errorf("the warnings are %q, expected one about orders-4 alone", lines)
+	}
+}
+
+func TestWarnsOfDeferredAssignments(t *testing.T) {
+	kept, gone, replacement := records.UUID{1}, records.UUID{2}, records.UUID{3}
+	topic := records.UUID{9}
+	img := new(image.Image)
+	write := func(recs ...records.Record) {
+		edit := img.Edit()
+		for i, r := range recs {
+			edit.Replay(r, img.EndOffset()+int64(i))
+		}
+		img = edit.Image()
+	}
+	write(
+		&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
+		&records.RegisterBroker{BrokerID: 1, LogDirs: []records.UUID{kept}, Fenced: true},
+		&records.RegisterBroker{BrokerID: 2, LogDirs: []records.UUID{replacement}},
+		&records.Topic{Name: "orders", TopicID: topic},
+		&records.Partition{
+			TopicID: topic, Leader: records.NoLeader, ISR: []int32{1},
+			Replicas: []int32{1, 2}, Directories: []records.UUID{kept, gone},
+		},
+	)
+
+	req := &kmsg.AssignReplicasToDirsRequest{BrokerID: 2, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+		ID: replacement, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
+			TopicID: topic, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1),
+		}},
+	}}}
+	write(plan.AssignReplicasToDirs(&plan.View{Image: img, Settings: new(plan.Settings)}, req).Records...)
+	if lines := Warnings(img); len(lines) != 1 || !strings.Contains(lines[0], "new log directory: [2].") {
+		t.Errorf("the warnings are %q, expected one about broker 2", lines)
 	}
 }
