@@ -252,7 +252,10 @@ func TestReassignmentCompletesWhenItsReplicasAreInSync(t *testing.T) {
 				isr = append(isr, id)
 			}
 		}
-		c := partitionChange{old: &image.Partition{Leader: 1}, replicas: replicas, isr: isr, adding: adding, removing: removing}
+		c := partitionChange{
+			view: &View{Image: new(image.Image)}, old: &image.Partition{Leader: 1},
+			replicas: replicas, isr: isr, adding: adding, removing: removing,
+		}
 		c.completeReassignment()
 		done := len(c.adding)+len(c.removing) == 0
 

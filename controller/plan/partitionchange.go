@@ -155,9 +155,10 @@ func (c *partitionChange) mayCompleteReassignment(isr, replicas []int32) bool {
 		if len(isr) == 0 || len(replicas) == 0 {
 			return false
 		}
-		// If the last member of the ISR has lost its disk, its log may be empty. The removed replicas may then have the
-		// only copies, and would delete them.
-		if !c.old.HasLeader() && c.lostDirectory(isr[0]) {
+		// A member of the ISR that has lost its disk cannot lead, and its log may be empty. If only such members remain, the
+		// removed replicas may have the only copies, and would delete them.
+		hasLog := func(id int32) bool { return !c.lostDirectory(id) || slices.Contains(c.located, id) }
+		if !slices.ContainsFunc(isr, hasLog) {
 			return false
 		}
 	}
