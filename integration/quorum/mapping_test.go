@@ -5,7 +5,9 @@ package quorum
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +66,40 @@ func TestSharedNameMakesNoApplicationAController(t *testing.T) {
 			}
 			checkNeedsACLs(t, leader, ca.Client(t, "node7"))
 		})
+	}
+}
+
+// TestBrokerCannotRegisterItsAddressAsAControllers has a broker on node7, which is a super user with the controllers' principal.
+func TestBrokerCannotRegisterItsAddressAsAControllers(t *testing.T) {
+	t.Parallel()
+	ca := harness.NewCA(t)
+	q := mappedQuorum(t, ca, withMapping(constantName, "super.users=User:admin;User:kafka"))
+	q.StartAll(t)
+	leader := q.Nodes[q.Leader(t)]
+	harness.StartFakeBroker(t, leader, 101)
+
+	ofBroker := ca.Client(t, "node7")
+	port := httptest.NewUnstartedServer(http.NotFoundHandler())
+	port.TLS = &tls.Config{Certificates: ofBroker.Certificates}
+	port.StartTLS()
+	defer port.Close()
+
+	req := &kmsg.ControllerRegistrationRequest{ControllerID: 101, IncarnationID: [16]byte{1}}
+	req.Listeners = []kmsg.ControllerRegistrationRequestListener{{
+		Name: "CONTROLLER", Host: "127.0.0.1", Port: uint16(port.Listener.Addr().(*net.TCPAddr).Port), SecurityProtocol: 1,
+	}}
+	resp, err := q.Ask(t.Context(), q.Leader(t), req)
+	if err != nil || resp.(*kmsg.ControllerRegistrationResponse).ErrorCode != 0 {
+		t.Fatalf("the registration got %+v and %v", resp, err)
+	}
+
+	conn, err := tls.Dial("tcp", leader.Addr, ofBroker)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if why, err := leader.AskForRaft(conn); !strings.Contains(why, "is not a controller") {
+		t.Errorf("the broker may speak raft: %q, %v", why, err)
 	}
 }
 

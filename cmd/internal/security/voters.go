@@ -130,8 +130,11 @@ func (n *Node) controllerAddresses() (all []string, complete bool) {
 	}
 
 	// After a migration, the controllers that have yet to join are registered, but are no voters.
-	for registration := range n.Users.controller.Image().Controllers() {
-		if covered[registration.ControllerID] {
+	// Each broker may register a controller under its own id, at any address. It must not become one by answering there.
+	img := n.Users.controller.Image()
+	for registration := range img.Controllers() {
+		_, isBroker := img.Broker(registration.ControllerID)
+		if isBroker || covered[registration.ControllerID] {
 			continue
 		}
 		for _, endpoint := range registration.EndPoints {
