@@ -29,7 +29,12 @@ func TestOnlyAnUnusedClusterYieldsToAnOlderOne(t *testing.T) {
 		{"a tool with a wrong offset", access.Caller{ClientID: "tool"}, fetchRequest(18, 1, 1000, 1), ""},
 	}
 	for state, prepare := range map[string]func(*Controller, *fakeLog){
-		"unused":       func(*Controller, *fakeLog) {},
+		"unused": func(*Controller, *fakeLog) {},
+		"with dummies": func(c *Controller, _ *fakeLog) {
+			if err := c.AwaitDummyBrokers(t.Context()); err != nil || c.Image().NumBrokers() != 3 {
+				t.Fatalf("%d dummies, and %v", c.Image().NumBrokers(), err)
+			}
+		},
 		"with brokers": func(c *Controller, _ *fakeLog) { makeUsed(t, c) },
 		"restored":     func(c *Controller, l *fakeLog) { continueLog(t, c, l, 0) },
 		"with voters": func(_ *Controller, l *fakeLog) {
@@ -40,6 +45,12 @@ func TestOnlyAnUnusedClusterYieldsToAnOlderOne(t *testing.T) {
 		witness := ""
 		c, l := startWith(t, func(cfg *Config) {
 			cfg.OlderCluster = func(w string) { witness = w }
+			if state == "with dummies" {
+				cfg.DummyBrokers = 3
+				cfg.Settings.Self = &kmsg.ControllerRegistrationRequest{
+					Listeners: []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "controller.example", Port: 1}},
+				}
+			}
 			if prepare == nil {
 				cfg.Settings.Authorizer, _ = access.New("User:admin", "")
 			}
@@ -52,7 +63,7 @@ func TestOnlyAnUnusedClusterYieldsToAnOlderOne(t *testing.T) {
 			if _, err := c.Handle(t.Context(), r.from, r.req); err != nil {
 				t.Fatal(err)
 			}
-			if want := map[bool]string{true: r.witness}[state == "unused"]; witness != want {
+			if want := map[bool]string{true: r.witness}[state == "unused" || state == "with dummies"]; witness != want {
 				t.Errorf("%s, cluster %s: the witness is %q, want %q", r.name, state, witness, want)
 			}
 		}

@@ -197,8 +197,10 @@ var mayImport = map[string][]string{
 	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image", "controller/internal/printed"},
 	"controller/internal/deferred":  {"records", "controller/image", "controller/internal/goals"},
-	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
-	"controller/internal/changes":   {"records", "controller/image", "controller/internal/shared"},
+	"controller/internal/observers": {
+		"records", "controller/access", "controller/image", "controller/internal/dummies", "controller/internal/shared",
+	},
+	"controller/internal/changes": {"records", "controller/image", "controller/internal/shared"},
 	"controller/internal/shared": {
 		"records", "controller/image", "controller/query", "controller/internal/fair", "wire/shares",
 	},

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/dummies"
 	"yakt/records"
 )
 
@@ -88,7 +89,7 @@ func (s *Server) Unused() bool {
 		return false // There is at least one ACL.
 	}
 	for b := range img.Brokers() {
-		if !b.Fenced {
+		if !b.Fenced && !dummies.IsHosted(b) { // A flag registers those, also on a directory that is empty by mistake.
 			return false
 		}
 	}
