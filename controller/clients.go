@@ -49,7 +49,8 @@ func (c *Controller) answerForBroker(from access.Caller, req kmsg.Request) (answ
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 		return answer{}, errNoAcks
 	}
-	return answer{response: c.askerOf(from).Answer(req)}, nil
+	resp, err := c.askerOf(from).Answer(req)
+	return answer{response: resp}, err
 }
 
 // askerOf returns a caller whose request is meant for a broker.

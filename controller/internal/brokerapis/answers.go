@@ -6,6 +6,8 @@ package brokerapis
 // attempts.
 
 import (
+	"reflect"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -26,7 +28,11 @@ type Asker struct {
 }
 
 // Answer returns the response to a request for which Has is true.
-func (a Asker) Answer(req kmsg.Request) kmsg.Response {
+func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
+	if countItems(reflect.ValueOf(req)) > maxItems {
+		return nil, errTooManyItems
+	}
+
 	row, _ := find(req)
 	elsewhere := newFailure(row.elsewhere, notABroker)
 	ofDummy := newFailure(row.ofDummy, dummies.NoMessages)
@@ -43,7 +49,7 @@ func (a Asker) Answer(req kmsg.Request) kmsg.Response {
 				}
 			}
 		}
-		return resp
+		return resp, nil
 
 	case *kmsg.ListOffsetsRequest:
 		resp := elsewhere.mirror(req).(*kmsg.ListOffsetsResponse)
@@ -55,13 +61,13 @@ func (a Asker) Answer(req kmsg.Request) kmsg.Response {
 				}
 			}
 		}
-		return resp
+		return resp, nil
 	}
 
 	if _, onlyDummies := a.Place.Coordinator(a.Image); onlyDummies {
-		return ofDummy.mirror(req)
+		return ofDummy.mirror(req), nil
 	}
-	return elsewhere.mirror(req)
+	return elsewhere.mirror(req), nil
 }
 
 // AnswerConsumer returns the response to a Fetch that has come for a dummy broker. For any other Fetch it returns false.
@@ -72,7 +78,7 @@ func (a Asker) AnswerConsumer(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool
 			forDummy = forDummy || a.isLedHere(topic.Topic, topic.TopicID, p.Partition)
 		}
 	}
-	if !forDummy {
+	if !forDummy || countItems(reflect.ValueOf(req)) > maxItems {
 		return nil, false
 	}
 

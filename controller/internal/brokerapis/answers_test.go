@@ -65,7 +65,11 @@ func TestEachVersionOfEachRequestGetsAnErrorThatClientsRetry(t *testing.T) {
 			if err := req.ReadFrom(sent.AppendTo(nil)); err != nil {
 				t.Fatal(err)
 			}
-			encoded := asker.Answer(req).AppendTo(nil)
+			answer, err := asker.Answer(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			encoded := answer.AppendTo(nil)
 			resp := req.ResponseKind()
 			if err := resp.ReadFrom(encoded); err != nil {
 				t.Fatalf("%s v%d: %v", kmsg.NameForKey(api.Key), version, err)
@@ -84,5 +88,25 @@ func TestEachVersionOfEachRequestGetsAnErrorThatClientsRetry(t *testing.T) {
 				t.Errorf("%s v%d does not say which item has failed: %+v", kmsg.NameForKey(api.Key), version, resp)
 			}
 		}
+	}
+}
+
+func TestSmallRequestCannotCauseAHugeResponse(t *testing.T) {
+	asker := Asker{Image: new(image.Image)}
+	for _, req := range []kmsg.Request{
+		&kmsg.DescribeGroupsRequest{Groups: make([]string, 500_000)},
+		&kmsg.DescribeProducersRequest{
+			Topics: slices.Repeat([]kmsg.DescribeProducersRequestTopic{{Partitions: make([]int32, 1000)}}, 500),
+		},
+	} {
+		if _, err := asker.Answer(req); err == nil {
+			t.Errorf("%T is answered", req)
+		}
+	}
+
+	batch := kmsg.ProduceRequestTopicPartition{Records: make([]byte, 1<<20)}
+	large := &kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{{Partitions: []kmsg.ProduceRequestTopicPartition{batch}}}}
+	if _, err := asker.Answer(large); err != nil {
+		t.Errorf("one large batch: %v", err)
 	}
 }

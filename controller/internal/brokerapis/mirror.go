@@ -6,6 +6,7 @@ package brokerapis
 // reflection can build them all by one rule.
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +22,33 @@ var offsetFields = []string{"Offset", "BaseOffset", "LowWatermark", "HighWaterma
 
 // renamedLists has the request's name for each list that has another one in the response.
 var renamedLists = map[string]string{"Groups": "GroupIDs", "TransactionStates": "TransactionalIDs"}
+
+// maxItems limits the partitions, groups and other items of a request. An item of one byte gets an entry of a hundred, and
+// these requests need no permission.
+const maxItems = 20_000
+
+// errTooManyItems is the error for a request beyond maxItems.
+var errTooManyItems = fmt.Errorf("the request is meant for a broker, and has more than %d items", maxItems)
+
+// countItems returns the number of entries in all lists of a request. It stops counting beyond maxItems.
+func countItems(v reflect.Value) (count int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return countItems(v.Elem())
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			count += countItems(field)
+		}
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			return 0 // These are records.
+		}
+		for i := 0; i < v.Len() && count <= maxItems; i++ {
+			count += 1 + countItems(v.Index(i))
+		}
+	}
+	return count
+}
 
 // failure is what each item of a response gets. The zero value is no error.
 type failure struct {

@@ -69,10 +69,17 @@ func (p *Ports) AllClosed(img *image.Image) bool {
 		return false
 	}
 
-	p.probing.Lock()
-	defer p.probing.Unlock()
+	before := p.latest.Load()
 	if known := p.recent(img); known != nil {
 		return known.allClosed
+	}
+
+	// Any result that has come meanwhile will do. While many brokers change, each waiting client has another image, and
+	// would otherwise wait for the probes of all those before it.
+	p.probing.Lock()
+	defer p.probing.Unlock()
+	if latest := p.latest.Load(); latest != before {
+		return latest.allClosed
 	}
 
 	var addrs []string
