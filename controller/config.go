@@ -22,7 +22,7 @@ type Config struct {
 	ListenerName string
 	// HideController leaves the active controller out of the nodes that clients are told of. They see a
 	// broker as the controller instead, which forwards their requests. Without it and ListController, the
-	// controller is left out for each client that a broker can serve.
+	// controller is listed for each client that may be unable to reach a broker.
 	HideController bool
 	// ListController always includes the active controller in those nodes.
 	ListController bool

@@ -155,7 +155,7 @@ func listenerSection(s *Settings) section {
 			DefaultNote: "on 127.0.0.1 if clients need certificates",
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
-			DefaultNote: "only for a client that no broker can serve",
+			DefaultNote: "for each client that may be unable to reach a broker",
 			Meaning:     "Include the active controller in the metadata for clients."},
 		{Key: "yakt.client.listener.names", Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
 			DefaultNote: "usually the brokers' inter-broker listener",
