@@ -112,7 +112,7 @@ func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, 
 		req.ClusterID = nil
 		req.NodeID = -1
 		q := &query.Context{Image: new(image.Image), Versions: versionsFor(from)}
-		return row.query(q, req), nil
+		return query.APIVersions(q, req), nil
 
 	case *kmsg.VoteRequest:
 		return observers.DenyVote(req), nil
