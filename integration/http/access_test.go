@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"golang.org/x/sync/errgroup"
 
+	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 )
@@ -290,17 +291,27 @@ func kafkaPaths(t *testing.T, y *harness.Yakt) (all []path) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The answer to a request for a broker only sends the client there.
+	own := slices.Clone(ownAPIs)
+	for _, api := range controller.BrokerVersions() {
+		own = append(own, kmsg.Key(api.Key))
+	}
+
 	for _, api := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
 		key := kmsg.Key(api.ApiKey)
 		public := slices.Contains(publicAPIs, key)
 		all = append(all, path{
 			name: kmsg.NameForKey(api.ApiKey), public: public,
-			own: slices.Contains(ownAPIs, key), tokens: slices.Contains(tokenAPIs, key),
+			own: slices.Contains(own, key), tokens: slices.Contains(tokenAPIs, key),
 			try: func(ctx context.Context, y *harness.Yakt, c credential) result {
 				req := kmsg.RequestForKey(api.ApiKey)
 				fill(reflect.ValueOf(req).Elem())
 				if producer, ok := req.(*kmsg.InitProducerIDRequest); ok {
 					producer.TransactionalID = nil // only brokers have transactions
+				}
+				if produce, ok := req.(*kmsg.ProduceRequest); ok {
+					produce.Acks = 1 // otherwise there is no response
 				}
 				req.SetVersion(api.MaxVersion)
 				return tryKafka(ctx, y, c, req, !public)

@@ -226,6 +226,21 @@ func (c *cluster) request(req kmsg.Request) (kmsg.Response, error) {
 	return decodeResponse(req, data)
 }
 
+// servedAPIs returns the APIs as Apache's nodes see them: with Vote, and without those that only brokers serve.
+func (c *cluster) servedAPIs(t *testing.T) []kmsg.ApiVersionsResponseApiKey {
+	t.Helper()
+	versions := kmsg.NewPtrApiVersionsRequest()
+	data, err := c.exchangeValid(withHeader(versions, new("raft-client-50"), nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := decodeResponse(versions, data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.(*kmsg.ApiVersionsResponse).ApiKeys
+}
+
 // exchangeValid is exchange for a request that must be answered. The controller may have closed the
 // connection after its last response, to send a client elsewhere. So a used one gets a second attempt.
 func (c *cluster) exchangeValid(request []byte) ([]byte, error) {

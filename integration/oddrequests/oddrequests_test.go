@@ -133,13 +133,9 @@ func TestPlausibleRequestsAreAccepted(t *testing.T) {
 		kmsg.ConsumerGroupHeartbeat:  kerr.NotCoordinator,
 	}
 	c := startCluster(t, program(t), asSuperUser)
-	versions, err := c.request(kmsg.NewPtrApiVersionsRequest())
-	if err != nil {
-		t.Fatal(err)
-	}
 
 	random := rand.New(rand.NewPCG(1, 0))
-	for _, api := range versions.(*kmsg.ApiVersionsResponse).ApiKeys {
+	for _, api := range c.servedAPIs(t) {
 		req := c.plausible(random, api.ApiKey, api.MaxVersion)
 		resp, err := c.requestAsSuperUser(req)
 		if err == nil {

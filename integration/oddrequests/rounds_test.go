@@ -104,18 +104,7 @@ func (r *round) stop(t *testing.T) {
 
 // chooseCases returns this round's part of all cases of the APIs that the controller serves.
 func (r *round) chooseCases(t *testing.T) []oddCase {
-	// The controller lists Vote only for a client that looks like one of Kafka's nodes.
-	versions := kmsg.NewPtrApiVersionsRequest()
-	data, err := r.cluster.exchangeValid(withHeader(versions, new("raft-client-50"), nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := decodeResponse(versions, data)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	all := allCases(resp.(*kmsg.ApiVersionsResponse).ApiKeys)
+	all := allCases(r.cluster.servedAPIs(t))
 	r.ofAll = len(all)
 	roundsPerPass := uint64(len(all)+casesPerRound-1) / casesPerRound
 	pass := r.number / roundsPerPass

@@ -21,10 +21,12 @@ listener.name.admin.sasl.enabled.mechanisms=SCRAM-SHA-512
 
 func TestEachListenerHasItsOwnSecurity(t *testing.T) {
 	t.Parallel()
-	file := cmdtest.SecureFile(t, harness.NewCA(t)) + twoListeners
+	ca := harness.NewCA(t)
+	file := cmdtest.SecureFile(t, ca) + twoListeners
+	ofController, _ := ca.Pair(t, "controller")
 	s, settings := cmdtest.Security(t, file), cmdtest.Settings(t, file)
 	if s.Addr != "10.0.0.1:9093" || s.TLS == nil || s.SASL != nil ||
-		!s.IsController(wire.Peer{Certificate: "User:controller"}) {
+		!s.IsController(wire.Peer{Certificate: "User:controller", Leaf: ofController}) {
 		t.Errorf("the first listener: %+v", s.Listener)
 	}
 	if len(s.Others) != 1 {
