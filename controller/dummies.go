@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/dummies"
@@ -22,6 +24,8 @@ const (
 	firstDummyID = 101
 	// dummyPollInterval is how often AwaitDummyBrokers looks at the image. A test waits for it at each start.
 	dummyPollInterval = time.Millisecond
+	// dummyFetchPause delays the error for a Fetch. Some consumers and followers send the next one at once, for ever.
+	dummyFetchPause = 200 * time.Millisecond
 )
 
 // hostDummies queues the registration of the dummies that are missing, or at another address. A new active controller
@@ -109,6 +113,32 @@ func (c *Controller) AwaitDummyBrokers(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+}
+
+// HostsDummyBrokers reports whether the cluster has brokers that Config.DummyBrokers has registered, at any time.
+func (c *Controller) HostsDummyBrokers() bool {
+	return slices.ContainsFunc(slices.Collect(c.Image().Brokers()), dummies.IsHosted)
+}
+
+// beginFetchFromDummy returns the function that answers a Fetch for partitions which a dummy at this address leads. For any
+// other request it returns nil.
+func (c *Controller) beginFetchFromDummy(ctx context.Context, from access.Caller, req kmsg.Request) finishFunc {
+	fetch, isFetch := req.(*kmsg.FetchRequest)
+	if !isFetch || len(fetch.Topics) == 0 || fetch.Topics[0].TopicID == records.MetadataTopicID {
+		return nil
+	}
+	resp, forDummy := c.askerOf(from).AnswerFetch(fetch)
+	if !forDummy {
+		return nil
+	}
+
+	return func() (answer, error) {
+		select {
+		case <-time.After(dummyFetchPause):
+		case <-ctx.Done():
+		}
+		return answer{response: resp}, nil
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/internal/brokerapis"
 	"yakt/controller/internal/fair"
-	"yakt/controller/internal/observers"
 	"yakt/controller/internal/shared"
 	"yakt/controller/internal/writer"
 	"yakt/wire/shares"
@@ -104,11 +103,8 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		return func() (answer, error) { return answer{}, err }, true
 	}
 
-	// A consumer sends Fetch too, if a dummy broker at this address leads its partition.
-	if fetch, isFetch := req.(*kmsg.FetchRequest); isFetch && observers.ReplicaID(fetch) < 0 {
-		if resp, isConsumer := c.askerOf(from).AnswerConsumer(fetch); isConsumer {
-			return func() (answer, error) { return answer{response: resp}, nil }, true
-		}
+	if finish := c.beginFetchFromDummy(ctx, from, req); finish != nil {
+		return finish, false
 	}
 
 	refusal := c.checkClusterPermission(row, from)

@@ -99,6 +99,23 @@ func TestMessagesFailAtDummyBrokers(t *testing.T) {
 			t.Errorf("%s got %v", name, err)
 		}
 	}
+
+	// A real broker that has taken a dummy's id fetches from the other dummies. It pauses only after an error of a partition.
+	conn, err := y.Dial(ctx, "follower")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	resp, err := conn.Request(&kmsg.FetchRequest{Version: 11, ReplicaID: 101, Topics: []kmsg.FetchRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{{}}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fetched := resp.(*kmsg.FetchResponse)
+	if len(fetched.Topics) != 1 || fetched.Topics[0].Partitions[0].ErrorCode == 0 || fetched.Topics[0].Partitions[0].RecordBatches == nil {
+		t.Errorf("a follower got %+v", fetched)
+	}
 }
 
 // changeRegistration fences or unfences a broker over HTTP.

@@ -53,6 +53,8 @@ type banner struct {
 
 	// needsBroker says that the cluster is known to have no broker, and was not migrated or restored.
 	needsBroker bool
+	// hasDummies says that the cluster has brokers of --dummy-brokers, perhaps from an earlier start.
+	hasDummies bool
 	// controllers has the ids of all known controllers, which a broker must not use. An id may occur repeatedly.
 	controllers []int32
 	// otherVoters has the addresses of the other controllers by their ids, as far as they are known.
@@ -77,6 +79,7 @@ func (n *Node) Banner() string {
 	img := n.controller.Image()
 	b.setControllers(voters, img)
 	b.setClusterDefaults(img)
+	b.hasDummies = n.controller.HostsDummyBrokers()
 	return b.String()
 }
 
@@ -202,8 +205,8 @@ func (b banner) writeAddresses(w *lineWriter) {
 	}
 	w.line("  data        %s (%s)", settings.DataDir, dirState)
 	w.line("  cluster id  %s", b.clusterID)
-	if settings.DummyBrokers > 0 {
-		w.line("  brokers     dummies at this address, which store no messages")
+	if b.hasDummies {
+		w.line("  brokers     dummies of --dummy-brokers, which store no messages")
 	}
 }
 

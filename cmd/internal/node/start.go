@@ -70,7 +70,7 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 		wait.setReason("it needs an active controller to register the dummy brokers")
 		if err := n.controller.AwaitDummyBrokers(ctx); err != nil {
 			n.stopBackground = func() {} // Nothing runs in the background yet.
-			return nil, errors.Join(fmt.Errorf("--dummy-brokers: %w; start without that flag", err), n.Close())
+			return nil, errors.Join(fmt.Errorf("--dummy-brokers: %w; leave the flag out, or name another directory with -d", err), n.Close())
 		}
 	}
 

@@ -70,8 +70,9 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 	return elsewhere.mirror(req), nil
 }
 
-// AnswerConsumer returns the response to a Fetch that has come for a dummy broker. For any other Fetch it returns false.
-func (a Asker) AnswerConsumer(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
+// AnswerFetch returns the response to the Fetch of a consumer or a follower that has come for a dummy broker. For any other
+// Fetch it returns false.
+func (a Asker) AnswerFetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
 	forDummy := false
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
@@ -84,6 +85,11 @@ func (a Asker) AnswerConsumer(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool
 
 	resp := newFailure(impossible, dummies.NoMessages).mirror(req).(*kmsg.FetchResponse)
 	resp.ErrorCode = 0 // Clients pass on the errors of partitions, and silently retry after this one.
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			topic.Partitions[i].RecordBatches = []byte{} // Older versions of librdkafka cannot read null here.
+		}
+	}
 	return resp, true
 }
 

@@ -110,7 +110,8 @@ var sentences = []struct {
 		"listener.security.protocol.map of NODES, and restart what you change."},
 	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +
 		"Otherwise change advertised.listeners before the next start."},
-	{RemoveDummies, "Delete the topics that only dummies have, and then remove NODES with `yakt unregister ID`."},
+	{RemoveDummies, "Remove NODES with `yakt unregister ID`. That names each topic in which only dummies are in sync for a " +
+		"partition; delete such a topic, unless you need its other partitions. No real broker can catch up with a dummy."},
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES. " +
 		"A change of the file needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
