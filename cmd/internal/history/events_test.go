@@ -176,6 +176,7 @@ func TestPagesMeetInBothDirections(t *testing.T) {
 	n := single(t, "yakt.history.retention.bytes=200000", 1)
 	for i := range 10 {
 		n.create(numbered("topic-", 200*i, 200*i+200)...)
+		n.all(events.Query{}) // A file ends only between frames, and events that are stored together share a frame.
 	}
 	n.stop()
 	n.start()
