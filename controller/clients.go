@@ -71,7 +71,13 @@ func (c *Controller) listsController(from access.Caller) bool {
 	if c.hideController || c.listController {
 		return c.listController
 	}
-	return !c.queryContext(from).BrokerCanServe() || c.brokerPorts.AllClosed(c.Image())
+
+	// This runs for each Metadata request, so the context has only what chooses a broker's listener.
+	own := c.listenerOf(from)
+	q := query.Context{
+		Caller: from, Image: c.Image(), Listener: own.name, SecurityProtocol: own.protocol, ClientListeners: c.clientListeners,
+	}
+	return !q.BrokerCanServe() || c.brokerPorts.AllClosed(q.Image)
 }
 
 // listsControllerInMetadata is listsController for Metadata. Clients choose their connections by it, so it also has the

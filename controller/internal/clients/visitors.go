@@ -153,17 +153,19 @@ func (v *Visitors) IsLibrdkafka(ctx context.Context, from access.Caller) (is boo
 func (v *Visitors) IsLibrdkafkaConsumer(ctx context.Context, from access.Caller) (is bool) {
 	mustWait := false
 	v.with(ctx, from, func(conn *connection, _ *client) {
-		mustWait = conn.isLibrdkafka && !conn.askedForCoordinator && !conn.awaitedCoordinator
+		is = conn.isLibrdkafka && conn.askedForCoordinator
+		mustWait = conn.isLibrdkafka && !is && !conn.awaitedCoordinator
 		conn.awaitedCoordinator = true
 	})
-	if mustWait {
-		select {
-		case <-time.After(coordinatorWait):
-		case <-ctx.Done():
-		}
+	if !mustWait {
+		return is
 	}
 
-	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isLibrdkafka && conn.askedForCoordinator })
+	select {
+	case <-time.After(coordinatorWait):
+	case <-ctx.Done():
+	}
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.askedForCoordinator })
 	return is
 }
 
