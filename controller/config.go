@@ -103,6 +103,13 @@ type Config struct {
 	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
 	// balancer trusts an ISR once it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	// AskEpochs sends a Fetch to a broker in the same way. It asks where leader epochs end, and gets no records. With nil,
+	// logs are compared by the answers to AskOffsets alone.
+	AskEpochs func(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+
+	// RecoveryTimeout is how long an election waits for the replicas to describe their logs, if no replica is known to have
+	// all acknowledged records. With 0, or without AskOffsets, such elections go by the metadata alone.
+	RecoveryTimeout time.Duration
 }
 
 // setDefaults fills the fields whose zero value stands for a default.

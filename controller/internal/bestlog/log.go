@@ -1,0 +1,45 @@
+// Package bestlog chooses the leader of a partition by the logs of its replicas, where the metadata cannot show which
+// one has all acknowledged records. KIP-966 calls that unclean recovery. Everything here is a pure function.
+package bestlog
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// NoEpoch is the leader epoch of a log that has never had a record. It is below all others.
+const NoEpoch int32 = -1
+
+// Log is what a broker has told about the log of a replica.
+//
+// Of two logs, the better one has its last record from the later leader epoch, or else is longer. A broker does not
+// always reveal that epoch, so a Log has the range in which it must lie.
+type Log struct {
+	// End is the offset after the last record.
+	End int64
+	// MinEpoch and MaxEpoch enclose the leader epoch of the last record. Both are NoEpoch if End is 0.
+	MinEpoch, MaxEpoch int32
+}
+
+// Beats reports whether l is provably better than another log: whichever epochs within their ranges the two have.
+func (l Log) Beats(other Log) bool {
+	return cmp.Or(cmp.Compare(l.MinEpoch, other.MaxEpoch), cmp.Compare(l.End, other.End)) > 0
+}
+
+// Compare orders logs by what is proved of them. If any of several logs beats another one, the greatest does.
+func Compare(a, b Log) int {
+	return cmp.Or(cmp.Compare(a.MinEpoch, b.MinEpoch), cmp.Compare(a.End, b.End))
+}
+
+// String describes the log, as the end of a sentence about it.
+func (l Log) String() string {
+	switch {
+	case l.End == 0:
+		return "is empty"
+	case l.MinEpoch == NoEpoch:
+		return fmt.Sprintf("ends at offset %d", l.End)
+	case l.MinEpoch < l.MaxEpoch:
+		return fmt.Sprintf("ends at offset %d in epoch %d or later", l.End, l.MinEpoch)
+	}
+	return fmt.Sprintf("ends at offset %d in epoch %d", l.End, l.MinEpoch)
+}
