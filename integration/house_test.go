@@ -190,6 +190,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/brokerinfo": {"records", "controller/image", "controller/query", "controller/internal/goals"},
 
+	"controller/internal/bestlog":   {},
 	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
