@@ -55,6 +55,7 @@ func (b *balancing) configure(cfg *Config) {
 		askDisks:   cfg.AskDisks,
 		askMinISR:  cfg.AskMinISR,
 		askOffsets: cfg.AskOffsets,
+		askEpochs:  cfg.AskEpochs,
 	}
 	b.previewSlot = make(chan struct{}, 1)
 }
@@ -90,6 +91,7 @@ type brokerClient struct {
 	askDisks   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	askMinISR  func(context.Context, *image.Broker) (int, error)
 	askOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	askEpochs  func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 }
 
 func (c brokerClient) CanDescribeReplicas() bool { return c.askLogDirs != nil }
@@ -117,6 +119,13 @@ func (c brokerClient) ListOffsets(
 		return nil, brokerinfo.ErrNotAsked
 	}
 	return c.askOffsets(ctx, b, req)
+}
+
+func (c brokerClient) FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	if c.askEpochs == nil {
+		return nil, brokerinfo.ErrNotAsked
+	}
+	return c.askEpochs(ctx, b, req)
 }
 
 // balance begins the next round of the balancer. If it is due, a watch comes first, which polls the disks and runs the

@@ -188,7 +188,9 @@ var mayImport = map[string][]string{
 		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",
 		"controller/internal/goals", "controller/internal/planner",
 	},
-	"controller/internal/brokerinfo": {"records", "controller/image", "controller/query", "controller/internal/goals"},
+	"controller/internal/brokerinfo": {
+		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
+	},
 
 	"controller/internal/bestlog":   {},
 	"controller/internal/errortext": {},

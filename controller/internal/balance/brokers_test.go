@@ -61,6 +61,10 @@ func (c *client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.Lis
 	return c.AskOffsets(ctx, b, req)
 }
 
+func (c *client) FetchEpochs(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	return nil, brokerinfo.ErrNotAsked
+}
+
 // runner is a brokerinfo.Runner.
 type runner struct {
 	ctx context.Context

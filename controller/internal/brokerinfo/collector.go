@@ -1,8 +1,8 @@
 // Package brokerinfo asks the brokers for what the metadata does not show: how large their replicas are, how full
 // their disks are, and where their logs end. The balancer and the policies decide on these answers.
 //
-// It sends Kafka's DescribeLogDirs (KIP-113, KIP-827), DescribeConfigs and ListOffsets through a Client. It does not
-// trust an answer: numbers are capped, and a broker is believed only about its own replicas.
+// It sends Kafka's DescribeLogDirs (KIP-113, KIP-827), DescribeConfigs, ListOffsets and Fetch through a Client. It does
+// not trust an answer: numbers are capped, and a broker is believed only about its own replicas.
 //
 //	collector.go  the Client, and the Collector that all questions go through
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
@@ -10,6 +10,7 @@
 //	sample.go     how far a new replica is behind its leader
 //	minisr.go     asks for the min.insync.replicas in the brokers' files
 //	offsets.go    asks where logs start and end
+//	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
 //	logdirs.go    the limits on what a broker may claim about its log directories
 package brokerinfo
@@ -44,6 +45,8 @@ type Client interface {
 
 	// ListOffsets sends that request. A client that cannot do so returns ErrNotAsked.
 	ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	// FetchEpochs sends a Fetch, in a version that has topic ids. A client that cannot do so returns ErrNotAsked.
+	FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 }
 
 // ErrNotAsked is the error of a question for offsets that was not sent.

@@ -135,8 +135,7 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 		answer.Unreachable = true
 		answer.Err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user that asks for sizes", broker)
 	case p.ErrorCode != 0:
-		answer.NoLog = p.ErrorCode == kerr.KafkaStorageError.Code || p.ErrorCode == kerr.NotLeaderForPartition.Code
-		answer.Err = fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(p.ErrorCode).Message)
+		return failedPosition(broker, p.ErrorCode)
 	case p.Offset < 0 && what != NewestRecord:
 		// Even an empty log has a start and an end. Taken for an offset, this would be shorter than any other log.
 		answer.Err = fmt.Errorf("broker %d reports no offset for the partition", broker)
@@ -145,6 +144,20 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 		answer.Epoch = p.LeaderEpoch
 	}
 	return answer
+}
+
+// failedPosition returns the position of a log about which a broker answers with an error code.
+func failedPosition(broker int32, code int16) Position {
+	return Position{
+		Responded: true,
+		NoLog:     code == kerr.KafkaStorageError.Code || code == kerr.NotLeaderForPartition.Code,
+		Err:       fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(code).Message),
+	}
+}
+
+// leftOutError returns the error for a log that a response lacks.
+func leftOutError(broker int32) error {
+	return fmt.Errorf("broker %d leaves the partition out of its answer", broker)
 }
 
 // EndBackoff lets the next question reach the brokers of some logs, even if they have just failed to answer.
@@ -181,7 +194,7 @@ func (c *Collector) listOffsets(
 	defer c.mu.Unlock()
 	if err == nil {
 		delete(c.offsetFailures, broker)
-		return *resp, Position{Responded: true, Err: fmt.Errorf("broker %d leaves the partition out of its answer", broker)}
+		return *resp, Position{Responded: true, Err: leftOutError(broker)}
 	}
 
 	// One timeout does not show that the broker is unreachable, since a stall of either side causes it.

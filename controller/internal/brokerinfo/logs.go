@@ -1,0 +1,186 @@
+package brokerinfo
+
+// This file asks a broker for what an election must know about its logs: where each one ends, and from which leader
+// epoch its last record is. No request asks for that epoch, so the answer is a range. It starts with all epochs that
+// have had a leader, and only evidence narrows it: first the record with the highest timestamp, then epochs.go.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+)
+
+// logsTimeout limits one request of Logs. A broker that has just started is slow, and must read from each log.
+const logsTimeout = 5 * time.Second
+
+// LogAnswer is what a broker has told about one log.
+type LogAnswer struct {
+	// Log means nothing if Err is set.
+	Log bestlog.Log
+	// Err says why the log is unknown, as a part of a sentence.
+	Err error
+	// Refused is set if the controller has no permission for the topic.
+	Refused bool
+	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
+	NoLog bool
+}
+
+// loose reports whether the log is known, but its last record could be from several epochs.
+func (a LogAnswer) loose() bool { return a.Err == nil && a.Log.MinEpoch < a.Log.MaxEpoch }
+
+// IsRefusal reports whether a broker cannot be asked until an operator acts, unlike one whose port is closed or that is
+// slow. A Client says so with ErrNotAsked, or with an error whose method Refused returns true.
+func IsRefusal(err error) bool {
+	var refusal interface{ Refused() bool }
+	if errors.As(err, &refusal) {
+		return refusal.Refused()
+	}
+	return errors.Is(err, ErrNotAsked)
+}
+
+// Logs asks a broker about its logs of some partitions, and waits for it. The image must have the partitions. The
+// answers are in their order, and an error is about the whole broker.
+//
+// It takes several requests. They describe the same log as long as the partition has no leader, since each one names
+// the leader epoch, and a broker that is in another one refuses it.
+func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Partition) ([]LogAnswer, error) {
+	q := inquiry{collector: c, img: img, broker: broker, partitions: partitions}
+	if err := q.askEnds(); err != nil {
+		return nil, err
+	}
+	if err := q.askNewestRecords(); err != nil {
+		return nil, err
+	}
+	q.searchEpochs()
+	return q.answers, nil
+}
+
+// CheckAccess asks only where one log ends, which shows whether Logs would be answered. The partition may have a leader.
+func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.Partition) (LogAnswer, error) {
+	q := inquiry{collector: c, img: img, broker: broker, partitions: []goals.Partition{partition}}
+	if err := q.askEnds(); err != nil {
+		return LogAnswer{}, err
+	}
+	return q.answers[0], nil
+}
+
+// inquiry is a series of requests to one broker about the same logs.
+type inquiry struct {
+	collector  *Collector
+	img        *image.Image
+	broker     int32
+	partitions []goals.Partition
+	// answers has what is known so far, in the order of partitions.
+	answers []LogAnswer
+}
+
+// askEnds gives each log its first answer: its end, and the widest range of epochs.
+func (q *inquiry) askEnds() error {
+	ends, err := q.positions(LogEnd, q.partitions)
+	if err != nil {
+		return err
+	}
+
+	q.answers = make([]LogAnswer, len(q.partitions))
+	for i, at := range q.partitions {
+		end := ends[ReplicaOf(at, q.broker)]
+		if end.Err != nil {
+			q.answers[i] = unknownLog(end)
+			continue
+		}
+
+		log := bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}
+		if log.End > 0 {
+			_, p := at.Lookup(q.img)
+			log.MaxEpoch = latestLedEpoch(p)
+		}
+		q.answers[i].Log = log
+	}
+	return nil
+}
+
+// latestLedEpoch returns the latest leader epoch in which a record can have been written.
+func latestLedEpoch(p *image.Partition) int32 {
+	if p.HasLeader() {
+		return p.LeaderEpoch
+	}
+	return p.LeaderEpoch - 1
+}
+
+// askNewestRecords narrows each range by the record with the highest timestamp. Producers choose the timestamps, so that
+// record can be anywhere in the log, and the rest can be from any later epoch.
+func (q *inquiry) askNewestRecords() error {
+	var loose []goals.Partition
+	for i, at := range q.partitions {
+		if q.answers[i].loose() {
+			loose = append(loose, at)
+		}
+	}
+	positions, err := q.positions(NewestRecord, loose)
+	if err != nil {
+		return err
+	}
+
+	for i, at := range q.partitions {
+		log := &q.answers[i].Log
+		newest, asked := positions[ReplicaOf(at, q.broker)]
+		switch {
+		case !asked:
+		case newest.Err != nil:
+			q.answers[i] = unknownLog(newest)
+		case newest.Offset < 0 || newest.Epoch < 0:
+			// Retention has deleted all records, or they have no timestamps.
+		case newest.Offset >= log.End:
+			q.answers[i] = q.contradiction()
+		case newest.Offset == log.End-1:
+			log.MinEpoch = newest.Epoch
+			log.MaxEpoch = newest.Epoch
+		default:
+			log.MinEpoch = newest.Epoch
+			log.MaxEpoch = max(log.MaxEpoch, newest.Epoch)
+		}
+	}
+	return nil
+}
+
+// positions sends one ListOffsets, unless there are no partitions. The result has a position for each of them.
+func (q *inquiry) positions(what int64, partitions []goals.Partition) (map[Replica]Position, error) {
+	if len(partitions) == 0 {
+		return nil, nil
+	}
+	logs := make([]Replica, len(partitions))
+	for i, at := range partitions {
+		logs[i] = ReplicaOf(at, q.broker)
+	}
+
+	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), logsTimeout)
+	defer cancel()
+	resp, err := q.collector.sendListOffsets(ctx, q.img, q.broker, offsetsRequest(q.img, what, logs))
+	if err != nil {
+		return nil, fmt.Errorf("broker %d does not tell its offsets: %w", q.broker, err)
+	}
+
+	all := make(map[Replica]Position, len(logs))
+	ifMissing := Position{Err: leftOutError(q.broker)}
+	for _, log := range logs {
+		all[log] = ifMissing
+	}
+	readResponse(q.img, q.broker, what, resp, all)
+	return all, nil
+}
+
+// unknownLog returns the answer for a log about which a response has an error.
+func unknownLog(p Position) LogAnswer {
+	return LogAnswer{Err: p.Err, Refused: p.Unreachable, NoLog: p.NoLog}
+}
+
+// contradiction returns the answer for a log about which two responses disagree. A follower may still append what it
+// has fetched from the last leader.
+func (q *inquiry) contradiction() LogAnswer {
+	return LogAnswer{Err: fmt.Errorf("the log of broker %d has changed between two answers", q.broker)}
+}
