@@ -136,6 +136,10 @@ func (v *View) alterConfigs(
 	if tooLarge := checkRecordCount(recs); tooLarge != nil {
 		return refuseConfigResources(resources, tooLarge), nil
 	}
+	recs, tooManyOffline := v.keepOfflineClaims(recs)
+	if tooManyOffline != nil {
+		return refuseConfigResources(resources, tooManyOffline), nil
+	}
 	return answers, recs
 }
 
@@ -389,30 +393,6 @@ func (v *View) checkConfigChange(resource configResource, change configChange) *
 		return refuse(kerr.InvalidConfig, "A config name or value is not valid text; use UTF-8.")
 	}
 	return nil
-}
-
-// clearELR returns the records that must follow some config records if those change min.insync.replicas. They clear
-// the eligible leader replicas (KIP-966), whose claim to have all acknowledged records rests on the old value.
-func (v *View) clearELR(configRecs []records.Record) []records.Record {
-	if !v.Image.ELREnabled() {
-		return nil
-	}
-
-	var recs []records.Record
-	for _, rec := range configRecs {
-		config, ok := rec.(*records.Config)
-		if !ok || config.Name != configs.MinISR {
-			continue
-		}
-
-		ofTopic := config.ResourceType == image.ConfigTopic
-		ofAllBrokers := config.ResourceType == image.ConfigBroker && config.ResourceName == ""
-		if ofTopic || ofAllBrokers {
-			// The default of all brokers has an empty name, which in this record means all topics.
-			recs = append(recs, &records.ClearELR{TopicName: config.ResourceName})
-		}
-	}
-	return recs
 }
 
 // dropInvalidUnchangedConfigs hides some configs from the checks of a resource, by deleting them from after.

@@ -112,9 +112,10 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 	}
 	c.settleNewReplicas(leader)
 
-	// An unclean election discards the log that made replicas eligible.
+	// An unclean election discards the log that made replicas eligible. Any election may also bring the ISR to its minimum,
+	// and the new leader then acknowledges records that the rest of the ELR lacks.
 	electedUnclean := unclean && leaderChanges
-	if electedUnclean || !c.elrEnabled {
+	if electedUnclean || len(c.isr) >= c.rules.minISR || !c.elrEnabled {
 		c.elr = nil
 	}
 
@@ -190,11 +191,16 @@ func (c *partitionChange) updateELR() {
 	elr = without(elr, c.transition.lost)
 
 	// Apache Kafka keeps replicas that a reassignment has removed. Their logs are deleted, so they would return without
-	// any record.
-	elr = slices.DeleteFunc(elr, func(id int32) bool { return !slices.Contains(c.replicas, id) })
+	// any record. That holds too if this change adds such a replica again.
+	elr = slices.DeleteFunc(elr, func(id int32) bool { return !slices.Contains(c.replicas, id) || c.adds(id) })
 
 	slices.Sort(elr)
 	c.elr = slices.Compact(elr)
+}
+
+// adds reports whether this change gives the broker a replica, which begins with an empty log.
+func (c *partitionChange) adds(broker int32) bool {
+	return slices.Contains(c.replicas, broker) && !c.old.HasReplica(broker)
 }
 
 // settleNewReplicas applies the result of the election to the replicas that have started again in another log
@@ -259,6 +265,8 @@ func (c *partitionChange) recordLastKnownLeader(r *records.PartitionChange) {
 		r.LastKnownELR = []int32{c.old.Leader}
 	case namesLeader && remembered:
 		r.LastKnownELR = []int32{}
+	case slices.ContainsFunc(c.old.LastKnownELR, c.adds):
+		r.LastKnownELR = []int32{} // The broker has deleted the log with which it led.
 	}
 }
 

@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/records"
+)
+
+// Metadata from another controller may have claims of a replica that was removed, and has deleted its log.
+func TestReplicaThatIsAddedAgainHasNoClaim(t *testing.T) {
+	for name, loss := range map[string]transition{"fenced": brokerLeaving(1), "crashed": brokerLost(1)} {
+		t.Run(name, func(t *testing.T) {
+			topic := records.UUID{1}
+			dirs := []records.UUID{dirID("d1"), dirID("d2")}
+			v := newStory(t).view().afterRecords([]records.Record{
+				&records.RegisterBroker{BrokerID: 1, LogDirs: dirs[:1]},
+				&records.RegisterBroker{BrokerID: 2, LogDirs: dirs[1:]},
+				defaultMinISR(&Settings{MinISR: 2}),
+				&records.Topic{Name: "orders", TopicID: topic},
+				&records.Partition{TopicID: topic, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1, Directories: dirs},
+				&records.Partition{
+					TopicID: topic, PartitionID: 1, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: dirs[:1],
+					EligibleLeaderReplicas: []int32{2}, LastKnownELR: []int32{2},
+				},
+			})
+
+			req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+			req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+				Topic:      "orders",
+				Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 1, Replicas: []int32{1, 2}}},
+			}}
+			v = v.afterRecords(AlterPartitionAssignments(v, req).Records)
+			recs, _ := v.appendTransition(nil, maxRecords, loss, v.partitionsOf(1, inSync(1)))
+
+			orders, _ := v.afterRecords(recs).Image.Topic(topic)
+			if p, _ := orders.Partition(1); p.HasLeader() || !p.HasReplica(2) {
+				t.Errorf("the partition is %s, expected it to wait for broker 1", partitionText(&p))
+			}
+		})
+	}
+}
