@@ -21,7 +21,7 @@ const (
 	// maxResponse limits the length of a response, so that the other end cannot fill this node's memory. It
 	// is far above the length of a response between controllers, except those with records.
 	maxResponse = 1 << 20
-	// maxBrokerResponse is the limit for DescribeLogDirs and ListOffsets. It is enough for a broker with
+	// maxBrokerResponse is the limit for DescribeLogDirs, ListOffsets and Fetch. It is enough for a broker with
 	// 50,000 topics, whatever their names.
 	maxBrokerResponse = 16 << 20
 
@@ -40,7 +40,8 @@ const (
 // Controllers use Ask to call each other. Clients have libraries, which also find the right node.
 func Ask(ctx context.Context, conn net.Conn, clientID string, req kmsg.Request) (kmsg.Response, error) {
 	limit := maxResponse
-	if req.Key() == kmsg.DescribeLogDirs.Int16() || req.Key() == kmsg.ListOffsets.Int16() {
+	switch kmsg.Key(req.Key()) {
+	case kmsg.DescribeLogDirs, kmsg.ListOffsets, kmsg.Fetch:
 		limit = maxBrokerResponse
 	}
 	return askWithLimit(ctx, conn, clientID, req, limit)

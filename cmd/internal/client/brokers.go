@@ -1,8 +1,8 @@
 package client
 
 // This file has the client with which the active controller asks brokers for what the metadata lacks: the sizes of
-// their replicas and disks (DescribeLogDirs), and where their logs end (ListOffsets). The balancer and the policies
-// need both. See "Sizes for the balancer" in docs/security.md.
+// their replicas and disks (DescribeLogDirs), and where their logs end (ListOffsets, Fetch). The balancer, the policies
+// and elections need that. See "Sizes for the balancer" in docs/security.md.
 
 import (
 	"context"
@@ -24,6 +24,8 @@ const (
 	// listOffsetsWithMaxTimestamp is the first version of ListOffsets that can ask for the record with the highest
 	// timestamp (KIP-734).
 	listOffsetsWithMaxTimestamp = 7
+	// fetchWithTopicIDs is the first version of Fetch that names topics by their ids (KIP-516).
+	fetchWithTopicIDs = 13
 	// listOffsetsTimeoutMillis is the timeout that a ListOffsets request gives the broker.
 	listOffsetsTimeoutMillis = 1000
 )
@@ -178,6 +180,15 @@ func (bc *BrokerClient) AskOffsets(
 	return offsets, nil
 }
 
+// AskEpochs sends a Fetch to a broker. It implements controller.Config.AskEpochs.
+func (bc *BrokerClient) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	resp, _, err := bc.request(ctx, b, req, fetchWithTopicIDs)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.FetchResponse), nil
+}
+
 // request sends one request on a new connection, in the highest version that both sides know. It fails if that is below
 // minVersion. It also returns the name of the listener that has answered.
 func (bc *BrokerClient) request(
@@ -190,7 +201,8 @@ func (bc *BrokerClient) request(
 	defer c.Close()
 
 	if !c.offers(kmsg.Key(req.Key()), minVersion) {
-		return nil, "", fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
+		err := fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
+		return nil, "", refusalError{err}
 	}
 	resp, err = c.request(ctx, req)
 	if err != nil {

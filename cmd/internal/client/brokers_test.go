@@ -42,6 +42,7 @@ type mockListener struct {
 	version   int16       // its highest of DescribeLogDirs
 	topics    int
 	errorCode int16
+	loginCode int16 // its answer to each login
 	// server answers the questions about who it is. With nil, the listener offers none of them.
 	server *mockServer
 
@@ -138,6 +139,8 @@ func (m *mockListener) answer(req kmsg.Request) kmsg.Response {
 		r.ApiKeys = []kmsg.ApiVersionsResponseApiKey{
 			{ApiKey: kmsg.DescribeLogDirs.Int16(), MinVersion: 1, MaxVersion: cmp.Or(m.version, 4)},
 		}
+	case *kmsg.SASLAuthenticateResponse:
+		r.ErrorCode = m.loginCode
 	case *kmsg.DescribeLogDirsResponse:
 		dir := kmsg.DescribeLogDirsResponseDir{Dir: "/data"}
 		if req.(*kmsg.DescribeLogDirsRequest).Topics == nil { // an empty list asks for none

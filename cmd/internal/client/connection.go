@@ -90,12 +90,12 @@ func (bc *BrokerClient) allowsListener(e records.Endpoint) bool {
 func (bc *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
-		return nil, errors.New("it was registered over HTTP, so it is not asked")
+		return nil, refusalError{errors.New("it was registered over HTTP, so it is not asked")}
 	}
 
 	addresses := addressesOf(bc.Cluster.Image(), b, bc.allowsListener)
 	if len(addresses) == 0 {
-		return nil, bc.noListenerError()
+		return nil, refusalError{bc.noListenerError()}
 	}
 	return bc.connectToAny(ctx, b.ID, addresses)
 }
@@ -170,7 +170,11 @@ func (bc *BrokerClient) noListenerError() error {
 		bc.listener, bc.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
 }
 
-// listenerError adds the name of a listener, and the settings to check, to the failure of a connection.
+// listenerError adds the name of a listener, and the settings to check, to the failure of a connection. It marks
+// rejected credentials as a refusal.
 func listenerError(listener string, err error) error {
+	if rejectsCredentials(err) {
+		err = refusalError{err}
+	}
 	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)
 }

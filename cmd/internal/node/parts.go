@@ -59,6 +59,7 @@ func (n *Node) controllerConfig(
 		AskMinISR:        n.brokerClient.AskMinISR,
 		AskDefaults:      n.brokerClient.AskDefaults,
 		AskOffsets:       n.brokerClient.AskOffsets,
+		AskEpochs:        n.brokerClient.AskEpochs,
 		OlderCluster:     onOlderCluster,
 		Settings:         settings.Settings,
 		PropertyDefaults: config.PropertyDefaults(),
