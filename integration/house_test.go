@@ -178,7 +178,7 @@ var mayImport = map[string][]string{
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
 		"controller/internal/planner", "controller/configs", "controller/internal/printed", "controller/internal/shell",
-		"controller/internal/brokerinfo", "controller/internal/policies", "controller/internal/workplan",
+		"controller/internal/brokerinfo", "controller/internal/policies", "controller/internal/workplan", "controller/internal/bestlog",
 	},
 	"controller/internal/policies": {
 		"controller/image", "controller/query", "controller/internal/brokerinfo", "controller/internal/goals",

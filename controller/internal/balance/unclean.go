@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
@@ -39,8 +41,10 @@ const (
 // candidate is a replica of a partition without a leader, on a broker that runs.
 type candidate struct {
 	broker int32
-	// end is where its log ends, and newest is its record with the highest timestamp.
-	end, newest brokerinfo.Position
+	// end is where its log ends, or why that is unknown.
+	end brokerinfo.Position
+	// answer describes a log whose end is known. Its Log holds even with an error, but may then be vague.
+	answer brokerinfo.LogAnswer
 	// isNew is set if its broker no longer has the directory in which the replica was. That makes an empty log
 	// likely, but proves nothing: the operator may have copied the files.
 	isNew bool
@@ -54,8 +58,12 @@ func (c candidate) known() bool { return c.end.Err == nil }
 // empty reports whether the broker has told that the log has no records.
 func (c candidate) empty() bool { return c.known() && c.end.Offset == 0 }
 
-// hasEpoch reports whether the broker has told the leader epoch of the newest record.
-func (c candidate) hasEpoch() bool { return c.newest.Err == nil && c.newest.Epoch >= 0 }
+// mayBeat reports whether the log is better than that of another candidate for some epochs within their ranges.
+func (c candidate) mayBeat(other candidate) bool {
+	atBest := c.answer.Log
+	atBest.MinEpoch = atBest.MaxEpoch
+	return c.broker != other.broker && bestlog.Compare(atBest, other.answer.Log) > 0
+}
 
 func (c candidate) canLead() bool { return c.obstacle == noObstacle }
 
@@ -111,16 +119,16 @@ func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLead
 	collector.EndBackoff(logs)
 	ends := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, logs)
 
-	// The newest record shows in which leader epoch a log was written.
+	// Only those that have answered are asked for more, so a dead host does not hold up the command for long.
 	unknownOrEmpty := func(log brokerinfo.Replica) bool { return ends[log].Err != nil || ends[log].Offset == 0 }
 	withRecords := slices.DeleteFunc(logs, unknownOrEmpty)
-	newest := collector.Positions(c.Image, c.Now, brokerinfo.NewestRecord, withRecords)
+	answers := askLogs(c.Image, collector, withRecords)
 
 	for i := range partitions {
 		p := &partitions[i]
 		for _, id := range p.Replicas {
 			log := brokerinfo.ReplicaOf(p.at, id)
-			one, runs := newCandidate(&c, p.Partition, id, ends[log], newest[log])
+			one, runs := newCandidate(&c, p.Partition, id, ends[log], answers[log])
 			if runs {
 				p.candidates = append(p.candidates, one)
 			} else {
@@ -131,15 +139,48 @@ func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLead
 	return partitions
 }
 
+// askLogs asks brokers to describe some of their logs, all at once, and waits for them.
+func askLogs(img *image.Image, collector *brokerinfo.Collector, logs []brokerinfo.Replica) map[brokerinfo.Replica]brokerinfo.LogAnswer {
+	byBroker := map[int32][]goals.Partition{}
+	for _, log := range logs {
+		byBroker[log.Broker] = append(byBroker[log.Broker], log.Partition)
+	}
+
+	all := make(map[brokerinfo.Replica]brokerinfo.LogAnswer, len(logs))
+	var asking sync.WaitGroup
+	var adding sync.Mutex
+	for broker, partitions := range byBroker {
+		asking.Go(func() {
+			answers, err := collector.Logs(img, broker, partitions)
+			if err != nil {
+				answers = slices.Repeat([]brokerinfo.LogAnswer{{Err: err}}, len(partitions))
+			}
+
+			adding.Lock()
+			defer adding.Unlock()
+			for i, at := range partitions {
+				all[brokerinfo.ReplicaOf(at, broker)] = answers[i]
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
 // newCandidate describes a replica. runs is false if it is out of reach: nothing shows that its broker runs, or its disk
 // has failed. The operator has accepted the loss of those.
-func newCandidate(c *Cluster, p *image.Partition, broker int32, end, newest brokerinfo.Position) (_ candidate, runs bool) {
+func newCandidate(
+	c *Cluster, p *image.Partition, broker int32, end brokerinfo.Position, answer brokerinfo.LogAnswer,
+) (_ candidate, runs bool) {
 	b, registered := c.Image.Broker(broker)
 	if !registered {
 		return candidate{}, false
 	}
+	if answer.Err != nil && !answer.Unfinished {
+		answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: p.LeaderEpoch - 1}
+	}
 	dir, _ := p.Directory(broker)
-	one := candidate{broker: broker, end: end, newest: newest, isNew: !b.HasOnlineDir(dir)}
+	one := candidate{broker: broker, end: end, answer: answer, isNew: !b.HasOnlineDir(dir)}
 	if one.isNew && end.NoLog {
 		return candidate{}, false
 	}
@@ -167,7 +208,7 @@ func (p offlinePartition) contested() bool {
 
 // lacksAnswers reports whether further answers could change the choice.
 func (p offlinePartition) lacksAnswers() bool {
-	incomplete := func(c candidate) bool { return !c.known() || c.newest.Err != nil }
+	incomplete := func(c candidate) bool { return !c.known() || c.answer.Err != nil }
 	return p.contested() && slices.ContainsFunc(p.candidates, incomplete)
 }
 
@@ -276,16 +317,38 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 	if len(all) == 0 {
 		return goals.None, ""
 	}
-	if len(all) == 1 || epochsTell(p, all) {
-		return slices.MaxFunc(all, byLog).broker, ""
+	best := slices.MaxFunc(all, func(a, b candidate) int { return bestlog.Compare(a.answer.Log, b.answer.Log) })
+	contenders := slices.DeleteFunc(all, func(c candidate) bool { return c.broker != best.broker && !c.mayBeat(best) })
+	if len(contenders) == 1 {
+		return best.broker, ""
 	}
+	return likeliestLog(p, contenders, best)
+}
 
+// likeliestLog chooses among logs of which each may be the best, as when the controller may not read the topic. best is
+// the one for which most is proved.
+func likeliestLog(p *image.Partition, all []candidate, best candidate) (broker int32, why string) {
 	const cause = "The epochs of the logs cannot be told"
+	if !slices.ContainsFunc(all, func(c candidate) bool { return suggestsLaterEpoch(p, c, best) }) {
+		return best.broker, cause + ", so the longest with the latest known epoch is preferred; --broker chooses another."
+	}
 	if last, found := lastKnownLeader(p, all); found {
 		return last, cause + ", so the last known leader is preferred; --broker chooses another."
 	}
 	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
 	return longest.broker, cause + ", so the longest is preferred; --broker chooses another."
+}
+
+// suggestsLaterEpoch reports whether there is a sign that a log goes on in a later epoch than its newest record has.
+func suggestsLaterEpoch(p *image.Partition, c, best candidate) bool {
+	own, other := c.answer, best.answer
+	if hasLedLast(p, c) {
+		// It has probably written as the leader. But if the best log goes further in the same epoch, it has rather lost its tail.
+		overtaken := other.Log.MinEpoch == own.Log.MinEpoch && other.Newest >= own.Log.End
+		return !overtaken
+	}
+	// A timestamp from the future hides all that follows it.
+	return own.Log.End > other.Log.End && own.Newest <= other.Newest
 }
 
 // bestGuess chooses among logs of which none is known. A replica in a new directory comes last.
@@ -323,47 +386,6 @@ func hasLedLast(p *image.Partition, c candidate) bool {
 	return slices.Equal(p.LastKnownELR, []int32{c.broker})
 }
 
-// byLog orders logs by the epoch of their newest record, and then by their length. The best one comes last.
-func byLog(a, b candidate) int {
-	return cmp.Or(cmp.Compare(a.newest.Epoch, b.newest.Epoch), cmp.Compare(a.end.Offset, b.end.Offset))
-}
-
-// epochsTell reports whether the epochs of the newest records rank the logs. A broker tells only the epoch of
-// the record with the highest timestamp, and producers choose those. So the rest of a log, after that record, may be
-// from a later epoch. Ranked by the wrong epoch, the log with the latest records could lose.
-func epochsTell(p *image.Partition, all []candidate) bool {
-	best := slices.MaxFunc(all, byLog)
-	for _, c := range all {
-		if !c.hasEpoch() {
-			return false
-		}
-
-		// The epoch of the newest record is that of the whole log if no record follows it, or if no later epoch has had
-		// a leader.
-		newestIsLast := c.newest.Offset == c.end.Offset-1
-		inLatestEpoch := c.newest.Epoch >= p.LeaderEpoch-1
-		if newestIsLast || inLatestEpoch {
-			continue
-		}
-
-		// The last known leader has probably written the rest of its log in a later epoch. That is ruled out only if the
-		// best log is still in the same epoch at an offset beyond the end of this one.
-		overtaken := best.newest.Epoch == c.newest.Epoch && best.newest.Offset >= c.end.Offset
-		if hasLedLast(p, c) && c.broker != best.broker && !overtaken {
-			return false
-		}
-
-		// If the newest record comes no later than that of a shorter log, the rest may have any later epoch.
-		for _, other := range all {
-			isShorter := other.end.Offset < c.end.Offset
-			if isShorter && c.newest.Offset <= other.newest.Offset {
-				return false
-			}
-		}
-	}
-	return true
-}
-
 // describe gives the figures of each log, and names the logs that the election gives up unseen.
 func (p offlinePartition) describe() string {
 	var parts []string
@@ -373,12 +395,8 @@ func (p offlinePartition) describe() string {
 			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.Err))
 		case !c.known():
 			parts = append(parts, c.end.Err.Error())
-		case c.empty():
-			parts = append(parts, fmt.Sprintf("that of broker %d is empty", c.broker))
-		case !c.hasEpoch():
-			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d", c.broker, c.end.Offset))
 		default:
-			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d in epoch %d", c.broker, c.end.Offset, c.newest.Epoch))
+			parts = append(parts, fmt.Sprintf("that of broker %d %v", c.broker, c.answer.Log))
 		}
 	}
 	if parts == nil {

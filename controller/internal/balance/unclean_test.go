@@ -167,6 +167,18 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 		"the last leader's rest is unknown": {
 			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: 2, says: "cannot be told",
 		},
+		"the last leader has probably lost its tail": {
+			logs: logs{staleLog, logOf(900, 890, 6), logOf(1000, 990, 6)}, want: 3, says: "offset 900 in epoch 6 or later",
+		},
+		"a later epoch probably beats length": {
+			logs: logs{logOf(5000, 4990, 0), emptyLog, logOf(20, 15, 4)}, want: 3, says: "cannot be told",
+		},
+		"a timestamp from the future hides the epoch of the longest": {
+			logs: logs{logOf(5000, 15, 2), emptyLog, logOf(20, 19, 4)}, want: 1, says: "longest",
+		},
+		"doubt does not help a last leader that is provably behind": {
+			logs: logs{logOf(500, 50, 2), staleLog, logOf(1000, 50, 2)}, want: 3, says: "longest",
+		},
 		"a new directory with the copied files": {
 			logs: logs{staleLog, completeLog, emptyLog}, prepare: replaceDirectory, want: 2,
 		},

@@ -20,14 +20,18 @@ const logsTimeout = 5 * time.Second
 
 // LogAnswer is what a broker has told about one log.
 type LogAnswer struct {
-	// Log means nothing if Err is set.
+	// Log means nothing if Err is set, unless Unfinished is too.
 	Log bestlog.Log
+	// Newest is the offset of the record with the highest timestamp, or 0 if the broker has not told it.
+	Newest int64
 	// Err says why the log is unknown, as a part of a sentence.
 	Err error
 	// Refused is set if the controller has no permission for the topic.
 	Refused bool
 	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
 	NoLog bool
+	// Unfinished is set if Err has only interrupted the search for the epoch. Log is true, but another attempt may narrow it.
+	Unfinished bool
 }
 
 // loose reports whether the log is known, but its last record could be from several epochs.
@@ -137,12 +141,12 @@ func (q *inquiry) askNewestRecords() error {
 			// Retention has deleted all records, or they have no timestamps.
 		case newest.Offset >= log.End:
 			q.answers[i] = q.contradiction()
-		case newest.Offset == log.End-1:
-			log.MinEpoch = newest.Epoch
-			log.MaxEpoch = newest.Epoch
 		default:
+			q.answers[i].Newest = newest.Offset
 			log.MinEpoch = newest.Epoch
-			log.MaxEpoch = max(log.MaxEpoch, newest.Epoch)
+			if newest.Offset == log.End-1 || newest.Epoch > log.MaxEpoch {
+				log.MaxEpoch = newest.Epoch
+			}
 		}
 	}
 	return nil
