@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
 )
@@ -76,18 +75,10 @@ func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 
 // assign creates a topic with one partition and min.insync.replicas=2.
 func (c *balanced) assign(t *testing.T, topic string, replicas ...int32) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
-	}}
 	for _, b := range c.brokers {
 		b.WaitUnfenced(t)
 	}
-	if resp, err := req.RequestWith(t.Context(), c.brokers[0].Client(t)); err != nil || resp.Topics[0].ErrorCode != 0 {
-		t.Fatal(resp, err)
-	}
+	createAssigned(t, c.brokers[0].Client(t), topic, replicas, "min.insync.replicas=2")
 }
 
 // write sends records of 64 KiB.

@@ -1,0 +1,195 @@
+package brokerinfo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// offlineEpoch is the leader epoch in which the partitions of these tests have no leader.
+const offlineEpoch = 64
+
+// storedLog is a replica on a logBroker.
+type storedLog struct {
+	// epochs has the leader epoch of each record, also of those before start, which are deleted.
+	epochs []int32
+	start  int
+	// newest is the offset of the record with the highest timestamp.
+	newest int
+	// latestEpoch is the last one that the broker knows for the log. It need not have records.
+	latestEpoch int32
+}
+
+// logBroker answers about the partitions of one topic as Apache's broker does.
+type logBroker struct {
+	Client
+	Runner
+	logs []storedLog
+	// spoil may change a response to Fetch, or make it fail.
+	spoil   func(*kmsg.FetchResponseTopicPartition) error
+	fetches int
+}
+
+func (*logBroker) Context() context.Context { return context.Background() }
+
+func (b *logBroker) ListOffsets(_ context.Context, _ *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	topic := kmsg.ListOffsetsResponseTopic{Topic: req.Topics[0].Topic}
+	for _, asked := range req.Topics[0].Partitions {
+		log := b.logs[asked.Partition]
+		p := kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition, Offset: -1, LeaderEpoch: -1}
+		if asked.Timestamp == LogEnd {
+			p.Offset, p.LeaderEpoch = int64(len(log.epochs)), offlineEpoch
+		} else if log.newest < len(log.epochs) {
+			p.Offset, p.LeaderEpoch = int64(log.newest), log.epochs[log.newest]
+		}
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
+}
+
+func (b *logBroker) FetchEpochs(_ context.Context, _ *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	b.fetches++
+	topic := kmsg.FetchResponseTopic{TopicID: req.Topics[0].TopicID}
+	for _, asked := range req.Topics[0].Partitions {
+		p := b.logs[asked.Partition].endOfEpoch(asked.LastFetchedEpoch)
+		p.Partition = asked.Partition
+		if b.spoil != nil {
+			if err := b.spoil(&p); err != nil {
+				return nil, err
+			}
+		}
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}}, nil
+}
+
+func (l storedLog) endOfEpoch(epoch int32) kmsg.FetchResponseTopicPartition {
+	p := kmsg.NewFetchResponseTopicPartition()
+	if epoch > l.latestEpoch {
+		p.ErrorCode = kerr.OffsetOutOfRange.Code
+		return p
+	}
+	next, _ := slices.BinarySearch(l.epochs, epoch+1)
+	p.LogStartOffset = int64(l.start)
+	p.DivergingEpoch.Epoch = epoch
+	p.DivergingEpoch.EndOffset = int64(max(next, l.start))
+	if next > l.start && epoch < l.latestEpoch {
+		p.DivergingEpoch.Epoch = l.epochs[next-1]
+	}
+	return p
+}
+
+// describe returns what Logs learns about all logs of the broker.
+func (b *logBroker) describe(t *testing.T) []LogAnswer {
+	t.Helper()
+	topic := records.UUID{9}
+	edit := new(image.Image).Edit()
+	edit.Replay(&records.RegisterBroker{BrokerID: 1}, 0)
+	edit.Replay(&records.Topic{Name: "orders", TopicID: topic}, 1)
+	var partitions []goals.Partition
+	for id := range int32(len(b.logs)) {
+		p := &records.Partition{TopicID: topic, PartitionID: id, Replicas: []int32{1}, Leader: -1, LeaderEpoch: offlineEpoch}
+		edit.Replay(p, int64(2+id))
+		partitions = append(partitions, goals.Partition{Topic: topic, ID: id})
+	}
+
+	collector := Collector{Client: b, Runner: b}
+	answers, err := collector.Logs(edit.Image(), 1, partitions)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answers
+}
+
+func randomLogs(random *rand.Rand) []storedLog {
+	logs := make([]storedLog, 2000)
+	for i := range logs {
+		log := &logs[i]
+		log.latestEpoch = random.Int32N(offlineEpoch)
+		for range 1 + random.IntN(12) {
+			log.epochs = append(log.epochs, random.Int32N(log.latestEpoch+1))
+		}
+		slices.Sort(log.epochs)
+		log.start = random.IntN(len(log.epochs) + 1)
+		log.newest = log.start + random.IntN(max(len(log.epochs)-log.start, 1))
+	}
+	return logs
+}
+
+func TestLastEpochIsFoundUnlessAllRecordsAreDeleted(t *testing.T) {
+	b := logBroker{logs: randomLogs(rand.New(rand.NewPCG(1, 2)))}
+	for i, answer := range b.describe(t) {
+		log := b.logs[i]
+		last := slices.Max(log.epochs)
+		want := bestlog.Log{End: int64(len(log.epochs)), MinEpoch: last, MaxEpoch: last}
+		if log.start == len(log.epochs) {
+			want.MinEpoch, want.MaxEpoch = bestlog.NoEpoch, offlineEpoch-1
+		}
+		if answer.Err != nil || answer.Log != want {
+			t.Fatalf("the log %+v is described as %#v, expected %#v", log, answer, want)
+		}
+	}
+	if b.fetches > 8 {
+		t.Errorf("the search among %d epochs took %d requests", offlineEpoch, b.fetches)
+	}
+}
+
+func TestSearchForTheEpochEndsWhateverTheBrokerSays(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	b := logBroker{logs: randomLogs(random)}
+	b.spoil = func(p *kmsg.FetchResponseTopicPartition) error {
+		if b.fetches > 8 {
+			t.Fatal("the search goes on")
+		}
+		p.ErrorCode = int16(random.IntN(2)) * kerr.OffsetOutOfRange.Code
+		p.DivergingEpoch.Epoch += random.Int32N(5) - 3
+		p.DivergingEpoch.EndOffset += random.Int64N(3) - 1
+		return nil
+	}
+	for _, answer := range b.describe(t) {
+		if answer.Err == nil && answer.Log.MinEpoch > answer.Log.MaxEpoch {
+			t.Fatalf("the range is empty: %#v", answer)
+		}
+	}
+}
+
+func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
+	wide := bestlog.Log{End: 3, MinEpoch: 2, MaxEpoch: offlineEpoch - 1}
+	for name, tc := range map[string]struct {
+		err   error
+		code  int16
+		final bool
+	}{
+		"no Fetch":             {err: fmt.Errorf("wrapped: %w", ErrNotAsked), final: true},
+		"no permission":        {code: kerr.TopicAuthorizationFailed.Code, final: true},
+		"no list of epochs":    {code: kerr.OffsetOutOfRange.Code, final: true},
+		"a broken connection":  {err: errors.New("connection reset by peer")},
+		"another leader epoch": {code: kerr.FencedLeaderEpoch.Code},
+	} {
+		b := logBroker{logs: []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}, {epochs: []int32{4}}, {}}}
+		b.spoil = func(p *kmsg.FetchResponseTopicPartition) error {
+			p.ErrorCode = tc.code
+			return tc.err
+		}
+
+		answers := b.describe(t)
+		loose, exact, empty := answers[0], answers[1], answers[2]
+		if final := loose.Err == nil; final != tc.final || (final || loose.Unfinished) && loose.Log != wide {
+			t.Errorf("%s: the answer is %#v", name, loose)
+		}
+		if exact.Err != nil || empty.Err != nil || !exact.Log.Beats(empty.Log) {
+			t.Errorf("%s: the logs that need no search are %#v and %#v", name, exact, empty)
+		}
+	}
+}
