@@ -105,7 +105,7 @@ func init() {
 		changeAPI(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
 		changeAPI(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
 		queryAPI(1, 3, query.DescribeDelegationToken),
-		changeAPI(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter),
+		changeAPI(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter).admittedBy(admitElections),
 		changeAPI(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
 			forwarded().needs(access.Alter),
 		queryAPI(0, 0, query.ListPartitionReassignments).forwarded().needs(access.Describe),

@@ -36,7 +36,7 @@ type balancing struct {
 	balancer atomic.Pointer[balance.Balancer]
 	// collector asks the brokers for their sizes and offsets. It outlasts terms.
 	collector brokerinfo.Collector
-	// rounds runs the rounds of the balancer.
+	// rounds runs the rounds of the balancer, and those of unclean recovery.
 	rounds interface{ Go(func()) }
 	// previewSlot is full while an operator's preview is under way. The plan of a large cluster takes much memory, so
 	// only one preview runs at a time.
@@ -226,9 +226,11 @@ func (c *Controller) votersBelow(img *image.Image, level int16) (ids []int32) {
 	return ids
 }
 
-// viewOfBrokers returns what plans may know about the brokers: whether each lives, and whose disks are filling up.
+// viewOfBrokers returns what plans may know about the brokers: whether each lives and can be asked for its logs, and
+// whose disks are filling up.
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
+	v.Inquiry = c.inquiry(now)
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()

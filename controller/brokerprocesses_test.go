@@ -62,6 +62,13 @@ func (s *site) pass(d time.Duration) {
 	synctest.Wait()
 }
 
+// failOver begins a new term, in which the controller has only the metadata.
+func (s *site) failOver() {
+	_, epoch := s.l.Leader()
+	s.l.lead(epoch + 1)
+	synctest.Wait()
+}
+
 // brokerProcess has a listener, a connection for heartbeats and one for Fetch.
 type brokerProcess struct {
 	*site

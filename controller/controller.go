@@ -72,6 +72,8 @@ type Controller struct {
 	brokerFiles clients.Files
 	// balancing connects the balancer, which moves replicas and leaders, to the writer.
 	balancing balancing
+	// recovering connects the elections that go by the replicas' logs to the writer.
+	recovering recovering
 	// producerIDs has the ids that this node can give to idempotent producers.
 	producerIDs producerIDs
 	// timeline finds the changes since a time in the log.
@@ -142,6 +144,9 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.balancing.configure(&cfg)
+	if cfg.AskOffsets != nil {
+		c.recovering.timeout = max(cfg.RecoveryTimeout, 0)
+	}
 
 	// The order matters: the tracker of brokers uses the observers, and the writer uses both.
 	c.observers = c.newObservers(&cfg)

@@ -117,6 +117,7 @@ func (c *Controller) activated() {
 		lagTime = defaultLagTime
 	}
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
+	c.beginRecovery(w.Head())
 	c.tasks = c.periodicTasks(now)
 	c.hostDummies()
 
@@ -134,6 +135,7 @@ func (c *Controller) standDown() {
 
 	c.activeTerm.Store(0)
 	c.balancing.balancer.Store(nil)
+	c.endRecovery()
 	c.writer.StandDown()
 }
 

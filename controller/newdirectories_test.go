@@ -100,13 +100,6 @@ func (o *diskOutage) report() {
 	}
 }
 
-// failOver begins a new term, in which the controller has only the metadata.
-func (o *diskOutage) failOver() {
-	_, epoch := o.l.Leader()
-	o.l.lead(epoch + 1)
-	synctest.Wait()
-}
-
 // catchUp lets the broker keeper add the broker replaced to all ISRs.
 func (o *diskOutage) catchUp() {
 	topic := kmsg.AlterPartitionRequestTopic{TopicID: o.topic}

@@ -158,7 +158,7 @@ var mayImport = map[string][]string{
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
-		"controller/internal/dummies", "controller/internal/deferred",
+		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
@@ -171,6 +171,11 @@ var mayImport = map[string][]string{
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
 		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
 		"controller/internal/clients", "controller/internal/dummies", "controller/internal/deferred",
+		"controller/internal/bestlog", "controller/internal/recovery",
+	},
+	"controller/internal/recovery": {
+		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/bestlog",
+		"controller/internal/brokerinfo", "controller/internal/goals",
 	},
 	"controller/internal/brokerapis": {"records", "controller/image", "controller/query", "controller/internal/dummies"},
 	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query", "controller/internal/dummies"},
@@ -192,7 +197,7 @@ var mayImport = map[string][]string{
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
 	},
 
-	"controller/internal/bestlog":   {},
+	"controller/internal/bestlog":   {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
@@ -411,7 +416,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
-		"controller/internal/dummies", "controller/internal/deferred",
+		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

@@ -38,7 +38,7 @@ func (e *Event) Sentence() string {
 	case PartitionsChanged:
 		return e.partitionsChangedSentence()
 	case PartitionsUnclean:
-		return "Records of " + e.namePartitions("partition") + " may be lost" + e.causeClause() + e.describeChanges() + "."
+		return e.partitionsUncleanSentence()
 	case ReassignmentStarted:
 		return e.reassignmentStartedSentence()
 	case ReassignmentEnded:
@@ -137,6 +137,17 @@ var fencingClauses = map[Cause]string{
 	SessionExpired: " because its heartbeats stopped",
 	Crashed:        " because it crashed",
 	Shutdown:       " to shut down",
+}
+
+// partitionsUncleanSentence also gives the logs that an election has compared. Each value has those of one partition, and
+// the sentence has the first.
+func (e *Event) partitionsUncleanSentence() string {
+	risk := "Records of " + e.namePartitions("partition") + " may be lost"
+	if len(e.Values) == 0 {
+		return risk + e.causeClause() + e.describeChanges() + "."
+	}
+	name := e.Values[0].Name
+	return fmt.Sprintf("%s in an election by the logs%s. The %s: %s.", risk, e.describeChanges(), name, e.valueAfter(name))
 }
 
 // partitionsChangedSentence says whether ISRs grew or shrank if it can, and otherwise only that partitions changed.

@@ -16,8 +16,8 @@ package plan
 //   - If ISR and ELR are empty, the last known leader may lead.
 //   - In topics with unclean elections any replica may lead, but not while the session of a replica that seems to have
 //     crashed lasts (crashes.go). A new replica comes last.
-//   - The last two rules can lose records. The ISR then shrinks to the new leader, and the partition counts as
-//     recovering (KIP-704).
+//   - The last two rules can lose records, so they only name a favorite. A replica with a provably better log displaces it
+//     (contests.go). The ISR then shrinks to the new leader, and the partition counts as recovering (KIP-704).
 //   - Without ELR, the last member never leaves the ISR, because only that replica may lead again. With ELR, the ISR
 //     may become empty. Replicas that leave it below min.insync.replicas stay eligible.
 
@@ -99,19 +99,41 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return leader, false
 	}
 
+	leader = c.favorite()
+	c.contest = c.newContest(leader)
+	if c.contest != nil {
+		leader = c.contest.Decide().Leader
+	}
+
+	// An operator who has seen the logs may put any replica in the favorite's place.
+	chosenCanLead := c.canLead(c.chosenLeader) || c.canLeadAsNew(c.chosenLeader)
+	if c.operatorDecides && chosenCanLead && leader != records.NoLeader {
+		leader = c.chosenLeader
+	}
+	return leader, leader != records.NoLeader
+}
+
+// favorite returns the broker that the metadata alone would elect if there is no clean leader, or NoLeader.
+func (c *partitionChange) favorite() int32 {
 	// The last known leader needs no permission and does not wait for a crashed broker, because no replica could return
-	// with a better claim (decision 28).
-	leader = c.lastKnownLeader()
-	if leader != records.NoLeader {
-		return leader, true
+	// with a better claim (decision 28). Nor could one if all are new.
+	for _, id := range c.claimants() {
+		if c.canLead(id) || (c.canLeadAsNew(id) && !c.othersMayHaveRecords(id)) {
+			return id
+		}
 	}
 
 	// A broker that only seems to have crashed may return with records that an unclean election would discard.
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
-		leader = c.uncleanLeader()
-		return leader, leader != records.NoLeader
+		return c.uncleanLeader()
 	}
-	return records.NoLeader, false
+	return records.NoLeader
+}
+
+// requestUnclean makes the election an unclean one that an operator has asked for.
+func (c *partitionChange) requestUnclean() {
+	c.election = electUnclean
+	c.uncleanRequested = true
 }
 
 // cleanLeader returns the winner among the replicas that have every acknowledged record, or NoLeader.
@@ -131,28 +153,24 @@ func (c *partitionChange) cleanLeader() int32 {
 	return c.old.Leader
 }
 
-// lastKnownLeader returns the broker that led the partition before it went offline, if ISR and ELR are both empty and
-// that broker can lead. Otherwise it returns NoLeader.
-func (c *partitionChange) lastKnownLeader() int32 {
-	noneHasAllRecords := len(c.isr) == 0 && len(c.elr) == 0
-	if !c.elrEnabled || !noneHasAllRecords {
-		return records.NoLeader
+// claimants returns the replicas that may lead without a permission for unclean elections: the ISR, or else the ELR, or
+// else the broker that led the partition before it went offline.
+func (c *partitionChange) claimants() []int32 {
+	switch {
+	case len(c.isr) > 0:
+		return c.isr
+	case len(c.elr) > 0:
+		return c.elr
+	case c.elrEnabled && len(c.old.LastKnownELR) == 1:
+		// Kafka writes one last known replica, the last leader. Among several, the one with most records is unknown.
+		return c.old.LastKnownELR
 	}
-
-	// Kafka writes one last known replica, the last leader. Among several, the one with most records is unknown.
-	lastKnown := c.old.LastKnownELR
-	if len(lastKnown) != 1 || !c.canLead(lastKnown[0]) {
-		return records.NoLeader
-	}
-	return lastKnown[0]
+	return nil
 }
 
-// uncleanLeader returns the winner of an unclean election, or NoLeader. A new replica is probably empty, so it wins
-// only if the operator has chosen it, or if no other replica is online.
+// uncleanLeader returns the favorite of an unclean election, or NoLeader. A new replica is probably empty, so it comes
+// after all others that are online.
 func (c *partitionChange) uncleanLeader() int32 {
-	if c.canLead(c.chosenLeader) || c.canLeadAsNew(c.chosenLeader) {
-		return c.chosenLeader
-	}
 	if slices.ContainsFunc(c.replicas, c.canLead) {
 		return c.view.bestLeader(c.uncleanCandidates(), c.canLead)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
 	"yakt/records"
 )
@@ -29,6 +30,8 @@ var (
 		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
 	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
 		"The brokers' reports on the logs of this partition are out of date; try again.")
+	errLogsUnknown = refuse(kerr.EligibleLeadersNotAvailable,
+		"The running replicas have yet to show which of them has most records; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
 )
@@ -65,7 +68,7 @@ func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Parti
 		return refuseElections(req, refuse(kerr.PolicyViolation,
 			"The request needs more than %d elections; name fewer partitions at a time.", maxRecords))
 	}
-	return Result{Response: resp, Records: e.recs}
+	return Result{Response: resp, Records: e.recs, Compared: e.compared}
 }
 
 // electAll plans one step of a request that covers all partitions. From a place on, it tries up to 10,000 of those
@@ -105,12 +108,12 @@ func electAll(
 
 	if next != nil {
 		rest := func(v *View) Result { return electAll(v, req, *next, answers, failed) }
-		return Result{Records: e.recs, Rest: rest}
+		return Result{Records: e.recs, Compared: e.compared, Rest: rest}
 	}
 
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.Topics = v.withOtherTopics(answers)
-	return Result{Response: resp, Records: e.recs}
+	return Result{Response: resp, Records: e.recs, Compared: e.compared}
 }
 
 // cloneElectionAnswers returns a copy to which appendElectionAnswer can add without changing the original.
@@ -168,8 +171,7 @@ type elector struct {
 	view *View
 	// unclean says that the elections are unclean ones. Otherwise they are for the preferred leaders.
 	unclean bool
-	// choices has what the brokers' logs allow for each partition (see ElectChosen). If it is nil, the elections go by
-	// the metadata alone, as in Apache Kafka.
+	// choices has what the brokers' logs allow for each partition (see ElectChosen). It is nil for Kafka's request.
 	choices map[goals.Partition]goals.Choice
 
 	// topic is the current topic, to which the next partitions belong.
@@ -179,6 +181,8 @@ type elector struct {
 
 	// recs has a record for each election so far. It stops at one more than maxRecords, which tooMany detects.
 	recs []records.Record
+	// compared describes the logs behind some of those records.
+	compared bestlog.Comparisons
 }
 
 // setTopic sets the topic of the next partitions.
@@ -247,15 +251,15 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	c := e.view.newPartitionChange(e.topic, id, p, e.rules)
 	c.election = electPreferred
 	if e.unclean {
-		c.election = electUnclean
-		c.uncleanRequested = true
+		c.requestUnclean()
+		c.operatorDecides = e.choices != nil
 		if choiceHolds {
 			c.chosenLeader = choice.Leader
 		}
 	}
 
 	r := c.buildRecord()
-	if r == nil {
+	if r == nil || (c.contest != nil && r.Leader < 0) {
 		return e.whyNoWinner(c)
 	}
 	if r.Leader == records.NoLeader && p.HasLeader() {
@@ -271,9 +275,13 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 		}
 	}
 
-	if !e.tooMany() {
-		e.recs = append(e.recs, r)
+	if e.tooMany() {
+		return nil
 	}
+	if c.contest != nil {
+		e.compared.Add(len(e.recs), c.contest, r.Leader)
+	}
+	e.recs = append(e.recs, r)
 	return nil
 }
 
@@ -306,6 +314,9 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 		awaited := c.awaitedReplica()
 		if awaited != records.NoLeader {
 			return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, awaited)
+		}
+		if c.contest != nil {
+			return errLogsUnknown
 		}
 		return errNotEligible
 	}

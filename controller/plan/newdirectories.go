@@ -11,8 +11,8 @@ package plan
 // deferred). Meanwhile the partition stays as it is, so a disk that returns finds its claim to lead: in the in-sync
 // replicas (ISR), in the eligible leader replicas (ELR, KIP-966), or as the last known leader.
 //
-// The wait ends when the partition gets a leader, or when all its replicas turn out to be new. Only an unclean election
-// can choose a new replica before that.
+// The wait ends when the partition gets a leader. That may be the new replica itself: if the logs show that its files were
+// moved (contests.go), if all replicas are new, or in an unclean election.
 
 import (
 	"slices"
@@ -85,7 +85,7 @@ func (v *View) deferredAssignment(b *image.Broker, partition goals.Partition) (d
 	return deferred.Assignment(given), found
 }
 
-// canLeadAsNew reports whether a replica is new, and its broker is online. Only an unclean election asks.
+// canLeadAsNew reports whether a replica is new, and its broker is online. No clean election asks.
 func (c *partitionChange) canLeadAsNew(broker int32) bool {
 	_, isNew := c.newDirectory(broker)
 	return isNew && c.onlineBroker(broker) != nil

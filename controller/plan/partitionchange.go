@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
 	"yakt/records"
 )
 
@@ -35,6 +36,8 @@ type partitionChange struct {
 	election election
 	// uncleanRequested says that an operator has asked for this unclean election. Otherwise only a config allows it.
 	uncleanRequested bool
+	// operatorDecides says that `yakt elect` has compared the logs for this unclean election, so it waits for nothing.
+	operatorDecides bool
 	// chosenLeader wins the election if its kind admits that broker. It is NoLeader if nobody has chosen one.
 	chosenLeader int32
 
@@ -55,6 +58,8 @@ type partitionChange struct {
 
 	// elr is the present ELR until buildRecord computes the new one.
 	elr []int32
+	// contest is set by buildRecord if the election depends on the replicas' logs.
+	contest *bestlog.Contest
 }
 
 // newPartitionChange returns a change that so far wants the present state of a partition. Its election is unclean if

@@ -27,6 +27,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
 	"yakt/records"
 )
@@ -91,6 +92,10 @@ type View struct {
 	// Awaited reports whether unclean elections must wait for a broker. That is so if the controller may have taken it
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.
 	Awaited func(broker int32) bool
+
+	// Inquiry lets the elections without a clean claim go by the replicas' logs (contests.go). Only the controller sets it.
+	// With nil, they go by the metadata alone.
+	Inquiry *bestlog.Inquiry
 
 	// Filling has the brokers whose disks are filling up. The placement of new replicas avoids them.
 	Filling map[int32]bool
@@ -255,6 +260,8 @@ type Result struct {
 	// Refusal is the error of the whole request, if there is one. It keeps the message for the log, since a response
 	// may have no field for it.
 	Refusal *Refusal
+	// Compared describes the logs on which elections among the records rest, for the history.
+	Compared bestlog.Comparisons
 
 	// Rest plans the next step of work that takes several operations. Nil means that the work is
 	// done.

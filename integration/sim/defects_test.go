@@ -178,7 +178,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-new-directories", // a replica keeps its claim on an empty disk
 		File: "controller/plan/directories.go",
-		Old:  "if !allNew && len(p.Replicas) > 1 {",
+		Old:  "if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() {",
 		New:  "if false && !allNew {",
 	}, "empty-disks-wipe-nothing"},
 	{harness.Defect{

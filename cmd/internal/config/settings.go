@@ -74,8 +74,13 @@ type Settings struct {
 	ClientListeners []string
 	// EarlyFencing fences a broker as soon as its process has ended, and not only at the end of its session.
 	EarlyFencing bool
-	LogLevel     string
-	LogFormat    string
+	// UncleanRecovery lets an election go by the replicas' logs if none is known to have all acknowledged records.
+	UncleanRecovery bool
+	// RecoveryTimeout is the longest time that such an election waits for the replicas.
+	RecoveryTimeout time.Duration
+
+	LogLevel  string
+	LogFormat string
 
 	// ControllerPrincipals has the principals of the other controllers. If it is empty, those count that answer at the
 	// voters' addresses.

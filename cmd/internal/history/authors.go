@@ -15,6 +15,8 @@ const (
 	maxClientID = 256
 	// maxCachedAuthors limits the entries of an authorCache.
 	maxCachedAuthors = 1024
+	// maxCachedBytes limits one entry. A longer author describes logs, and does not occur again.
+	maxCachedBytes = 1024
 )
 
 // author is the sender of some consecutive records. Batches from Apache's controllers or from a backup have no authors.
@@ -36,6 +38,8 @@ type author struct {
 	Earlier [3]int `json:"earlier"`
 	// Unclean says that the records register a broker after an unclean shutdown.
 	Unclean bool `json:"unclean"`
+	// Logs describes the logs on which elections rest, by the index of their records among those of this author.
+	Logs map[int]string `json:"logs"`
 }
 
 // authorCache has decoded authors by their JSON. Under load the same few send most requests, and
@@ -122,7 +126,7 @@ func (cache authorCache) decodePiece(piece []byte) (authors []author, ok bool) {
 	if err := json.Unmarshal(list, &decoded); err != nil {
 		return nil, false
 	}
-	if len(cache) < maxCachedAuthors {
+	if len(cache) < maxCachedAuthors && len(piece) <= maxCachedBytes {
 		cache[string(piece)] = decoded
 	}
 	return decoded, true

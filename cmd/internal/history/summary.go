@@ -167,6 +167,9 @@ func (op *operation) topicEvents(broker *int32, cause events.Cause) (numUnclean 
 		}
 		r.Brokers = union(r.Brokers, c.brokers...)
 		r.count(p)
+		if logs, compared := op.by.Logs[c.record]; compared {
+			r.Values = append(r.Values, events.Value{Name: "logs of partition " + decimal(p.ID), After: new(logs)})
+		}
 	}
 	return numUnclean
 }

@@ -174,6 +174,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.Brokers = n.controller.BrokerAccounts()
 	facts.Goals = n.controller.GoalProgress()
 	facts.Watch = n.controller.Watched()
+	facts.Recoveries = n.controller.Recoveries()
 
 	n.log.Progress(func(id int32, _ records.UUID, isVoter bool, _ int64, _, _ time.Time) {
 		if !isVoter {

@@ -70,6 +70,9 @@ func (n *Node) controllerConfig(
 		// Without a probe, the controller fences a crashed broker only at the end of its session.
 		cfg.ProbeBroker = probeBroker
 	}
+	if settings.UncleanRecovery {
+		cfg.RecoveryTimeout = settings.RecoveryTimeout
+	}
 	persistWaitingBrokers(&cfg, settings.DataDir, n.logger)
 	return cfg
 }

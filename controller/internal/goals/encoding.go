@@ -23,6 +23,8 @@ const (
 	// DeferredPrefix begins the keys of package deferred, which are no state of the balancer. They stand among the policies,
 	// because older releases ignore an unknown key only there. Any other would wake their balancer, or show as a config.
 	DeferredPrefix = prefix + policyPrefix + "deferred."
+	// RecoveryPrefix begins the keys of package recovery, which stand there for the same reason.
+	RecoveryPrefix = prefix + policyPrefix + "recovery."
 )
 
 // Read returns the state in an image. The caller may change it.
@@ -50,7 +52,7 @@ func OfBrokers(img *image.Image) State {
 // Stored reports whether an image has any state of the balancer.
 func Stored(img *image.Image) bool {
 	for key := range img.Configs(image.ConfigBroker, Resource) {
-		if IsKey(key) && !strings.HasPrefix(key, DeferredPrefix) {
+		if IsKey(key) && !strings.HasPrefix(key, DeferredPrefix) && !strings.HasPrefix(key, RecoveryPrefix) {
 			return true
 		}
 	}
@@ -69,7 +71,7 @@ func HasWork(img *image.Image) bool {
 	return false
 }
 
-// IsKey reports whether the key of a config belongs to the balancer or to package deferred, and so to no broker.
+// IsKey reports whether the key of a config belongs to the controller, and so to no broker.
 func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 
 // Draining reports whether a broker has the goal to be drained, so that it is to get nothing new.

@@ -34,6 +34,8 @@ type author struct {
 	Earlier partitionCounts `json:"earlier,omitzero"`
 	// Unclean says that the records register a broker after an unclean shutdown.
 	Unclean bool `json:"unclean,omitempty"`
+	// Logs describes the logs on which elections rest, by the index of their records among those of this author.
+	Logs map[int]string `json:"logs,omitempty"`
 }
 
 // author returns the operation's sender as the author of a number of records.
@@ -59,6 +61,7 @@ func (op *Operation) author(numRecords int) author {
 // partitions that this one changes, for the author of the last. before is the image without the step.
 func (op *Operation) noteStep(step plan.Result, before *image.Image) author {
 	a := op.author(len(step.Records))
+	a.Logs = step.Compared
 	if step.Rest != nil {
 		a.More = true
 		op.earlierChanges.add(step.Records, before)

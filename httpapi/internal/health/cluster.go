@@ -21,6 +21,8 @@ type cluster struct {
 	sight Sight
 	// active is the leader's report on itself and on the brokers. It is the zero value if there is none.
 	active Node
+	// recoveries has the elections in that report that go by the replicas' logs.
+	recoveries map[partitionKey]query.Recovery
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
 	// list is only valid until the next call.
 	marginOf func(*image.Topic, *image.Partition) query.Margin
@@ -89,6 +91,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	for _, m := range facts.Members {
 		if m.ID == c.facts.LeaderID && m.Node != nil {
 			c.active = *m.Node
+			c.recoveries = indexRecoveries(m.Node.Recoveries)
 		}
 	}
 

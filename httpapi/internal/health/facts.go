@@ -126,6 +126,8 @@ type Node struct {
 	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier
 	// release.
 	Watch *query.Watch `json:"watch"`
+	// Recoveries has the elections that go by the replicas' logs. It is nil if the node holds no such elections.
+	Recoveries *query.Recoveries `json:"recoveries"`
 }
 
 // Stranger is a process that has the ids of a member, but is refused at its address. It may be that member after a

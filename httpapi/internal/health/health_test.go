@@ -221,6 +221,10 @@ func TestStatusNamesEachFault(t *testing.T) {
 			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, Unreachable: true}
 		},
 			OK, "EARLY_FENCING_OFF", "healthy"},
+		{func(w *world) {
+			w.Members[0].Node.Recoveries = &query.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
+		},
+			OK, "BROKER_LOGS_UNCHECKED", "healthy"},
 		{func(w *world) { w.Members[0].Node.Active = false },
 			Warning, "CONTROLLER_BEHIND" + nextController, "Controller 1"},
 		{func(w *world) { w.down(3); w.Members[2].Starting = true },

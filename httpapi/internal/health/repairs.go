@@ -64,6 +64,11 @@ func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
 // registers again, and only then does the controller learn of the crash. So the partition could stay offline after
 // the start of a single candidate.
 func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32) {
+	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
+		c.addStepsToRecover(fix, p, recovery)
+		return
+	}
+
 	// If a candidate runs already, its election is due.
 	for _, broker := range candidates {
 		if c.canServe(p, broker) {

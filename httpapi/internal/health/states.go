@@ -193,6 +193,10 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	brokers := scratch[:0]
 	switch p.state {
 	case Offline:
+		if awaited := c.recoveryOf(p).Awaited; len(awaited) > 0 {
+			return append(brokers, awaited...)
+		}
+
 		// A replica in a new log directory may be empty. No election relies on it, whatever the ISR says.
 		brokers = append(brokers, p.leaderCandidates()...)
 		return slices.DeleteFunc(brokers, func(broker int32) bool { return c.isNewReplica(p, broker) })

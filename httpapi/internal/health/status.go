@@ -90,6 +90,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkUnfencedBrokers(&checks)
 	c.checkFailedDisks(&checks)
 	c.checkEarlyFencing(&checks)
+	c.checkLogsUnchecked(&checks)
 	c.checkNoBrokers(&checks)
 
 	// Does each controller keep up with the leader?

@@ -248,9 +248,14 @@ func (c *cluster) describeDoubts(p *partition) string {
 // explainOffline says why a partition has no leader, and what an unclean election would risk. candidates has the
 // replicas that it would elect without one.
 func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncleanElection string) {
+	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
+		reason = c.explainRecovery(p, recovery) + c.describeNewReplicas(p) + c.describeLogs(p)
+		return reason, c.describeUncleanElection(p, "another replica has")
+	}
+
 	runs := func(broker int32) bool { return c.canServe(p, broker) }
 	if slices.ContainsFunc(candidates, runs) {
-		return "A replica that may lead is running, and its election is due.", ""
+		return c.explainDueElection(), ""
 	}
 
 	// holders says who has the records that an unclean election would lose. It follows the word "only".
@@ -275,7 +280,7 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 	if len(p.LastKnownELR) == 1 && !slices.Equal(p.LastKnownELR, candidates) {
 		reason += fmt.Sprintf(" Its last leader was broker %d.", p.LastKnownELR[0])
 	}
-	reason += c.describeNewReplicas(p)
+	reason += c.describeNewReplicas(p) + c.describeLogs(p)
 
 	return reason, c.describeUncleanElection(p, holders)
 }

@@ -1,0 +1,202 @@
+package bestlog
+
+// This file has the rule of all elections without a clean claim (decision 38). The other replicas cut their logs to the
+// winner's, which cannot be undone. So a log that is unknown never counts as empty, and only proof overrules the metadata.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"yakt/records"
+)
+
+// Contest is the election of one partition, in which no replica that can lead is known to have all acknowledged records.
+type Contest struct {
+	// Replicas has all replicas, in the order of the partition's list.
+	Replicas []Replica
+	// Favorite is the broker that would win by the metadata alone, or records.NoLeader.
+	Favorite int32
+	// Unclean says that the topic or an operator puts a leader above the records.
+	Unclean bool
+	// Patience says how much of the wait is left.
+	Patience Patience
+}
+
+// Patience says for which brokers an election still waits.
+type Patience int8
+
+// The stages of a wait.
+const (
+	ForAll Patience = iota
+	ForRunning
+	ForNone
+)
+
+// Replica is a replica in a Contest.
+type Replica struct {
+	Broker int32
+	// Log is nil while it is unknown.
+	Log *Log
+	// CanLead says that the replica could be elected now.
+	CanLead bool
+	// Runs says that its broker sends heartbeats, and is not about to stop.
+	Runs bool
+	// Expected says that it may yet describe its log, or become able to lead. There is no point in waiting for any other.
+	Expected bool
+	// Copying says that the balancer is still filling the replica, so it displaces nobody.
+	Copying bool
+	// Moved says that its broker lacks the log directory in which it was. It may have all its files, some or none.
+	Moved bool
+	// HasClaim says that the metadata would let it lead without an unclean election, if it were in its directory.
+	HasClaim bool
+}
+
+// Verdict is the result of a Contest.
+type Verdict struct {
+	// Leader is the winner, or records.NoLeader.
+	Leader int32
+	// Awaited has the brokers for which the election waits. Without those and a leader, an operator has to decide.
+	Awaited []int32
+	// Indefinite says that no timeout ends the wait.
+	Indefinite bool
+}
+
+// Decide returns the verdict on what is known so far.
+func (c *Contest) Decide() Verdict {
+	for _, r := range c.Replicas {
+		if r.Broker == c.Favorite {
+			return c.challenge(r)
+		}
+	}
+	return c.confirmClaim()
+}
+
+// challenge elects the favorite, unless another replica is provably better.
+func (c *Contest) challenge(favorite Replica) Verdict {
+	if favorite.Log == nil && !favorite.Expected {
+		return Verdict{Leader: favorite.Broker} // Nothing can be proved better than a log that stays unknown.
+	}
+
+	var rivals []Replica
+	for _, r := range c.Replicas {
+		mayWin := r.Expected || (r.Log != nil && r.CanLead)
+		if mayWin && !r.Copying && r.Broker != favorite.Broker {
+			rivals = append(rivals, r)
+		}
+	}
+
+	// A moved replica may be a partial copy. Unless unclean elections are on, no timeout may let it wipe a log that is
+	// unseen or better.
+	winner := best(favorite, rivals)
+	threats := threatsTo(winner, rivals)
+	if winner.Moved && len(threats) > 0 && !c.Unclean {
+		if favorite.Moved {
+			return Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats), Indefinite: true}
+		}
+		winner = best(favorite, slices.DeleteFunc(rivals, func(r Replica) bool { return r.Moved }))
+	}
+
+	threats = slices.DeleteFunc(threats, func(r Replica) bool { return !c.waitsFor(r) })
+	if len(threats) > 0 {
+		return Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats)}
+	}
+	return Verdict{Leader: winner.Broker}
+}
+
+// best returns the best of the rivals that can lead and beat the favorite, or else the favorite.
+func best(favorite Replica, rivals []Replica) Replica {
+	winner := favorite
+	if favorite.Log == nil {
+		return winner
+	}
+	for _, r := range rivals {
+		displaces := r.CanLead && r.Log != nil && r.Log.Beats(*favorite.Log)
+		if displaces && Compare(*r.Log, *winner.Log) > 0 {
+			winner = r
+		}
+	}
+	return winner
+}
+
+// threatsTo returns the replicas whose answer or return could give the election another winner.
+func threatsTo(winner Replica, rivals []Replica) (threats []Replica) {
+	for _, r := range rivals {
+		// The second best log does not win just because the best one cannot lead yet.
+		if r.Log == nil || (winner.Log != nil && r.Log.Beats(*winner.Log)) {
+			threats = append(threats, r)
+		}
+	}
+
+	// The winner's own log matters once there is another to compare it with.
+	if winner.Log == nil && slices.ContainsFunc(rivals, func(r Replica) bool { return r.Log != nil }) {
+		threats = append(threats, winner)
+	}
+	return threats
+}
+
+// waitsFor reports whether the partition may stay offline for the sake of a replica.
+func (c *Contest) waitsFor(r Replica) bool {
+	if r.Runs {
+		return c.Patience != ForNone
+	}
+	return c.Patience == ForAll && !c.Unclean
+}
+
+// confirmClaim decides a contest without a favorite. A moved replica with the claim leads if all replicas have answered,
+// and none has more. Without that evidence it may be empty, and its election would cost every copy.
+func (c *Contest) confirmClaim() Verdict {
+	verdict := Verdict{Leader: records.NoLeader, Indefinite: true}
+	var claimants, silent []Replica
+	for _, r := range c.Replicas {
+		switch {
+		case r.Log == nil && !r.Expected:
+			return verdict
+		case r.Log == nil:
+			silent = append(silent, r)
+		}
+		if r.HasClaim && r.CanLead && !c.outdone(r) {
+			claimants = append(claimants, r)
+		}
+	}
+
+	switch {
+	case len(claimants) == 0:
+	case len(silent) > 0:
+		verdict.Awaited = brokersOf(silent)
+	default:
+		verdict.Leader = claimants[0].Broker
+	}
+	return verdict
+}
+
+// outdone reports whether another replica has a better log, or a longer one that is not provably worse.
+func (c *Contest) outdone(r Replica) bool {
+	return r.Log != nil && slices.ContainsFunc(c.Replicas, func(other Replica) bool {
+		if other.Log == nil {
+			return false
+		}
+		return other.Log.Beats(*r.Log) || (other.Log.End > r.Log.End && !r.Log.Beats(*other.Log))
+	})
+}
+
+func brokersOf(replicas []Replica) []int32 {
+	brokers := make([]int32, len(replicas))
+	for i, r := range replicas {
+		brokers[i] = r.Broker
+	}
+	return brokers
+}
+
+// DescribeLogs gives the figures of each log, as in "that of broker 1 is empty; that of broker 2 is unknown".
+func (c *Contest) DescribeLogs() string {
+	parts := make([]string, len(c.Replicas))
+	for i, r := range c.Replicas {
+		state := "is unknown"
+		if r.Log != nil {
+			state = r.Log.String()
+		}
+		parts[i] = fmt.Sprintf("that of broker %d %s", r.Broker, state)
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,86 @@
+package bestlog
+
+// This file has what the controller passes to plans, which are pure and so cannot ask a broker themselves.
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+)
+
+// Inquiry is what the controller has found out for the elections without a clean claim.
+type Inquiry struct {
+	// Standing says what an election may expect of a broker.
+	Standing func(*image.Broker) Standing
+	// Evidence has what is known about the logs of some partitions. The election of any other has yet to begin its wait.
+	Evidence map[goals.Partition]*Evidence
+}
+
+// Standing is what an election may expect of a broker.
+type Standing struct {
+	// Askable says that nothing is known to keep the controller from asking the broker, once that serves.
+	Askable bool
+	// Runs says that the broker sends heartbeats, and is not about to stop.
+	Runs bool
+}
+
+// Evidence is what is known about the logs of one partition.
+type Evidence struct {
+	Patience Patience
+	// LongGone has the brokers that had been fenced for long when the partition lost its leader.
+	LongGone []int32
+	// Answers has at most one answer for each broker.
+	Answers []Answer
+}
+
+// Answer is what one process of a broker has said about its replica, in one state of the partition.
+type Answer struct {
+	Broker         int32
+	PartitionEpoch int32
+	BrokerEpoch    int64
+	// Log is nil if the broker has not described it.
+	Log *Log
+	// Refused says that the controller lacks the permission for the topic.
+	Refused bool
+	// NoLog says that the broker has no such log, or that its disk has failed.
+	NoLog bool
+}
+
+// AnswerOf returns the answer of a broker, or the zero value if none holds. A later process may have lost the end of the
+// log, and in a later state of the partition the log may have been written or truncated.
+func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) Answer {
+	for _, a := range e.Answers {
+		if a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch {
+			return a
+		}
+	}
+	return Answer{}
+}
+
+// Comparisons describes the logs on which the elections of one operation rest, by the index of their records.
+type Comparisons map[int]string
+
+// The descriptions travel in the raft entry, and one operation may hold 10,000 elections. So it has room for some only, and
+// most of that is for the elections that the logs have turned.
+const (
+	maxConfirmations = 100
+	maxComparisons   = 1000
+)
+
+// Add describes the contest behind a record that elects a leader, if any log is known and there is room.
+func (all *Comparisons) Add(record int, c *Contest, leader int32) {
+	limit := maxComparisons
+	if leader == c.Favorite {
+		limit = maxConfirmations
+	}
+	someKnown := slices.ContainsFunc(c.Replicas, func(r Replica) bool { return r.Log != nil })
+	if len(*all) >= limit || !someKnown {
+		return
+	}
+
+	if *all == nil {
+		*all = Comparisons{}
+	}
+	(*all)[record] = c.DescribeLogs()
+}

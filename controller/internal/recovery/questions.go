@@ -1,0 +1,181 @@
+package recovery
+
+// This file asks the brokers for their logs. Each broker has one goroutine at most, so a silent one delays no other.
+// A broker opens its listeners only some time after it is unfenced, so the first questions often fail.
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+)
+
+const (
+	// maxPartitionsPerRequest keeps the work of a broker for one request well below its timeout.
+	maxPartitionsPerRequest = 2000
+
+	// The pause before a question is repeated is a tenth of the time for which it has been in vain, within these limits.
+	retryDivisor  = 10
+	minRetryPause = 200 * time.Millisecond
+	maxRetryPause = 30 * time.Second
+)
+
+// question says when one process of a broker was asked about a partition, and has not described its log.
+type question struct {
+	broker      int32
+	brokerEpoch int64
+	first, last time.Time
+}
+
+// dueQuestions has the partitions about which a round asks each broker.
+type dueQuestions map[int32][]goals.Partition
+
+// reply is the result of asking a broker.
+type reply struct {
+	// image has the states of the broker and of the partitions for which the answers count.
+	image  *image.Image
+	broker *image.Broker
+	// partitions has those that an election has asked about. It is nil if the question only checks the access.
+	partitions []goals.Partition
+	// answers is in the order of partitions. After an error it has only the first ones.
+	answers []brokerinfo.LogAnswer
+	err     error
+}
+
+// collectQuestions adds a partition to the questions for each unfenced broker whose log is unknown.
+func (r *Recovery) collectQuestions(v *plan.View, at goals.Partition, contest *bestlog.Contest, due dueQuestions) {
+	for _, replica := range contest.Replicas {
+		if replica.Log != nil {
+			continue
+		}
+		b, registered := v.Image.Broker(replica.Broker)
+		if registered && r.mayAsk(b) && r.waits[at].takeTurn(b, v.Now) {
+			due[b.ID] = append(due[b.ID], at)
+		}
+	}
+}
+
+// mayAsk reports whether a broker has a process that may be listening, and has replied to all earlier questions.
+func (r *Recovery) mayAsk(b *image.Broker) bool { return !b.Fenced && !b.Manual() && !r.asking[b.ID] }
+
+// takeTurn notes that a broker is asked now. It returns false instead if it is too early to ask again.
+func (w *wait) takeTurn(b *image.Broker, now time.Time) bool {
+	i := slices.IndexFunc(w.questions, func(q question) bool { return q.broker == b.ID && q.brokerEpoch == b.Epoch })
+	if i < 0 {
+		w.forgetQuestion(b.ID)
+		w.questions = append(w.questions, question{broker: b.ID, brokerEpoch: b.Epoch, first: now, last: now})
+		return true
+	}
+
+	q := &w.questions[i]
+	pause := min(max(q.last.Sub(q.first)/retryDivisor, minRetryPause), maxRetryPause)
+	if now.Sub(q.last).Abs() < pause {
+		return false
+	}
+	q.last = now
+	return true
+}
+
+func (w *wait) forgetQuestion(broker int32) {
+	w.questions = slices.DeleteFunc(w.questions, func(q question) bool { return q.broker == broker })
+}
+
+// ask sends the questions of a round, and then the checks of access that are due.
+func (r *Recovery) ask(v *plan.View, due dueQuestions) {
+	img := v.Image
+	for _, id := range slices.Sorted(maps.Keys(due)) { // A simulation must be repeatable.
+		b, _ := img.Broker(id)
+		r.asking[id] = true
+		r.collector.Runner.Go(func() { r.deliver(r.askForLogs(img, b, due[id])) })
+	}
+
+	if img.NumBrokers() < 2 {
+		return // No logs will ever be compared.
+	}
+	for b := range img.Brokers() {
+		if !r.mayAsk(b) || !r.access.takeCheck(b, v.Now) {
+			continue
+		}
+		img.EachPartitionOfBroker(b.ID, func(t *image.Topic, id int32, _ *image.Partition) bool {
+			r.asking[b.ID] = true
+			r.collector.Runner.Go(func() { r.deliver(r.checkAccess(img, b, goals.Partition{Topic: t.ID, ID: id})) })
+			return false // Any partition will do.
+		})
+	}
+}
+
+// askForLogs asks a broker, and waits for it.
+func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, partitions []goals.Partition) reply {
+	result := reply{image: img, broker: b, partitions: partitions}
+	for some := range slices.Chunk(partitions, maxPartitionsPerRequest) {
+		answers, err := r.collector.Logs(img, b.ID, some)
+		if err != nil {
+			result.err = err
+			break
+		}
+		result.answers = append(result.answers, answers...)
+	}
+	return result
+}
+
+// checkAccess asks a broker about a partition only to see whether it answers, and waits for it.
+func (r *Recovery) checkAccess(img *image.Image, b *image.Broker, at goals.Partition) reply {
+	answer, err := r.collector.CheckAccess(img, b.ID, at)
+	if err != nil {
+		return reply{broker: b, err: err}
+	}
+	return reply{broker: b, answers: []brokerinfo.LogAnswer{answer}}
+}
+
+// deliver leaves a reply for the next round.
+func (r *Recovery) deliver(result reply) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replies = append(r.replies, result)
+}
+
+// readReplies turns the replies since the last round into evidence.
+func (r *Recovery) readReplies(v *plan.View) {
+	r.mu.Lock()
+	replies := r.replies
+	r.replies = nil
+	r.mu.Unlock()
+
+	for _, result := range replies {
+		delete(r.asking, result.broker.ID)
+		r.access.note(v, result)
+
+		for i, at := range result.partitions {
+			w := r.waits[at]
+			if w != nil && i < len(result.answers) {
+				_, p := at.Lookup(result.image)
+				w.addAnswer(result.broker, p, &result.answers[i])
+			}
+		}
+	}
+}
+
+// addAnswer replaces the answer of a broker. b and p are the states for which it was asked.
+func (w *wait) addAnswer(b *image.Broker, p *image.Partition, told *brokerinfo.LogAnswer) {
+	answer := bestlog.Answer{
+		Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch, Refused: told.Refused, NoLog: told.NoLog,
+	}
+	if told.Err == nil {
+		answer.Log = &told.Log
+		w.forgetQuestion(b.ID)
+	}
+
+	// The writer may be reading the old list.
+	answers := make([]bestlog.Answer, 0, len(w.evidence.Answers)+1)
+	for _, other := range w.evidence.Answers {
+		if other.Broker != b.ID {
+			answers = append(answers, other)
+		}
+	}
+	w.evidence.Answers = append(answers, answer)
+}

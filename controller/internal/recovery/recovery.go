@@ -1,0 +1,271 @@
+// Package recovery gathers the evidence for the elections without a clean claim, which KIP-966 calls unclean recovery.
+// It finds the partitions whose elections the plans have put off, asks their replicas for their logs, and keeps the time
+// of each wait. Package bestlog has the rule that decides, and decision 38 the reasons.
+//
+// All that happens in rounds beside the writer, on the published image. No round waits for a broker.
+//
+//	recovery.go   the rounds
+//	questions.go  asks the brokers, and asks again
+//	access.go     which brokers can be asked at all
+//	absences.go   which brokers have been fenced for too long to be waited for
+//	cohorts.go    stores when each wait began, so that a failover does not prolong it
+//	requests.go   holds an unclean ElectLeaders request until the replicas have answered
+package recovery
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+const (
+	// lastCall is the time that running brokers get to answer when an election becomes due again after its wait has ended.
+	// The wait may have passed while the favorite or the controllers were down, so that nobody was asked.
+	lastCall = 5 * time.Second
+	// maxListed limits the partitions in a Report, which travels between controllers.
+	maxListed = 500
+)
+
+// Recovery has the waits of one term of the active controller. Calls of Round must not overlap. Any goroutine may call the
+// other methods.
+type Recovery struct {
+	timeout   time.Duration
+	collector *brokerinfo.Collector
+	access    *Access
+
+	// Only Round uses the next fields.
+
+	// waits has the partitions that have had a contest since they lost their leader.
+	waits map[goals.Partition]*wait
+	// evidence points to that of each wait, in the form that plans take.
+	evidence map[goals.Partition]*bestlog.Evidence
+	cohorts  cohorts
+	absences absences
+	// asking has the brokers whose reply is outstanding.
+	asking map[int32]bool
+	// rounds counts the calls of Round.
+	rounds int
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// replies has those that no round has read yet.
+	replies []reply
+	// requests has the ElectLeaders requests that are held.
+	requests []*request
+	// closed says that the term has ended.
+	closed bool
+	// undecided has the first contests that the latest round has left without a leader, and numUndecided counts all.
+	undecided    []undecided
+	numUndecided int
+}
+
+// wait is the state of one partition's election.
+type wait struct {
+	// leaderEpoch tells this outage of the partition from the next.
+	leaderEpoch int32
+	evidence    bestlog.Evidence
+	questions   []question
+	// cohort says when the wait began. It is nil until the metadata alone would have elected a leader.
+	cohort *cohort
+	// dueSince is since when that has been so in each round, and dueInRound is the latest such round.
+	dueSince   time.Time
+	dueInRound int
+}
+
+// undecided is a contest without a winner.
+type undecided struct {
+	at       goals.Partition
+	contest  *bestlog.Contest
+	deadline time.Time
+}
+
+// New returns the state of a term that begins with an image. It goes on with the waits that are stored there.
+func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collector, access *Access) *Recovery {
+	r := &Recovery{
+		timeout:   timeout,
+		collector: collector,
+		access:    access,
+		waits:     map[goals.Partition]*wait{},
+		evidence:  map[goals.Partition]*bestlog.Evidence{},
+		cohorts:   readCohorts(img),
+		absences:  absences{},
+		asking:    map[int32]bool{},
+	}
+	for _, c := range r.cohorts {
+		for _, m := range c.members {
+			if m.lasts(img) {
+				_, p := m.Lookup(img)
+				r.waitOf(m.Partition, p).cohort = c
+			}
+		}
+	}
+	return r
+}
+
+// waitOf returns the wait of a partition without a leader, and creates a missing one.
+func (r *Recovery) waitOf(at goals.Partition, p *image.Partition) *wait {
+	w := r.waits[at]
+	if w == nil {
+		w = &wait{leaderEpoch: p.LeaderEpoch}
+		w.evidence.LongGone = r.absences.before(outage{at, p.LeaderEpoch}, p.Replicas)
+		r.waits[at] = w
+		r.evidence[at] = &w.evidence
+	}
+	return w
+}
+
+// Round reads the brokers' replies and sends the questions that are due. It returns the plan that elects the winners and
+// stores the new waits, or nil if there is nothing to write. The next round must see the outcome of that plan.
+func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
+	r.rounds++
+	r.absences.update(published.Image, published.Now)
+	r.updateWaits(published.Image)
+	r.readReplies(published)
+
+	v := withEvidence(published, r.evidence)
+	due := dueQuestions{}
+	winners := r.judge(v, due)
+	r.judgeRequests(v, due)
+	r.ask(v, due)
+
+	stored := r.cohorts.records(v.Image, v.Now)
+	if len(winners) == 0 && len(stored) == 0 {
+		return nil
+	}
+
+	elections := func(head *plan.View) plan.Result {
+		result := plan.ElectByLogs(head, winners)
+		result.Records = append(result.Records, stored...)
+		return result
+	}
+	return informed(elections, r.copyEvidence(winners))
+}
+
+// updateWaits forgets the waits whose outage is over, and lets the others expect a broker again that has returned.
+func (r *Recovery) updateWaits(img *image.Image) {
+	maps.DeleteFunc(r.waits, func(at goals.Partition, w *wait) bool {
+		o := outage{at, w.leaderEpoch}
+		if !o.lasts(img) {
+			delete(r.evidence, at)
+			return true
+		}
+		w.evidence.LongGone = r.absences.before(o, w.evidence.LongGone)
+		return false
+	})
+}
+
+// judge returns the partitions whose contests have a winner, and collects the questions for the others.
+func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partition) {
+	var listed []undecided
+	total := 0
+	plan.EachContest(v, nil, func(at goals.Partition, p *image.Partition, contest *bestlog.Contest) {
+		w := r.waitOf(at, p)
+
+		var deadline time.Time
+		if contest.Favorite != records.NoLeader {
+			deadline = r.keepTime(outage{at, p.LeaderEpoch}, w, v.Now)
+			contest.Patience = w.evidence.Patience
+		}
+		if contest.Decide().Leader != records.NoLeader {
+			winners = append(winners, at)
+			return
+		}
+
+		r.collectQuestions(v, at, contest, due)
+		total++
+		if len(listed) < maxListed {
+			listed = append(listed, undecided{at, contest, deadline})
+		}
+	})
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.undecided = listed
+	r.numUndecided = total
+	return winners
+}
+
+// keepTime notes that the metadata alone would elect a leader now. It sets the patience of the wait, and returns its end.
+// The wait begins once for each outage, so a favorite that keeps crashing does not prolong it.
+func (r *Recovery) keepTime(o outage, w *wait, now time.Time) (deadline time.Time) {
+	if w.cohort == nil {
+		w.cohort = r.cohorts.join(o, now)
+	}
+
+	// A time in the future comes from a clock that is or was wrong, and must not prolong the wait either.
+	if w.cohort.began.After(now) {
+		w.cohort.began = now
+	}
+	wasDue := w.dueInRound > 0 && w.dueInRound == r.rounds-1
+	if !wasDue || w.dueSince.After(now) {
+		w.dueSince = now
+	}
+	w.dueInRound = r.rounds
+
+	deadline = w.cohort.began.Add(r.timeout)
+	endOfLastCall := w.dueSince.Add(min(lastCall, r.timeout))
+	switch {
+	case now.Before(deadline):
+		w.evidence.Patience = bestlog.ForAll
+	case now.Before(endOfLastCall):
+		w.evidence.Patience = bestlog.ForRunning
+		deadline = endOfLastCall
+	default:
+		w.evidence.Patience = bestlog.ForNone
+	}
+	return deadline
+}
+
+// copyEvidence returns the evidence about some partitions for the writer. Later rounds replace its lists, and never
+// change them.
+func (r *Recovery) copyEvidence(partitions []goals.Partition) map[goals.Partition]*bestlog.Evidence {
+	copies := make(map[goals.Partition]*bestlog.Evidence, len(partitions))
+	for _, at := range partitions {
+		copies[at] = new(r.waits[at].evidence)
+	}
+	return copies
+}
+
+// informed returns a plan of which each step has some evidence in its view.
+func informed(step func(*plan.View) plan.Result, evidence map[goals.Partition]*bestlog.Evidence) func(*plan.View) plan.Result {
+	return func(v *plan.View) plan.Result {
+		result := step(withEvidence(v, evidence))
+		if result.Rest != nil {
+			result.Rest = informed(result.Rest, evidence)
+		}
+		return result
+	}
+}
+
+// withEvidence returns a copy of a view, with evidence about the logs.
+func withEvidence(v *plan.View, evidence map[goals.Partition]*bestlog.Evidence) *plan.View {
+	copied := *v
+	copied.Inquiry = &bestlog.Inquiry{Standing: v.Inquiry.Standing, Evidence: evidence}
+	return &copied
+}
+
+// Report returns what the elections wait for, and which brokers of an image cannot be asked.
+func (r *Recovery) Report(img *image.Image) *query.Recoveries {
+	report := &query.Recoveries{Unaskable: r.access.obstacles(img)}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	report.Total = r.numUndecided
+	for _, u := range r.undecided {
+		verdict := u.contest.Decide()
+		one := query.Recovery{TopicID: u.at.Topic, Partition: u.at.ID, Awaited: verdict.Awaited, Logs: u.contest.DescribeLogs()}
+		if !verdict.Indefinite {
+			one.Until = u.deadline
+		}
+		report.Partitions = append(report.Partitions, one)
+	}
+	return report
+}

@@ -1,0 +1,147 @@
+package recovery
+
+// This file lets an unclean ElectLeaders request, as from kafka-leader-election.sh, go by the logs too. The request stays
+// out of the writer's queue until the running replicas have answered.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+)
+
+const (
+	// uncleanElection is the ElectionType of such a request.
+	uncleanElection = 1
+	// maxHold is well below the 30 s after which a broker gives up a request that it has forwarded.
+	maxHold = 15 * time.Second
+	// minHold lets the brokers answer even for a request without a timeout.
+	minHold = 2 * time.Second
+	// maxRequests limits the requests that are held, since each round looks at the partitions of each.
+	maxRequests = 32
+)
+
+// request is an ElectLeaders request that is held.
+type request struct {
+	*kmsg.ElectLeadersRequest
+	// covers reports whether the request is for a partition.
+	covers  func(image.Place) bool
+	arrived time.Time
+	// release passes the request on to the writer, with its plan.
+	release func(func(*plan.View) plan.Result)
+}
+
+// Hold keeps a request if one of its elections depends on the logs, and reports whether it does. It then calls release
+// exactly once, with the plan for the request. The plan of a request that is not held refuses such elections.
+func (r *Recovery) Hold(published *plan.View, req *kmsg.ElectLeadersRequest, release func(func(*plan.View) plan.Result)) bool {
+	if req.ElectionType != uncleanElection || published.Image.NumLeaderless() == 0 {
+		return false
+	}
+
+	held := &request{ElectLeadersRequest: req, covers: coverageOf(req), arrived: published.Now, release: release}
+	waits := false
+	plan.EachContest(published, held.covers, func(_ goals.Partition, _ *image.Partition, contest *bestlog.Contest) {
+		waits = waits || awaitsAnswer(contest)
+	})
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !waits || r.closed || len(r.requests) == maxRequests {
+		return false
+	}
+	r.requests = append(r.requests, held)
+	return true
+}
+
+// coverageOf returns the function that reports whether a request is for a partition.
+func coverageOf(req *kmsg.ElectLeadersRequest) func(image.Place) bool {
+	named := map[string][]int32{}
+	for _, topic := range req.Topics {
+		named[topic.Topic] = append(named[topic.Topic], topic.Partitions...)
+	}
+	for _, partitions := range named {
+		slices.Sort(partitions)
+	}
+
+	return func(place image.Place) bool {
+		_, isNamed := slices.BinarySearch(named[place.Topic], place.Partition)
+		return isNamed || req.Topics == nil
+	}
+}
+
+// awaitsAnswer reports whether a request has a reason to wait with a contest.
+func awaitsAnswer(contest *bestlog.Contest) bool {
+	contest.Patience = bestlog.ForRunning // The request has its own time, whatever is left of the partition's wait.
+	verdict := contest.Decide()
+	return len(verdict.Awaited) > 0 && !verdict.Indefinite
+}
+
+// judgeRequests releases the requests that have their answers or have run out of time, and collects the questions for
+// the others.
+func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
+	r.mu.Lock()
+	requests := slices.Clone(r.requests)
+	r.mu.Unlock()
+
+	for _, held := range requests {
+		var contested []goals.Partition
+		waits := false
+		plan.EachContest(v, held.covers, func(at goals.Partition, p *image.Partition, contest *bestlog.Contest) {
+			r.waitOf(at, p)
+			contested = append(contested, at)
+			if awaitsAnswer(contest) {
+				waits = true
+				r.collectQuestions(v, at, contest, due)
+			}
+		})
+
+		// Half of the request's timeout is left for the commit and the response.
+		half := time.Duration(held.TimeoutMillis) * time.Millisecond / 2
+		limit := min(max(half, minHold), maxHold, r.timeout)
+		switch {
+		case !waits:
+			r.release(held, contested, bestlog.ForRunning)
+		case v.Now.Sub(held.arrived).Abs() >= limit:
+			r.release(held, contested, bestlog.ForNone)
+		}
+	}
+}
+
+// release passes a request on with the evidence about its partitions, unless Close has done so.
+func (r *Recovery) release(held *request, contested []goals.Partition, patience bestlog.Patience) {
+	r.mu.Lock()
+	closed := r.closed
+	r.requests = slices.DeleteFunc(r.requests, func(other *request) bool { return other == held })
+	r.mu.Unlock()
+	if closed {
+		return
+	}
+
+	evidence := r.copyEvidence(contested)
+	for _, e := range evidence {
+		e.Patience = patience
+	}
+	held.release(informed(held.plan, evidence))
+}
+
+func (held *request) plan(v *plan.View) plan.Result {
+	return plan.ElectLeaders(v, held.ElectLeadersRequest)
+}
+
+// Close ends the term, and releases the requests that are held.
+func (r *Recovery) Close() {
+	r.mu.Lock()
+	requests := r.requests
+	r.requests = nil
+	r.closed = true
+	r.mu.Unlock()
+
+	for _, held := range requests {
+		held.release(held.plan)
+	}
+}

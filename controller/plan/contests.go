@@ -1,0 +1,145 @@
+package plan
+
+// This file connects the elections without a clean claim to package bestlog, which decides them by the replicas' logs.
+//
+// Most plans have no evidence about the logs. Where that could change the winner, they leave the partition without a
+// leader. Package recovery finds it with EachContest, asks the brokers, and passes their answers to ElectByLogs.
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// newContest describes the election of a partition that has no clean leader. favorite is the winner by the metadata
+// alone, or NoLeader. It returns nil if the logs have no say.
+func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
+	inquiry := c.view.Inquiry
+	if inquiry == nil || c.operatorDecides || len(c.replicas) == 1 {
+		return nil
+	}
+	claimants := c.claimants()
+	if favorite == records.NoLeader && !slices.ContainsFunc(claimants, c.canLeadAsNew) {
+		return nil
+	}
+
+	evidence := inquiry.Evidence[goals.Partition{Topic: c.topic, ID: c.partition}]
+	if evidence == nil {
+		evidence = new(bestlog.Evidence)
+	}
+	contest := &bestlog.Contest{
+		Replicas: make([]bestlog.Replica, len(c.replicas)),
+		Favorite: favorite,
+		Unclean:  c.election == electUnclean,
+		Patience: evidence.Patience,
+	}
+
+	candidates := c.uncleanCandidates()
+	for i, id := range c.replicas {
+		r := c.contestant(id, evidence)
+		r.Copying = !slices.Contains(candidates, id)
+		r.HasClaim = slices.Contains(claimants, id)
+		contest.Replicas[i] = r
+	}
+	return contest
+}
+
+// contestant describes a replica by its broker's state and answer.
+func (c *partitionChange) contestant(broker int32, evidence *bestlog.Evidence) bestlog.Replica {
+	b, registered := c.view.Image.Broker(broker)
+	if !registered {
+		return bestlog.Replica{Broker: broker}
+	}
+
+	standing := c.view.Inquiry.Standing(b)
+	answer := evidence.AnswerOf(b, c.old)
+	moved := c.lostDirectory(broker)
+	diskFailed := moved && answer.NoLog
+	longGone := slices.Contains(evidence.LongGone, broker)
+	return bestlog.Replica{
+		Broker:   broker,
+		Log:      answer.Log,
+		CanLead:  c.canLead(broker) || c.canLeadAsNew(broker),
+		Runs:     standing.Runs && broker != c.transition.leaving,
+		Expected: standing.Askable && !answer.Refused && !diskFailed && !longGone,
+		Moved:    moved,
+	}
+}
+
+// canCompareLogs reports whether the controller can ask at least two replicas of the partition for their logs.
+func (c *partitionChange) canCompareLogs() bool {
+	if c.view.Inquiry == nil {
+		return false
+	}
+
+	askable := 0
+	for _, id := range c.replicas {
+		if b, registered := c.view.Image.Broker(id); registered && c.view.Inquiry.Standing(b).Askable {
+			askable++
+		}
+	}
+	return askable >= 2
+}
+
+// EachContest calls yield for each partition without a leader whose election depends on the logs. With requested, it
+// covers only the partitions that this function accepts, and takes each for an operator's unclean election.
+// Only the controller calls it.
+func EachContest(
+	v *View, requested func(image.Place) bool, yield func(goals.Partition, *image.Partition, *bestlog.Contest),
+) {
+	v.eachChange(noTransition, v.Image.EachLeaderless, func(t *image.Topic, c *partitionChange) bool {
+		if requested != nil {
+			if !requested(image.Place{Topic: t.Name, Partition: c.partition}) {
+				return true
+			}
+			c.requestUnclean()
+		}
+
+		// This check is quicker than an election, and an outage can leave a million such partitions.
+		if !slices.ContainsFunc(c.replicas, func(id int32) bool { return c.onlineBroker(id) != nil }) {
+			return true
+		}
+
+		c.completeReassignment()
+		c.updateELR()
+		if c.cleanLeader() != records.NoLeader {
+			return true
+		}
+		if contest := c.newContest(c.favorite()); contest != nil {
+			yield(goals.Partition{Topic: t.ID, ID: c.partition}, c.old, contest)
+		}
+		return true
+	})
+}
+
+// ElectByLogs holds the elections of some partitions, in steps, with the evidence in the view. Each is decided
+// anew, since brokers and partitions may have changed while the operation was in the queue. Only the controller calls it.
+func ElectByLogs(v *View, partitions []goals.Partition) Result {
+	stepSize := min(len(partitions), v.stepRecords())
+	step := func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		for _, at := range partitions[:stepSize] {
+			t, p := at.Lookup(v.Image)
+			if p != nil && !p.HasLeader() && !yield(t, at.ID, p) {
+				return
+			}
+		}
+	}
+
+	var result Result
+	v.eachChange(noTransition, step, func(_ *image.Topic, c *partitionChange) bool {
+		r := c.buildRecord()
+		if r != nil && r.Leader >= 0 && c.contest != nil {
+			result.Compared.Add(len(result.Records), c.contest, r.Leader)
+			result.Records = append(result.Records, r)
+		}
+		return true
+	})
+
+	if stepSize < len(partitions) {
+		result.Rest = func(v *View) Result { return ElectByLogs(v, partitions[stepSize:]) }
+	}
+	return result
+}

@@ -1,0 +1,29 @@
+package query
+
+import (
+	"time"
+
+	"yakt/records"
+)
+
+// Recoveries is the active controller's report on the elections that go by the replicas' logs (decision 38).
+type Recoveries struct {
+	// Total counts the partitions whose logs have not given them a leader so far.
+	Total int `json:"total,omitzero"`
+	// Partitions has the first of those.
+	Partitions []Recovery `json:"partitions,omitempty"`
+	// Unaskable has the brokers that do not describe their logs, with the reasons.
+	Unaskable map[int32]string `json:"unaskable,omitempty"`
+}
+
+// Recovery is the state of one such election.
+type Recovery struct {
+	TopicID   records.UUID `json:"topicId"`
+	Partition int32        `json:"partition"`
+	// Awaited has the brokers for which it waits. Without any, an operator has to decide.
+	Awaited []int32 `json:"awaited,omitempty"`
+	// Until is when it goes on without them. It is zero if it never does.
+	Until time.Time `json:"until,omitzero"`
+	// Logs describes the log of each replica, as a part of a sentence.
+	Logs string `json:"logs"`
+}

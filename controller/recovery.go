@@ -1,0 +1,154 @@
+package controller
+
+// This file connects unclean recovery, the elections that go by the replicas' logs, to the rest of the controller
+// (decision 38). Like those of the balancer, its rounds run beside the writer, which then holds the elections.
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/recovery"
+	"yakt/controller/internal/writer"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+const (
+	// calmRecoveryPause is the time between two rounds while all partitions have a leader, and the longest one otherwise.
+	calmRecoveryPause = time.Second
+	// recoveryRestFactor is how many times its own duration passes after a round. Each looks at all partitions without a
+	// leader, and must leave the processors to the quorum if those are many.
+	recoveryRestFactor = 4
+)
+
+// recovering has the controller's state for unclean recovery.
+type recovering struct {
+	// timeout is the longest wait of an election. It is 0 if elections go by the metadata alone.
+	timeout time.Duration
+	access  recovery.Access
+	// term has the waits of the present term. It is nil on a standby, and without a timeout.
+	term atomic.Pointer[recovery.Recovery]
+
+	// Only the run loop uses the fields below.
+
+	// busy says that a round or its operation is under way.
+	busy bool
+	// lastEnded is when the last round ended, and lastTook is its duration.
+	lastEnded time.Time
+	lastTook  time.Duration
+}
+
+// beginRecovery takes up the waits of earlier terms.
+func (c *Controller) beginRecovery(head *image.Image) {
+	r := &c.recovering
+	if r.timeout > 0 {
+		r.term.Store(recovery.New(head, r.timeout, &c.balancing.collector, &r.access))
+	}
+}
+
+// endRecovery drops the state of a term.
+func (c *Controller) endRecovery() {
+	if term := c.recovering.term.Swap(nil); term != nil {
+		term.Close()
+	}
+}
+
+// recoverPartitions begins the next round if it is due. The run loop of the active controller calls it at each tick.
+func (c *Controller) recoverPartitions(now time.Time) {
+	r := &c.recovering
+	term := r.term.Load()
+	if term == nil || r.busy {
+		return
+	}
+
+	pause := calmRecoveryPause
+	if c.Image().NumLeaderless() > 0 {
+		pause = min(recoveryRestFactor*r.lastTook, calmRecoveryPause)
+	}
+	if now.Sub(r.lastEnded).Abs() < pause {
+		return
+	}
+
+	r.busy = true
+	c.balancing.rounds.Go(func() {
+		v := c.publishedView()
+		elections := term.Round(v)
+		ended := c.clock()
+
+		c.writer.Post(func() {
+			r.lastEnded = ended
+			r.lastTook = ended.Sub(v.Now)
+			if elections == nil || r.term.Load() != term {
+				r.busy = false
+				return
+			}
+			c.writer.Schedule(&writer.Operation{
+				Name: "UncleanRecovery",
+				Plan: elections,
+				Done: func(writer.Outcome) { r.busy = false },
+			})
+		})
+	})
+}
+
+// publishedView returns a view of the published image, which shows what an election would do. Any goroutine may call it.
+func (c *Controller) publishedView() *plan.View {
+	img := c.Image()
+	now := c.clock()
+	v := c.viewOfBrokers(img, now)
+	v.Image = img
+	v.Now = now
+	v.Settings = c.settings
+	return &v
+}
+
+// inquiry tells the plans of one view which brokers are worth waiting for. It judges each broker only once, since a plan
+// may hold thousands of elections. It returns nil if elections go by the metadata alone.
+func (c *Controller) inquiry(now time.Time) *bestlog.Inquiry {
+	if c.recovering.timeout == 0 {
+		return nil
+	}
+
+	cache := map[*image.Broker]bestlog.Standing{}
+	return &bestlog.Inquiry{Standing: func(b *image.Broker) bestlog.Standing {
+		standing, cached := cache[b]
+		if !cached {
+			standing.Askable = c.recovering.access.Askable(b)
+			switch c.brokers.Condition(b, now) {
+			case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
+				standing.Runs = true
+			}
+			cache[b] = standing
+		}
+		return standing
+	}}
+}
+
+// admitElections is admitClient for ElectLeaders. An unclean election first waits for the logs of the running replicas.
+func admitElections(c *Controller, op writer.Operation) {
+	release := func(elections func(*plan.View) plan.Result) {
+		op.Plan = elections
+		op.Arrived = c.clock()
+		admitClient(c, op)
+	}
+
+	term := c.recovering.term.Load()
+	req := op.Request.(*kmsg.ElectLeadersRequest)
+	if term == nil || !c.Active() || !term.Hold(c.publishedView(), req, release) {
+		admitClient(c, op)
+	}
+}
+
+// Recoveries returns what the elections that go by the replicas' logs wait for. It returns nil on a standby, and if
+// elections go by the metadata alone.
+func (c *Controller) Recoveries() *query.Recoveries {
+	term := c.recovering.term.Load()
+	if term == nil {
+		return nil
+	}
+	return term.Report(c.Image())
+}

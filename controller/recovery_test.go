@@ -1,0 +1,423 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// blackout has the topic "orders" on the brokers 11, 12 and 13, with min.insync.replicas=2. Broker 11 leads it.
+type blackout struct {
+	*site
+	brokers map[int32]*brokerProcess
+	running []*brokerProcess
+
+	// answers guards the fields below.
+	answers sync.Mutex
+	// ends has the length of each broker's log. All records are from the first leader epoch.
+	ends map[int32]int64
+	// failures has the brokers that do not answer.
+	failures map[int32]error
+	// denied says that the controller lacks the permission for the topic.
+	denied bool
+}
+
+func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
+	o := &blackout{brokers: map[int32]*brokerProcess{}, ends: map[int32]int64{}, failures: map[int32]error{}}
+	configure := func(cfg *Config) {
+		cfg.Settings.MinISR = 2
+		cfg.RecoveryTimeout = time.Minute
+		cfg.AskOffsets = o.listOffsets
+		if change != nil {
+			change(cfg)
+		}
+	}
+
+	inSite(t, configure, func(s *site) {
+		o.site = s
+		for id := int32(11); id <= 13; id++ {
+			b := s.newBroker(id, "")
+			b.registration.LogDirs = b.registration.LogDirs[:1]
+			o.brokers[id] = b
+			o.boot(id, 100)
+		}
+		handle[*kmsg.CreateTopicsResponse](s.t, s.c, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{11, 12, 13}}},
+		}}})
+		test(o)
+	})
+}
+
+func allowUnclean(cfg *Config) { cfg.Settings.UncleanElection = true }
+
+func (o *blackout) listOffsets(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	o.answers.Lock()
+	defer o.answers.Unlock()
+	end, runs := o.ends[b.ID]
+	if !runs {
+		return nil, syscall.ECONNREFUSED
+	}
+
+	answer := kmsg.ListOffsetsResponseTopicPartition{Offset: end}
+	if req.Topics[0].Partitions[0].Timestamp == brokerinfo.NewestRecord {
+		answer.Offset--
+	}
+	if o.denied {
+		answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	}
+	topic := kmsg.ListOffsetsResponseTopic{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{answer}}
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, o.failures[b.ID]
+}
+
+// change changes what the brokers answer.
+func (o *blackout) change(edit func()) {
+	o.answers.Lock()
+	defer o.answers.Unlock()
+	edit()
+}
+
+func (o *blackout) fail(err error, brokers ...int32) {
+	for _, id := range brokers {
+		o.change(func() { o.failures[id] = err })
+	}
+}
+
+func (o *blackout) wait(seconds time.Duration) { o.run(seconds*time.Second, o.running...) }
+
+// kill ends brokers one after the other, so that the last one is the last leader.
+func (o *blackout) kill(brokers ...int32) {
+	for _, id := range brokers {
+		o.change(func() { delete(o.ends, id) })
+		o.running = slices.DeleteFunc(o.running, func(b *brokerProcess) bool { return b.id == id })
+		o.brokers[id].crash()
+		o.wait(10)
+	}
+}
+
+// boot starts a broker after an unclean shutdown, with a log of some length.
+func (o *blackout) boot(id int32, end int64) {
+	o.change(func() { o.ends[id] = end })
+	b := o.brokers[id]
+	b.registration.IncarnationID[0]++
+	b.listen(nil)
+	b.start()
+	o.running = append(o.running, b)
+}
+
+// bootOnNewDisk is boot with the log in another directory.
+func (o *blackout) bootOnNewDisk(id int32, end int64) {
+	b := o.brokers[id]
+	b.registration.LogDirs = [][16]byte{{9, byte(id)}}
+	o.boot(id, end)
+
+	topic, _ := o.c.Image().TopicByName("orders")
+	first := []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}}
+	handle[*kmsg.AssignReplicasToDirsResponse](o.t, o.c, &kmsg.AssignReplicasToDirsRequest{
+		BrokerID: id, BrokerEpoch: b.epoch,
+		Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+			ID:     b.registration.LogDirs[0],
+			Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{TopicID: topic.ID, Partitions: first}},
+		}},
+	})
+}
+
+// wantLeaderAfter lets some seconds pass, and checks the leader.
+func (o *blackout) wantLeaderAfter(seconds time.Duration, want int32) {
+	o.t.Helper()
+	o.wait(seconds)
+	o.wantLeader(want)
+}
+
+// beginWait brings the partition to where it waits for broker 13, and broker 12 has more records than the last leader.
+func (o *blackout) beginWait() {
+	o.kill(13, 12, 11)
+	o.boot(12, 90)
+	o.boot(11, 80)
+}
+
+// electAsKafkasTool sends an unclean election for all partitions. The channel gets the error of the response.
+func (o *blackout) electAsKafkasTool() <-chan error {
+	result := make(chan error, 1)
+	req := &kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 60_000}
+	err := o.c.Submit(access.Caller{Internal: true}, req, func(r kmsg.Response) {
+		resp := r.(*kmsg.ElectLeadersResponse)
+		code := resp.ErrorCode
+		if code == 0 {
+			code = resp.Topics[0].Partitions[0].ErrorCode
+		}
+		result <- kerr.ErrorForCode(code)
+	})
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return result
+}
+
+func TestBestLogWinsInEachOrderOfReturn(t *testing.T) {
+	ends := map[int32]int64{11: 80, 12: 90, 13: 100}
+	for _, order := range [][]int32{{11, 12, 13}, {11, 13, 12}, {12, 11, 13}, {12, 13, 11}, {13, 11, 12}, {13, 12, 11}} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.kill(13, 12, 11)
+			for _, id := range order {
+				o.wantLeaderAfter(20, records.NoLeader)
+				o.failOver()
+				o.boot(id, ends[id])
+			}
+			o.wantLeaderAfter(1, 13)
+		})
+	}
+}
+
+func TestLastLeaderWinsATie(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(11, 13, 12)
+		for id := range o.brokers {
+			o.boot(id, 100)
+		}
+		o.wantLeaderAfter(1, 12)
+	})
+}
+
+func TestCleanElectionWaitsForNoLog(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.brokers[12].registration.PreviousBrokerEpoch = o.brokers[12].epoch
+		o.boot(12, 100)
+		o.wantLeader(12)
+	})
+}
+
+func TestLastLeaderLeadsAtOnceWithoutRecovery(t *testing.T) {
+	inBlackout(t, func(cfg *Config) { cfg.RecoveryTimeout = 0 }, func(o *blackout) {
+		o.beginWait()
+		o.wantLeader(11)
+	})
+}
+
+func TestFailoversNeitherProlongNorShortenTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		deadline := time.Now().Add(time.Minute)
+		for range 5 {
+			o.wantLeaderAfter(11, records.NoLeader)
+			shown := o.c.Recoveries().Partitions[0]
+			if !slices.Equal(shown.Awaited, []int32{13}) || shown.Until.Sub(deadline).Abs() > time.Second {
+				t.Errorf("the report is %+v, expected a wait for broker 13 until %v", shown, deadline)
+			}
+			o.failOver()
+		}
+		o.wantLeaderAfter(4, records.NoLeader)
+		o.wantLeaderAfter(2, 12)
+
+		o.wait(3)
+		for key := range o.c.Image().Configs(image.ConfigBroker, goals.Resource) {
+			t.Errorf("%s is still stored", key)
+		}
+	})
+}
+
+func TestCrashLoopDoesNotProlongTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		for range 5 {
+			o.wantLeaderAfter(3, records.NoLeader)
+			o.kill(11)
+			o.failOver()
+			o.boot(11, 80)
+		}
+		o.wantLeaderAfter(1, 12) // The wait has ended meanwhile, and yet the running replicas were asked.
+	})
+}
+
+func TestNextOutageHasAWaitOfItsOwn(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.wantLeaderAfter(61, 12)
+		o.kill(12)
+		o.boot(12, 90)
+		o.wantLeaderAfter(59, records.NoLeader)
+	})
+}
+
+func TestAnswerOfAnEarlierProcessDoesNotCount(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.wait(2)
+		o.kill(12)
+		o.boot(13, 85)
+		o.wantLeaderAfter(5, records.NoLeader) // The best log is down.
+		o.boot(12, 10)
+		o.wantLeaderAfter(1, 13)
+	})
+}
+
+func TestBrokerThatListensLateIsAskedAgain(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.fail(syscall.ECONNREFUSED, 13)
+		o.boot(13, 100)
+		o.wantLeaderAfter(30, records.NoLeader)
+		o.fail(nil, 13)
+		o.wantLeaderAfter(5, 13)
+	})
+}
+
+func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.wait(3)
+		o.fail(context.DeadlineExceeded, 11)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(2, 11)
+	})
+}
+
+func TestOnlyABrokerThatWasGoneLongBeforeIsNotAwaited(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(13)
+		o.wait(601)
+		o.beginWait()
+		o.wantLeaderAfter(1, 12)
+	})
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.wait(700)
+		o.beginWait()
+		o.wantLeaderAfter(50, records.NoLeader)
+	})
+}
+
+func TestBrokersThatCannotBeAskedCostNoWait(t *testing.T) {
+	obstacles := map[string]func(*blackout){
+		"asks no brokers":    func(o *blackout) { o.fail(brokerinfo.ErrNotAsked, 11, 12, 13) },
+		"connection refused": func(o *blackout) { o.fail(syscall.ECONNREFUSED, 11, 12, 13) },
+		"allow Describe":     func(o *blackout) { o.change(func() { o.denied = true }) },
+	}
+	for reason, obstruct := range obstacles {
+		inBlackout(t, nil, func(o *blackout) {
+			obstruct(o)
+			o.wait(20)
+			if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
+				t.Errorf("the report has %v, expected %q for each broker", shown, reason)
+			}
+			o.beginWait()
+			o.wantLeaderAfter(1, 11)
+
+			o.fail(nil, 11)
+			o.change(func() { o.denied = false })
+			o.wait(35)
+			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
+				t.Errorf("the report still says: %s", shown)
+			}
+		})
+	}
+}
+
+func TestUncleanElectionWaitsOnlyForRunningBrokers(t *testing.T) {
+	inBlackout(t, allowUnclean, func(o *blackout) {
+		o.kill(13, 12)
+		o.boot(12, 50)
+		o.boot(13, 70)
+		o.kill(11)
+		o.wantLeaderAfter(1, 13)
+	})
+	inBlackout(t, allowUnclean, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.boot(13, 70)
+		o.wantLeader(13)
+	})
+}
+
+func TestKafkasToolElectsByTheLogs(t *testing.T) {
+	cases := map[string]struct {
+		trouble func(*blackout)
+		leader  int32
+		err     error
+	}{
+		"all answer":    {func(*blackout) {}, 13, nil},
+		"one is silent": {func(o *blackout) { o.fail(context.DeadlineExceeded, 13) }, 12, nil},
+		"failover":      {func(o *blackout) { o.failOver() }, records.NoLeader, kerr.NotController},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			inBlackout(t, nil, func(o *blackout) {
+				o.kill(13, 12, 11)
+				o.boot(12, 50)
+				o.bootOnNewDisk(13, 70)
+				o.wantLeaderAfter(120, records.NoLeader) // No timeout passes over the member of the ELR.
+
+				result := o.electAsKafkasTool()
+				c.trouble(o)
+				o.wantLeaderAfter(16, c.leader)
+				if err := <-result; err != c.err {
+					t.Errorf("the response has %v, expected %v", err, c.err)
+				}
+			})
+		})
+	}
+}
+
+func TestOperatorMayEndTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+		if _, err := o.c.HoldElections(o.t.Context(), access.Caller{Internal: true}, req, nil, false); err != nil {
+			o.t.Fatal(err)
+		}
+		synctest.Wait()
+		o.wantLeader(12)
+	})
+}
+
+func TestMovedReplicaLeadsOnlyOnceNoOtherHasMore(t *testing.T) {
+	for end, leader := range map[int64]int32{100: 11, 90: 11, 89: records.NoLeader, 0: records.NoLeader} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.kill(13, 12, 11)
+			o.boot(12, 0)
+			o.bootOnNewDisk(11, end)
+			o.wantLeaderAfter(120, records.NoLeader)
+			o.boot(13, 90)
+			o.wantLeaderAfter(120, leader)
+		})
+	}
+}
+
+func TestNoTimeoutElectsAMovedReplica(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.bootOnNewDisk(12, 90)
+		o.boot(11, 80)
+		o.wantLeaderAfter(61, 11)
+	})
+}
+
+func TestLogsDecideIfAllDisksAreNew(t *testing.T) {
+	for copied, leader := range map[int64]int32{100: 13, 0: 11} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.kill(13, 12, 11)
+			o.fail(syscall.ECONNREFUSED, 13)
+			o.bootOnNewDisk(11, 0)
+			o.bootOnNewDisk(12, 0)
+			o.bootOnNewDisk(13, copied)
+			o.wantLeaderAfter(120, records.NoLeader)
+			o.fail(nil, 13)
+			o.wantLeaderAfter(30, leader)
+		})
+	}
+}
