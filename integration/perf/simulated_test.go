@@ -118,6 +118,7 @@ func (s *simulatedBroker) startHeartbeats(b *testing.B) {
 	p.ctx, p.kill = context.WithCancel(b.Context())
 	context.AfterFunc(p.ctx, func() { listener.Close() })
 	s.process.Store(p)
+	p.loops.Go(func() { s.serveLogs(p, listener) })
 
 	life := &lifecycle{broker: s, process: p, stopping: p.stopping}
 	s.run(b, func() error { return s.withLeader(p.ctx, life.run) })

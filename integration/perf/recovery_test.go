@@ -1,0 +1,145 @@
+package perf
+
+// This file measures what elections by the logs cost when all brokers have crashed.
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/integration/apache"
+	"yakt/wire"
+)
+
+// BenchmarkRecovery kills all brokers of a storm's cluster and starts them again, in turn without and with elections by the
+// logs. -fleet sets the number of brokers. It prints a table, described in docs/performance.md.
+func BenchmarkRecovery(b *testing.B) {
+	if *fleetFlag < racks {
+		b.Skipf("set -fleet to at least %d brokers", racks)
+	}
+
+	seconds, memory, longest := map[bool]figures{}, map[bool]figures{}, map[bool]figures{}
+	for range *runsFlag {
+		for _, enabled := range []bool{false, true} {
+			setting := fmt.Sprint("yakt.unclean.recovery.enable=", enabled)
+			start := func(t testing.TB) *apache.Controllers { return apache.StartYaktWith(t, setting) }
+			b.Run(setting, func(b *testing.B) {
+				s := newStorm(b, system{name: "yakt", start: start})
+				s.profile(setting)
+				began := time.Now()
+				s.deadline = began.Add(*limitFlag)
+				if err := s.restartAll(); err != nil {
+					b.Fatal(err)
+				}
+
+				seconds[enabled] = append(seconds[enabled], time.Since(began).Seconds())
+				memory[enabled] = append(memory[enabled], float64(s.peakResidentBytes(b)>>20))
+				longest[enabled] = append(longest[enabled], percentLedByLongestLog(s.witness.image()))
+			})
+		}
+	}
+
+	fmt.Printf("\n| %d brokers | by the metadata | by the logs | ratio |\n", *fleetFlag)
+	fmt.Println("| --- | --- | --- | --- |")
+	printRow := func(name string, row map[bool]figures) {
+		fmt.Printf("| %s | %v | %v | %.2f |\n", name, row[false], row[true], row[true].median()/row[false].median())
+	}
+	printRow(allRestart, seconds)
+	printRow(peakMemory, memory)
+	printRow("partitions that their longest log leads, %", longest)
+}
+
+func percentLedByLongestLog(metadata *image.Image) float64 {
+	count := 0
+	metadata.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if p.Leader == slices.Max(p.Replicas) {
+			count++
+		}
+		return true
+	})
+	return 100 * float64(count) / float64(metadata.NumPartitions())
+}
+
+// serveLogs answers the controller's questions about logs, from when a process is unfenced until it ends.
+func (s *simulatedBroker) serveLogs(p *process, listener net.Listener) {
+	select {
+	case <-p.serving:
+	case <-p.ctx.Done():
+		return
+	}
+
+	server := wire.NewServer(wire.Config{Handler: simulatedLogs{process: p, end: int64(s.id)}})
+	_ = server.Serve(listener) // The end of the process closes the listener.
+	_ = server.Shutdown(p.ctx)
+}
+
+// simulatedLogs is the wire.Handler of a broker. Each log is as long as the broker's id says, and is from the first leader
+// epoch. Its record with the highest timestamp is not the last, so the controller has to ask for the epoch too.
+type simulatedLogs struct {
+	process *process
+	end     int64
+}
+
+func (simulatedLogs) Versions() []wire.APIVersions {
+	return []wire.APIVersions{
+		{Key: kmsg.Fetch.Int16(), Min: 13, Max: 13},
+		{Key: kmsg.ListOffsets.Int16(), Min: 7, Max: 7},
+		{Key: kmsg.ApiVersions.Int16(), Min: 0, Max: 4},
+	}
+}
+
+func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
+	return func() (kmsg.Response, error) {
+		l.process.waitWhileFrozen()
+
+		resp := req.ResponseKind()
+		switch resp := resp.(type) {
+		case *kmsg.ApiVersionsResponse:
+			for _, v := range l.Versions() {
+				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
+			}
+		case *kmsg.ListOffsetsResponse:
+			resp.Topics = l.offsets(req.(*kmsg.ListOffsetsRequest))
+		case *kmsg.FetchResponse:
+			resp.Topics = l.epochs(req.(*kmsg.FetchRequest))
+		}
+		return resp, nil
+	}, false
+}
+
+func (l simulatedLogs) offsets(req *kmsg.ListOffsetsRequest) (topics []kmsg.ListOffsetsResponseTopic) {
+	const logEnd = -1
+	for _, asked := range req.Topics {
+		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
+		for _, p := range asked.Partitions {
+			answer := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
+			if p.Timestamp == logEnd {
+				answer.Offset = l.end
+			}
+			topic.Partitions = append(topic.Partitions, answer)
+		}
+		topics = append(topics, topic)
+	}
+	return topics
+}
+
+func (l simulatedLogs) epochs(req *kmsg.FetchRequest) (topics []kmsg.FetchResponseTopic) {
+	for _, asked := range req.Topics {
+		topic := kmsg.FetchResponseTopic{TopicID: asked.TopicID}
+		for _, p := range asked.Partitions {
+			answer := kmsg.NewFetchResponseTopicPartition()
+			answer.Partition = p.Partition
+			answer.LogStartOffset = 0
+			answer.DivergingEpoch = kmsg.FetchResponseTopicPartitionDivergingEpoch{EndOffset: l.end}
+			topic.Partitions = append(topic.Partitions, answer)
+		}
+		topics = append(topics, topic)
+	}
+	return topics
+}
