@@ -277,6 +277,32 @@ func TestBrokerThatListensLateIsAskedAgain(t *testing.T) {
 	})
 }
 
+func TestOneRefusalDoesNotEndTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.wait(3)
+		o.fail(brokerinfo.ErrNotAsked, 11)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(3, records.NoLeader)
+		o.fail(nil, 11)
+		o.wantLeaderAfter(1, 13)
+	})
+}
+
+func TestChangeAtTheEndOfTheWaitMakesNoElectionBlind(t *testing.T) {
+	lower := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("1")}},
+	}}}
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.wait(59)
+		o.pass(time.Until(o.c.Recoveries().Partitions[0].Until) - time.Millisecond)
+		handle[*kmsg.IncrementalAlterConfigsResponse](o.t, o.c, lower)
+		o.wantLeaderAfter(1, 12)
+	})
+}
+
 func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.wait(3)
@@ -321,7 +347,7 @@ func TestBrokersThatCannotBeAskedCostNoWait(t *testing.T) {
 
 			o.fail(nil, 11)
 			o.change(func() { o.denied = false })
-			o.wait(35)
+			o.wait(65)
 			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
 				t.Errorf("the report still says: %s", shown)
 			}

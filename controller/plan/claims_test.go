@@ -41,3 +41,20 @@ func TestReplicaThatIsAddedAgainHasNoClaim(t *testing.T) {
 		})
 	}
 }
+
+// An older release keeps the ELR when it elects a leader that is enough for min.insync.replicas, and then acknowledges records.
+func TestELRBesideAFullISRHasNoClaim(t *testing.T) {
+	topic := records.UUID{1}
+	v := newStory(t).view().afterRecords([]records.Record{
+		&records.RegisterBroker{BrokerID: 1},
+		&records.RegisterBroker{BrokerID: 2},
+		&records.Topic{Name: "orders", TopicID: topic},
+		&records.Partition{TopicID: topic, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, EligibleLeaderReplicas: []int32{2}},
+	})
+	recs, _ := v.appendTransition(nil, maxRecords, brokerLeaving(1), v.partitionsOf(1, inSync(1)))
+
+	orders, _ := v.afterRecords(recs).Image.Topic(topic)
+	if p, _ := orders.Partition(0); p.HasLeader() || len(p.ELR) != 1 {
+		t.Errorf("the partition is %s, expected it to wait for broker 1", partitionText(&p))
+	}
+}

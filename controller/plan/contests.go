@@ -30,11 +30,19 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 	if evidence == nil {
 		evidence = new(bestlog.Evidence)
 	}
+
+	// Among replicas without a claim, one that has returned during the wait must not get the benefit of the doubt.
+	first := evidence.FirstFavorite
+	if first != nil && c.canLead(*first) && favorite != records.NoLeader && !slices.Contains(claimants, favorite) {
+		favorite = *first
+	}
+
 	contest := &bestlog.Contest{
-		Replicas: make([]bestlog.Replica, len(c.replicas)),
-		Favorite: favorite,
-		Unclean:  c.election == electUnclean,
-		Patience: evidence.Patience,
+		Replicas:     make([]bestlog.Replica, len(c.replicas)),
+		Favorite:     favorite,
+		Unclean:      c.election == electUnclean,
+		Patience:     evidence.PatienceIn(c.old),
+		LastLedEpoch: c.old.LeaderEpoch - 1,
 	}
 
 	candidates := c.uncleanCandidates()
@@ -60,12 +68,13 @@ func (c *partitionChange) contestant(broker int32, evidence *bestlog.Evidence) b
 	diskFailed := moved && answer.NoLog
 	longGone := slices.Contains(evidence.LongGone, broker)
 	return bestlog.Replica{
-		Broker:   broker,
-		Log:      answer.Log,
-		CanLead:  c.canLead(broker) || c.canLeadAsNew(broker),
-		Runs:     standing.Runs && broker != c.transition.leaving,
-		Expected: standing.Askable && !answer.Refused && !diskFailed && !longGone,
-		Moved:    moved,
+		Broker:    broker,
+		Log:       answer.Log,
+		TailStart: answer.TailStart,
+		CanLead:   c.canLead(broker) || c.canLeadAsNew(broker),
+		Runs:      standing.Runs && broker != c.transition.leaving,
+		Expected:  standing.Askable && !answer.Refused && !diskFailed && !longGone,
+		Moved:     moved,
 	}
 }
 

@@ -189,6 +189,11 @@ func (c *partitionChange) updateELR() {
 		return
 	}
 
+	// An ELR beside a full ISR is out of date for the same reason. An older release leaves one after an election.
+	if len(c.old.ISR) >= c.rules.minISR {
+		c.elr = nil
+	}
+
 	hadAllRecords := slices.Concat(c.elr, c.old.ISR)
 	elr := without(hadAllRecords, c.isr...)
 

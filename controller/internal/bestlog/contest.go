@@ -17,6 +17,8 @@ type Contest struct {
 	Replicas []Replica
 	// Favorite is the broker that would win by the metadata alone, or records.NoLeader.
 	Favorite int32
+	// LastLedEpoch is the latest leader epoch in which the partition can have had a leader.
+	LastLedEpoch int32
 	// Unclean says that the topic or an operator puts a leader above the records.
 	Unclean bool
 	// Patience says how much of the wait is left.
@@ -38,6 +40,8 @@ type Replica struct {
 	Broker int32
 	// Log is nil while it is unknown.
 	Log *Log
+	// TailStart is an offset from which on all its records are from Log.MinEpoch or later.
+	TailStart int64
 	// CanLead says that the replica could be elected now.
 	CanLead bool
 	// Runs says that its broker sends heartbeats, and is not about to stop.
@@ -80,8 +84,8 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 
 	var rivals []Replica
 	for _, r := range c.Replicas {
-		mayWin := r.Expected || (r.Log != nil && r.CanLead)
-		if mayWin && !r.Copying && r.Broker != favorite.Broker {
+		mayWin := r.Expected || (r.Log != nil && r.CanLead && r.Runs)
+		if mayWin && !r.Copying && r.Broker != favorite.Broker && !c.hasForked(r, favorite) {
 			rivals = append(rivals, r)
 		}
 	}
@@ -104,14 +108,28 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 	return Verdict{Leader: winner.Broker}
 }
 
-// best returns the best of the rivals that can lead and beat the favorite, or else the favorite.
+// hasForked reports whether a rival has records of a deposed leader in place of records that the last leader has.
+//
+// Its epoch is then later, and yet it is not better. A leader commits the records of earlier epochs without writing one of
+// its own, and acknowledges them when their producer retries. The rival's election would delete those.
+func (c *Contest) hasForked(rival, favorite Replica) bool {
+	isLastLeadersLog := favorite.HasClaim && !favorite.Moved
+	if !isLastLeadersLog || rival.Log == nil || favorite.Log == nil {
+		return false
+	}
+	ofDeposedLeader := favorite.Log.MaxEpoch < rival.Log.MinEpoch && rival.Log.MinEpoch < c.LastLedEpoch
+	return ofDeposedLeader && rival.TailStart < favorite.Log.End
+}
+
+// best returns the best of the rivals that can lead and beat the favorite, or else the favorite. One that has died since its
+// answer must not win, because the partition would then wait for it alone.
 func best(favorite Replica, rivals []Replica) Replica {
 	winner := favorite
 	if favorite.Log == nil {
 		return winner
 	}
 	for _, r := range rivals {
-		displaces := r.CanLead && r.Log != nil && r.Log.Beats(*favorite.Log)
+		displaces := r.CanLead && r.Runs && r.Log != nil && r.Log.Beats(*favorite.Log)
 		if displaces && Compare(*r.Log, *winner.Log) > 0 {
 			winner = r
 		}

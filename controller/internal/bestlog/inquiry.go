@@ -27,7 +27,11 @@ type Standing struct {
 
 // Evidence is what is known about the logs of one partition.
 type Evidence struct {
-	Patience Patience
+	// Patience is the stage of the wait, as it was in PartitionEpoch.
+	Patience       Patience
+	PartitionEpoch int32
+	// FirstFavorite is the broker that the metadata alone would have elected without the wait. It may be nil.
+	FirstFavorite *int32
 	// LongGone has the brokers that had been fenced for long when the partition lost its leader.
 	LongGone []int32
 	// Answers has at most one answer for each broker.
@@ -40,18 +44,32 @@ type Answer struct {
 	PartitionEpoch int32
 	BrokerEpoch    int64
 	// Log is nil if the broker has not described it.
-	Log *Log
+	Log       *Log
+	TailStart int64
+	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
+	Unfinished bool
 	// Refused says that the controller lacks the permission for the topic.
 	Refused bool
 	// NoLog says that the broker has no such log, or that its disk has failed.
 	NoLog bool
 }
 
+// PatienceIn returns the stage of the wait for a state of the partition. A change voids all answers, so the running brokers
+// must be asked again. Otherwise a change just before the end of the wait would make the election a blind one.
+func (e *Evidence) PatienceIn(p *image.Partition) Patience {
+	if e.PartitionEpoch != p.PartitionEpoch {
+		return min(e.Patience, ForRunning)
+	}
+	return e.Patience
+}
+
 // AnswerOf returns the answer of a broker, or the zero value if none holds. A later process may have lost the end of the
-// log, and in a later state of the partition the log may have been written or truncated.
+// log, and in a later state of the partition the log may have been written or truncated. An unfinished answer counts
+// once there is no time for a better one.
 func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) Answer {
 	for _, a := range e.Answers {
-		if a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch {
+		holds := a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch
+		if holds && (!a.Unfinished || e.Patience == ForNone) {
 			return a
 		}
 	}

@@ -109,6 +109,36 @@ func (q *inquiry) narrow(s *epochSearch, response *kmsg.FetchResponseTopicPartit
 	s.probe = floor + max(s.ceiling-floor, 0)/2
 }
 
+// askTailStarts asks where the last epoch of each log begins, which can show that the log has forked from the last leader's.
+// One that ends in that leader's own epoch cannot have.
+func (q *inquiry) askTailStarts() {
+	var searches []*epochSearch
+	for i, at := range q.partitions {
+		answer := &q.answers[i]
+		_, p := at.Lookup(q.img)
+		epoch := answer.Log.MinEpoch
+		if answer.Err == nil && !answer.loose() && epoch > 0 && epoch < latestLedEpoch(p) {
+			searches = append(searches, &epochSearch{at: at, answer: answer, probe: epoch - 1})
+		}
+	}
+	if len(searches) == 0 {
+		return
+	}
+
+	responses, _ := q.fetchEpochs(searches) // Without a response, the start of the tail stays at the last record.
+	for _, s := range searches {
+		if r := responses[s.at]; r != nil && r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 {
+			s.answer.TailStart = min(s.answer.TailStart, r.DivergingEpoch.EndOffset)
+		}
+	}
+}
+
+// refusesFetch reports whether the broker says that the controller may not read a partition.
+func (q *inquiry) refusesFetch(at goals.Partition) bool {
+	responses, _ := q.fetchEpochs([]*epochSearch{{at: at}})
+	return responses[at] != nil && responses[at].ErrorCode == kerr.TopicAuthorizationFailed.Code
+}
+
 // fetchEpochs sends the next probe of each search, and returns the responses.
 func (q *inquiry) fetchEpochs(searches []*epochSearch) (map[goals.Partition]*kmsg.FetchResponseTopicPartition, error) {
 	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), logsTimeout)

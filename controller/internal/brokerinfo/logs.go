@@ -22,6 +22,8 @@ const logsTimeout = 5 * time.Second
 type LogAnswer struct {
 	// Log means nothing if Err is set, unless Unfinished is too.
 	Log bestlog.Log
+	// TailStart is an offset from which on all records are from Log.MinEpoch or later. It is the lowest one that is proved.
+	TailStart int64
 	// Newest is the offset of the record with the highest timestamp, or 0 if the broker has not told it.
 	Newest int64
 	// Err says why the log is unknown, as a part of a sentence.
@@ -61,16 +63,24 @@ func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Part
 		return nil, err
 	}
 	q.searchEpochs()
+	q.askTailStarts()
 	return q.answers, nil
 }
 
-// CheckAccess asks only where one log ends, which shows whether Logs would be answered. The partition may have a leader.
+// CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
 func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.Partition) (LogAnswer, error) {
 	q := inquiry{collector: c, img: img, broker: broker, partitions: []goals.Partition{partition}}
 	if err := q.askEnds(); err != nil {
 		return LogAnswer{}, err
 	}
-	return q.answers[0], nil
+
+	answer := q.answers[0]
+	if answer.Err == nil && q.refusesFetch(partition) {
+		answer.Refused = true
+		answer.Err = fmt.Errorf("broker %d refuses Fetch, so the epochs of its logs may stay in doubt; "+
+			"allow Read on all topics for the user that asks for sizes", broker)
+	}
+	return answer, nil
 }
 
 // inquiry is a series of requests to one broker about the same logs.
@@ -104,6 +114,7 @@ func (q *inquiry) askEnds() error {
 			log.MaxEpoch = latestLedEpoch(p)
 		}
 		q.answers[i].Log = log
+		q.answers[i].TailStart = max(log.End-1, 0)
 	}
 	return nil
 }

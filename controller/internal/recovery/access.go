@@ -18,8 +18,9 @@ const (
 	unreachableAfter = 10 * time.Second
 
 	// These are the times between two checks of a broker: while the result is open, after a bad one, and after a good one.
+	// Each refusal is a line in the broker's log.
 	checkInterval        = 2 * time.Second
-	blockedCheckInterval = 30 * time.Second
+	blockedCheckInterval = time.Minute
 	workingCheckInterval = 5 * time.Minute
 )
 
@@ -84,6 +85,7 @@ func (a *Access) takeCheck(b *image.Broker, now time.Time) bool {
 // note takes a reply into account.
 func (a *Access) note(v *plan.View, result reply) {
 	b := result.broker
+	refuses := brokerinfo.IsRefusal(result.err)
 	sendsHeartbeats := v.Sessions.MetadataOffset(b.ID, b.Epoch) >= 0 && v.Inquiry.Standing(b).Runs
 
 	a.mu.Lock()
@@ -99,7 +101,8 @@ func (a *Access) note(v *plan.View, result reply) {
 		if first := result.answers[0]; first.Refused {
 			state.obstacle = first.Err
 		}
-	case brokerinfo.IsRefusal(result.err):
+	case refuses && !state.answered:
+		// One that has answered before gets more time, since a single failed login must not make an election blind.
 		state.blocked = true
 		state.obstacle = result.err
 	case !sendsHeartbeats:
@@ -112,7 +115,7 @@ func (a *Access) note(v *plan.View, result reply) {
 
 		// If others answer, a broker for which an election is waiting is more likely slow to start than cut off.
 		mayBeSlow := a.anyAnswered && v.Image.NumLeaderless() > 0
-		state.blocked = state.blocked || (!state.answered && !mayBeSlow)
+		state.blocked = state.blocked || refuses || (!state.answered && !mayBeSlow)
 	}
 
 	if state.obstacle != nil {

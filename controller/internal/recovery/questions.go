@@ -163,10 +163,13 @@ func (r *Recovery) readReplies(v *plan.View) {
 // addAnswer replaces the answer of a broker. b and p are the states for which it was asked.
 func (w *wait) addAnswer(b *image.Broker, p *image.Partition, told *brokerinfo.LogAnswer) {
 	answer := bestlog.Answer{
-		Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch, Refused: told.Refused, NoLog: told.NoLog,
+		Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch,
+		TailStart: told.TailStart, Unfinished: told.Unfinished, Refused: told.Refused, NoLog: told.NoLog,
+	}
+	if told.Err == nil || told.Unfinished {
+		answer.Log = new(told.Log)
 	}
 	if told.Err == nil {
-		answer.Log = &told.Log
 		w.forgetQuestion(b.ID)
 	}
 

@@ -30,6 +30,8 @@ const (
 	// lastCall is the time that running brokers get to answer when an election becomes due again after its wait has ended.
 	// The wait may have passed while the favorite or the controllers were down, so that nobody was asked.
 	lastCall = 5 * time.Second
+	// maxLastCalls keeps a favorite that crashes every few seconds from renewing that time for ever.
+	maxLastCalls = 3
 	// maxListed limits the partitions in a Report, which travels between controllers.
 	maxListed = 500
 )
@@ -75,9 +77,12 @@ type wait struct {
 	questions   []question
 	// cohort says when the wait began. It is nil until the metadata alone would have elected a leader.
 	cohort *cohort
-	// dueSince is since when that has been so in each round, and dueInRound is the latest such round.
+	// dueSince is since when that has been so in each round, for the same state of the partition.
+	// dueInRound is the latest such round.
 	dueSince   time.Time
 	dueInRound int
+	// lastCalls counts how often the election has become due after the end of the wait.
+	lastCalls int
 }
 
 // undecided is a contest without a winner.
@@ -101,7 +106,8 @@ func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collecto
 	}
 	for _, c := range r.cohorts {
 		for _, m := range c.members {
-			if m.lasts(img) {
+			// An outage is listed twice if a clock was ahead. The earlier time comes first.
+			if m.lasts(img) && r.waits[m.Partition] == nil {
 				_, p := m.Lookup(img)
 				r.waitOf(m.Partition, p).cohort = c
 			}
@@ -171,7 +177,10 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 
 		var deadline time.Time
 		if contest.Favorite != records.NoLeader {
-			deadline = r.keepTime(outage{at, p.LeaderEpoch}, w, v.Now)
+			if w.evidence.FirstFavorite == nil {
+				w.evidence.FirstFavorite = new(contest.Favorite)
+			}
+			deadline = r.keepTime(at, p, w, v.Now)
 			contest.Patience = w.evidence.Patience
 		}
 		if contest.Decide().Leader != records.NoLeader {
@@ -195,22 +204,23 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 
 // keepTime notes that the metadata alone would elect a leader now. It sets the patience of the wait, and returns its end.
 // The wait begins once for each outage, so a favorite that keeps crashing does not prolong it.
-func (r *Recovery) keepTime(o outage, w *wait, now time.Time) (deadline time.Time) {
-	if w.cohort == nil {
-		w.cohort = r.cohorts.join(o, now)
-	}
-
+func (r *Recovery) keepTime(at goals.Partition, p *image.Partition, w *wait, now time.Time) (deadline time.Time) {
 	// A time in the future comes from a clock that is or was wrong, and must not prolong the wait either.
-	if w.cohort.began.After(now) {
-		w.cohort.began = now
+	if w.cohort == nil || w.cohort.began.After(now) {
+		w.cohort = r.cohorts.join(outage{at, p.LeaderEpoch}, now)
 	}
-	wasDue := w.dueInRound > 0 && w.dueInRound == r.rounds-1
-	if !wasDue || w.dueSince.After(now) {
+	deadline = w.cohort.began.Add(r.timeout)
+
+	wasDue := w.dueInRound > 0 && w.dueInRound == r.rounds-1 && w.evidence.PartitionEpoch == p.PartitionEpoch
+	if (!wasDue && w.lastCalls < maxLastCalls) || w.dueSince.After(now) {
 		w.dueSince = now
+		if now.After(deadline) {
+			w.lastCalls++
+		}
 	}
 	w.dueInRound = r.rounds
+	w.evidence.PartitionEpoch = p.PartitionEpoch
 
-	deadline = w.cohort.began.Add(r.timeout)
 	endOfLastCall := w.dueSince.Add(min(lastCall, r.timeout))
 	switch {
 	case now.Before(deadline):

@@ -105,15 +105,15 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 		limit := min(max(half, minHold), maxHold, r.timeout)
 		switch {
 		case !waits:
-			r.release(held, contested, bestlog.ForRunning)
+			r.release(v.Image, held, contested, bestlog.ForRunning)
 		case v.Now.Sub(held.arrived).Abs() >= limit:
-			r.release(held, contested, bestlog.ForNone)
+			r.release(v.Image, held, contested, bestlog.ForNone)
 		}
 	}
 }
 
 // release passes a request on with the evidence about its partitions, unless Close has done so.
-func (r *Recovery) release(held *request, contested []goals.Partition, patience bestlog.Patience) {
+func (r *Recovery) release(img *image.Image, held *request, contested []goals.Partition, patience bestlog.Patience) {
 	r.mu.Lock()
 	closed := r.closed
 	r.requests = slices.DeleteFunc(r.requests, func(other *request) bool { return other == held })
@@ -123,7 +123,9 @@ func (r *Recovery) release(held *request, contested []goals.Partition, patience 
 	}
 
 	evidence := r.copyEvidence(contested)
-	for _, e := range evidence {
+	for at, e := range evidence {
+		_, p := at.Lookup(img)
+		e.PartitionEpoch = p.PartitionEpoch
 		e.Patience = patience
 	}
 	held.release(informed(held.plan, evidence))

@@ -1,0 +1,48 @@
+package bestlog
+
+import (
+	"slices"
+	"testing"
+)
+
+// replicaWith returns a running replica whose log has one record for each of some leader epochs.
+func replicaWith(broker int32, epochs ...int32) Replica {
+	last := epochs[len(epochs)-1]
+	return Replica{
+		Broker: broker, CanLead: true, Runs: true, Expected: true,
+		Log:       &Log{End: int64(len(epochs)), MinEpoch: last, MaxEpoch: last},
+		TailStart: int64(slices.Index(epochs, last)),
+	}
+}
+
+// Broker 1 is the favorite, with three records of epoch 3. The last leader had epoch 5.
+func TestOnlyProofDisplacesTheFavorite(t *testing.T) {
+	type change func(favorite, rival *Replica)
+	same := func(_, _ *Replica) {}
+	cases := map[string]struct {
+		rival  []int32
+		change change
+		leader int32
+	}{
+		"equal":                        {[]int32{3, 3, 3}, same, 1},
+		"longer":                       {[]int32{3, 3, 3, 3}, same, 2},
+		"longer, but earlier":          {[]int32{2, 2, 2, 2}, same, 1},
+		"continued in a later epoch":   {[]int32{3, 3, 3, 4}, same, 2},
+		"written by the last leader":   {[]int32{3, 5}, same, 2},
+		"forked by a deposed leader":   {[]int32{3, 4, 4, 4}, same, 1},
+		"forked from a stale favorite": {[]int32{3, 4}, func(f, _ *Replica) { f.HasClaim = false }, 2},
+		"longer, but in doubt":         {[]int32{3, 3, 3, 3}, func(f, _ *Replica) { f.Log.MaxEpoch = 5 }, 1},
+		"longer, but being copied":     {[]int32{3, 3, 3, 3}, func(_, r *Replica) { r.Copying = true }, 1},
+		"longer, but dead since":       {[]int32{3, 3, 3, 3}, func(_, r *Replica) { r.Runs = false }, 1},
+	}
+	for name, c := range cases {
+		favorite, rival := replicaWith(1, 3, 3, 3), replicaWith(2, c.rival...)
+		favorite.HasClaim = true
+		c.change(&favorite, &rival)
+
+		contest := Contest{Replicas: []Replica{rival, favorite}, Favorite: 1, LastLedEpoch: 5, Patience: ForNone}
+		if got := contest.Decide().Leader; got != c.leader {
+			t.Errorf("%s: broker %d leads, expected %d", name, got, c.leader)
+		}
+	}
+}
