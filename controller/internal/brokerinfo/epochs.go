@@ -35,13 +35,6 @@ type epochSearch struct {
 
 func (s *epochSearch) done() bool { return s.abandoned || !s.answer.loose() || s.probe > s.ceiling }
 
-// interrupt ends the search after a failure that may pass. Without an error, the caller would take the wide range for
-// the last word, and elect a worse log than another attempt finds.
-func (s *epochSearch) interrupt(err error) {
-	s.answer.Err = err
-	s.answer.Unfinished = true
-}
-
 // searchEpochs narrows the loose ranges, with one Fetch for a step of all searches. If the broker refuses that, they
 // stay as they are.
 func (q *inquiry) searchEpochs() {
@@ -62,9 +55,9 @@ func (q *inquiry) searchEpochs() {
 		for _, s := range searches {
 			switch response := responses[s.at]; {
 			case err != nil:
-				s.interrupt(fmt.Errorf("broker %d does not tell its epochs: %w", q.broker, err))
+				s.answer.interrupt(fmt.Errorf("broker %d does not tell its epochs: %w", q.broker, err))
 			case response == nil:
-				s.interrupt(leftOutError(q.broker))
+				s.answer.interrupt(leftOutError(q.broker))
 			default:
 				q.narrow(s, response)
 			}

@@ -39,6 +39,13 @@ type LogAnswer struct {
 // loose reports whether the log is known, but its last record could be from several epochs.
 func (a LogAnswer) loose() bool { return a.Err == nil && a.Log.MinEpoch < a.Log.MaxEpoch }
 
+// interrupt ends the questions about a log after a failure that may pass. Without an error, the caller would take the wide range for
+// the last word, and elect a worse log than another attempt finds.
+func (a *LogAnswer) interrupt(err error) {
+	a.Err = err
+	a.Unfinished = true
+}
+
 // IsRefusal reports whether a broker cannot be asked until an operator acts, unlike one whose port is closed or that is
 // slow. A Client says so with ErrNotAsked, or with an error whose method Refused returns true.
 func IsRefusal(err error) bool {
@@ -59,9 +66,7 @@ func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Part
 	if err := q.askEnds(); err != nil {
 		return nil, err
 	}
-	if err := q.askNewestRecords(); err != nil {
-		return nil, err
-	}
+	q.askNewestRecords()
 	q.searchEpochs()
 	q.askTailStarts()
 	return q.answers, nil
@@ -129,22 +134,23 @@ func latestLedEpoch(p *image.Partition) int32 {
 
 // askNewestRecords narrows each range by the record with the highest timestamp. Producers choose the timestamps, so that
 // record can be anywhere in the log, and the rest can be from any later epoch.
-func (q *inquiry) askNewestRecords() error {
+func (q *inquiry) askNewestRecords() {
 	var loose []goals.Partition
 	for i, at := range q.partitions {
 		if q.answers[i].loose() {
 			loose = append(loose, at)
 		}
 	}
+
+	// This request reads from each log, so a cold disk may be too slow for it. The ends are true all the same.
 	positions, err := q.positions(NewestRecord, loose)
-	if err != nil {
-		return err
-	}
 
 	for i, at := range q.partitions {
 		log := &q.answers[i].Log
 		newest, asked := positions[ReplicaOf(at, q.broker)]
 		switch {
+		case err != nil && q.answers[i].loose():
+			q.answers[i].interrupt(err)
 		case !asked:
 		case newest.Err != nil:
 			q.answers[i] = unknownLog(newest)
@@ -160,7 +166,6 @@ func (q *inquiry) askNewestRecords() error {
 			}
 		}
 	}
-	return nil
 }
 
 // positions sends one ListOffsets, unless there are no partitions. The result has a position for each of them.

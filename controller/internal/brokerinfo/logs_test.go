@@ -90,9 +90,8 @@ func (l storedLog) endOfEpoch(epoch int32) kmsg.FetchResponseTopicPartition {
 	return p
 }
 
-// describe returns what Logs learns about all logs of the broker.
-func (b *logBroker) describe(t *testing.T) []LogAnswer {
-	t.Helper()
+// metadata returns an image with a partition for each log of the broker.
+func (b *logBroker) metadata() (*image.Image, []goals.Partition) {
 	topic := records.UUID{9}
 	edit := new(image.Image).Edit()
 	edit.Replay(&records.RegisterBroker{BrokerID: 1}, 0)
@@ -103,9 +102,15 @@ func (b *logBroker) describe(t *testing.T) []LogAnswer {
 		edit.Replay(p, int64(2+id))
 		partitions = append(partitions, goals.Partition{Topic: topic, ID: id})
 	}
+	return edit.Image(), partitions
+}
 
+// describe returns what Logs learns about all logs of the broker.
+func (b *logBroker) describe(t *testing.T) []LogAnswer {
+	t.Helper()
+	img, partitions := b.metadata()
 	collector := Collector{Client: b, Runner: b}
-	answers, err := collector.Logs(edit.Image(), 1, partitions)
+	answers, err := collector.Logs(img, 1, partitions)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,6 +143,11 @@ func TestLastEpochIsFoundUnlessAllRecordsAreDeleted(t *testing.T) {
 		}
 		if answer.Err != nil || answer.Log != want {
 			t.Fatalf("the log %+v is described as %#v, expected %#v", log, answer, want)
+		}
+
+		mayHaveForked := want.MinEpoch > 0 && last < offlineEpoch-1
+		if tail := max(slices.Index(log.epochs, last), log.start); mayHaveForked && answer.TailStart != int64(tail) {
+			t.Fatalf("the last epoch of the log %+v begins at %d, and not at %d", log, tail, answer.TailStart)
 		}
 	}
 	if b.fetches > 8 {
@@ -190,6 +200,21 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		}
 		if exact.Err != nil || empty.Err != nil || !exact.Log.Beats(empty.Log) {
 			t.Errorf("%s: the logs that need no search are %#v and %#v", name, exact, empty)
+		}
+	}
+}
+
+func TestCheckOfAccessNoticesOnlyAMissingPermissionToRead(t *testing.T) {
+	for code, refused := range map[int16]bool{0: false, kerr.OffsetOutOfRange.Code: false, kerr.TopicAuthorizationFailed.Code: true} {
+		b := &logBroker{logs: []storedLog{{}}}
+		b.spoil = func(p *kmsg.FetchResponseTopicPartition) error {
+			p.ErrorCode = code
+			return nil
+		}
+		img, partitions := b.metadata()
+		collector := Collector{Client: b, Runner: b}
+		if answer, err := collector.CheckAccess(img, 1, partitions[0]); err != nil || answer.Refused != refused {
+			t.Errorf("after the error code %d, the check has %+v and %v", code, answer, err)
 		}
 	}
 }
