@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -167,7 +169,9 @@ func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {
 	}
 }
 
-func TestDefaultsComeFromABrokerOrAreLeftOut(t *testing.T) {
+func TestDefaultsComeFromABrokerOrAreLeftOut(t *testing.T) { synctest.Test(t, testDefaults) }
+
+func testDefaults(t *testing.T) {
 	var asked atomic.Int32
 	var refuses atomic.Bool
 	c := startWithOrders(t, func(cfg *Config) {
@@ -203,6 +207,28 @@ func TestDefaultsComeFromABrokerOrAreLeftOut(t *testing.T) {
 	expect("without real brokers", "1", 1)
 	heartbeatWith(t, c, register(t, c, 101).BrokerEpoch, false)
 	expect("with a broker that refuses", "", 2)
+}
+
+func TestBrokerThatOpensItsPortLateIsAskedForItsDefaults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var listens atomic.Bool
+		c := startWithOrders(t, func(cfg *Config) {
+			cfg.Clock = time.Now
+			cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+				if !listens.Load() {
+					return nil, syscall.ECONNREFUSED
+				}
+				return map[string]string{"log.retention.ms": "7"}, nil
+			}
+		})
+		client := visit(t, c, elsewhere, "app", "kgo")
+		before := client.retention()
+		listens.Store(true)
+		time.Sleep(time.Second) // in virtual time
+		if after := client.retention(); before != "" || after != "7" {
+			t.Errorf("got %q and then %q, want nothing and then 7", before, after)
+		}
+	})
 }
 
 func TestSilentBrokerDoesNotStallDescribeConfigs(t *testing.T) {

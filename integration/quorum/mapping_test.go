@@ -73,7 +73,7 @@ func TestSharedNameMakesNoApplicationAController(t *testing.T) {
 func TestBrokerCannotRegisterItsAddressAsAControllers(t *testing.T) {
 	t.Parallel()
 	ca := harness.NewCA(t)
-	q := mappedQuorum(t, ca, withMapping(constantName, "super.users=User:admin;User:kafka"))
+	q := mappedQuorum(t, ca, withMapping(constantName, "super.users=User:admin;User:kafka", harness.SteadyLeader))
 	q.StartAll(t)
 	leader := q.Nodes[q.Leader(t)]
 	harness.StartFakeBroker(t, leader, 101)

@@ -5,9 +5,11 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"syscall"
 	"time"
 
 	"yakt/controller/image"
@@ -20,6 +22,8 @@ const (
 	askTimeout = 10 * time.Second
 	// askBackoff is the pause after no broker has answered. Each refusal may be a line in a broker's log.
 	askBackoff = 30 * time.Second
+	// closedBackoff replaces it after a closed port, because a broker opens its port a moment after it is unfenced.
+	closedBackoff = 200 * time.Millisecond
 	// maxAsked is the number of brokers that are asked at once, so that one which hangs delays nobody.
 	maxAsked = 3
 )
@@ -53,6 +57,8 @@ type round struct {
 	// brokers is the state of the registrations when it began.
 	brokers image.BrokerState
 	began   time.Time
+	// backoff is the time from then until the next round.
+	backoff time.Duration
 	// waitOver ends with the first answer, with the last failure, or after answerWait.
 	waitOver context.Context
 }
@@ -99,7 +105,7 @@ func (f *Files) askIfDue(img *image.Image) <-chan struct{} {
 		return nil
 	}
 	now := f.Clock()
-	if last := f.round; last != nil && last.brokers == img.BrokerState() && now.Sub(last.began).Abs() < askBackoff {
+	if last := f.round; last != nil && last.brokers == img.BrokerState() && now.Sub(last.began).Abs() < last.backoff {
 		return last.waitOver.Done()
 	}
 
@@ -115,16 +121,17 @@ func (f *Files) askIfDue(img *image.Image) <-chan struct{} {
 	rand.Shuffle(len(running), func(i, j int) { running[i], running[j] = running[j], running[i] })
 
 	waitOver, endWait := context.WithTimeout(context.Background(), answerWait)
-	f.round = &round{brokers: img.BrokerState(), began: now, waitOver: waitOver}
+	r := &round{brokers: img.BrokerState(), began: now, backoff: askBackoff, waitOver: waitOver}
+	f.round = r
 	go func() {
 		defer endWait()
-		f.askAny(running[:min(len(running), maxAsked)])
+		f.askAny(r, running[:min(len(running), maxAsked)])
 	}()
 	return waitOver.Done()
 }
 
 // askAny asks some brokers at once, and keeps the first answer.
-func (f *Files) askAny(brokers []*image.Broker) {
+func (f *Files) askAny(r *round, brokers []*image.Broker) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 
@@ -156,4 +163,7 @@ func (f *Files) askAny(brokers []*image.Broker) {
 			"broker", last.broker, "err", last.err)
 	}
 	f.warned = last.err != nil
+	if errors.Is(last.err, syscall.ECONNREFUSED) {
+		r.backoff = closedBackoff
+	}
 }

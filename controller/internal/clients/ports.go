@@ -101,9 +101,11 @@ func (p *Ports) probe(addrs []string) (allClosed bool, countsFor time.Duration) 
 	if len(addrs) == 0 {
 		return false, openFor
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeWait)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
+	// The wait is counted in steps, so that a stall of this node is one step, and does not make open ports look silent.
+	var waited time.Duration
 	results := make(chan error, len(addrs))
 	for started, failed := 0, 0; failed < len(addrs); {
 		if started < len(addrs) {
@@ -118,8 +120,9 @@ func (p *Ports) probe(addrs []string) (allClosed bool, countsFor time.Duration) 
 			}
 			failed++
 		case <-time.After(headStart):
+			waited += headStart
 		}
-		if ctx.Err() != nil {
+		if waited >= probeWait {
 			return true, silentFor
 		}
 	}
