@@ -137,7 +137,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 			return refuse(kerr.InvalidReplicaAssignment,
 				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
 					"or change its cordoned.log.dirs.", id, partition)
-		case isNewReplica && goals.Draining(v.Image, id):
+		case isNewReplica && goals.OperatorDrains(v.Image, id):
 			return refuse(kerr.InvalidReplicaAssignment,
 				"Broker %d is being drained; assign partition %d to another broker, or run `yakt drain %[1]d --undo`.",
 				id, partition)

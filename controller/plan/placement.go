@@ -69,7 +69,7 @@ type placementPool struct {
 	unfencedByRack []int
 	// anyActive says that some broker is neither fenced nor shutting down, whether it is in the pool or not.
 	anyActive bool
-	// drained counts the brokers that the pool lacks only because they are being drained.
+	// drained counts the brokers that the pool lacks only because an operator drains them.
 	drained int
 	// dummies counts the brokers of --dummy-brokers that it lacks because the cluster has a real broker.
 	dummies int
@@ -105,6 +105,7 @@ type placementBroker struct {
 	// freePercent is how much of its fullest disk is free. Only avoidFullBrokers sets it.
 	freePercent float64
 
+	// fenced says that it is fenced, or counts as that during its repair.
 	fenced bool
 	// inPartition says that it has a replica of the partition that is being placed.
 	inPartition bool
@@ -112,7 +113,7 @@ type placementBroker struct {
 
 // newPlacementPool returns the brokers of an image that can take replicas.
 //
-// Brokers that are being drained or shutting down get nothing. Neither do those with only cordoned
+// Brokers that an operator drains, or that are shutting down, get nothing. Neither do those with only cordoned
 // directories (KIP-1066).
 func newPlacementPool(img *image.Image) *placementPool {
 	pool := &placementPool{
@@ -121,7 +122,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 		unfencedByRack: []int{0},
 		cordonAdvice:   goals.CordonAdvice(img),
 	}
-	draining := goals.OfBrokers(img).Drain
+	stored := goals.OfBrokers(img)
 	racks := rackNumbering{named: map[string]int32{}}
 	_, hasReal := dummies.FirstReal(img)
 
@@ -139,7 +140,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 		if shuttingDown || broker.Cordoned() {
 			continue
 		}
-		if draining[broker.ID] {
+		if stored.OperatorDrains(broker.ID) {
 			pool.drained++
 			continue
 		}
@@ -161,7 +162,21 @@ func newPlacementPool(img *image.Image) *placementPool {
 			fenced:        broker.Fenced,
 		})
 	}
+	pool.avoidRepaired(stored.Repair)
 	return pool
+}
+
+// avoidRepaired lets the brokers under repair count as fenced, since one in a crash loop is unfenced between its crashes.
+// They stay in the pool, and one broker is left to lead. So a repair never keeps a topic from being created.
+func (pool *placementPool) avoidRepaired(underRepair map[int32]bool) {
+	for i := range pool.brokers {
+		broker := &pool.brokers[i]
+		leadsInstead := func(other placementBroker) bool { return other.id != broker.id && !other.fenced }
+		if underRepair[broker.id] && !broker.fenced && slices.ContainsFunc(pool.brokers, leadsInstead) {
+			broker.fenced = true
+			pool.unfencedByRack[broker.rack]--
+		}
+	}
 }
 
 // rackNumbering numbers racks from 0, in the order in which they first occur. The brokers without a rack count as one

@@ -295,3 +295,38 @@ func TestDrainedBrokerGetsNoNewPartition(t *testing.T) {
 		t.Errorf("without a running broker: %v", r)
 	}
 }
+
+func TestBrokerUnderRepairGetsOnlyTheReplicasThatNeedIt(t *testing.T) {
+	const repaired = 1
+	viewWithFenced := func(isFenced func(id int32) bool) *View {
+		img := clusterOf(make([]string, 3), nil)
+		e := img.Edit()
+		repair := map[int32]bool{repaired: true}
+		e.Replay(goals.State{Drain: repair, Repair: repair}.Records(img)[0], img.EndOffset())
+		for b := range img.Brokers() {
+			if isFenced(b.ID) {
+				e.Replay(fenceRecord(b), img.EndOffset())
+			}
+		}
+		return &View{Image: e.Image(), Rand: rand.New(rand.NewPCG(1, 2))}
+	}
+
+	for _, isDead := range []bool{true, false} {
+		v := viewWithFenced(func(id int32) bool { return id == repaired && isDead })
+		if placed, r := v.place(nil, 10, 2); r != nil || slices.Contains(slices.Concat(placed...), repaired) {
+			t.Errorf("dead %t: two replicas go to %v with the refusal %v, expected the other brokers", isDead, placed, r)
+		}
+		itLeads := func(replicas []int32) bool { return replicas[0] == repaired }
+		if placed, r := v.place(nil, 10, 3); r != nil || slices.ContainsFunc(placed, itLeads) {
+			t.Errorf("dead %t: three replicas go to %v with the refusal %v, expected other leaders", isDead, placed, r)
+		}
+		if r := v.checkAssignment(0, []int32{2, repaired}, 2); r != nil {
+			t.Errorf("dead %t: an assignment that names it is refused: %v", isDead, r)
+		}
+	}
+
+	v := viewWithFenced(func(id int32) bool { return id != repaired })
+	if placed, r := v.place(nil, 1, 3); r != nil || placed[0][0] != repaired {
+		t.Errorf("the replicas go to %v with the refusal %v, expected the only unfenced broker to lead", placed, r)
+	}
+}

@@ -148,9 +148,12 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 	if op.w.policies != nil && by.API == "Balancer" {
 		op.w.checkPolicyRecord(now, r)
 	}
-	if p, ok := r.(*records.Partition); ok && len(without(p.Replicas, drained(now))) < len(p.Replicas) {
-		violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none of %v",
-			by.API, p.Replicas, drained(now))
+	if p, ok := r.(*records.Partition); ok {
+		for _, g := range query.Goals(now) {
+			if g.Kind == query.GoalDrain && g.Policy == "" && slices.Contains(p.Replicas, *g.Broker) {
+				violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none on %d", by.API, p.Replicas, *g.Broker)
+			}
+		}
 	}
 }
 

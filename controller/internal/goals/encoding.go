@@ -36,7 +36,8 @@ func Read(img *image.Image) State {
 	return s
 }
 
-// OfBrokers returns a state with only the drains and demotions of an image. It reads no move, so it is quicker than Read.
+// OfBrokers returns a state with only the drains, repairs and demotions of an image. It reads no move, so it is quicker
+// than Read.
 func OfBrokers(img *image.Image) State {
 	var s State
 	for key, value := range img.Configs(image.ConfigBroker, Resource) {
@@ -46,7 +47,7 @@ func OfBrokers(img *image.Image) State {
 		}
 		s.Decode(key, value)
 	}
-	return State{Drain: s.Drain, Demote: s.Demote}
+	return State{Drain: s.Drain, Repair: s.Repair, Demote: s.Demote}
 }
 
 // Stored reports whether an image has any state of the balancer.
@@ -74,10 +75,20 @@ func HasWork(img *image.Image) bool {
 // IsKey reports whether the key of a config belongs to the controller, and so to no broker.
 func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 
-// Draining reports whether a broker has the goal to be drained, so that it is to get nothing new.
+// Draining reports whether a broker has the goal to be drained, from an operator or as a repair.
 func Draining(img *image.Image, broker int32) bool {
-	_, ok := img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
+	_, ok := storedDrain(img, broker)
 	return ok
+}
+
+// OperatorDrains is State.OperatorDrains for an image.
+func OperatorDrains(img *image.Image, broker int32) bool {
+	value, ok := storedDrain(img, broker)
+	return ok && value != repairValue
+}
+
+func storedDrain(img *image.Image, broker int32) (value string, ok bool) {
+	return img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
 }
 
 // MoveOf returns the balancer's move of a partition, if it has one.

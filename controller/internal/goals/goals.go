@@ -204,6 +204,10 @@ func (s State) PoliciesPaused(img *image.Image) bool {
 	return !confirmed || s.Paused(img)
 }
 
+// OperatorDrains reports whether an operator has drained a broker. Only such a drain is a reason to refuse a request for
+// new replicas: nobody has asked for a repair, and nobody can undo one.
+func (s State) OperatorDrains(broker int32) bool { return s.Drain[broker] && !s.Repair[broker] }
+
 // IsAutomatic reports whether only a policy, and no goal of an operator, takes replicas off a broker.
 func (s State) IsAutomatic(broker int32) bool {
 	if s.Repair[broker] {
@@ -217,7 +221,7 @@ func (s State) IsAutomatic(broker int32) bool {
 // only while its own broker has some.
 func (s State) OperatorHasWork(hasReplicas func(broker int32) bool) bool {
 	for broker := range s.Drain {
-		if !s.Repair[broker] && hasReplicas(broker) {
+		if s.OperatorDrains(broker) && hasReplicas(broker) {
 			return true
 		}
 	}

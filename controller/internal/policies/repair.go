@@ -58,8 +58,7 @@ func hasMoveOff(s goals.State, broker int32) bool {
 // has not begun, or cannot go on.
 func (p *pass) considerRepairs() {
 	for _, broker := range slices.Sorted(maps.Keys(p.engine.countdowns)) {
-		operatorDrains := p.state.Drain[broker] && !p.state.Repair[broker]
-		if !p.hasReplicas(broker) || operatorDrains || p.Cluster.Serves(broker) {
+		if !p.hasReplicas(broker) || p.state.OperatorDrains(broker) || p.Cluster.Serves(broker) {
 			continue
 		}
 
