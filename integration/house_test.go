@@ -163,6 +163,7 @@ var mayImport = map[string][]string{
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/dummies", "controller/internal/deferred",
+		"controller/internal/minisr",
 	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
@@ -190,16 +191,18 @@ var mayImport = map[string][]string{
 		"controller/internal/planner", "controller/internal/printed", "controller/internal/shell", "controller/internal/workplan",
 	},
 	"controller/internal/workplan": {
-		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",
-		"controller/internal/goals", "controller/internal/planner",
+		"records", "controller/image", "controller/query", "controller/internal/brokerinfo",
+		"controller/internal/goals", "controller/internal/planner", "controller/internal/minisr",
 	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
+		"controller/internal/minisr",
 	},
 
 	"controller/internal/bestlog":   {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
+	"controller/internal/minisr":    {"controller/configs", "controller/image"},
 	"controller/internal/planner":   {},
 	"controller/internal/printed":   {},
 	"controller/internal/shell":     {},
@@ -414,7 +417,7 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
-		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
+		"controller/internal/planner", "controller/internal/workplan", "controller/internal/minisr", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
 	}

@@ -8,11 +8,9 @@ package query
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
-	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/minisr"
 )
 
 // StopRisksTag is YAKt's own tagged field of DescribeQuorum. If a request has it, the active
@@ -106,14 +104,9 @@ type Margin struct {
 // quickest topic by topic. The brokers in gone count as stopped.
 func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
 	finder := &marginFinder{img: img, brokers: map[int32]marginBroker{}}
-	clusterMinISR := minISR(img, image.ConfigBroker, "")
 	for b := range img.Brokers() {
-		brokerMinISR := minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID)))
-		if brokerMinISR == 0 {
-			brokerMinISR = clusterMinISR
-		}
 		serves := b.Active() && !gone[b.ID]
-		finder.brokers[b.ID] = marginBroker{id: b.ID, registration: b, serves: serves, minISR: brokerMinISR}
+		finder.brokers[b.ID] = marginBroker{id: b.ID, registration: b, serves: serves, minISR: minisr.OfBroker(img, b.ID)}
 	}
 	return finder.margin
 }
@@ -149,12 +142,10 @@ type marginBroker struct {
 func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 	if t != f.topic {
 		f.topic = t
-		f.topicMinISR = minISR(f.img, image.ConfigTopic, t.Name)
+		f.topicMinISR = minisr.OfTopic(f.img, t.Name)
 	}
 
 	f.serving = f.serving[:0]
-	needed := f.topicMinISR
-	known := true
 	for _, id := range p.Replicas {
 		// No election takes a replica in a directory that its broker lacks, even if it is in sync.
 		b := f.broker(id)
@@ -162,17 +153,16 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 		if b.serves && p.InISR(id) && b.registration.HasOnlineDir(dir) {
 			f.serving = append(f.serving, id)
 		}
-
-		// Without a value for the topic, that of its leader applies. Any replica may lead after the stop, so the highest
-		// value counts, and one broker without a value makes it unknown.
-		if f.topicMinISR == 0 && b.registration != nil {
-			needed = max(needed, b.minISR)
-			if b.minISR == 0 {
-				known = false
-			}
-		}
 	}
-	return Margin{Serving: f.serving, Needed: min(needed, len(p.Replicas)), Known: known}
+
+	minimum := minisr.Of(f.topicMinISR, p.Replicas, f.minISROfBroker)
+	return Margin{Serving: f.serving, Needed: min(minimum.Needed, len(p.Replicas)), Known: minimum.Known}
+}
+
+// minISROfBroker returns the min.insync.replicas of a broker. One that is not registered cannot lead, so it demands nothing.
+func (f *marginFinder) minISROfBroker(id int32) (needed int, known bool) {
+	b := f.broker(id)
+	return b.minISR, b.minISR != 0 || b.registration == nil
 }
 
 // broker returns a broker through the cache. The result is valid until the next call.
@@ -207,11 +197,4 @@ func (m Margin) Harm(p *image.Partition, stopping ...int32) Harm {
 		return MayFallBelowMinISR
 	}
 	return Harmless
-}
-
-// minISR returns the min.insync.replicas that is set for a resource. It returns 0 if that is missing or no positive number.
-func minISR(img *image.Image, kind int8, name string) int {
-	text, _ := img.Config(kind, name, configs.MinISR)
-	n, _ := strconv.Atoi(strings.TrimSpace(text))
-	return max(n, 0)
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -182,7 +183,7 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 		c.fail("moves-keep-partitions-safe", "the other replica of the move in sync")
 	case ends:
 		c.o.w.count("moves ended")
-	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.rules.minISR):
+	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.o.w.highestMinISR(now, c.topic.Name, c.replicas)):
 		c.fail("moves-keep-partitions-safe", "enough replicas, and all of them in sync")
 	case len(c.removing) > len(c.adding) && !before.Reassigning():
 		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
@@ -248,6 +249,10 @@ func (op *operator) setFinalGoals(n *node) {
 			}
 		}
 	}
+	var brokers []int32
+	for _, b := range w.brokers {
+		brokers = append(brokers, b.id)
+	}
 	drains := 0
 	for _, g := range stored {
 		most = max(most, g.Replicas)
@@ -259,7 +264,7 @@ func (op *operator) setFinalGoals(n *node) {
 		}
 		switch {
 		case g.Kind == query.GoalDrain && len(w.brokers)-drains < most,
-			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.highestMinISR(img, g.Topic)):
+			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.highestMinISR(img, g.Topic, brokers)):
 			if i < len(query.Goals(img)) {
 				change.Undo = append(change.Undo, g)
 			}
@@ -277,18 +282,18 @@ func (op *operator) setFinalGoals(n *node) {
 	})
 }
 
-// highestMinISR returns the highest min.insync.replicas that any broker applies to a topic. Without eligible leader
-// replicas, a broker can have a value of its own.
-func (w *world) highestMinISR(img *image.Image, topic string) int {
-	highest := w.oracle.rulesOf(img, topic).minISR
+// highestMinISR returns the highest min.insync.replicas that any of some brokers applies to a topic. Without eligible
+// leader replicas, a broker can have a value of its own.
+func (w *world) highestMinISR(img *image.Image, topic string, brokers []int32) (highest int) {
+	shared := w.oracle.rulesOf(img, topic).minISR
 	if _, ofTopic := img.Config(image.ConfigTopic, topic, minISR); ofTopic {
-		return highest
+		return shared
 	}
 
-	for _, b := range w.brokers {
-		value, _ := img.Config(image.ConfigBroker, fmt.Sprint(b.id), minISR)
-		ofBroker, _ := strconv.Atoi(value) // 0 if it has none
-		highest = max(highest, ofBroker)
+	for _, id := range brokers {
+		value, _ := img.Config(image.ConfigBroker, fmt.Sprint(id), minISR)
+		own, _ := strconv.Atoi(value) // 0 if it has none
+		highest = max(highest, cmp.Or(own, shared))
 	}
 	return highest
 }

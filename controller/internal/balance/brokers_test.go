@@ -241,11 +241,12 @@ func (w *world) limit(t *image.Topic, id, broker int32, side string) int64 {
 func (w *world) copy() {
 	c, earlier, marks := w.cluster(), w.copied, w.marks
 	w.copied, w.marks = map[replica]*follower{}, map[goals.Partition]mark{}
+	c.MinISR = cmp.Or(w.minISRInFiles, c.MinISR)
 	var fetching []replica
 	shares := map[int32]int64{}
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := goals.Partition{Topic: t.ID, ID: id}
-		if old, stands := marks[at]; len(p.ISR) < min(c.TopicMinISR(t, p.Leader), len(p.Replicas)) {
+		if old, stands := marks[at]; len(p.ISR) < min(c.MinISROf(t, nil, p.Leader).Needed, len(p.Replicas)) {
 			if w.marks[at] = old; !stands || old.leaderEpoch != p.LeaderEpoch {
 				w.marks[at] = mark{w.size[t.Name], p.LeaderEpoch}
 			}

@@ -190,10 +190,8 @@ func addFactor(c *Cluster, s *goals.State, topic string, factor int) *plan.Refus
 		return refuseUnknownTopic(topic)
 	}
 
-	lowest := max(c.TopicMinISR(t), 1)
-	if factor < lowest {
-		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, "+
-			"its min.insync.replicas; ask for more, or lower that config first.", t.Name, lowest)
+	if factor < 1 {
+		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least 1; ask for more.", t.Name)
 	}
 	if factor > c.Image.NumBrokers() {
 		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+

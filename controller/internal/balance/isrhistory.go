@@ -10,9 +10,11 @@ package balance
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/workplan"
 	"yakt/records"
@@ -27,6 +29,8 @@ type isrHistory struct {
 	settleTime time.Duration
 	// termStart is when this node became the active controller.
 	termStart time.Time
+	// sizes has the min.insync.replicas in the brokers' files. It is nil until the balancer has asked them.
+	sizes atomic.Pointer[brokerinfo.Sizes]
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -65,7 +69,7 @@ func (b *Balancer) Note(before Cluster, recs []records.Record, fromLeader bool) 
 		// Only a leader adds followers to the ISR, so only its change unsettles a partition. But any change of one that
 		// is unsettled begins the wait again: it may bring a new leader, which measures the followers' lag afresh.
 		at := goals.Partition{Topic: change.TopicID, ID: change.PartitionID}
-		unsettles := fromLeader && !endsHealthyReassignment(&before, at, change)
+		unsettles := fromLeader && !h.endsHealthyReassignment(&before, at, change)
 		if unsettles || h.timeToSettleLocked(at, before.Now) > 0 {
 			goals.Put(&h.newer, at, before.Now)
 		}
@@ -84,9 +88,9 @@ func (h *isrHistory) rotateIfDue(now time.Time) {
 }
 
 // endsHealthyReassignment reports whether a change ends a reassignment during which the high watermark could move:
-// all old replicas were in sync, and they were enough for min.insync.replicas. The new replica has then joined at a
-// current high watermark, so a healthy drain need not wait.
-func endsHealthyReassignment(before *Cluster, at goals.Partition, change *records.PartitionChange) bool {
+// all old replicas were in sync, and are known to be enough for min.insync.replicas. The new replica has then joined
+// at a current high watermark, so a healthy drain need not wait.
+func (h *isrHistory) endsHealthyReassignment(before *Cluster, at goals.Partition, change *records.PartitionChange) bool {
 	// In a record, nil means "unchanged". A leader's request changes this list only by completing the reassignment.
 	endsReassignment := change.AddingReplicas != nil
 	if !endsReassignment {
@@ -99,7 +103,8 @@ func endsHealthyReassignment(before *Cluster, at goals.Partition, change *record
 
 	oldReplicas := workplan.Without(p.Replicas, p.Adding...)
 	allInSync := len(workplan.Without(oldReplicas, p.ISR...)) == 0
-	return allInSync && len(oldReplicas) >= before.TopicMinISR(t, oldReplicas...)
+	minimum := before.MinISROf(t, h.sizes.Load(), oldReplicas...)
+	return allInSync && minimum.Known && len(oldReplicas) >= minimum.Needed
 }
 
 // markUnsettled notes that a member of a partition's ISR was seen to be behind.

@@ -467,7 +467,8 @@ func TestLowerFactorIsNotedAgainstTheClustersRules(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, []int32{1, 2, 3})
 	w.set("min.replication.factor=3")
-	w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return 2, nil }
+	inFiles := map[int32]int{1: 1, 2: 2, 3: 2}
+	w.client.AskMinISR = func(_ context.Context, b *image.Broker) (int, error) { return inFiles[b.ID], nil }
 	for n, words := range map[int]string{1: "min.insync.replicas=2, so their", 2: "while any replica is down"} {
 		preview, _ := w.ask(add(factor("orders", n)))
 		notes := strings.Join(preview.Notes, " ")

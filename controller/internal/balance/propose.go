@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,6 +54,9 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 	resumes := change.Pause != nil && !*change.Pause
 	agrees := len(change.Add) > 0 || resumes
 	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, agrees))
+	if refusal := checkFactors(&c, sizes, change.Add); refusal != nil {
+		return Proposal{}, refusal
+	}
 	survey := c.Survey(s, sizes)
 
 	// Without this, the preview would relieve a disk once more of what has just left it, which the balancer does not do.
@@ -134,6 +138,27 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 	return refusal
 }
 
+// checkFactors refuses a new replication factor that is below the topic's min.insync.replicas, whichever broker leads.
+func checkFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) *plan.Refusal {
+	for _, g := range added {
+		if g.Kind != query.GoalReplicas {
+			continue
+		}
+
+		// addFactor has checked that the topic and a broker exist.
+		t, _ := c.Image.TopicByName(g.Topic)
+		lowest := math.MaxInt
+		for b := range c.Image.Brokers() {
+			lowest = min(lowest, c.MinISROf(t, sizes, b.ID).Needed)
+		}
+		if g.Replicas < lowest {
+			return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, "+
+				"its min.insync.replicas; ask for more, or lower that config first.", t.Name, lowest)
+		}
+	}
+	return nil
+}
+
 // notesOnFactors warns of each new replication factor that is lower than the cluster's rules expect.
 func notesOnFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) (notes []string) {
 	for _, g := range added {
@@ -169,17 +194,17 @@ func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor in
 		return ""
 	}
 
-	needed, unknownAt := c.NeededInSync(t, sizes, slices.Sorted(maps.Keys(brokers))...)
+	minimum := c.MinISROf(t, sizes, slices.Sorted(maps.Keys(brokers))...)
 	switch {
-	case factor < needed:
+	case factor < minimum.Needed:
 		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that.",
-			needed)
-	case unknownAt != goals.None:
+			minimum.Needed)
+	case !minimum.Known:
 		return fmt.Sprintf("The factor may fall below min.insync.replicas, which is only in the brokers' files, and %s.",
-			sizes.WhyNoMinISR(unknownAt))
-	case factor == needed && factor > 1:
+			sizes.WhyNoMinISR(minimum.UnknownAt))
+	case factor == minimum.Needed && factor > 1:
 		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it then takes no writes with acks=all while any replica is down.",
-			needed)
+			minimum.Needed)
 	}
 	return ""
 }

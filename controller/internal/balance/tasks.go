@@ -192,7 +192,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 			return waitsToDrop(id)
 		}
 	}
-	if needed, _ := r.cluster.NeededInSync(p.topic, r.sizes, remaining...); len(remaining) < needed {
+	if len(remaining) < r.cluster.MinISROf(p.topic, r.sizes, remaining...).Needed {
 		return "It would have fewer replicas than its min.insync.replicas; lower that first."
 	}
 	return ""

@@ -60,6 +60,9 @@ type world struct {
 	sharing      map[int32]int32 // the broker whose replicas are on the same file system
 	garbage      []garbage
 
+	// minISRInFiles is the brokers' min.insync.replicas, if that is not the controller's.
+	minISRInFiles int
+
 	// deferred is plan.View.Deferred.
 	deferred func(broker int32, epoch int64, partition goals.Partition) (plan.DeferredAssignment, bool)
 

@@ -11,10 +11,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/minisr"
 )
-
-// minISRConfig is the name of the config.
-const minISRConfig = "min.insync.replicas"
 
 // minISRAnswer is what one process of a broker has answered. Its file cannot change while it runs.
 type minISRAnswer struct {
@@ -56,19 +54,16 @@ func (c *Collector) askMinISR(ctx context.Context, b *image.Broker, now time.Tim
 }
 
 // hasClusterMinISR reports whether the metadata overrides the files of all brokers.
-func hasClusterMinISR(img *image.Image) bool {
-	_, isSet := img.Config(image.ConfigBroker, "", minISRConfig)
-	return isSet
-}
+func hasClusterMinISR(img *image.Image) bool { return minisr.OfCluster(img) != 0 }
 
-// MinISR returns the min.insync.replicas in the file of a broker. It returns assumed if the broker has not told it, and
-// then says whether that is a guess. It is none if this controller asks no brokers, and so has to trust its own setting.
-func (s *Sizes) MinISR(broker int32, assumed int) (value int, isGuess bool) {
+// MinISR returns the min.insync.replicas in the file of a broker. It returns assumed if the broker has not told it. That
+// counts as known only if this controller asks no brokers, and so has to trust its own setting.
+func (s *Sizes) MinISR(broker int32, assumed int) (value int, known bool) {
 	answer, asked := s.minISRs[broker]
 	if asked && answer.err == nil {
-		return answer.value, false
+		return answer.value, true
 	}
-	return assumed, s.minISRs != nil
+	return assumed, s.minISRs == nil
 }
 
 // WhyNoMinISR says why the result of MinISR is a guess, as a part of a sentence.

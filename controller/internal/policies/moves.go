@@ -308,12 +308,12 @@ func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topi
 		return ""
 	}
 
-	needed, unknownAt := c.NeededInSync(t, sizes, p.Replicas...)
+	minimum := c.MinISROf(t, sizes, p.Replicas...)
 	switch {
-	case unknownAt != goals.None:
+	case !minimum.Known:
 		return fmt.Sprintf("A move might stop its writes, because its min.insync.replicas is only in the brokers' files, and %s. "+
-			"Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(unknownAt))
-	case len(p.Replicas) < needed:
+			"Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(minimum.UnknownAt))
+	case len(p.Replicas) < minimum.Needed:
 		return "It has fewer replicas than its min.insync.replicas, so it would take no writes with acks=all while it moves. " +
 			"No policy accepts that; lower that config, or run `yakt replicas`."
 	}
@@ -326,6 +326,6 @@ func KeepsWrites(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topic, p
 	if len(inSync) == len(remaining) {
 		return true
 	}
-	needed, unknownAt := c.NeededInSync(t, sizes, inSync...)
-	return unknownAt == goals.None && len(inSync) >= max(needed, 1)
+	minimum := c.MinISROf(t, sizes, inSync...)
+	return minimum.Known && len(inSync) >= max(minimum.Needed, 1)
 }

@@ -260,7 +260,7 @@ func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, sou
 
 	// A follower that lags is no obstacle, unless the move could not end without it. The new replica will be in sync.
 	lagging := workplan.Without(workplan.Without(partition.Replicas, partition.ISR...), source)
-	needed, _ := c.NeededInSync(t, p.survey.Sizes, partition.Replicas...)
+	needed := c.MinISROf(t, p.survey.Sizes, partition.Replicas...).Needed
 	if len(partition.Replicas)-len(lagging) < needed {
 		return "It has fewer replicas in sync than its min.insync.replicas; wait until its followers have caught up."
 	}

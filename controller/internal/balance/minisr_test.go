@@ -1,0 +1,49 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// In these tests the brokers' files have another min.insync.replicas than the controller's.
+
+func (w *world) setMinISRInFiles(n int) {
+	w.minISRInFiles = n
+	w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return n, nil }
+}
+
+func TestFactorIsCheckedAgainstTheBrokersFiles(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2, 3})
+	w.settings.MinISR = 3
+	w.setMinISRInFiles(2)
+
+	w.wantRefusal(add(factor("orders", 1)), "at least 2")
+	w.store(add(factor("orders", 2)))
+	w.finish()
+	if p := w.partition("orders", 0); len(p.Replicas) != 2 {
+		t.Errorf("the partition is %+v, expected two replicas", p)
+	}
+}
+
+// The world fails the test if the new replica is elected while it lacks records.
+func TestStallByTheBrokersFilesLosesNoRecordWithoutOffsets(t *testing.T) {
+	for _, isTold := range []bool{true, false} {
+		w := newWorld(t, brokers(2)...)
+		w.shy = []int32{1, 2}
+		w.setMinISRInFiles(2)
+		if !isTold {
+			w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") }
+		}
+		w.topic("orders", 100*mib, []int32{1})
+		w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+		w.untilMoving(1)
+		w.produce("orders", 300*mib)
+		w.finish()
+		w.wantPartition("orders", 2, 2)
+	}
+}
