@@ -22,6 +22,8 @@ type action struct {
 	// leader and replicas are what the partition gets with actionHandOver.
 	leader   int32
 	replicas []int32
+	// replacements has those of replicas that take the place of the ones that are dropped.
+	replacements []int32
 }
 
 type actionKind int8
@@ -51,8 +53,8 @@ const (
 
 func block(reason string) action { return action{kind: actionBlock, reason: reason} }
 
-func handOver(leader int32, replicas []int32) action {
-	return action{kind: actionHandOver, leader: leader, replicas: replicas}
+func handOver(leader int32, replicas []int32, replacements ...int32) action {
+	return action{kind: actionHandOver, leader: leader, replicas: replicas, replacements: replacements}
 }
 
 // apply adds an action to the round, and returns how the partition fares.
@@ -77,7 +79,7 @@ func (r *round) apply(p partition, a action) outcome {
 	case actionCancel:
 		r.addChange(p, goals.Cancel, nil)
 	case actionHandOver:
-		return r.requestHandover(p, a.leader, a.replicas)
+		return r.requestHandover(p, a.leader, a.replicas, a.replacements)
 	}
 	return outcome{status: proceeding}
 }
@@ -119,7 +121,7 @@ func (r *round) addChange(p partition, kind goals.ChangeKind, replicas []int32) 
 
 // requestHandover queues the change to a leader and a list without new replicas. At the end of the round,
 // checkHandovers adds it to the step if there is evidence for it.
-func (r *round) requestHandover(p partition, leader int32, replicas []int32) outcome {
+func (r *round) requestHandover(p partition, leader int32, replicas, replacements []int32) outcome {
 	// A replica outside the ISR must not become the preferred leader. The automatic return of leaders would elect it as
 	// soon as it joins, when it may still lack records.
 	preferred := replicas[0]
@@ -134,6 +136,7 @@ func (r *round) requestHandover(p partition, leader int32, replicas []int32) out
 	}
 
 	h := newHandover(r.cluster, p, leader, replicas)
+	h.addReplacements(r.cluster, replacements)
 	if r.cluster.AnyUnheard(h.successors...) {
 		return outcome{status: awaitingBroker}
 	}

@@ -4,10 +4,12 @@ package balance
 //
 // The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
 // on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
-// old mark. So before a change takes the lead from a working leader, the brokers are asked where their logs end.
+// old mark. So before a change takes the lead from a working leader, or drops a replica in sync, the brokers are asked
+// where their logs end.
 //
-// Such a change is called a handover. Its successors are the followers that it makes the leader, or moves up in the
-// list (see movesUp). It may be written once each of them has reached a log end that the leader had a moment ago.
+// Such a change is called a handover. Its successors are the followers that it makes the leader, moves up in the
+// list (see movesUp), or keeps in place of a replica in sync (see addReplacements). It may be written once each of them
+// has reached a log end that the leader had a moment ago.
 //
 // If the leader or any successor cannot be asked at all, an ISR that has long been steady counts instead. That misses a
 // follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in
@@ -22,6 +24,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
 )
 
 const (
@@ -75,18 +78,37 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// only keeps a replica outside the ISR from taking the first place. If the change names an ineligible leader,
 	// package plan drops the change.
 	for i, id := range replicas {
-		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
-		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
-			h.successors = append(h.successors, id)
+		if id == leader || movesUp(p.Partition, replicas, i) {
+			h.addSuccessor(c, id)
 		}
 	}
 	return h
 }
 
+// addReplacements makes some replicas successors if the change drops a member of the ISR. That may be the only follower
+// with all records, so that the leader's next failure would lose those that its replacements lack.
+func (h *handover) addReplacements(c *Cluster, replacements []int32) {
+	droppedFromISR := workplan.Without(h.partition.ISR, h.change.Replicas...)
+	if len(droppedFromISR) == 0 {
+		return
+	}
+	for _, id := range replacements {
+		h.addSuccessor(c, id)
+	}
+}
+
+// addSuccessor has the log of a replica checked, if it is a follower in the ISR whose broker has a process.
+func (h *handover) addSuccessor(c *Cluster, id int32) {
+	isFollowerInSync := id != h.partition.Leader && h.partition.InISR(id) && c.HasProcess(id)
+	if isFollowerInSync && !slices.Contains(h.successors, id) {
+		h.successors = append(h.successors, id)
+	}
+}
+
 // movesUp reports whether the replica at index i of a partition's new list becomes the first one, or passes a replica
 // that was before it and stays in the list.
 //
-// Limit: from [A,B,C] to [A,C], C passes nobody and is not checked, although it is now next in line. If A then shuts
+// Limit: from [A,B,C] to [A,C,D], C passes nobody and is not checked, although it is now next in line. If A then shuts
 // down, the acks=1 records that C still lacks are lost.
 func movesUp(p *image.Partition, replicas []int32, i int) bool {
 	oldIndex := slices.Index(p.Replicas, replicas[i])

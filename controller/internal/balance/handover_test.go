@@ -102,6 +102,54 @@ func TestLeadershipThatComesToTheOldReplicaIsNotTakenAway(t *testing.T) {
 	})
 }
 
+// wantFullCopiesAtDrop waits until the partition has two replicas, and checks that both have all records at that moment.
+func (w *world) wantFullCopiesAtDrop(topic string) {
+	w.Helper()
+	w.until("a replica is dropped", func() bool { return len(w.partition(topic, 0).Replicas) == 2 })
+
+	t, _ := w.img.TopicByName(topic)
+	p := w.partition(topic, 0)
+	for _, id := range p.Replicas {
+		if lacking := w.size[topic] - w.end(goals.Partition{Topic: t.ID}, &p, id); lacking > 0 {
+			w.Errorf("broker %d lacks %d MiB of %+v, expected a full copy", id, lacking/mib, p)
+		}
+	}
+	w.finish()
+}
+
+func TestDrainedFollowerStaysUntilItsReplacementHasAllRecords(t *testing.T) {
+	eachAccess(t, 3, func(w *world) {
+		w.settings.MinISR = 3
+		w.topic("orders", 50*mib, []int32{1, 2})
+		w.store(query.GoalChange{Add: []query.Goal{drain(2)}, Rate: 10 * mib, AcceptStalls: true})
+		w.untilMoving(1)
+		w.produce("orders", 300*mib)
+		w.wantFullCopiesAtDrop("orders")
+		w.wantPartition("orders", 1, 1, 3)
+	})
+}
+
+func TestUndoKeepsTheNewReplicaUntilTheOldOneHasAllRecords(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 20*mib, []int32{1, 2})
+	w.store(add(drain(2)))
+	w.until("it has joined the ISR", func() bool { return w.moves() > 0 })
+	w.lag("orders", 2, 300*mib)
+	w.store(undo(drain(2)))
+	w.wantFullCopiesAtDrop("orders")
+	w.wantPartition("orders", 1, 1, 2)
+}
+
+func TestLowerFactorWaitsUntilTheRemainingReplicasHaveAllRecords(t *testing.T) {
+	for _, lagging := range []int32{2, 3} {
+		w := newWorld(t, brokers(3)...)
+		w.topic("orders", mib, []int32{1, 2, 3})
+		w.lag("orders", lagging, 300*mib)
+		w.store(add(factor("orders", 2)))
+		w.wantFullCopiesAtDrop("orders")
+	}
+}
+
 func TestDemotionAndItsUndoWaitForAFollowerThatLags(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("orders", mib, []int32{1, 2})

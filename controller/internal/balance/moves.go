@@ -182,10 +182,10 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 
 	// The new replica is taken back only if it does not lead, and the old ones are in sync. Otherwise the move goes on.
 	if unwanted && p.Leader != m.Add && r.missingForDrop(p, m.Add, m.Remove) == goals.None {
-		return handOver(p.Leader, workplan.Without(p.Replicas, m.Add))
+		return handOver(p.Leader, workplan.Without(p.Replicas, m.Add), m.Remove)
 	}
 
-	finish := handOver(r.leaderAfter(p, m), m.FinalReplicas)
+	finish := handOver(r.leaderAfter(p, m), m.FinalReplicas, m.Add)
 	missing := r.missingForDrop(p, m.Remove, m.Add)
 	switch {
 	case missing == goals.None:
@@ -193,7 +193,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	case missing == m.Add:
 		return block(waitsToDrop(missing))
 	case r.mayDropInstead(p, m, missing):
-		return handOver(p.Leader, workplan.Without(p.Replicas, missing))
+		return handOver(p.Leader, workplan.Without(p.Replicas, missing), m.Add)
 	}
 
 	// A policy cannot wait for an operator to look at the replica that is not in sync. The end of the move leaves the

@@ -181,7 +181,9 @@ func (r *round) decideWithoutCopy(p partition, replicas []int32) action {
 	if !drops && r.balancer.copyWasBlocked {
 		return action{kind: actionBlockAll}
 	}
-	return handOver(r.cluster.BestLeader(r.state, replicas, p.Partition), replicas)
+
+	// No new replica stands in for those that are dropped, so all that stay do.
+	return handOver(r.cluster.BestLeader(r.state, replicas, p.Partition), replicas, replicas...)
 }
 
 // whyDropIsUnsafe says why a partition must not be reduced to some of its replicas now, or returns "".
