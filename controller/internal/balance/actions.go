@@ -15,8 +15,10 @@ import (
 // action is the decision about one partition in one round.
 type action struct {
 	kind actionKind
-	// reason is the text for operators, for actionBlock and actionBlockAll. actionAwaitBroker may have one too.
-	reason string
+	// outcome is how the partition fares with actionWait.
+	outcome outcome
+	// sharedReason is a reason for that wait which applies to many partitions, and is shown only once. It may be empty.
+	sharedReason string
 	// move is the move to announce or to start.
 	move goals.Move
 	// leader and replicas are what the partition gets with actionHandOver.
@@ -31,14 +33,8 @@ type actionKind int8
 const (
 	// actionDone writes nothing, because nothing is left to do.
 	actionDone actionKind = iota
-	// actionWait writes nothing, while a move copies or waits for a free slot.
+	// actionWait writes nothing for now.
 	actionWait
-	// actionAwaitBroker writes nothing until a broker has shown that it serves.
-	actionAwaitBroker
-	// actionBlock writes nothing, and names the partition with a reason.
-	actionBlock
-	// actionBlockAll writes nothing, for a reason that applies to many partitions and is shown only once.
-	actionBlockAll
 
 	// actionAnnounce stores a move, so that the writer throttles its new replica.
 	actionAnnounce
@@ -51,7 +47,18 @@ const (
 	actionHandOver
 )
 
-func block(reason string) action { return action{kind: actionBlock, reason: reason} }
+// waitAs returns a wait that needs no explanation.
+func waitAs(s status) action { return waitWithAll(s, "") }
+
+// waitWithAll returns a wait whose reason applies to many partitions.
+func waitWithAll(s status, reason string) action {
+	return action{kind: actionWait, outcome: outcome{status: s}, sharedReason: reason}
+}
+
+// block returns a wait for which operators see the partition with a reason.
+func block(reason string) action {
+	return action{kind: actionWait, outcome: outcome{status: blocked, reason: reason}}
+}
 
 func handOver(leader int32, replicas []int32, replacements ...int32) action {
 	return action{kind: actionHandOver, leader: leader, replicas: replicas, replacements: replacements}
@@ -63,15 +70,8 @@ func (r *round) apply(p partition, a action) outcome {
 	case actionDone:
 		return outcome{status: done}
 	case actionWait:
-		// There is nothing to add.
-	case actionAwaitBroker:
-		r.progress.Reason = cmp.Or(r.progress.Reason, a.reason)
-		return outcome{status: awaitingBroker}
-	case actionBlock:
-		return outcome{status: blocked, reason: a.reason}
-	case actionBlockAll:
-		r.progress.Reason = cmp.Or(r.progress.Reason, a.reason)
-		return outcome{status: blocked}
+		r.progress.Reason = cmp.Or(r.progress.Reason, a.sharedReason)
+		return a.outcome
 	case actionAnnounce:
 		r.announce(p, a.move)
 	case actionStart:
@@ -107,7 +107,7 @@ func (r *round) storeAndTakeSlots(p partition, m goals.Move) {
 	}
 
 	r.allSlots.take(p.Leader, m.Add, r.slotsOf(p))
-	if r.state.IsAutomatic(m.Remove) && !r.stuckRoutes[route{from: m.Remove, to: m.Add}] {
+	if m.Automatic && !r.stuckRoutes[route{from: m.Remove, to: m.Add}] {
 		r.automaticSlots.take(p.Leader, m.Add, r.slotsOf(p))
 	}
 }

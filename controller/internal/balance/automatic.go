@@ -3,8 +3,6 @@ package balance
 // This file has what a round does differently for the moves of policies. Nobody watches those, so they must get on by
 // themselves: they wait for no goal of an operator, and one that is stuck is cancelled, so that the policy can try
 // elsewhere. Package policies chooses them.
-//
-// A stored move does not say who has asked for it. It counts as automatic if a policy takes replicas off its source.
 
 import (
 	"slices"
@@ -43,9 +41,9 @@ func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 	}
 
 	if wait.isHold {
-		return action{kind: actionBlockAll, reason: wait.reason}, wait.reason != ""
+		return waitWithAll(blocked, wait.reason), wait.reason != ""
 	}
-	return action{kind: actionAwaitBroker, reason: wait.reason}, true
+	return waitWithAll(awaitingBroker, wait.reason), true
 }
 
 // noteStuck notes whether an automatic move gets on. problem says why it is slow, if it is.

@@ -26,13 +26,7 @@ const leaderlessReason = "Its leader does not serve; the move goes on once it ha
 
 // hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk
 // limit to a full disk.
-func (r *round) hardDiskLimit(m goals.Move) int {
-	limit := r.state.DiskLimit()
-	if r.state.IsAutomatic(m.Remove) {
-		limit = r.state.PolicyLimit()
-	}
-	return (limit + 100) / 2
-}
+func (r *round) hardDiskLimit(m goals.Move) int { return (r.state.DiskLimitOf(m) + 100) / 2 }
 
 // superviseMoves makes the next step of each stored move. A move that is over is not stored again, so the writer removes
 // its throttle.
@@ -81,8 +75,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 	if found.needsFullRate {
 		progress.needsFullRate = true
 	}
-	isAutomatic := r.state.IsAutomatic(m.Remove)
-	if isAutomatic {
+	if m.Automatic {
 		r.noteStuck(p, m, progress, found.problem)
 	}
 
@@ -95,7 +88,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 	if progress.needsFullRate && r.cluster.Live(p.Leader) {
 		reserved[m.Add] = true
 		r.allSlots.receiving[m.Add] = slotsPerBroker
-		if isAutomatic && progress.stuckSince.IsZero() {
+		if m.Automatic && progress.stuckSince.IsZero() {
 			r.automaticSlots.receiving[m.Add] = slotsPerBroker
 		}
 	}
@@ -131,7 +124,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	if problem != "" && !progress.lastPace.catchesUp {
 		return block(problem)
 	}
-	return action{kind: actionWait}
+	return waitAs(proceeding)
 }
 
 // whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has
@@ -146,7 +139,7 @@ func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, 
 	case progress.needsFullRate && targetIsReserved:
 		// Two moves that each need the whole rate of one broker would starve each other.
 		return fmt.Sprintf("It needs the whole rate of broker %d, as another move does.", m.Add)
-	case r.state.IsAutomatic(m.Remove):
+	case m.Automatic:
 		return r.whyPolicyGivesUp(p, m, progress, problem)
 	}
 	return ""
@@ -155,8 +148,8 @@ func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, 
 // superviseAdded makes the second step of a move, or shows why that waits.
 func (r *round) superviseAdded(p partition, m goals.Move) outcome {
 	a := r.decideAdded(p, m)
-	if a.kind == actionBlock {
-		r.showRunning(p, m, a.reason)
+	if a.outcome.status == blocked {
+		r.showRunning(p, m, a.outcome.reason)
 	}
 	return r.apply(p, a)
 }
@@ -174,7 +167,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	}
 
 	if r.cluster.AnyUnheard(p.ISR...) {
-		return action{kind: actionAwaitBroker}
+		return waitAs(awaitingBroker)
 	}
 	if !r.cluster.Serves(p.Leader) {
 		return block(leaderlessReason)
@@ -198,7 +191,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 
 	// A policy cannot wait for an operator to look at the replica that is not in sync. The end of the move leaves the
 	// partition with as many in sync as it would have had without the move, which is enough if it takes writes with those.
-	concernsPolicy := r.state.IsAutomatic(m.Remove) || r.state.Repair[missing]
+	concernsPolicy := m.Automatic || r.state.Repair[missing]
 	if concernsPolicy && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas) {
 		return finish
 	}
@@ -211,7 +204,7 @@ func (r *round) mayDropInstead(p partition, m goals.Move, missing int32) bool {
 	if !r.state.Drain[missing] || r.paused {
 		return false
 	}
-	if !r.state.Repair[missing] && !r.state.IsAutomatic(m.Remove) {
+	if !r.state.Repair[missing] && !m.Automatic {
 		return true
 	}
 	return policies.KeepsSpread(r.cluster, workplan.Without(p.Replicas, m.Add), missing, m.Add)
@@ -221,7 +214,7 @@ func (r *round) mayDropInstead(p partition, m goals.Move, missing int32) bool {
 // unless it replaces the leader or the preferred one.
 func (r *round) leaderAfter(p partition, m goals.Move) int32 {
 	keepsLeader := m.Remove != p.Leader && m.FinalReplicas[0] == p.Preferred()
-	if keepsLeader && r.state.IsAutomatic(m.Remove) {
+	if keepsLeader && m.Automatic {
 		return p.Leader
 	}
 	return r.cluster.BestLeader(r.state, m.FinalReplicas, p.Partition)

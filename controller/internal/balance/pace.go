@@ -211,7 +211,7 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	rateNeeded := max(last.written, r.state.BytesPerSecond()) * 3 / 2
 	mebibytes := (rateNeeded >> 20) + 1
 	command := fmt.Sprintf("yakt goals --rate %dMiB", mebibytes)
-	if r.state.IsAutomatic(m.Remove) && r.state.Rate == 0 {
+	if m.Automatic && r.state.Rate == 0 {
 		command = fmt.Sprintf("yakt policy set %s=%dMiB", goals.MoveRate, mebibytes)
 	}
 	problem := fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `%s`.%s", m.Add, command, throttles)

@@ -54,7 +54,7 @@ func (r *round) endLimits() {
 // hasOperatorsMove reports whether a move is stored that is not automatic.
 func (r *round) hasOperatorsMove() bool {
 	for _, m := range r.state.Moves {
-		if !r.state.IsAutomatic(m.Remove) {
+		if !m.Automatic {
 			return true
 		}
 	}

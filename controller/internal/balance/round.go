@@ -181,7 +181,7 @@ func (r *round) count(counts *statusCounts, p partition, o outcome) {
 	}
 
 	workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, o.reason)
-	if m, moving := r.step.After.Moves[p.at]; moving && r.state.IsAutomatic(m.Remove) {
+	if m, moving := r.step.After.Moves[p.at]; moving && m.Automatic {
 		goals.Put(&r.stuck, m.Remove, o.reason)
 	}
 }

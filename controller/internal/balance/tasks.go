@@ -67,9 +67,9 @@ func (r *round) startAnnounced(task task) {
 	}
 }
 
-// slotsOfKind returns the slots for which a task has to wait.
-func (r *round) slotsOfKind(task task) slotCounts {
-	if task.isAutomatic {
+// slotsOfKind returns the slots for which the move of a policy, or else of an operator, has to wait.
+func (r *round) slotsOfKind(isAutomatic bool) slotCounts {
+	if isAutomatic {
 		return r.automaticSlots
 	}
 	return r.allSlots
@@ -115,7 +115,7 @@ func (r *round) waitsForTurn(task task) bool {
 			continue
 		}
 		copies = true
-		if r.slotsOfKind(task).receiving[id] < slotsPerBroker {
+		if r.slotsOfKind(task.isAutomatic).receiving[id] < slotsPerBroker {
 			hasFreeTarget = true
 		}
 	}
@@ -143,15 +143,16 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 	}
 
 	m, replicas := r.nextMove(p, task.To)
+	m.Automatic = task.isAutomatic
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
-		return action{kind: actionAwaitBroker}
+		return waitAs(awaitingBroker)
 	}
-	if task.isAutomatic {
+	if m.Automatic {
 		if a, waits := r.decidePolicyWait(m.Remove); waits {
 			return a
 		}
 	} else if reason := r.whyAllWait(p, m); reason != "" {
-		return action{kind: actionBlockAll, reason: reason}
+		return waitWithAll(blocked, reason)
 	}
 
 	// This does not ask whether the leader has recovered from an unclean election. It serves at once, but reports its
@@ -164,7 +165,7 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 	if m.Add == goals.None {
 		return r.decideWithoutCopy(p, replicas)
 	}
-	return r.decideNewReplica(task, p, m, announced)
+	return r.decideNewReplica(p, m, announced)
 }
 
 // decideWithoutCopy returns the action for a partition that only has to drop replicas or to reorder them.
@@ -179,7 +180,7 @@ func (r *round) decideWithoutCopy(p partition, replicas []int32) action {
 	// A plan evens out the leaders for the cluster after its copies. While one is blocked, each new plan may choose other
 	// copies as the sizes change, and the leaders would go back and forth without end. That copy has the reason.
 	if !drops && r.balancer.copyWasBlocked {
-		return action{kind: actionBlockAll}
+		return waitAs(blocked)
 	}
 
 	// No new replica stands in for those that are dropped, so all that stay do.
@@ -201,27 +202,27 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 }
 
 // decideNewReplica returns the action for a move that gives a partition a new replica.
-func (r *round) decideNewReplica(task task, p partition, m goals.Move, announced *goals.Move) action {
-	if reason := r.whyCopyIsUnsafe(task, p, m, announced); reason != "" {
+func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Move) action {
+	if reason := r.whyCopyIsUnsafe(p, m, announced); reason != "" {
 		return block(reason)
 	}
 
 	if announced != nil {
 		if announced.Add != m.Add || announced.Remove != m.Remove {
-			return action{kind: actionWait} // Another replica is throttled than the one that would copy.
+			return waitAs(proceeding) // Another replica is throttled than the one that would copy.
 		}
 		m.Listed = announced.Listed
 		return action{kind: actionStart, move: m}
 	}
 
-	routeIsStuck := task.isAutomatic && r.stuckRoutes[route{from: m.Remove, to: m.Add}]
-	if routeIsStuck || !r.slotsOfKind(task).haveFree(p.Leader, m.Add, r.slotsOf(p)) {
-		return action{kind: actionWait}
+	routeIsStuck := m.Automatic && r.stuckRoutes[route{from: m.Remove, to: m.Add}]
+	if routeIsStuck || !r.slotsOfKind(m.Automatic).haveFree(p.Leader, m.Add, r.slotsOf(p)) {
+		return waitAs(proceeding)
 	}
 
 	// Brokers that only look as if they shared a disk should not slow an operator's goal down, unless a move has failed.
-	if task.isAutomatic || r.failedTargets[m.Add] {
-		room, _ := r.sizes.Room(m.Add, r.diskLimitFor(task))
+	if m.Automatic || r.failedTargets[m.Add] {
+		room, _ := r.sizes.Room(m.Add, r.state.DiskLimitOf(m))
 		if room < r.survey.Incoming[m.Add]+r.sizes.SpaceNeeded(p.at)+r.incomingBeside(m.Add) {
 			return r.awaitSharedDisk(m.Add)
 		}
@@ -233,20 +234,20 @@ func (r *round) decideNewReplica(task task, p partition, m goals.Move, announced
 // alike. The end of their copies will show that.
 func (r *round) awaitSharedDisk(target int32) action {
 	if len(r.state.Moves)+len(r.step.After.Moves) > 0 || r.survey.MovedLately {
-		return action{kind: actionWait}
+		return waitAs(proceeding)
 	}
 	return block(fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
 		"and there is no room for all of them.", target))
 }
 
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
-func (r *round) whyCopyIsUnsafe(task task, p partition, m goals.Move, announced *goals.Move) string {
+func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move) string {
 	if !r.cluster.Serves(m.Add) {
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
 	}
 
 	// Only an operator may stop a partition's writes, and the consent for another goal does not extend to a policy.
-	if task.isAutomatic {
+	if m.Automatic {
 		if reason := policies.WhyMoveMayStall(r.cluster, r.sizes, p.topic, p.Partition, m.Remove); reason != "" {
 			return reason
 		}
@@ -255,7 +256,7 @@ func (r *round) whyCopyIsUnsafe(task task, p partition, m goals.Move, announced 
 	}
 
 	// Whoever has agreed to a preview with sizes relies on it that no disk is filled.
-	limit := r.diskLimitFor(task)
+	limit := r.state.DiskLimitOf(m)
 	room, roomIsKnown := r.sizes.Room(m.Add, limit)
 	hasSizes := roomIsKnown && r.sizes.Complete()
 	if r.state.Planned.Sized && !hasSizes {
@@ -273,7 +274,7 @@ func (r *round) whyCopyIsUnsafe(task task, p partition, m goals.Move, announced 
 	if announced == nil {
 		needed += r.sizes.SpaceNeeded(p.at)
 	}
-	if room < needed && task.isAutomatic {
+	if room < needed && m.Automatic {
 		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space.", m.Add, limit)
 	}
 	if room < needed {
@@ -281,14 +282,6 @@ func (r *round) whyCopyIsUnsafe(task task, p partition, m goals.Move, announced 
 			m.Add, limit)
 	}
 	return ""
-}
-
-// diskLimitFor returns the percentage up to which the moves of a task may fill the disks of their targets.
-func (r *round) diskLimitFor(task task) int {
-	if task.isAutomatic {
-		return r.state.PolicyLimit()
-	}
-	return r.state.DiskLimit()
 }
 
 // throttleListIsFull reports whether another entry might make a topic's list of throttled replicas too long for a config.

@@ -33,6 +33,7 @@ func Read(img *image.Image) State {
 	for key, value := range img.Configs(image.ConfigBroker, Resource) {
 		s.Decode(key, value)
 	}
+	s.readOrigins(img)
 	return s
 }
 
@@ -63,7 +64,8 @@ func Stored(img *image.Image) bool {
 // HasWork reports whether an image has a goal, a move or a throttle. Policies and reliefs that have ended are no work.
 func HasWork(img *image.Image) bool {
 	for key := range img.Configs(image.ConfigBroker, Resource) {
-		isPolicy := strings.HasPrefix(key, prefix+policyPrefix)
+		// An origin that an older release has left is work too, since only a round of the balancer deletes it.
+		isPolicy := strings.HasPrefix(key, prefix+policyPrefix) && !strings.HasPrefix(key, prefix+originPrefix)
 		isEndedRelief := strings.HasPrefix(key, prefix+"relieved.")
 		if IsKey(key) && !isPolicy && !isEndedRelief {
 			return true
@@ -91,13 +93,16 @@ func storedDrain(img *image.Image, broker int32) (value string, ok bool) {
 	return img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
 }
 
-// MoveOf returns the balancer's move of a partition, if it has one.
+// MoveOf returns the balancer's move of a partition, if it has one. It reads no goals, so Automatic is only what is stored.
 func MoveOf(img *image.Image, at Partition) (Move, bool) {
 	var s State
 	if value, ok := img.Config(image.ConfigBroker, Resource, prefix+at.moveKey()); ok {
 		s.Decode(prefix+at.moveKey(), value)
 	}
 	m, ok := s.Moves[at]
+	if ok {
+		m.readOrigin(img, at)
+	}
 	return m, ok
 }
 
@@ -210,11 +215,15 @@ func (s State) Records(img *image.Image) (recs []records.Record) {
 	before := Read(img).encode()
 	after := s.encode()
 
-	// An earlier release may have left the confirmation under the other key, or under both.
-	for _, key := range []string{PolicyConfirmed, PolicyConfirmedExempting} {
-		delete(before, key)
-		if value, stored := img.Config(image.ConfigBroker, Resource, prefix+key); stored {
-			before[key] = value
+	// For some keys, what was read does not show what is stored. An earlier release may have left the confirmation under
+	// the other key or under both, a move without an origin, or an origin without a move.
+	mayDiffer := func(name, _ string) bool {
+		return name == PolicyConfirmed || name == PolicyConfirmedExempting || strings.HasPrefix(name, originPrefix)
+	}
+	maps.DeleteFunc(before, mayDiffer)
+	for key, value := range img.Configs(image.ConfigBroker, Resource) {
+		if name, ours := strings.CutPrefix(key, prefix); ours && mayDiffer(name, value) {
+			before[name] = value
 		}
 	}
 
@@ -256,6 +265,7 @@ func (s State) encode() map[string]string {
 
 	for at, m := range s.Moves {
 		configs[at.moveKey()] = m.encode()
+		configs[at.originKey()] = m.encodeOrigin()
 	}
 	if s.Throttle.Ours != "" {
 		configs["throttle"] = s.Throttle.Ours + " " + s.Throttle.Previous

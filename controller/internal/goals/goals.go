@@ -6,7 +6,7 @@
 //
 //	goals.go     the state, and what follows from it
 //	encoding.go  reads the state from the configs, and writes it as records
-//	move.go      one move of a replica, and its stages
+//	move.go      one move of a replica, and its stages; origin.go stores who has asked for it
 //	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
 //	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
 //	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
@@ -178,6 +178,14 @@ func (s State) PolicyLimit() int {
 	return limit
 }
 
+// DiskLimitOf returns the percentage of a log directory that a move may fill.
+func (s State) DiskLimitOf(m Move) int {
+	if m.Automatic {
+		return s.PolicyLimit()
+	}
+	return s.DiskLimit()
+}
+
 // HasLimits reports whether an operator has set a rate or a disk limit for the goals, or has accepted stalls.
 func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 || s.AcceptStalls }
 
@@ -208,8 +216,8 @@ func (s State) PoliciesPaused(img *image.Image) bool {
 // new replicas: nobody has asked for a repair, and nobody can undo one.
 func (s State) OperatorDrains(broker int32) bool { return s.Drain[broker] && !s.Repair[broker] }
 
-// IsAutomatic reports whether only a policy, and no goal of an operator, takes replicas off a broker.
-func (s State) IsAutomatic(broker int32) bool {
+// PolicyMovesOff reports whether a repair or a relief takes replicas off a broker.
+func (s State) PolicyMovesOff(broker int32) bool {
 	if s.Repair[broker] {
 		return true
 	}

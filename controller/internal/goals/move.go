@@ -20,6 +20,8 @@ type Move struct {
 	Add int32
 	// Remove is the broker that loses its replica, or None if the replication factor rises.
 	Remove int32
+	// Automatic says that a policy has asked for the move, and no operator. That decides which limits apply to it.
+	Automatic bool
 	// Listed says that the balancer has put the new replica into the topic's list of throttled ones.
 	Listed bool
 	// FinalReplicas is the list after the second step. It is nil if the reassignment does everything, which is the
@@ -114,8 +116,7 @@ func (m Move) Target(p *image.Partition) []int32 {
 
 // Equal reports whether two moves are stored in the same way.
 func (m Move) Equal(o Move) bool {
-	sameBrokers := m.Add == o.Add && m.Remove == o.Remove
-	return sameBrokers && m.Listed == o.Listed && slices.Equal(m.FinalReplicas, o.FinalReplicas)
+	return m.encode() == o.encode() && m.encodeOrigin() == o.encodeOrigin()
 }
 
 // fixedFields is the number of fields in a stored move before FinalReplicas: Add, Remove and Listed.

@@ -145,7 +145,8 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks 
 	for _, at := range slices.SortedFunc(maps.Keys(s.Moves), goals.Partition.Compare) {
 		m := s.Moves[at]
 		topic, partition := c.Partition(at)
-		if partition == nil || !s.IsAutomatic(m.Remove) || !partition.HasReplica(m.Remove) || p.isExempt(topic) {
+		isOurs := m.Automatic && s.PolicyMovesOff(m.Remove)
+		if partition == nil || !isOurs || !partition.HasReplica(m.Remove) || p.isExempt(topic) {
 			continue
 		}
 		if m.Stage(partition) == goals.Announced && p.mayStart(at, partition, m) {
@@ -156,8 +157,7 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks 
 }
 
 // mayStart reports whether a policy may start a move that is announced. It need not be one that a policy would choose now: its
-// target may have been drained since, or it may be left from an operator's goal. A move that has just been cancelled also
-// looks like one that is announced.
+// target may have been drained since. A move that has just been cancelled also looks like one that is announced.
 func (p *placer) mayStart(at goals.Partition, partition *image.Partition, m goals.Move) bool {
 	isTarget := slices.ContainsFunc(p.targets, func(t *target) bool { return t.ID == m.Add })
 	backsOff := p.setbacks.whyBacksOff(at, m.Add, p.cluster.Now) != ""

@@ -83,7 +83,7 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at goals.Partition, 
 	move := p.state.Moves[at]
 	leavesByMove := isMoving && move.Remove == disk.broker && !p.cannotEnd(move, t, partition)
 	switch {
-	case leavesByMove && p.state.IsAutomatic(disk.broker):
+	case leavesByMove && move.Automatic:
 		// Such a move is cancelled if it gets stuck, so the relief can rely on it.
 	case leavesByMove || slices.Contains(partition.Removing, disk.broker):
 		disk.leavingForOthers += size

@@ -44,10 +44,10 @@ func (p *pass) hasReplicas(broker int32) bool {
 	return replicas > 0
 }
 
-// hasMoveOff reports whether a stored move takes a replica off a broker.
+// hasMoveOff reports whether an automatic move takes a replica off a broker.
 func hasMoveOff(s goals.State, broker int32) bool {
 	for _, m := range s.Moves {
-		if m.Remove == broker {
+		if m.Automatic && m.Remove == broker {
 			return true
 		}
 	}

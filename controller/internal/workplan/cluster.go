@@ -162,13 +162,16 @@ func BegunMove(s goals.State, at goals.Partition, p *image.Partition) (_ goals.M
 	return goals.Move{Add: goals.None, Remove: goals.None}, false
 }
 
-// IsWanted reports whether a goal may still need a move of a partition of a topic.
+// IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,
+// because that need not obey the rules for automatic moves.
 func IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
 	switch {
 	case s.Drain[m.Add]:
 		return false
-	case s.Drain[m.Remove] || s.IsAutomatic(m.Remove):
+	case s.OperatorDrains(m.Remove):
 		return true
+	case m.Automatic:
+		return s.PolicyMovesOff(m.Remove)
 	case s.Rebalances(t.Name) && m.Remove != goals.None:
 		return true
 	default:
