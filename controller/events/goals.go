@@ -56,7 +56,7 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
 	}
 	if r.Value != nil {
-		return eventOfSetKey(before, r), true
+		return eventOfSetKey(before, r, later), true
 	}
 	return eventOfDeletedKey(before, r, later), true
 }
@@ -76,7 +76,7 @@ func typeOfGoalChange(goal *query.Goal, r *records.Config, request string) Type 
 }
 
 // eventOfSetKey returns the event of a record that sets something other than a goal or a policy, or nil.
-func eventOfSetKey(before *image.Image, r *records.Config) *Event {
+func eventOfSetKey(before *image.Image, r *records.Config, later []records.Record) *Event {
 	key := strings.TrimPrefix(r.Name, keyPrefix)
 	if name, ok := limitNames[key]; ok {
 		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}
@@ -86,7 +86,7 @@ func eventOfSetKey(before *image.Image, r *records.Config) *Event {
 	if key == confirmedKey && goals.Read(before).Paused(before) {
 		return &Event{Type: GoalResumed}
 	}
-	return nil
+	return drainReachedEvent(before, r, later)
 }
 
 // eventOfDeletedKey returns the event of a record that deletes something other than a goal or a policy, or nil.
@@ -186,8 +186,8 @@ func sourceOfMove(key, value string) int32 {
 	return goals.None
 }
 
-// drainReachedEvent returns the event that a drain is reached, if a record deletes the last move off its broker, and
-// otherwise nil. The goal itself stays stored, so no other record shows that it is reached.
+// drainReachedEvent returns the event that a drain is reached, if a record deletes or replaces the last move off its
+// broker, and otherwise nil. The goal itself stays stored, so no other record shows that it is reached.
 func drainReachedEvent(before *image.Image, r *records.Config, later []records.Record) *Event {
 	deleted, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
 	broker := sourceOfMove(r.Name, deleted)
@@ -202,7 +202,7 @@ func drainReachedEvent(before *image.Image, r *records.Config, later []records.R
 			return nil
 		}
 	}
-	if storesMoveOff(later, broker) {
+	if storesMoveOff([]records.Record{r}, broker) || storesMoveOff(later, broker) {
 		return nil
 	}
 

@@ -9,7 +9,7 @@
 //	propose.go     checks an operator's change of the goals; goalchange.go applies it, and preview.go describes it
 //	balancer.go    when to plan again, and the order of a round
 //	round.go       collects the step of one round
-//	tasks.go       decides which move may start
+//	tasks.go       decides which move may start; interruption.go lets one start before another has ended
 //	moves.go       decides the next step of a move that has started; pace.go says why one is slow
 //	automatic.go   what is different for the moves of policies
 //	leaders.go     decides which partitions get another leader without a move

@@ -43,13 +43,16 @@ func (r *round) superviseMoves() {
 			continue
 		}
 
+		// A task decides whether an announced move starts. One that has just been cancelled has to wait for its turn again.
+		if m.Stage(p.Partition) == goals.Announced && wereCopying[brokerinfo.ReplicaOf(at, m.Add)] == nil {
+			r.announced[at] = m
+		}
+
+		m = m.InEffect(p.Partition)
 		o := outcome{status: done}
 		switch m.Stage(p.Partition) {
 		case goals.Announced:
-			// Its task decides whether it starts. One that has just been cancelled has to wait for its turn again.
-			if wereCopying[brokerinfo.ReplicaOf(at, m.Add)] == nil {
-				r.announced[at] = m
-			}
+			// Only its task stores it again.
 		case goals.Copying:
 			o = r.superviseCopying(p, m, reserved)
 		case goals.Added:
@@ -183,31 +186,28 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	switch {
 	case missing == goals.None:
 		return finish
-	case missing == m.Add:
-		return block(waitsToDrop(missing))
-	case r.mayDropInstead(p, m, missing):
-		return handOver(p.Leader, workplan.Without(p.Replicas, missing), m.Add)
+	case !r.cluster.IsServingCopy(p.Partition, m.Add):
+		return block(waitsToDrop(m.Add))
 	}
 
-	// A policy cannot wait for an operator to look at the replica that is not in sync. The end of the move leaves the
-	// partition with as many in sync as it would have had without the move, which is enough if it takes writes with those.
-	concernsPolicy := m.Automatic || r.state.Repair[missing]
-	if concernsPolicy && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas) {
+	// If the racks allow it, an abandoned replica is dropped in place of the source. So the partition keeps its good copy.
+	abandoned := r.cluster.AbandonedReplica(r.state, p.Partition, m)
+	toReplace := r.cluster.ReplicaToReplace(r.state, p.Partition, m)
+	if abandoned != goals.None && toReplace == goals.None && !r.paused {
+		return handOver(p.Leader, workplan.Without(p.Replicas, abandoned), m.Add)
+	}
+
+	// A policy cannot wait for an operator to look at the replica that is not in sync, and an interrupted move has a copy
+	// to spare. The end of the move leaves the partition with as many in sync as it would have had without the move, which
+	// is enough if it takes writes with those.
+	mayGoOn := m.Automatic || r.state.Repair[abandoned] || m.Interrupted != nil
+	switch {
+	case mayGoOn && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas):
 		return finish
+	case toReplace != goals.None:
+		return block(fmt.Sprintf("It drops a replica only once the one on broker %d has been replaced.", toReplace))
 	}
 	return block(waitsToDrop(missing))
-}
-
-// mayDropInstead reports whether a move may drop the replica on missing, which is not in sync, in place of its source. So the
-// partition keeps its good copy. That broker must be being drained, and if a policy is involved, no rack may be lost.
-func (r *round) mayDropInstead(p partition, m goals.Move, missing int32) bool {
-	if !r.state.Drain[missing] || r.paused {
-		return false
-	}
-	if !r.state.Repair[missing] && !m.Automatic {
-		return true
-	}
-	return policies.KeepsSpread(r.cluster, workplan.Without(p.Replicas, m.Add), missing, m.Add)
 }
 
 // leaderAfter returns the leader that the end of a move gives a partition. An automatic move has no reason to change it,

@@ -77,7 +77,11 @@ func (r *round) measureMoves() {
 	copying := map[brokerinfo.Replica]*moveProgress{}
 	for at, m := range r.state.Moves {
 		p, exists := r.lookUp(at)
-		if !exists || m.Stage(p.Partition) != goals.Copying {
+		if !exists {
+			continue
+		}
+		m = m.InEffect(p.Partition)
+		if m.Stage(p.Partition) != goals.Copying {
 			continue
 		}
 

@@ -7,6 +7,7 @@ package balance
 import (
 	"maps"
 
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/policies"
 	"yakt/records"
 )
@@ -53,12 +54,7 @@ func (r *round) endLimits() {
 
 // hasOperatorsMove reports whether a move is stored that is not automatic.
 func (r *round) hasOperatorsMove() bool {
-	for _, m := range r.state.Moves {
-		if !m.Automatic {
-			return true
-		}
-	}
-	return false
+	return r.state.HasMove(func(m goals.Move) bool { return !m.Automatic })
 }
 
 // endGoalsOfGoneBrokers removes the drains and demotions of brokers that are unregistered. The goals of a broker that is

@@ -54,7 +54,7 @@ func (r *round) advanceTasks() {
 // Otherwise the move is not stored again, and the task is treated as any other.
 func (r *round) startAnnounced(task task) {
 	m, isAnnounced := r.announced[task.Partition]
-	if !isAnnounced || r.changed[task.Partition] {
+	if !isAnnounced || r.changed[task.Partition] || r.waitsForMove(task) {
 		return
 	}
 	p, exists := r.lookUp(task.Partition)
@@ -77,7 +77,7 @@ func (r *round) slotsOfKind(isAutomatic bool) slotCounts {
 
 // advanceTask makes the next step of a task if it is its turn, and reports whether the task is over.
 func (r *round) advanceTask(task task) (over bool) {
-	if _, moving := r.step.After.Moves[task.Partition]; moving {
+	if r.waitsForMove(task) {
 		return false
 	}
 	if r.waitsForTurn(task) {
@@ -131,6 +131,10 @@ func (r *round) waitsForTurn(task task) bool {
 // decideTask returns the next action of a task. announced is the partition's move that was announced in an earlier
 // round, or nil. Only such a move is started.
 func (r *round) decideTask(task task, p partition, announced *goals.Move) action {
+	if running, moving := r.step.After.Moves[p.at]; moving {
+		return r.decideInterruption(task, p, running, announced)
+	}
+
 	changedByOthers := p.Reassigning() || !task.IsOnTheWay(p.Replicas)
 	if changedByOthers || slices.Equal(p.Replicas, task.To) {
 		return action{kind: actionDone}
@@ -144,6 +148,11 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 
 	m, replicas := r.nextMove(p, task.To)
 	m.Automatic = task.isAutomatic
+	return r.decideStep(p, m, replicas, announced)
+}
+
+// decideStep returns the action for the next move of a task, which leaves its partition with some replicas.
+func (r *round) decideStep(p partition, m goals.Move, replicas []int32, announced *goals.Move) action {
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
 		return waitAs(awaitingBroker)
 	}
@@ -331,10 +340,11 @@ func (r *round) nextMove(p partition, to []int32) (best goals.Move, replicas []i
 	bestScore := -1
 	for _, add := range additions {
 		for _, remove := range removals {
-			after := replaceReplica(p.Replicas, remove, add)
+			move := goals.Move{Add: add, Remove: remove}
+			after := move.Apply(p.Replicas)
 			score := r.scoreMove(p, remove, after)
 			if score > bestScore {
-				best = goals.Move{Add: add, Remove: remove}
+				best = move
 				replicas = after
 				bestScore = score
 			}
@@ -355,17 +365,6 @@ func (r *round) nextMove(p partition, to []int32) (best goals.Move, replicas []i
 		}
 	}
 	return best, replicas
-}
-
-// replaceReplica returns a copy of a list with add in the place of remove. If remove is None, add comes last.
-func replaceReplica(replicas []int32, remove, add int32) []int32 {
-	list := slices.Clone(replicas)
-	i := slices.Index(list, remove)
-	if i < 0 {
-		return append(list, add)
-	}
-	list[i] = add
-	return list
 }
 
 // scoreMove ranks a move that takes the replica on remove from a partition, and leaves it with the list after. Best is a

@@ -189,6 +189,16 @@ func (s State) DiskLimitOf(m Move) int {
 // HasLimits reports whether an operator has set a rate or a disk limit for the goals, or has accepted stalls.
 func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 || s.AcceptStalls }
 
+// HasMove reports whether any move matches, including those that are interrupted.
+func (s State) HasMove(matches func(Move) bool) bool {
+	for _, m := range s.Moves {
+		if matches(m) || (m.Interrupted != nil && matches(*m.Interrupted)) {
+			return true
+		}
+	}
+	return false
+}
+
 // Throttling reports whether moves or throttles remain.
 func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }
 

@@ -27,6 +27,9 @@ type Move struct {
 	// FinalReplicas is the list after the second step. It is nil if the reassignment does everything, which is the
 	// only kind of move that a release with level 1 knows.
 	FinalReplicas []int32
+	// Interrupted is a move of the same partition that has copied its replica, and makes its second step after this one.
+	// It is nil for most moves. Only its Add, Remove and Automatic are stored.
+	Interrupted *Move
 }
 
 // Stage is how far a move is.
@@ -95,10 +98,41 @@ func (m Move) onlyRemovalLeft(p *image.Partition) bool {
 	return slices.Equal(kept, final)
 }
 
-// Target returns the replicas that a partition has once its reassignment or this move has ended. For a partition
+// InEffect returns the move that a partition is in. That is the interrupted one before this move has started, and after
+// it has ended or was taken back.
+func (m Move) InEffect(p *image.Partition) Move {
+	if m.Interrupted == nil || p.Reassigning() || len(p.Replicas) != len(m.FinalReplicas) {
+		return m
+	}
+
+	resumed := *m.Interrupted
+	if !p.HasReplica(resumed.Add) || !p.HasReplica(resumed.Remove) {
+		return m // Somebody else has reassigned the partition.
+	}
+	resumed.FinalReplicas = resumed.Apply(p.Replicas)
+	return resumed
+}
+
+// Apply returns a copy of a list in which Add has the place of Remove, and no other. If the list lacks Remove, Add comes
+// last.
+func (m Move) Apply(replicas []int32) []int32 {
+	list := slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == m.Add })
+	i := slices.Index(list, m.Remove)
+	if i < 0 {
+		return append(list, m.Add)
+	}
+	list[i] = m.Add
+	return list
+}
+
+// Target returns the replicas that a partition has once its reassignment or its moves have ended. For a partition
 // without a move, use the zero value.
 func (m Move) Target(p *image.Partition) []int32 {
+	m = m.InEffect(p)
 	if m.FinalReplicas != nil && m.Begun(p) {
+		if m.Interrupted != nil {
+			return m.Interrupted.Apply(m.FinalReplicas)
+		}
 		return m.FinalReplicas
 	}
 	if len(p.Removing) == 0 {

@@ -161,15 +161,20 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks 
 func (p *placer) mayStart(at goals.Partition, partition *image.Partition, m goals.Move) bool {
 	isTarget := slices.ContainsFunc(p.targets, func(t *target) bool { return t.ID == m.Add })
 	backsOff := p.setbacks.whyBacksOff(at, m.Add, p.cluster.Now) != ""
-	return isTarget && !backsOff && KeepsSpread(p.cluster, partition.Replicas, m.Remove, m.Add)
+	return isTarget && !backsOff && p.cluster.KeepsSpread(p.replicasOf(at, partition), m.Remove, m.Add)
 }
 
 // addTask adds the task that gives a target the place of the source in a partition's list.
 func (p *placer) addTask(at goals.Partition, partition *image.Partition, source, target int32) {
-	replicas := slices.Clone(partition.Replicas)
-	replicas[slices.Index(replicas, source)] = target
-	p.work.Tasks = append(p.work.Tasks, workplan.Task{Partition: at, From: partition.Replicas, To: replicas})
+	from := p.replicasOf(at, partition)
+	move := goals.Move{Add: target, Remove: source}
+	p.work.Tasks = append(p.work.Tasks, workplan.Task{Partition: at, From: from, To: move.Apply(from)})
 	p.planned[at] = true
+}
+
+// replicasOf returns the list from which a task of a partition starts. A move that has begun counts as done.
+func (p *placer) replicasOf(at goals.Partition, partition *image.Partition) []int32 {
+	return p.state.Moves[at].Target(partition)
 }
 
 // isMoving reports whether a partition has a task already, or a move of the balancer.
@@ -229,7 +234,7 @@ func (p *placer) place(at goals.Partition, partition *image.Partition, ch choice
 		}
 
 		// A broker without a rack may stand beside any other replica.
-		if (t.Spare && sourceHasRack) || !KeepsSpread(p.cluster, partition.Replicas, ch.source, t.ID) {
+		if (t.Spare && sourceHasRack) || !p.cluster.KeepsSpread(p.replicasOf(at, partition), ch.source, t.ID) {
 			refused.forRack = true
 		} else if ch.room(t) < size {
 			refused.forRoom = t
@@ -281,23 +286,6 @@ func (p *placer) explain(refused refusals, source int32) string {
 	default:
 		return "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor."
 	}
-}
-
-// KeepsSpread reports whether some replicas are spread at least as well over the racks once the one on source has moved
-// to target. If they were not, the failure of one rack would take more of them.
-func KeepsSpread(c *workplan.Cluster, replicas []int32, source, target int32) bool {
-	sourceRack := c.Rack(source)
-	targetRack := c.Rack(target)
-	return sourceRack == targetRack || numInRack(c, replicas, targetRack) < numInRack(c, replicas, sourceRack)
-}
-
-func numInRack(c *workplan.Cluster, brokers []int32, rack string) (n int) {
-	for _, id := range brokers {
-		if c.Rack(id) == rack {
-			n++
-		}
-	}
-	return n
 }
 
 // WhyMoveMayStall says why a partition may take no writes with acks=all while a move replaces its replica on source, or

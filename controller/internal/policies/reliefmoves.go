@@ -80,7 +80,7 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at goals.Partition, 
 	disk.present += size
 
 	isMoving := p.isMoving(at, partition)
-	move := p.state.Moves[at]
+	move := p.state.Moves[at].InEffect(partition)
 	leavesByMove := isMoving && move.Remove == disk.broker && !p.cannotEnd(move, t, partition)
 	switch {
 	case leavesByMove && move.Automatic:

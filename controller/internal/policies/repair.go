@@ -46,12 +46,7 @@ func (p *pass) hasReplicas(broker int32) bool {
 
 // hasMoveOff reports whether an automatic move takes a replica off a broker.
 func hasMoveOff(s goals.State, broker int32) bool {
-	for _, m := range s.Moves {
-		if m.Automatic && m.Remove == broker {
-			return true
-		}
-	}
-	return false
+	return s.HasMove(func(m goals.Move) bool { return m.Automatic && m.Remove == broker })
 }
 
 // considerRepairs begins the repair of a broker whose countdown has ended. It adds an intent for each broker whose repair

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
 )
 
 // lostReplica is a replica on a dead broker.
@@ -56,7 +57,11 @@ func (p *placer) repair(dead int32) {
 func (p *placer) lostReplicas(dead int32) (lost []lostReplica) {
 	p.cluster.Image.EachPartition(func(t *image.Topic, id int32, partition *image.Partition) bool {
 		at := goals.Partition{Topic: t.ID, ID: id}
-		if partition.HasReplica(dead) && !p.isMoving(at, partition) {
+		if !partition.HasReplica(dead) || p.planned[at] {
+			return true
+		}
+		move, moving := workplan.BegunMove(p.state, at, partition)
+		if !moving || p.cluster.ReplicaToReplace(p.state, partition, move) == dead {
 			lost = append(lost, lostReplica{at: at, inSync: len(partition.ISR)})
 		}
 		return true
@@ -81,11 +86,11 @@ func replicasByBroker(t *image.Topic) map[int32]int {
 func (p *placer) replace(
 	at goals.Partition, partition *image.Partition, dead int32, rooms map[*target]int64, topicCounts map[int32]int,
 ) string {
-	others := slices.DeleteFunc(slices.Clone(partition.Replicas), func(id int32) bool { return id == dead })
+	others := workplan.Without(p.replicasOf(at, partition), dead)
 	becomesPreferred := partition.Preferred() == dead
 
 	isBetter := func(a, b *target) bool {
-		inRack := cmp.Compare(numInRack(p.cluster, others, a.Rack), numInRack(p.cluster, others, b.Rack))
+		inRack := cmp.Compare(p.cluster.NumInRack(others, a.Rack), p.cluster.NumInRack(others, b.Rack))
 		if inRack == 0 && becomesPreferred && a.Demote != b.Demote {
 			return b.Demote
 		}

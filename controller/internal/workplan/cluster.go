@@ -156,10 +156,38 @@ func (c *Cluster) Brokers(s goals.State) (all []planner.Broker) {
 // BegunMove returns the balancer's move of a partition, if the partition has its new replica and the move is not over.
 // Otherwise it returns a move that adds and removes nothing.
 func BegunMove(s goals.State, at goals.Partition, p *image.Partition) (_ goals.Move, ok bool) {
-	if m, stored := s.Moves[at]; stored && m.Begun(p) {
+	m, stored := s.Moves[at]
+	m = m.InEffect(p)
+	if stored && m.Begun(p) {
 		return m, true
 	}
 	return goals.Move{Add: goals.None, Remove: goals.None}, false
+}
+
+// AbandonedReplica returns a replica for which the second step of a move would wait in vain, or None. It is not in sync,
+// and its broker is being drained. A move that interrupts another has none: it leaves such a replica to that one.
+func (c *Cluster) AbandonedReplica(s goals.State, p *image.Partition, m goals.Move) int32 {
+	dropsGoodCopy := m.Stage(p) == goals.Added && c.IsLiveCopy(p, m.Remove)
+	if !dropsGoodCopy || m.Interrupted != nil {
+		return goals.None
+	}
+	for _, id := range Without(m.FinalReplicas, m.Add) {
+		if s.Drain[id] && !c.IsServingCopy(p, id) && !c.AnyUnheard(id) {
+			return id
+		}
+	}
+	return goals.None
+}
+
+// ReplicaToReplace returns the AbandonedReplica of a move if the new replica cannot stand in for it, because that would
+// spread the partition worse over the racks. Otherwise it returns None. Such a replica needs a task although its
+// partition moves, or the move and the drain would wait for each other.
+func (c *Cluster) ReplicaToReplace(s goals.State, p *image.Partition, m goals.Move) int32 {
+	abandoned := c.AbandonedReplica(s, p, m)
+	if abandoned == goals.None || c.KeepsSpread(Without(p.Replicas, m.Add), abandoned, m.Add) {
+		return goals.None
+	}
+	return abandoned
 }
 
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,

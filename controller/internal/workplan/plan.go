@@ -300,9 +300,10 @@ func (c *Cluster) plannerTopic(s goals.State, v *Survey, t *image.Topic) planner
 	for id, p := range t.Partitions() {
 		at := goals.Partition{Topic: t.ID, ID: id}
 		move, moving := BegunMove(s, at, &p)
+		awaitsTask := moving && s.OperatorDrains(c.ReplicaToReplace(s, &p, move))
 		partition := planner.Partition{
 			Replicas: move.Target(&p),
-			Pinned:   moving || p.Reassigning(),
+			Pinned:   (moving && !awaitsTask) || p.Reassigning(),
 			Bytes:    v.Sizes.SpaceNeeded(at),
 		}
 		// A new replica copies from the leader, so without one there is no source.

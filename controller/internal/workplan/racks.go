@@ -36,6 +36,24 @@ func (c *Cluster) racksOf(brokers []int32) []string {
 	return Without(slices.Compact(racks), "")
 }
 
+// KeepsSpread reports whether some replicas are spread at least as well over the racks once the one on source has moved
+// to target. If they were not, the failure of one rack would take more of them.
+func (c *Cluster) KeepsSpread(replicas []int32, source, target int32) bool {
+	sourceRack := c.Rack(source)
+	targetRack := c.Rack(target)
+	return sourceRack == targetRack || c.NumInRack(replicas, targetRack) < c.NumInRack(replicas, sourceRack)
+}
+
+// NumInRack returns how many of some brokers are in a rack.
+func (c *Cluster) NumInRack(brokers []int32, rack string) (n int) {
+	for _, id := range brokers {
+		if c.Rack(id) == rack {
+			n++
+		}
+	}
+	return n
+}
+
 // RacklessNote says that a rebalance is impossible because of some brokers without a rack.
 func RacklessNote(ids []int32) string {
 	return fmt.Sprintf("A rebalance needs the rack of each broker, and these have none although others have one: %s. "+

@@ -23,6 +23,8 @@ type runningMove struct {
 	from      []int32
 	target    int32
 	automatic bool
+	// interrupted is the move that the partition was in when this one began, or nil.
+	interrupted *runningMove
 }
 
 type replica struct {
@@ -33,7 +35,11 @@ type replica struct {
 // CheckChange checks a change that the balancer makes to the replicas of a partition. c is the cluster before it.
 func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 	if added := without(after.Replicas, before.Replicas...); len(added) > 0 {
-		k.running[before.Name] = runningMove{from: before.Replicas, target: added[0], automatic: !before.Asked}
+		move := runningMove{from: before.Replicas, target: added[0], automatic: !before.Asked}
+		if earlier, moving := k.running[before.Name]; moving && earlier.automatic {
+			move.interrupted = &earlier
+		}
+		k.running[before.Name] = move
 		if before.Asked {
 			return nil
 		}
@@ -45,6 +51,9 @@ func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 		move = runningMove{from: before.Replicas, target: -1, automatic: true}
 	}
 	delete(k.running, before.Name)
+	if move.interrupted != nil {
+		k.running[before.Name] = *move.interrupted
+	}
 	if before.Asked || !move.automatic {
 		return nil
 	}
@@ -52,6 +61,9 @@ func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 		if v := k.checkCancellation(c, before, move.target); v != nil {
 			return v
 		}
+	}
+	if move.interrupted != nil {
+		return checkWrites(before, after) // The end of the interrupted move shows what both have done to the list.
 	}
 	return k.checkEnd(c, move.from, before, after)
 }
@@ -97,7 +109,13 @@ func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *V
 		return violation("policies-keep-racks", "%v is spread worse over the racks than with %v", after, from)
 	case after.Replicas[0] != preferred && slices.Contains(after.Replicas, preferred):
 		return violation("policies-keep-preferred-leaders", "%v had the replicas %v", after, from)
-	case before.takesWrites() && !after.takesWrites():
+	}
+	return checkWrites(before, after)
+}
+
+// checkWrites checks that the drop of a replica stops no writes.
+func checkWrites(before, after Partition) *Violation {
+	if before.takesWrites() && !after.takesWrites() {
 		return violation("policies-stop-no-writes", "%v takes no writes, unlike %v", after, before)
 	}
 	return nil

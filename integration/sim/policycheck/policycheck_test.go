@@ -171,6 +171,8 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 		{none, lists{{1, 2, 3}, {1, 3}}, "policies-keep-racks"},
 		{func(c *Cluster) { c.Partitions[0].Asked = true }, lists{{1, 2, 3}, {1, 3}}, ""},
 		{none, lists{{1, 2, 4}, {4, 1}}, "policies-keep-preferred-leaders"},
+		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {3, 4}}, ""},
+		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {1, 3}}, "policies-keep-racks"},
 		{none, lists{{2, 1}}, "policies-keep-preferred-leaders"},
 		{func(c *Cluster) { c.Partitions[0].MinISR = 3 }, from1To3, "policies-stop-no-writes"},
 		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, "exempt-topics-stay"},

@@ -16,17 +16,21 @@ const slack = 3
 // is none.
 func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 	for _, p := range c.Partitions {
+		if !slices.Contains(p.Replicas, source.ID) {
+			continue
+		}
 		move, moving := k.running[p.Name]
 		if moving && p.IsUnsettled && slices.Contains(p.ISR, move.target) {
 			continue // It has its copy, but nothing shows that the end of the move would lose no records.
 		}
 
-		// A move that runs could be taken back, and be made elsewhere, unless the writes depend on its new replica.
+		// A move that runs could be taken back, and be made elsewhere, unless the writes depend on its new replica. A dead
+		// replica can be replaced even then, beside that move.
 		if moving {
 			tookWrites := p.takesWrites()
 			p.Replicas = move.from
 			p.ISR = without(p.ISR, move.target)
-			if tookWrites && !p.takesWrites() {
+			if tookWrites && !p.takesWrites() && source.serves() {
 				continue
 			}
 		}
