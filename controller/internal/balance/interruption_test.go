@@ -108,6 +108,7 @@ func TestMoveKeepsAllReplicasWhileTheRackOfTheDeadOneHasNoRoom(t *testing.T) {
 func TestDrainOfTheWholeRackEndsAMoveThatWaitsForIt(t *testing.T) {
 	w := deathDuringMove(t, relieveSource)
 	w.disks[1] = []int64{1000 * mib}
+	w.pass(10 * time.Second)
 	w.store(add(drain(2), drain(4)))
 	w.wantWritesUntil(1, 3)
 	w.finish()

@@ -219,12 +219,15 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 	return ""
 }
 
-// closeUnplannedDrains turns each repair, and each drain that is reached, into a broker that merely gets nothing. The
-// planner evens out the leaders whenever it sees a drain, and neither of these is a reason to do that.
+// closeUnplannedDrains turns each repair into a broker that merely gets nothing, and also the drains if all of them are
+// reached. The planner evens out the leaders whenever it sees a drain, and neither of these is a reason to do that. Beside
+// one with work, a drain that is reached stays, since it shows whether a rack is drained as a whole.
 func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Survey) {
+	hasWork := func(b planner.Broker) bool { return s.OperatorDrains(b.ID) && v.Undrained[b.ID] }
+	allAreReached := !slices.ContainsFunc(brokers, hasWork)
 	for i := range brokers {
 		b := &brokers[i]
-		if b.Drain && (s.Repair[b.ID] || !v.Undrained[b.ID]) {
+		if b.Drain && (s.Repair[b.ID] || allAreReached) {
 			b.Drain = false
 			b.Open = false
 		}
