@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -172,5 +174,43 @@ func TestControllerThatIsCutOffFencesOnlyTheDead(t *testing.T) {
 		p.passHearing(90*time.Second, p.c)
 		p.b.wantFenced(true)
 		p.c.wantFenced(false)
+	})
+}
+
+func TestUnheardBrokerInheritsNothingFromAShutdown(t *testing.T) {
+	for name, replicas := range map[string][]int32{"of the leader": {11, 12}, "of a follower": {12, 11}} {
+		t.Run(name, func(t *testing.T) {
+			inPingedSite(t, func(p *pingedSite) {
+				createOn(p.t, p.site.c, "orders", replicas...)
+				p.l.lead(2)
+				p.passHearing(2*testSession, p.a, p.c)
+				p.b.wantFenced(false)
+
+				wantShutdown := func(req *kmsg.BrokerHeartbeatRequest) { req.WantShutdown = true }
+				for beats := 1; !p.a.beat(wantShutdown).ShouldShutdown; beats++ {
+					if beats == 3 {
+						p.t.Fatalf("broker 11 may not stop after %d heartbeats", beats)
+					}
+					p.passHearing(2*tickInterval, p.c)
+				}
+				p.b.wantFenced(true)
+
+				p.passHearing(oneSession, p.c)
+				restarted := p.newBroker(p.a.id, "")
+				restarted.registration.PreviousBrokerEpoch = p.a.epoch
+				restarted.start()
+				p.wantLeader(restarted.id)
+			})
+		})
+	}
+}
+
+func TestUnheardBrokerOutlastsOneThatDies(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		createOn(p.t, p.site.c, "orders", 11, 12)
+		p.l.lead(2)
+		p.passHearing(2*testSession, p.a, p.c)
+		p.passHearing(oneSession, p.c)
+		p.wantLeader(p.b.id)
 	})
 }

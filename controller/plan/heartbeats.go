@@ -191,6 +191,8 @@ func (v *View) stateAfterUnfenced(b *image.Broker, req *kmsg.BrokerHeartbeatRequ
 		return stateShutdownNow
 	case req.WantFence:
 		return stateFenced
+	case req.WantShutdown && v.ShutdownsWait != nil && v.ShutdownsWait():
+		return stateUnfenced // Its partitions must not pass to a broker that may never learn of that.
 	case req.WantShutdown && v.Image.NumLed(b.ID) > 0:
 		return stateControlledShutdown
 	case req.WantShutdown:

@@ -88,6 +88,9 @@ type View struct {
 	// Impaired reports whether an unfenced broker would be a bad leader, for example because it is
 	// silent or lacks current metadata. Nil means that none would.
 	Impaired func(broker int32) bool
+	// ShutdownsWait reports whether a broker has outlasted its session, and must be fenced before another one begins to
+	// shut down. It may be nil.
+	ShutdownsWait func() bool
 
 	// Awaited reports whether unclean elections must wait for a broker. That is so if the controller may have taken it
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.

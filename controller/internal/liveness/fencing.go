@@ -111,6 +111,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	shutdownWanted := t.shutdownWanted(head, now)
 	for b := range head.Brokers() {
 		if b.Manual() { // It was registered over HTTP, and has no process that could send heartbeats.
 			continue
@@ -128,7 +129,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 
 			// After a fault of the controllers, a healthy broker may need longer than a session to reach this node.
 			t.pingIfUnheard(b, s, now)
-			if t.stillSearching(s, now) {
+			if t.stillSearching(s, now) && !shutdownWanted {
 				continue
 			}
 		}

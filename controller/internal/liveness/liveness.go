@@ -14,7 +14,6 @@
 //	fencing.go       fences a broker after its session
 //	earlyfencing.go  fences it at once after a crash
 //	searching.go     more time for a running broker whose silence is this node's fault
-//	deferred.go      the replicas in new log directories whose assignments have to wait
 //	refused.go       the brokers that cannot join
 //
 // Most tests need a running controller, so they are in package controller.
@@ -218,6 +217,7 @@ func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 		DirectoriesWork: t.directoriesWork,
 		Awaited:         t.isAwaited,
 		Impaired:        t.cachedImpaired(head, now),
+		ShutdownsWait:   func() bool { return t.anySpared(head, now) },
 	}
 	if t.earlyFencingEnabled() {
 		view.Crashed = t.crashed

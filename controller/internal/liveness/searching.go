@@ -12,6 +12,11 @@ package liveness
 //   - All brokers are silent at once.
 //
 // The pings begin after half a session. So a dead or frozen broker, which does not answer, is fenced on time.
+//
+// The extra time ends when another broker asks to shut down, and that shutdown begins only after the fencing. Otherwise
+// the unheard broker would inherit the partitions and stay last in their ISRs. If it never arrived, they would be
+// offline, although the other one has returned with all records. A crash does not end the extra time: a broker that
+// still runs may have records that the crashed one has lost.
 
 import (
 	"time"
@@ -103,6 +108,33 @@ func (t *Tracker) pingIfUnheard(b *image.Broker, s *session, now time.Time) {
 // The caller holds mu.
 func (t *Tracker) stillSearching(s *session, now time.Time) bool {
 	return t.inSearchPeriod(s, now) && t.isRecentAnswer(s.pings.answered, now)
+}
+
+// shutdownWanted reports whether an unfenced broker is asking to shut down. The caller holds mu.
+func (t *Tracker) shutdownWanted(head *image.Image, now time.Time) bool {
+	for b := range head.Brokers() {
+		s := t.sessionOf(b.ID, b.Epoch)
+		if !b.Fenced && t.sessionValid(s, now) && s.activity.wantsShutdown {
+			return true
+		}
+	}
+	return false
+}
+
+// anySpared reports whether a broker is unfenced only because it has answered pings. Plans call it as
+// plan.View.ShutdownsWait.
+func (t *Tracker) anySpared(head *image.Image, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for b := range head.Brokers() {
+		s := t.sessionOf(b.ID, b.Epoch)
+		sessionOver := s.begun() && !t.sessionValid(s, now)
+		if !b.Fenced && sessionOver && s.pings.answered.After(s.lastContact) {
+			return true
+		}
+	}
+	return false
 }
 
 // isRecentAnswer reports whether an answer to a ping has come within the last half of a session.
