@@ -39,6 +39,12 @@ type broker struct {
 	delay     time.Duration // of each message between the broker and a controller
 	// cannotFetchFrom has the leaders from which the broker gets no records.
 	cannotFetchFrom []int32
+	// onlyOutboundCut says that the controllers reach the broker even before cutUntil.
+	onlyOutboundCut bool
+	// troubledUntil is the time until which a fault may make the running broker look like a bad leader.
+	troubledUntil time.Duration
+	// lastDeaf is the latest round in which it could not have told a controller about its logs.
+	lastDeaf time.Duration
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -52,6 +58,7 @@ type broker struct {
 	frozen      bool          // the process stands still
 	silentUntil time.Duration // the broker sends nothing until then
 	cutUntil    time.Duration // it does not even fetch, and its listener seems to refuse
+	listensFrom time.Duration // 0: it has never been unfenced
 	heartbeats  *conn
 	changes     *conn
 	connection  *connection // nil: the next Fetch opens one
@@ -103,6 +110,7 @@ func (b *broker) start() {
 	b.incarnation++
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
 	b.powerless, b.downtime = false, 0
+	b.listensFrom = 0
 	b.changeDisks()
 	b.dirs.mount(w)
 	b.storage.reopen()
@@ -120,7 +128,7 @@ func (b *broker) start() {
 	b.node = int32(w.upTo(3))
 	w.tracef("broker %d: starts, process %x", b.id, b.processID[:4])
 	b.register()
-	if w.scenario == Disks {
+	if w.changesDisks() {
 		b.assignLoop()
 	}
 	if w.ledger != nil {
@@ -138,6 +146,8 @@ func (b *broker) stop(clean bool, down time.Duration) {
 	if clean {
 		b.previousEpoch = b.epoch
 		b.storage.flush()
+	} else {
+		b.noteDamage(stoppedUncleanly, b.storage.replicas...)
 	}
 	if b.state != brokerDown {
 		b.w.life(b.processID).ended = b.w.now
@@ -237,6 +247,9 @@ func (b *broker) heartbeat() {
 			return
 		}
 		b.fenced = r.IsFenced
+		if !b.fenced && b.listensFrom == 0 {
+			b.listensFrom = w.now + listenDelay
+		}
 		if r.IsCaughtUp && !b.cannotLoadLogs {
 			b.caughtUp = true
 		}

@@ -126,10 +126,10 @@ func (k *call) respond(resp kmsg.Response) {
 		w.histories.omit(k)
 	default:
 		process := processKey{k.node.id, k.node.incarnation}
-		if last := k.conn.lastAnswered[process]; k.serial < last {
+		if last := k.conn.lastAnswered[process]; k.serial < last && !k.mayWaitForLogs() {
 			violate("responses-in-order", "node %d answers %v after request #%d", k.node.id, k, last)
 		}
-		k.conn.lastAnswered[process] = k.serial
+		k.conn.lastAnswered[process] = max(k.conn.lastAnswered[process], k.serial)
 		if k.submitting {
 			w.checkUnconfirmed(k, resp)
 			w.histories.omit(k)

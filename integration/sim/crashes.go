@@ -30,9 +30,13 @@ var crashFaults = []fault{
 func (b *broker) cutOff(d time.Duration) {
 	b.disconnect()
 	b.cutUntil = b.w.now + d
+	b.onlyOutboundCut = false
 	b.silentUntil = max(b.silentUntil, b.cutUntil)
 	b.w.tracef("broker %d: has no connections until %v", b.id, b.cutUntil)
 }
+
+// refusesControllers reports whether the listener of a running broker seems to be closed.
+func (b *broker) refusesControllers() bool { return b.w.now < b.cutUntil && !b.onlyOutboundCut }
 
 // rarity multiplies the time between two faults of a kind. A controller guesses little in its first
 // session, so every sixth simulation has few faults other than those of brokers.
@@ -136,7 +140,7 @@ func (n *node) prober() func(context.Context, string, func(string, error)) {
 				err = []error{nil, os.ErrDeadlineExceeded, syscall.ECONNREFUSED, syscall.ECONNREFUSED}[w.rand.IntN(4)]
 			case b.powerless:
 				err = os.ErrDeadlineExceeded
-			case b.state == brokerDown, w.now < b.cutUntil:
+			case b.state == brokerDown, b.refusesControllers():
 				err = syscall.ECONNREFUSED
 			}
 			w.tracef("node %d: probes broker %d: %v", n.id, b.id, err)
@@ -244,9 +248,9 @@ func (o *oracle) awaits(b *image.Broker) bool {
 }
 
 // checkAwaited checks an election that may lose records. The last known leader need not wait,
-// because no replica is known to have more.
+// because no replica is known to have more. Neither need a replica with a better log than that one.
 func (c *changeCheck) checkAwaited(now *image.Image) {
-	if slices.Equal(c.before.LastKnownELR, []int32{c.record.Leader}) {
+	if slices.Equal(c.before.LastKnownELR, []int32{c.record.Leader}) || c.displacesLastKnownLeader(now) {
 		return
 	}
 	for _, id := range c.before.Replicas {

@@ -70,7 +70,7 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
 		}
 		if w.ledger != nil {
-			past := w.pastOf(partitionKey{c.topic.ID, c.record.PartitionID})
+			past := w.pastOf(c.key())
 			past.early = append(past.early, e)
 		}
 	}

@@ -223,6 +223,30 @@ var defects = []struct {
 		Old:  "r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)",
 		New:  "",
 	}, "failed-moves-back-off"},
+	{harness.Defect{
+		Name: "hand-over-to-the-unheard", // a broker that only answers pings inherits the partitions of one that stops
+		File: "controller/plan/heartbeats.go",
+		Old:  "v.ShutdownsWait != nil && ",
+		New:  "false && ",
+	}, "unheard-brokers-inherit-nothing"},
+	{harness.Defect{
+		Name: "ask-only-running-replicas", // an election does not wait for a broker that has yet to start
+		File: "controller/internal/bestlog/contest.go",
+		Old:  "return c.Patience == ForAll && ",
+		New:  "return false && ",
+	}, "surviving-records-are-found"},
+	{harness.Defect{
+		Name: "prefer-earlier-epochs", // the log of a deposed leader beats that of its successor
+		File: "controller/internal/brokerinfo/logs.go",
+		Old:  "q.searchEpochs()\n",
+		New:  "for i, a := range q.answers { e := 99 - a.Log.MinEpoch; q.answers[i].Log.MinEpoch, q.answers[i].Log.MaxEpoch = e, e }\n",
+	}, "no-worse-log-wins"},
+	{harness.Defect{
+		Name: "restart-waits", // each new active controller waits for the whole timeout again
+		File: "controller/internal/recovery/recovery.go",
+		Old:  "readCohorts(img),",
+		New:  "nil,",
+	}, "waits-for-logs-end"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -235,6 +259,8 @@ var testOf = map[string]string{
 	"empty-disks-wipe-nothing": tests[Disks], "only-old-disks-are-awaited": tests[Disks],
 	"full-disks-are-relieved": tests[Policies], "dead-brokers-are-repaired": tests[Policies],
 	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
+	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
+	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

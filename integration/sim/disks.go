@@ -24,6 +24,7 @@ const (
 	disksStay     diskChange = iota
 	disksReplaced            // The machine is re-imaged.
 	diskRemoved              // One of several disks is taken out, so a clean shutdown still shows.
+	filesMoved               // All files are copied to new disks, whose directories have new ids.
 )
 
 // assignInterval is the time after which a broker repeats its report of directories.
@@ -31,6 +32,9 @@ const assignInterval = time.Second
 
 // fullRequestAssignments is the most that Kafka's broker puts into one AssignReplicasToDirs request.
 const fullRequestAssignments = 2250
+
+// changesDisks reports whether brokers with records can return with other directories, and so report them.
+func (w *world) changesDisks() bool { return w.scenario == Disks || w.scenario == Elections }
 
 // runDisks runs the scenario.
 func (w *world) runDisks() {
@@ -69,10 +73,8 @@ func (w *world) replaceSomeDisks() {
 	for _, i := range w.plot.Perm(len(w.brokers))[w.plot.IntN(3):] {
 		w.startNode(w.brokers[i].id)
 		w.pauseBetweenOutages()
-		if n := w.leader(); n != nil && w.unavailable() == 0 && w.plot.IntN(4) == 0 {
-			w.tell("controller %d crashes", n.id)
-			n.crash()
-			n.bootAfter(w.pace.session)
+		if w.plot.IntN(4) == 0 {
+			w.failOver()
 		}
 	}
 }
@@ -88,15 +90,30 @@ func (b *broker) changeDisks() {
 		b.previousEpoch = -1
 	case change == diskRemoved && len(b.dirs.mounted) > 1:
 		b.dirs.mounted = b.dirs.mounted[1:]
+	case change == filesMoved:
+		b.moveFiles()
 	default:
 		return
 	}
 
 	b.w.tell("broker %d starts with the directories %v", b.id, b.dirs.mounted)
 	b.w.count("starts with other disks")
-	b.storage.replicas = slices.DeleteFunc(b.storage.replicas, func(r *replica) bool {
+	kept := slices.DeleteFunc(slices.Clone(b.storage.replicas), func(r *replica) bool {
 		return !slices.Contains(b.dirs.mounted, r.dir)
 	})
+	b.noteDamage(lostData, without(b.storage.replicas, kept)...)
+	b.storage.replicas = kept
+}
+
+// moveFiles copies all logs of a stopped broker into new directories.
+func (b *broker) moveFiles() {
+	b.w.tell("the files of broker %d are moved", b.id)
+	b.w.count("starts with moved files")
+	b.dirs = newDirectories(b.w)
+	for i, r := range b.storage.replicas {
+		r.dir = b.dirs.mounted[i%len(b.dirs.mounted)]
+	}
+	b.storage.flush()
 }
 
 // report is the occasion on which a broker has reported the directory of a replica.
@@ -214,6 +231,9 @@ func (w *world) bringBackLeaders() {
 	violate("remedies-end-their-checks", "after %d remedies, partitions are still offline: %s", maxRemedies, remedy)
 }
 
+// electCommand is the client id of electBestLogs.
+const electCommand = "yakt-elect" + uncleanClient
+
 // electBestLogs does what `yakt elect --unclean --yes` does.
 func (w *world) electBestLogs() {
 	n := w.leader()
@@ -232,7 +252,7 @@ func (w *world) electBestLogs() {
 
 	w.count("elections of the best logs")
 	caller := operatorCaller
-	caller.ClientID += uncleanClient
+	caller.ClientID = electCommand
 	_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, nil, false) // The next status has the result.
 	n.stepSoon()
 }
@@ -264,7 +284,7 @@ func (w *world) checkWorthWaiting(key partitionKey, p *image.Partition) {
 // checkTruncation checks that a follower deletes no acknowledged record from an offset on.
 func (b *broker) checkTruncation(r *replica, from int) {
 	for _, a := range b.w.ledger[r.key] {
-		if a.offset >= from && a.offset < len(r.log) && r.log[a.offset] == a.record {
+		if a.offset >= from && r.has(a) {
 			violate("empty-disks-wipe-nothing", "broker %d deletes the acknowledged offset %d of %s, which its leader lacks",
 				b.id, a.offset, b.w.describePartition(r.key))
 		}

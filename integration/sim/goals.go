@@ -183,7 +183,7 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 		c.fail("moves-keep-partitions-safe", "the other replica of the move in sync")
 	case ends:
 		c.o.w.count("moves ended")
-	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.o.w.highestMinISR(now, c.topic.Name, c.replicas)):
+	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.lowestRecentMinISR(now)):
 		c.fail("moves-keep-partitions-safe", "enough replicas, and all of them in sync")
 	case len(c.removing) > len(c.adding) && !before.Reassigning():
 		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
@@ -203,6 +203,19 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 	case before.Reassigning() && len(c.adding) == 0:
 		c.o.w.count("moves cancelled")
 	}
+}
+
+// lowestRecentMinISR returns the lowest min.insync.replicas that the balancer can have seen. It decides on committed
+// metadata, so a higher value may be on its way. The result is the same as if that had come after the balancer's change.
+func (c *changeCheck) lowestRecentMinISR(now *image.Image) int {
+	const recentBatches = 30 // A transaction in flight can have a batch for each record.
+	lowest := c.o.w.highestMinISR(now, c.topic.Name, c.replicas)
+	for _, b := range c.o.batches[max(len(c.o.batches)-recentBatches, 0):] {
+		if img := c.o.images[b.EndOffset()]; img != nil {
+			lowest = min(lowest, c.o.w.highestMinISR(img, c.topic.Name, c.replicas))
+		}
+	}
+	return lowest
 }
 
 // missingGoal is the stage of the recovery in which each possible goal is reached.

@@ -98,6 +98,9 @@ func (o *oracle) countClearedELR(now *image.Image, topic string) {
 			e.partitionEpoch++
 			o.epochs[key] = e
 			o.changed[key] = true
+			if o.w.ledger != nil && p.HasLeader() {
+				o.w.pastOf(key).elrCleared = true
+			}
 		}
 		return true
 	})
@@ -196,10 +199,7 @@ func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
 		fail("elr-outside-isr", "no eligible leader replicas while the feature is off")
 	}
 	if !p.HasLeader() {
-		eligible := p.ISR
-		if len(eligible) == 0 {
-			eligible = p.ELR
-		}
+		eligible := cleanCandidates(p)
 		online := func(id int32) bool { return replicaOnline(o.head, p, id) }
 		inSteps := o.w.settings.StepRecords > 0 // elections then follow in later operations
 		if !inSteps && !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {

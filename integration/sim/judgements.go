@@ -73,6 +73,7 @@ func (w *world) survey() (httpapi.Facts, *image.Image) {
 		m.ID, m.Role, m.Lag = n.id, "voter", -1
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
 			m.Node = &httpapi.NodeFacts{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
+			m.Node.Recoveries = n.ctl.Recoveries()
 		}
 		if asked.leading {
 			m.Lag = max(asked.endOffset-n.endOffset, 0)
@@ -171,7 +172,7 @@ func (w *world) stopAndCheck(ids []int32, episode int) {
 		violate("yes-means-no-harm", "can-stop %v said yes, but %s", ids, missing)
 	}
 	if stalled := w.stalledPartitions(stopped); len(stalled) > 0 {
-		twin := newWorld(Options{Seed: w.seed, Scenario: Judgements})
+		twin := newWorld(Options{Seed: w.seed, Scenario: Judgements, IgnoreLogs: w.recoveryTimeout == 0})
 		twin.runEpisodes(episode)
 		twin.breakAndAsk()
 		twin.runFor(w.pace.session + w.pace.heartbeat)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/records"
 )
 
 // retry follows an error of the log. The controller may wait for a tick before it tries again.
@@ -38,6 +39,9 @@ func (n *node) checkIdle() {
 		rules := n.w.oracle.rulesOf(img, t.Name)
 		rules.unclean = rules.unclean && n.guesses.awaitsUntil == 0
 		all := candidates(img, p, rules)
+		if n.w.recoveryTimeout > 0 && len(p.Replicas) > 1 { // Only clean elections wait for no logs.
+			all = cleanCandidates(p)
+		}
 		if move, ours := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", t.ID, id)); ours {
 			var added int32 // only an operator elects the balancer's new replica uncleanly
 			if fmt.Sscan(move, &added); slices.Contains(p.Adding, added) || rules.unclean && !p.InISR(added) && !slices.Contains(p.ELR, added) {
@@ -64,10 +68,31 @@ func candidates(img *image.Image, p *image.Partition, rules topicRules) []int32 
 	switch {
 	case rules.unclean:
 		return p.Replicas
-	case len(p.ISR) > 0:
-		return p.ISR
-	case len(p.ELR) == 0 && len(p.LastKnownELR) == 1 && img.ELREnabled():
+	case len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) == 1 && img.ELREnabled():
 		return p.LastKnownELR
 	}
+	return cleanCandidates(p)
+}
+
+// cleanCandidates returns the replicas that may lead because they have every acknowledged record.
+func cleanCandidates(p *image.Partition) []int32 {
+	if len(p.ISR) > 0 {
+		return p.ISR
+	}
 	return p.ELR
+}
+
+// missingElection names a partition that still waits for logs, although the metadata allows an election.
+func (w *world) missingElection() (missing string) {
+	if w.recoveryTimeout == 0 {
+		return ""
+	}
+	img := w.oracle.head.Stable()
+	img.EachPartitionOfBroker(records.NoLeader, func(t *image.Topic, id int32, p *image.Partition) bool {
+		if leaderByMetadata(img, p, w.oracle.rulesOf(img, t.Name)) != records.NoLeader {
+			missing = w.describePartition(partitionKey{t.ID, id}) + " has no leader"
+		}
+		return missing == ""
+	})
+	return missing
 }

@@ -61,6 +61,10 @@ func (n *node) boot() {
 		AskDisks:     w.logDirs(),
 		AskMinISR:    w.askMinISR(),
 		AskOffsets:   w.offsets(),
+		AskEpochs:    w.epochs(),
+
+		PingRegistered:  n.pinger(),
+		RecoveryTimeout: w.recoveryTimeout,
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))

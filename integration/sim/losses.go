@@ -48,6 +48,8 @@ func (e *earlyFencing) outcome(session time.Duration) EarlyFencing {
 
 // partitionPast is what has happened to a partition.
 type partitionPast struct {
+	exposure
+	wait    electionWait
 	early   []*earlyFencing
 	changes []string
 	sole    *earlyFencing // of the only member of the ISR; it counts once that leads again
@@ -56,7 +58,7 @@ type partitionPast struct {
 
 func (w *world) pastOf(key partitionKey) *partitionPast {
 	if w.pasts[key] == nil {
-		w.pasts[key] = new(partitionPast)
+		w.pasts[key] = &partitionPast{exposure: exposure{damage: map[int32]damage{}, explained: map[acknowledged]bool{}}}
 	}
 	return w.pasts[key]
 }
@@ -79,7 +81,7 @@ func (w *world) noteBrokerChange(r records.Record, by author) {
 // notePast notes a change of a partition with records.
 func (c *changeCheck) notePast() {
 	w := c.o.w
-	past := w.pastOf(partitionKey{c.topic.ID, c.record.PartitionID})
+	past := w.pastOf(c.key())
 	for _, e := range past.early {
 		if e.returned == 0 && slices.Contains(c.isr, e.broker) {
 			e.returned = w.now
@@ -105,6 +107,9 @@ func (w *world) countRecords() {
 	w.oracle.head.Stable().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		key := partitionKey{t.ID, id}
 		past := w.pastOf(key)
+		if p.HasLeader() {
+			w.broker(p.Leader).checkGuarantee(key, p.LeaderEpoch)
+		}
 		r := Records{Changes: past.changes}
 		for _, e := range past.early {
 			r.Early = append(r.Early, e.outcome(w.pace.session))

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -91,6 +90,11 @@ func (w *world) runMoves() {
 
 // addOldRecords puts records at the start of each log. With some seeds, half of the brokers have compacted them.
 func (w *world) addOldRecords(n int) {
+	for _, all := range w.ledger {
+		for i := range all {
+			all[i].offset += n
+		}
+	}
 	for _, b := range w.brokers {
 		for _, r := range b.storage.replicas {
 			r.log = append(make([]record, n), r.log...)
@@ -239,8 +243,6 @@ func (w *world) setConfig(kind int8, resource, name, value string) {
 	w.carryOut(req, func() bool { set, _ := w.oracle.head.Config(kind, resource, name); return set == value })
 }
 
-var errNoBroker = errors.New("connection refused")
-
 // logDirs returns controller.Config.AskLogDirs, and AskDisks. Several goroutines call it while the simulation waits.
 func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	if w.moves == nil {
@@ -283,49 +285,10 @@ func (w *world) askMinISR() func(context.Context, *image.Broker) (int, error) {
 	}
 }
 
-// offsets returns controller.Config.AskOffsets in the same way.
-func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	if w.moves == nil && w.scenario != Disks {
-		return nil
-	}
-	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-		b, resp := w.broker(asked.ID), new(kmsg.ListOffsetsResponse)
-		if !b.serves() {
-			return nil, errNoBroker
-		}
-		for _, topic := range req.Topics {
-			t, exists := w.oracle.head.TopicByName(topic.Topic)
-			if !exists {
-				continue
-			}
-			out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
-			for _, p := range topic.Partitions {
-				one := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
-				switch r := b.storage.replica(partitionKey{t.ID, p.Partition}); {
-				case w.moves != nil && w.moves.shy:
-					one.ErrorCode = kerr.TopicAuthorizationFailed.Code
-				case r == nil || r.state.LeaderEpoch != p.CurrentLeaderEpoch:
-					one.ErrorCode = kerr.UnknownLeaderEpoch.Code
-				case p.Timestamp == -2:
-					one.Offset = int64(r.start)
-				case p.Timestamp == -3 && len(r.log) > 0:
-					one.Offset = int64(len(r.log) - 1)
-					one.LeaderEpoch = r.log[one.Offset].leaderEpoch
-				default:
-					one.Offset = int64(len(r.log))
-				}
-				out.Partitions = append(out.Partitions, one)
-			}
-			resp.Topics = append(resp.Topics, out)
-		}
-		return resp, nil
-	}
-}
-
 // checkHandover checks that the successor of a working leader has its records. Without offsets, the
 // balancer only knows that a follower has caught up within the time that its leader allows.
 func (c *changeCheck) checkHandover() {
-	w, key := c.o.w, partitionKey{c.topic.ID, c.record.PartitionID}
+	w, key := c.o.w, c.key()
 	if c.api != "Balancer" && c.api != "AlterPartition" || c.record.Leader < 0 || !c.before.HasLeader() ||
 		c.record.Leader == c.before.Leader {
 		return

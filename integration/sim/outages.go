@@ -46,20 +46,20 @@ const (
 )
 
 var outageKinds = []outageKind{
-	{"a process is killed", weights{Outages: 8, Judgements: 6, Disks: 4}, untilTick, func(w *world, o outage) {
+	{"a process is killed", weights{Outages: 8, Judgements: 6, Disks: 4, Elections: 7}, untilTick, func(w *world, o outage) {
 		// Heartbeats have no connection here, so only a listener that was reached can show the crash.
 		if n := w.leader(); n == nil || w.life(o.broker.processID).reachedIn != n.term {
 			w.hiddenUntil = max(w.hiddenUntil, w.now+untilSilent)
 		}
 		o.broker.kill(o.length)
 	}},
-	{"a machine loses power", weights{Outages: 6, Judgements: 2}, untilSilent, func(_ *world, o outage) {
+	{"a machine loses power", weights{Outages: 6, Judgements: 2, Elections: 4}, untilSilent, func(_ *world, o outage) {
 		o.broker.losePower(o.length)
 	}},
-	{"a broker shuts down", weights{Outages: 1, Judgements: 3, Disks: 4}, untilSilent, func(_ *world, o outage) {
+	{"a broker shuts down", weights{Outages: 1, Judgements: 3, Disks: 4, Elections: 3}, untilSilent, func(_ *world, o outage) {
 		o.broker.shutDown(o.length)
 	}},
-	{"a process freezes", weights{Outages: 1, Judgements: 1, Disks: 1}, untilSilent, func(w *world, o outage) {
+	{"a process freezes", weights{Outages: 1, Judgements: 1, Disks: 1, Elections: 1}, untilSilent, func(w *world, o outage) {
 		o.broker.frozen = o.broker.state != brokerDown
 		w.after(o.length, func() { o.broker.frozen = false })
 	}},
@@ -98,7 +98,11 @@ func (b *broker) kill(down time.Duration) {
 func (b *broker) losePower(down time.Duration) {
 	b.powerless, b.connection = true, nil
 	b.storage.dropPageCache()
-	b.stop(b.state == brokerDown && b.previousEpoch >= 0, down)
+	wasShutDown := b.state == brokerDown && b.previousEpoch >= 0
+	if !wasShutDown {
+		b.noteDamage(lostData, b.storage.replicas...)
+	}
+	b.stop(wasShutDown, down)
 }
 
 // shutDown begins a controlled shutdown.
@@ -140,6 +144,9 @@ func (w *world) beginOutage(kind outageKind, o outage) {
 	w.count(kind.name)
 	w.tell("%s (broker %d, %v)", kind.name, o.broker.id, o.length.Round(time.Millisecond))
 	kind.begin(w, o)
+	if o.broker.state != brokerDown {
+		o.broker.troubledUntil = max(o.broker.troubledUntil, w.now+o.length+w.pace.session)
+	}
 	w.hiddenUntil = max(w.hiddenUntil, w.now+kind.hidden)
 }
 

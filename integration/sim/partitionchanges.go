@@ -43,12 +43,18 @@ type changeCheck struct {
 	topic  *image.Topic
 	offset int64
 	api    string
+	client string
 	rules  topicRules
 	before image.Partition
 
 	// After the change.
 	isr, elr, replicas, adding, removing []int32
 }
+
+func (c *changeCheck) key() partitionKey { return partitionKey{c.topic.ID, c.record.PartitionID} }
+
+// uncleanRequested reports whether an administrator has asked for an unclean election.
+func (c *changeCheck) uncleanRequested() bool { return strings.HasSuffix(c.client, uncleanClient) }
 
 func (c *changeCheck) fail(invariant, expected string) {
 	violate(invariant, "%s at %d changes %s-%d from %+v by %+v, with the configs %+v; expected: %s",
@@ -72,19 +78,25 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		return changed
 	}
 	c := &changeCheck{
-		o: o, record: r, topic: t, offset: offset, api: by.API, rules: o.rulesOf(now, t.Name), before: before,
+		o: o, record: r, topic: t, offset: offset, api: by.API, client: by.Client, rules: o.rulesOf(now, t.Name), before: before,
 		isr:      or(r.ISR, before.ISR),
 		elr:      or(r.EligibleLeaderReplicas, before.ELR),
 		replicas: or(r.Replicas, before.Replicas),
 		adding:   or(r.AddingReplicas, before.Adding),
 		removing: or(r.RemovingReplicas, before.Removing),
 	}
-	clean := c.checkLeader(strings.HasSuffix(by.Client, uncleanClient))
+	clean := c.checkLeader(now)
 	c.checkPreferredLeader(now, clean)
 	c.checkISR()
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
 		c.notePast()
+		c.noteExposure(now, clean)
+		c.checkHeirsAreHeard()
+	}
+	if o.w.ledger != nil && !before.HasLeader() && r.Leader >= 0 {
+		c.checkNoWorseLog(now)
+		c.endWait()
 	}
 	if clean {
 		c.checkELR(now)
@@ -106,9 +118,8 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 }
 
 // checkLeader checks a new leader. It must have every acknowledged record, or the partition must be
-// marked as recovering. uncleanRequest means that an administrator asked for an unclean election.
-// The result is true for a clean election.
-func (c *changeCheck) checkLeader(uncleanRequest bool) (clean bool) {
+// marked as recovering. The result is true for a clean election.
+func (c *changeCheck) checkLeader(now *image.Image) (clean bool) {
 	r, before := c.record, c.before
 	if r.Leader < 0 || r.Leader == before.Leader {
 		return true
@@ -125,11 +136,27 @@ func (c *changeCheck) checkLeader(uncleanRequest bool) (clean bool) {
 	case c.cancelsToAdded(): // Kafka does not mark this partition as recovering
 	case !recovering:
 		c.fail("elections-are-clean", "a leader with every record, or a partition marked as recovering")
-	case c.rules.unclean || uncleanRequest:
+	case c.rules.unclean || c.uncleanRequested():
+	case c.displacesLastKnownLeader(now) || c.electsMovedReplica(now):
 	case len(before.ISR)+len(before.ELR) > candidates || !slices.Equal(before.LastKnownELR, []int32{r.Leader}):
 		c.fail("elections-are-clean", "a leader with every record, because unclean elections are off")
 	}
 	return clean
+}
+
+// displacesLastKnownLeader reports whether an election by the logs takes the place of that of the last known leader.
+func (c *changeCheck) displacesLastKnownLeader(now *image.Image) bool {
+	noClaims := len(c.before.ISR)+len(c.before.ELR) == 0
+	return c.api == recoveryAPI && noClaims && leaderByMetadata(now, &c.before, topicRules{}) != records.NoLeader
+}
+
+// electsMovedReplica reports whether an election by the logs takes a replica in a new directory. It must have had a
+// claim in its old one, unless no replica has its old directory.
+func (c *changeCheck) electsMovedReplica(now *image.Image) bool {
+	keepsDirectory := func(id int32) bool { return !lacksDirectory(now, &c.before, id) }
+	hadClaim := slices.Contains(candidates(now, &c.before, topicRules{}), c.record.Leader)
+	allMoved := !slices.ContainsFunc(c.before.Replicas, keepsDirectory)
+	return c.api == recoveryAPI && !keepsDirectory(c.record.Leader) && (hadClaim || allMoved)
 }
 
 // checkPreferredLeader checks a new leader that the controller has elected by itself to balance the leaders. Only a
@@ -152,6 +179,8 @@ func (c *changeCheck) checkPreferredLeader(now *image.Image, clean bool) {
 func (c *changeCheck) cleanElection() bool {
 	leader := c.record.Leader
 	switch {
+	case c.api == recoveryAPI:
+		return false
 	case c.record.LeaderRecoveryState == image.Recovering:
 		return false // the ISR counts before the ELR, even if none of its members can lead
 	case slices.Contains(c.before.ISR, leader):
@@ -215,8 +244,7 @@ func (c *changeCheck) checkELR(now *image.Image) {
 			most = max(most, min(c.rules.minISR, len(first.Replicas)))
 		}
 	}
-	fromELR := slices.Contains(c.before.ELR, c.record.Leader) // the ISR was empty
-	if len(c.isr) >= most && len(c.elr) > 0 && !fromELR {
+	if len(c.isr) >= most && len(c.elr) > 0 {
 		c.fail("elr-below-min-isr", "no eligible leader replicas, because the ISR is large enough")
 	}
 	if len(c.isr) >= least || c.api == "BrokerRegistration" {

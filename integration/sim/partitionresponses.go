@@ -303,8 +303,8 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 	case kerr.EligibleLeadersNotAvailable.Code:
 		o.checkClaim(k, "no replica can lead", func(s state) bool {
 			p, ok := partition(s)
-			if ok && !p.HasLeader() && k.node.guesses.awaitsUntil > 0 {
-				return true // a replica may still return
+			if ok && !p.HasLeader() && (k.node.guesses.awaitsUntil > 0 || k.mayWaitForLogs() && len(p.Replicas) > 1) {
+				return true // a replica may still return, or the answers about the logs were for an earlier state
 			}
 			return ok && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return replicaOnline(s.Image, &p, id) })
 		})

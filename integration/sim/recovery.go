@@ -29,6 +29,7 @@ var recoveryStages = []struct {
 	{"earlier requests get their responses", (*world).missingResponse},
 	{"brokers are unfenced", (*world).missingBroker},
 	{"a dead broker is fenced on nearly full disks", (*world).missingFencing},
+	{"the waits for logs end", (*world).missingElection},
 	{"the goals are reached", (*world).missingGoal},
 	{"a topic is created", func(w *world) string { return w.requestUntil(createLastTopic, w.lastTopicExists) }},
 	{"the topic is deleted", func(w *world) string {

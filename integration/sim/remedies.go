@@ -84,7 +84,11 @@ func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthChec
 		w.do(string(s.Action), s.IDs)
 		waits = waits || s.Action == "wait"
 	}
-	still := w.within(lagTime+2*w.pace.session, func() string {
+	limit := lagTime + 2*w.pace.session
+	if w.missingLeader() != "" { // An election may still wait for replicas that the remedy does not need.
+		limit += w.recoveryTimeout
+	}
+	still := w.within(limit, func() string {
 		if now, found := remains(); found && (!waits || now.Remedy == c.Remedy) {
 			return now.Summary + " " + now.Remedy
 		}

@@ -54,6 +54,22 @@ func (r *replica) held() int {
 	return cleaned/10 - r.start/10 + len(r.log) - cleaned
 }
 
+// retainsRecords reports whether the log has a record that retention has not deleted.
+func (r *replica) retainsRecords() bool { return r.start < len(r.log) }
+
+// lastEpoch returns the leader epoch of the last record, even a deleted one, or -1.
+func (r *replica) lastEpoch() int32 {
+	if len(r.log) == 0 {
+		return -1
+	}
+	return r.log[len(r.log)-1].leaderEpoch
+}
+
+// has reports whether the log has an acknowledged record, or had it until retention deleted it.
+func (r *replica) has(a acknowledged) bool {
+	return a.offset < len(r.log) && r.log[a.offset] == a.record
+}
+
 // after returns the offset that a fetch of some records reaches.
 func (r *replica) after(offset, records int) int {
 	if offset >= r.cleaned || records == 0 {
@@ -131,8 +147,13 @@ func (w *world) replicateRecords() {
 		}
 		if rounds := int(writeback / round); number%rounds == i*rounds/len(w.brokers) {
 			b.storage.flush()
+			b.expireRecords()
+		}
+		if !b.listens() || b.fenced || b.starved || w.now < b.cutUntil {
+			b.lastDeaf = w.now
 		}
 	}
+	w.watchOfflinePartitions()
 	each((*broker).follow)
 	each(func(b *broker, r *replica) {
 		if r.state.Leader == b.id {
@@ -140,6 +161,20 @@ func (w *world) replicateRecords() {
 		}
 	})
 	w.after(round, w.replicateRecords)
+}
+
+// expireRecords deletes all acknowledged records of a broker, if the run has a short retention.
+func (b *broker) expireRecords() {
+	if !b.w.obstacles.shortRetention || !b.serves() {
+		return
+	}
+	for _, r := range b.storage.replicas {
+		for _, a := range b.w.ledger[r.key] {
+			if r.has(a) {
+				r.start = max(r.start, a.offset+1)
+			}
+		}
+	}
 }
 
 // applyMetadata makes the broker a leader or follower of its partitions.
@@ -171,6 +206,7 @@ func (b *broker) applyMetadata() {
 			return true
 		}
 		if p.Leader == b.id && (!known || p.LeaderEpoch != r.state.LeaderEpoch) {
+			b.checkGuarantee(key, p.LeaderEpoch)
 			r.highWatermark, r.followers = len(r.log), map[int32]progress{}
 			for _, follower := range p.ISR {
 				r.followers[follower] = progress{at: b.w.now, caughtUp: b.w.now, brokerEpoch: -1}
@@ -212,8 +248,8 @@ func (b *broker) follow(r *replica) {
 	if r.state.Replicas == nil || !r.state.HasLeader() || r.state.Leader == b.id {
 		return
 	}
-	if named, _ := r.state.Directory(b.id); b.w.scenario == Disks && named != r.dir {
-		return // The promise of that scenario covers only records in directories that the controllers know.
+	if named, _ := r.state.Directory(b.id); b.w.changesDisks() && named != r.dir {
+		return // The promises of those scenarios cover only records in directories that the controllers know.
 	}
 	if slices.Contains(b.cannotFetchFrom, r.state.Leader) {
 		return
@@ -229,6 +265,7 @@ func (b *broker) follow(r *replica) {
 	}
 	if shared < len(r.log) {
 		b.w.count("replicas truncated")
+		r.start = min(r.start, shared)
 		if b.w.scenario == Disks {
 			b.checkTruncation(r, shared)
 		}
@@ -352,9 +389,9 @@ func (w *world) lostRecords(key partitionKey, leader int32) (lost []acknowledged
 	if leader == records.NoLeader {
 		return nil
 	}
-	log := w.broker(leader).storage.replica(key).log
+	r := w.broker(leader).storage.replica(key)
 	for _, a := range w.ledger[key] {
-		if a.offset >= len(log) || log[a.offset] != a.record {
+		if r == nil || !r.has(a) {
 			lost = append(lost, a)
 		}
 	}

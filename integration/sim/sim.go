@@ -13,6 +13,7 @@
 //
 //	clients.go      connections, timeouts and retries
 //	brokers.go      brokers, with their log directories (directories.go)
+//	answers.go      what brokers tell a controller about their logs
 //	follower.go     the copy of the metadata log on a broker
 //	goals.go        an operator who sets goals of the balancer, and their invariants
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
@@ -39,6 +40,9 @@
 //	policies.go    the scenario Policies: racks, small disks, and goals that no operator sets
 //	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
 //	disks.go       the scenario Disks: brokers that return with empty disks
+//	elections.go   the scenario Elections: all replicas go down, and return in any order
+//	guarantee.go   when no acknowledged record may be lost
+//	bestlogs.go    elections by the logs are no worse than those by the metadata
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -81,6 +85,7 @@ type Options struct {
 	Seed        uint64
 	Scenario    Scenario
 	LateFencing bool // only the end of its session fences a broker, as with Apache's controller
+	IgnoreLogs  bool // elections go by the metadata alone, as with Apache's controller
 
 	// For Chaos.
 	Steps int           // events before the faults stop, at the fast pace
@@ -101,6 +106,7 @@ const (
 	Moves                      // goals of the balancer, two faults, and the records that elections lose
 	Policies                   // see policies.go
 	Disks                      // see disks.go
+	Elections                  // see elections.go
 )
 
 // Report is the result of a run.
@@ -176,6 +182,9 @@ type world struct {
 	lateFencing bool
 	scenario    Scenario
 
+	recoveryTimeout time.Duration // see controller.Config
+	obstacles       obstacles
+
 	// Only where brokers store records.
 	ledger        ledger
 	plot          *rand.Rand    // draws the faults
@@ -232,6 +241,8 @@ func run(o Options) (report Report) {
 		w.runPolicies()
 	case Disks:
 		w.runDisks()
+	case Elections:
+		w.runElections()
 	}
 	w.histories.finish()
 	return
@@ -297,6 +308,7 @@ func newWorld(o Options) *world {
 	if o.Scenario != Chaos {
 		w.pace = recordsPace
 	}
+	w.chooseElections(o)
 	w.settings = plan.Settings{
 		ClusterID:                clusterID,
 		SessionTimeout:           w.pace.session,
@@ -305,7 +317,7 @@ func newWorld(o Options) *world {
 		MinISR:                   int32(1 + w.rand.IntN(2)),
 		MetadataVersion:          records.DefaultMetadataVersion,
 	}
-	if o.Scenario == Chaos { // its brokers tell no offsets, and have no lag
+	if o.Scenario == Chaos { // its brokers store no records, and have no lag
 		w.settings.ReplicaLagTime = w.pace.session
 	}
 	w.settings.UncleanElection = w.chance(0.15)
@@ -329,6 +341,26 @@ func newWorld(o Options) *world {
 	w.oracle = newOracle(w)
 	w.histories = newHistories(w)
 	return w
+}
+
+// chooseElections decides whether elections go by the logs, and what makes that hard. It has a random stream of its
+// own, so that Options.IgnoreLogs changes no other choice.
+func (w *world) chooseElections(o Options) {
+	choices := rand.New(rand.NewPCG(o.Seed, 0x6c6f6773))
+	w.obstacles = obstacles{
+		unorderedTimestamps: choices.IntN(2) == 0,
+		noFetch:             choices.IntN(4) == 0,
+		shortRetention:      choices.IntN(6) == 0 && (o.Scenario == Outages || o.Scenario == Elections),
+	}
+
+	switch {
+	case o.IgnoreLogs || o.Goals: // The balancer would believe the logs that brokers invent in Chaos.
+	case o.Scenario == Disks && choices.IntN(3) == 0: // Its promise holds without the logs too.
+	case o.Scenario != Chaos:
+		w.recoveryTimeout = time.Minute
+	case choices.IntN(2) == 0:
+		w.recoveryTimeout = w.pace.session
+	}
 }
 
 // startNodes boots the controllers, then some brokers.

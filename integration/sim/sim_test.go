@@ -23,6 +23,8 @@ var (
 	fromFlag  = flag.Uint64("from", 1, "the first of several seeds")
 	stepsFlag = flag.Int("steps", 5000, "events with faults in each simulation, at the fast pace")
 
+	ignoreLogsFlag = flag.Bool("ignore-logs", false, "elect by the metadata alone, as Apache's controller does")
+
 	minutesFlag = flag.Int("minutes", 0, "simulated minutes with faults, at the normal pace, instead of -steps")
 	hoursFlag   = flag.Int("hours", 0, "simulated hours with faults, at the normal pace, instead of -steps")
 )
@@ -57,10 +59,13 @@ func TestPolicies(t *testing.T) { runSeeds(t, Policies) }
 // TestDisks lets brokers return with empty disks.
 func TestDisks(t *testing.T) { runSeeds(t, Disks) }
 
+// TestElections takes all replicas down, and lets them return in any order.
+func TestElections(t *testing.T) { runSeeds(t, Elections) }
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
-	Policies: "TestPolicies", Disks: "TestDisks",
+	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections",
 }
 
 // seeds returns the seeds that the flags select.
@@ -86,6 +91,9 @@ func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string
 		for name, n := range report.Stats {
 			totals[name] += n
 		}
+		if report.Stats["records lost"] > 0 {
+			totals["seeds with lost records"]++
+		}
 		totals["events"] += report.Events
 		simulated += report.Elapsed
 		if *seedFlag != 0 {
@@ -93,7 +101,7 @@ func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string
 		}
 	}
 	logTotals(t, count, totals, simulated, time.Since(start))
-	if count < defaultSeeds {
+	if count < defaultSeeds || *ignoreLogsFlag {
 		return
 	}
 	// The simulator proves nothing about faults that do not happen.
@@ -119,6 +127,10 @@ func checkReport(t *testing.T, r Report) {
 
 // command returns the command that repeats a run.
 func (o Options) command() string {
+	if o.IgnoreLogs {
+		o.IgnoreLogs = false
+		return o.command() + " -ignore-logs"
+	}
 	if o.Scenario != Chaos {
 		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
 	}
@@ -178,7 +190,7 @@ func reports[R any](first uint64, count int, run func(seed uint64) R) iter.Seq[R
 
 // options returns the options of one seed, as the flags say.
 func options(scenario Scenario, seed uint64) Options {
-	o := Options{Seed: seed, Scenario: scenario, Trace: *seedFlag != 0}
+	o := Options{Seed: seed, Scenario: scenario, IgnoreLogs: *ignoreLogsFlag, Trace: *seedFlag != 0}
 	o.Time = time.Duration(*minutesFlag)*time.Minute + time.Duration(*hoursFlag)*time.Hour
 	if o.Time == 0 {
 		o.Steps = *stepsFlag
@@ -199,7 +211,11 @@ var mustHappen = map[Scenario][]string{
 		"seconds with a safe move", "shared disks", "crash loops", "lagging followers", "topics deleted", "goals set",
 		"topics exempted",
 	},
-	Disks:      {"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs"},
+	Disks: {"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs"},
+	Elections: {
+		"elections by the logs", "leaders displaced by better logs", "waits that ran out", "starts with moved files",
+		"changes of min.insync.replicas", "deferred assignments acknowledged", "pings answered",
+	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

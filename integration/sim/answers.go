@@ -1,0 +1,207 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+)
+
+// Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
+// request returns the epoch of the last record, and a broker forgets the epochs of records that retention has deleted.
+// Several goroutines ask while the simulation waits, so an answer changes nothing and draws nothing.
+
+// listenDelay is the time from the first unfencing of a process until it opens its listener.
+const listenDelay = 300 * time.Millisecond
+
+// These timestamps have a special meaning in ListOffsets.
+const (
+	earliestTimestamp = -2
+	maxTimestamp      = -3
+)
+
+var errNoBroker = errors.New("connection refused")
+
+// obstacles make it harder to compare the logs of a run.
+type obstacles struct {
+	unorderedTimestamps bool // producers choose them at random
+	noFetch             bool // the controller can send only ListOffsets
+	shortRetention      bool // each flush deletes the acknowledged records
+}
+
+// listens reports whether a request of a controller gets a response.
+func (b *broker) listens() bool {
+	opened := b.listensFrom > 0 && b.w.now >= b.listensFrom
+	return b.serves() && opened && !b.refusesControllers()
+}
+
+// pinger returns controller.Config.PingRegistered.
+func (n *node) pinger() func(context.Context, *image.Broker, func(proved bool)) {
+	if n.w.scenario == Chaos && n.w.seed%4 != 3 { // A broker that is spared misses the faults around a fencing.
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker, answered func(proved bool)) {
+		b := n.w.broker(asked.ID)
+		n.after(2*b.latency(), func() {
+			if b.listens() {
+				n.w.count("pings answered")
+				answered(true)
+			}
+		})
+	}
+}
+
+// offsets returns controller.Config.AskOffsets.
+func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if w.scenario == Chaos && w.recoveryTimeout == 0 {
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		b := w.broker(asked.ID)
+		if !b.listens() {
+			return nil, errNoBroker
+		}
+
+		resp := new(kmsg.ListOffsetsResponse)
+		for _, topic := range req.Topics {
+			t, exists := w.oracle.head.TopicByName(topic.Topic)
+			if !exists {
+				continue
+			}
+			out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
+			for _, p := range topic.Partitions {
+				out.Partitions = append(out.Partitions, b.listOffset(partitionKey{t.ID, p.Partition}, p))
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp, nil
+	}
+}
+
+// listOffset answers ListOffsets for one log.
+func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
+	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
+	answer := kmsg.ListOffsetsResponseTopicPartition{Partition: key.id, ErrorCode: code, Offset: -1, LeaderEpoch: -1}
+	switch {
+	case code != 0:
+	case asked.Timestamp == earliestTimestamp:
+		answer.Offset = int64(r.start)
+	case asked.Timestamp != maxTimestamp:
+		answer.Offset = int64(len(r.log))
+		answer.LeaderEpoch = r.state.LeaderEpoch // It is that of the partition, and says nothing about the log.
+	case r.retainsRecords():
+		answer.Offset = int64(b.w.newestOffset(r))
+		answer.LeaderEpoch = r.log[answer.Offset].leaderEpoch
+	}
+	return answer
+}
+
+// epochs returns controller.Config.AskEpochs.
+func (w *world) epochs() func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	if w.obstacles.noFetch {
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+		b := w.broker(asked.ID)
+		if !b.listens() {
+			return nil, errNoBroker
+		}
+
+		resp := new(kmsg.FetchResponse)
+		for _, topic := range req.Topics {
+			out := kmsg.FetchResponseTopic{TopicID: topic.TopicID}
+			for _, p := range topic.Partitions {
+				out.Partitions = append(out.Partitions, b.endOfEpoch(partitionKey{topic.TopicID, p.Partition}, p))
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp, nil
+	}
+}
+
+// endOfEpoch answers a Fetch beyond the end of a log, with the offset at which the sender's last epoch ends.
+func (b *broker) endOfEpoch(key partitionKey, asked kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
+	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
+	if code == 0 && asked.LastFetchedEpoch > r.lastEpoch() {
+		code = kerr.OffsetOutOfRange.Code
+	}
+	answer := kmsg.NewFetchResponseTopicPartition()
+	answer.Partition = key.id
+	answer.ErrorCode = code
+	if code != 0 {
+		return answer
+	}
+
+	end := min(r.start, len(r.log))
+	answer.LogStartOffset = int64(end)
+	answer.DivergingEpoch.Epoch = asked.LastFetchedEpoch
+	for ; end < len(r.log) && r.log[end].leaderEpoch <= asked.LastFetchedEpoch; end++ {
+		answer.DivergingEpoch.Epoch = r.log[end].leaderEpoch
+	}
+	answer.DivergingEpoch.EndOffset = int64(end)
+	return answer
+}
+
+// askedReplica returns the replica that a request names, or the error code of the response.
+func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, int16) {
+	r := b.storage.replica(key)
+	if b.w.scenario == Chaos {
+		r = b.inventReplica(key)
+	}
+	switch {
+	case b.w.refusesQuestions():
+		return nil, kerr.TopicAuthorizationFailed.Code
+	case r == nil || r.state.LeaderEpoch < leaderEpoch:
+		return nil, kerr.UnknownLeaderEpoch.Code
+	case r.state.LeaderEpoch > leaderEpoch:
+		return nil, kerr.FencedLeaderEpoch.Code
+	}
+	return r, 0
+}
+
+// refusesQuestions reports whether the controller lacks the permission to ask brokers about their logs.
+func (w *world) refusesQuestions() bool { return w.moves != nil && w.moves.shy }
+
+// inventReplica makes up a log for a broker that stores no records. It returns nil if the broker knows no such replica.
+func (b *broker) inventReplica(key partitionKey) *replica {
+	t, exists := b.follower.image.Topic(key.topic)
+	if !exists {
+		return nil
+	}
+	p, exists := t.Partition(key.id)
+	if !exists || !p.HasReplica(b.id) {
+		return nil
+	}
+	length := (int(b.processID[0]) + int(key.id)) % 4
+	return &replica{state: p, log: make([]record, length)}
+}
+
+// newestOffset returns the offset of the record with the highest timestamp. The log must retain a record.
+func (w *world) newestOffset(r *replica) int {
+	newest := len(r.log) - 1
+	if !w.obstacles.unorderedTimestamps {
+		return newest
+	}
+
+	const scatter = 2654435761 // Knuth's multiplicative hash
+	timestamp := func(offset int) uint32 { return uint32(r.log[offset].round) * scatter }
+	for offset := r.start; offset < len(r.log); offset++ {
+		if timestamp(offset) > timestamp(newest) {
+			newest = offset
+		}
+	}
+	return newest
+}
+
+// hidesLastEpoch reports whether no answer of the broker shows from which epoch the last record of a log is.
+func (b *broker) hidesLastEpoch(key partitionKey) bool {
+	r := b.storage.replica(key)
+	if r == nil || len(r.log) == 0 {
+		return false
+	}
+	return !r.retainsRecords() || b.w.obstacles.noFetch && b.w.newestOffset(r) < len(r.log)-1
+}

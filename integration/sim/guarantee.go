@@ -1,0 +1,173 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/image"
+)
+
+// This file checks the README's guarantee wherever brokers store records. Whenever a broker begins to lead, its log is
+// compared with the ledger. Each record that it lacks needs a cause which the guarantee excludes. The causes come from
+// what has really happened to the replicas, and not from what the controller has concluded.
+
+// damage is the worst that has happened to a replica since it was last in sync.
+type damage int8
+
+const (
+	undamaged damage = iota
+	stoppedUncleanly
+	lostData // by a power failure, or with its disk
+)
+
+// lossCause is a condition of the guarantee that did not hold.
+type lossCause string
+
+const (
+	uncleanElectionsOn lossCause = "unclean elections are on"
+	elrOff             lossCause = "ELR is off"
+	tooManyLostData    lossCause = "min.insync.replicas replicas lost data"
+	logsNotAsked       lossCause = "the logs were not asked for"
+	operatorElected    lossCause = "the operator elected"
+	answeredTooLate    lossCause = "a replica did not answer within the wait"
+	answersUndecided   lossCause = "the answers did not show the best log"
+)
+
+// answerTime is how long a broker must have listened before the controller is expected to have its answer.
+const answerTime = 4 * time.Second
+
+// exposure has the facts that decide whether the guarantee covers a partition.
+type exposure struct {
+	damage map[int32]damage
+	// minISR is the lowest min.insync.replicas that the partition has had. It is 0 until its first change.
+	minISR int
+	// doubt says why an election could not find the log with all records. It lasts until a leader has replicated.
+	doubt lossCause
+	// elrCleared says that a change of min.insync.replicas has emptied the ELR under a leader. It lasts as long. Only
+	// their logs then show that those replicas have all records.
+	elrCleared bool
+	// explained has the lost records that have a cause.
+	explained map[acknowledged]bool
+}
+
+// noteDamage notes what has happened to some replicas of the broker.
+func (b *broker) noteDamage(d damage, replicas ...*replica) {
+	for _, r := range replicas {
+		all := b.w.pastOf(r.key).damage
+		all[b.id] = max(all[b.id], d)
+	}
+}
+
+// damaged counts the replicas with at least some damage.
+func (e *exposure) damaged(least damage) (count int) {
+	for _, d := range e.damage {
+		if d >= least {
+			count++
+		}
+	}
+	return count
+}
+
+// noteExposure follows a partition through a committed change.
+func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
+	w, key := c.o.w, c.key()
+	past := w.pastOf(key)
+	past.minISR = min(cmp.Or(past.minISR, c.rules.minISR), c.rules.minISR, len(c.replicas))
+
+	switch {
+	case !clean && c.uncleanRequested():
+		past.doubt = operatorElected
+	case !clean:
+		past.doubt = cmp.Or(past.doubt, c.doubtAboutLogs())
+	case c.api == "AlterPartition" && len(c.isr) >= past.minISR:
+		past.doubt = ""
+		past.elrCleared = false
+		for _, id := range c.isr {
+			if w.broker(id).runsAsRegistered(now) {
+				delete(past.damage, id)
+			}
+		}
+	}
+}
+
+// runsAsRegistered reports whether the process that an image names is still running.
+func (b *broker) runsAsRegistered(img *image.Image) bool {
+	registered, ok := img.Broker(b.id)
+	return ok && b.state == brokerRunning && registered.Epoch == b.epoch
+}
+
+// doubtAboutLogs returns the reason why an election could not know that its winner lacks records which another replica
+// has. It returns "" if the winner lacks none, or if the election could have known.
+func (c *changeCheck) doubtAboutLogs() (doubt lossCause) {
+	w, key := c.o.w, c.key()
+	winner := w.broker(c.record.Leader)
+	if len(winner.unexplainedLosses(key, c.before.LeaderEpoch)) == 0 {
+		return ""
+	}
+
+	dueSince := w.pastOf(key).wait.firstDue
+	waitIsOver := dueSince > 0 && w.now-dueSince >= w.recoveryTimeout-time.Second
+	late := func(b *broker) bool { return waitIsOver && w.now-b.lastDeaf < answerTime }
+
+	for _, id := range c.before.Replicas {
+		switch other := w.broker(id); {
+		case len(other.unexplainedLosses(key, c.before.LeaderEpoch)) > 0:
+		case late(winner) || late(other):
+			doubt = answeredTooLate
+		case winner.hidesLastEpoch(key) || other.hidesLastEpoch(key):
+			doubt = answersUndecided
+		default:
+			return ""
+		}
+	}
+	return doubt
+}
+
+// unexplainedLosses returns the acknowledged records up to a leader epoch that the broker lacks, apart from those whose
+// loss has a cause already.
+func (b *broker) unexplainedLosses(key partitionKey, leaderEpoch int32) []acknowledged {
+	explained := b.w.pastOf(key).explained
+	return slices.DeleteFunc(b.w.lostRecords(key, b.id), func(a acknowledged) bool {
+		return a.leaderEpoch > leaderEpoch || explained[a]
+	})
+}
+
+// checkGuarantee checks the log of a broker that leads a partition in a leader epoch.
+func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
+	w := b.w
+	lost := b.unexplainedLosses(key, leaderEpoch)
+	t, exists := w.oracle.head.Topic(key.topic)
+	if len(lost) == 0 || !exists {
+		return
+	}
+
+	past := w.pastOf(key)
+	fail := func(invariant string) {
+		violate(invariant, "broker %d leads %s without %d acknowledged records, with min.insync.replicas=%d and the damage %v:\n%s",
+			b.id, w.describePartition(key), len(lost), past.minISR, past.damage, strings.Join(past.changes, "\n"))
+	}
+
+	cause := past.doubt
+	switch {
+	case w.oracle.rulesOf(w.oracle.head, t.Name).unclean:
+		cause = uncleanElectionsOn
+	case !w.oracle.head.ELREnabled():
+		cause = elrOff
+	case past.damaged(lostData) >= past.minISR:
+		cause = tooManyLostData
+	case cause == operatorElected:
+	case past.damaged(stoppedUncleanly) < past.minISR && !past.elrCleared:
+		fail("few-crashes-lose-nothing")
+	case w.recoveryTimeout == 0 || w.refusesQuestions():
+		cause = logsNotAsked
+	case cause == "":
+		fail("surviving-records-are-found")
+	}
+
+	w.count("losses because " + string(cause))
+	for _, a := range lost {
+		past.explained[a] = true
+	}
+}
