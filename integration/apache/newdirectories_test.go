@@ -70,6 +70,7 @@ func reimageLastLeader(t *testing.T, q *harness.Quorum) {
 
 	newDirectory := directoryID(t, data)
 	waitLeader(t, y, "single", reimaged.ID)
+	waitLeader(t, y, "saved", reimaged.ID) // No other log is better than the copy.
 	waitPrinted(t, y, "new directory "+newDirectory, "why", "wiped")
 	waitPrinted(t, y, newDirectory, "events", "--type", "broker.registered")
 	waitPrinted(t, y, "has a new log directory", "events", "--type", "partitions.unclean", "--topic", "single")
@@ -78,9 +79,9 @@ func reimageLastLeader(t *testing.T, q *harness.Quorum) {
 	leader := q.Leader(t)
 	q.Nodes[leader].Kill()
 	y = q.Nodes[(leader+1)%len(q.Nodes)]
-	waitPrinted(t, y, "2 partitions have no leader", "status")
+	waitPrinted(t, y, "1 partition has no leader", "status")
 	waitPrinted(t, y, "Run `yakt elect --unclean`", "status")
-	harness.Eventually(t, runningTimeout, "the election of both partitions", func() error {
+	harness.Eventually(t, runningTimeout, "the election of the wiped partition", func() error {
 		out, err := harness.RunYakt(t, "elect", "--server", y.Addr, "--unclean", "--yes")
 		t.Log(out)
 		return err

@@ -1,0 +1,109 @@
+package apache
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"yakt/integration/harness"
+)
+
+// TestBestLogLeadsAfterAllBrokersCrash kills three brokers, and cuts the log of the last leader. The number in
+// YAKT_RETURNS chooses the order in which they return. With "all", it also shows the loss without unclean recovery.
+func TestBestLogLeadsAfterAllBrokersCrash(t *testing.T) {
+	needJava(t)
+	t.Parallel()
+	orders := [][]int32{{101, 102, 103}, {101, 103, 102}, {102, 101, 103}, {102, 103, 101}, {103, 101, 102}, {103, 102, 101}}
+	for _, order := range byNumber(t, "YAKT_RETURNS", orders) {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			// A busy machine may need more than the default to start a broker.
+			crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.timeout.ms=300000"), order, 300)
+		})
+	}
+	if os.Getenv("YAKT_RETURNS") != "all" {
+		return
+	}
+	t.Run("off", func(t *testing.T) {
+		crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.enable=false"), orders[5], 100)
+	})
+	t.Run("Apache", func(t *testing.T) {
+		crashAllBrokers(t, Apache{Version: Current, JVM: []string{shortLivedFlags}}.Start(t), orders[5], 100)
+	})
+}
+
+// crashAllBrokers writes 300 records to each of two topics, of which the last leader keeps 100. The active controller
+// fails before the last broker returns. want is how many records each replica must have in the end.
+func crashAllBrokers(t *testing.T, c *Controllers, order []int32, want int64) {
+	c.jvm = []string{shortLivedFlags}
+	replicas := []int32{101, 102, 103}
+	brokers := map[int32]*Broker{}
+	for _, id := range replicas {
+		brokers[id] = c.StartBroker(t, id)
+	}
+	for _, b := range brokers {
+		waitStarted(t, b.Process())
+	}
+
+	topics := []string{"one-cut", "two-cut"}
+	client := brokers[101].Client(t)
+	for _, topic := range topics {
+		createAssigned(t, client, topic, replicas, "min.insync.replicas=2")
+		for range 3 {
+			produceAt(t, client, topic, 100, time.Now())
+		}
+	}
+	waitISRSize(t, brokers[101], topics, 3)
+
+	// Broker 103 fails first, so it is not in the ELR. For the second topic, only a wait for it keeps the records.
+	brokers[103].Kill()
+	waitISRSize(t, brokers[101], topics, 2)
+	brokers[102].Kill()
+	waitISRSize(t, brokers[101], topics, 1)
+	brokers[101].Kill()
+	brokers[101].loseTail(t, "one-cut", 100)
+	brokers[101].loseTail(t, "two-cut", 100)
+	brokers[102].loseTail(t, "two-cut", 200)
+
+	for i, id := range order {
+		if i == len(order)-1 {
+			c.Process(c.WaitInSync(t)).Kill()
+		}
+		brokers[id].Start(t)
+		waitStarted(t, brokers[id].Process())
+	}
+
+	waitISRSize(t, brokers[101], topics, 3)
+	harness.Eventually(t, runningTimeout, fmt.Sprintf("each replica has %d records", want), func() (err error) {
+		for _, b := range brokers {
+			for _, topic := range topics {
+				var got int64
+				for _, batch := range b.batches(t, topic) {
+					got += int64(batch.NumRecords)
+				}
+				if got != want {
+					err = errors.Join(err, fmt.Errorf("broker %d has %d of %s", b.ID, got, topic))
+				}
+			}
+		}
+		return err
+	})
+}
+
+// waitISRSize waits until a broker sees so many replicas in sync for the only partition of each topic.
+func waitISRSize(t *testing.T, b *Broker, topics []string, size int) {
+	t.Helper()
+	admin := kadm.NewClient(b.Client(t))
+	harness.Eventually(t, runningTimeout, fmt.Sprintf("%d replicas are in sync", size), func() error {
+		details, err := admin.ListTopics(t.Context(), topics...)
+		for _, topic := range topics {
+			if p := details[topic].Partitions[0]; len(p.ISR) != size {
+				return errors.Join(err, fmt.Errorf("the partition of %s is %+v", topic, p))
+			}
+		}
+		return nil
+	})
+}
