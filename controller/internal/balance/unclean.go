@@ -305,7 +305,7 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 	var ready, others []candidate
 	for _, c := range all {
 		switch {
-		case c.empty():
+		case c.empty(), hasForked(p, c, all):
 		case c.canLead():
 			ready = append(ready, c)
 		default:
@@ -323,6 +323,13 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 		return best.broker, ""
 	}
 	return likeliestLog(p, contenders, best)
+}
+
+// hasForked reports whether the last leader is among some candidates with its old log, and c has forked from that.
+func hasForked(p *image.Partition, c candidate, all []candidate) bool {
+	return slices.ContainsFunc(all, func(last candidate) bool {
+		return hasLedLast(p, last) && !last.isNew && c.answer.Log.ForksFrom(last.answer.Log, c.answer.TailStart, p.LeaderEpoch-1)
+	})
 }
 
 // likeliestLog chooses among logs of which each may be the best, as when the controller may not read the topic. best is

@@ -158,6 +158,9 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 		"a later epoch beats length": {
 			logs: logs{logOf(5000, 4999, 0), staleLog, logOf(20, 19, 4)}, want: 3, says: "offset 5000 in epoch 0",
 		},
+		"a deposed leader does not beat the last one": {
+			logs: logs{logOf(61, 60, 4), logOf(100, 99, 3), staleLog}, want: 2,
+		},
 		"a timestamp from the future": {
 			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: 2, says: "cannot be told",
 		},

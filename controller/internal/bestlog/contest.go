@@ -108,17 +108,11 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 	return Verdict{Leader: winner.Broker}
 }
 
-// hasForked reports whether a rival has records of a deposed leader in place of records that the last leader has.
-//
-// Its epoch is then later, and yet it is not better. A leader commits the records of earlier epochs without writing one of
-// its own, and acknowledges them when their producer retries. The rival's election would delete those.
+// hasForked reports whether the favorite has the last leader's log, and a rival is known to have forked from it.
 func (c *Contest) hasForked(rival, favorite Replica) bool {
 	isLastLeadersLog := favorite.HasClaim && !favorite.Moved
-	if !isLastLeadersLog || rival.Log == nil || favorite.Log == nil {
-		return false
-	}
-	ofDeposedLeader := favorite.Log.MaxEpoch < rival.Log.MinEpoch && rival.Log.MinEpoch < c.LastLedEpoch
-	return ofDeposedLeader && rival.TailStart < favorite.Log.End
+	bothKnown := rival.Log != nil && favorite.Log != nil
+	return isLastLeadersLog && bothKnown && rival.Log.ForksFrom(*favorite.Log, rival.TailStart, c.LastLedEpoch)
 }
 
 // best returns the best of the rivals that can lead and beat the favorite, or else the favorite. One that has died since its

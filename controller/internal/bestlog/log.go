@@ -26,6 +26,16 @@ func (l Log) Beats(other Log) bool {
 	return cmp.Or(cmp.Compare(l.MinEpoch, other.MaxEpoch), cmp.Compare(l.End, other.End)) > 0
 }
 
+// ForksFrom reports whether l has records of a deposed leader in place of some in the log of the last leader, which has led
+// in lastLedEpoch. From tailStart on, all records of l are from its MinEpoch or later.
+//
+// Its epoch is then later, and yet it is not better. A leader commits the records of earlier epochs without writing one of
+// its own, and acknowledges them when their producer retries. The election of l would delete those.
+func (l Log) ForksFrom(ofLastLeader Log, tailStart int64, lastLedEpoch int32) bool {
+	ofDeposedLeader := ofLastLeader.MaxEpoch < l.MinEpoch && l.MinEpoch < lastLedEpoch
+	return ofDeposedLeader && tailStart < ofLastLeader.End
+}
+
 // Compare orders logs by what is proved of them. If any of several logs beats another one, the greatest does.
 func Compare(a, b Log) int {
 	return cmp.Or(cmp.Compare(a.MinEpoch, b.MinEpoch), cmp.Compare(a.End, b.End))

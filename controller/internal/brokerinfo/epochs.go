@@ -110,7 +110,8 @@ func (q *inquiry) askTailStarts() {
 		answer := &q.answers[i]
 		_, p := at.Lookup(q.img)
 		epoch := answer.Log.MinEpoch
-		if answer.Err == nil && !answer.loose() && epoch > 0 && epoch < latestLedEpoch(p) {
+		isExact := answer.Err == nil && !answer.loose()
+		if isExact && answer.TailStart > 0 && epoch > 0 && epoch < latestLedEpoch(p) {
 			searches = append(searches, &epochSearch{at: at, answer: answer, probe: epoch - 1})
 		}
 	}
@@ -118,9 +119,15 @@ func (q *inquiry) askTailStarts() {
 		return
 	}
 
-	responses, _ := q.fetchEpochs(searches) // Without a response, the start of the tail stays at the last record.
+	responses, err := q.fetchEpochs(searches)
+	if IsRefusal(err) {
+		return
+	}
 	for _, s := range searches {
-		if r := responses[s.at]; r != nil && r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 {
+		switch r := responses[s.at]; {
+		case err != nil:
+			s.answer.interrupt(fmt.Errorf("broker %d does not tell where its last epoch begins: %w", q.broker, err))
+		case r != nil && r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0:
 			s.answer.TailStart = min(s.answer.TailStart, r.DivergingEpoch.EndOffset)
 		}
 	}
