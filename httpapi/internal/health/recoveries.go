@@ -52,6 +52,24 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 		nameAll(kindBroker, r.Awaited), limit, joined(clauses, "and"))
 }
 
+// describeEarlyElection says what an operator risks by ending the wait of an election.
+func describeEarlyElection(p *partition, r query.Recovery) string {
+	text := "The best log of those that run would lead, and acknowledged records that only another has would be lost for good. "
+	if !r.Until.IsZero() {
+		text += "The election at the end of the wait has the same risk. "
+	}
+	return text + howToElectUncleanly(p)
+}
+
+// announceRecovery returns a sentence, after a space, if the return of the replicas that may lead can begin an election by
+// the logs. The controller learns only then whether they have stopped cleanly.
+func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
+	if c.active.Recoveries == nil || len(p.ISR) > 0 || len(candidates) == 0 || len(p.Replicas) == 1 {
+		return ""
+	}
+	return " A broker that has crashed may have lost records. The election then compares the logs of all replicas, so all should run."
+}
+
 // describeLogs returns a sentence on what the replicas have told about their logs, after a space, or "".
 func (c *cluster) describeLogs(p *partition) string {
 	if logs := c.recoveryOf(p).Logs; logs != "" {

@@ -250,7 +250,7 @@ func (c *cluster) describeDoubts(p *partition) string {
 func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncleanElection string) {
 	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
 		reason = c.explainRecovery(p, recovery) + c.describeNewReplicas(p) + c.describeLogs(p)
-		return reason, c.describeUncleanElection(p, "another replica has")
+		return reason, describeEarlyElection(p, recovery)
 	}
 
 	runs := func(broker int32) bool { return c.canServe(p, broker) }
@@ -280,7 +280,7 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 	if len(p.LastKnownELR) == 1 && !slices.Equal(p.LastKnownELR, candidates) {
 		reason += fmt.Sprintf(" Its last leader was broker %d.", p.LastKnownELR[0])
 	}
-	reason += c.describeNewReplicas(p) + c.describeLogs(p)
+	reason += c.announceRecovery(p, candidates) + c.describeNewReplicas(p) + c.describeLogs(p)
 
 	return reason, c.describeUncleanElection(p, holders)
 }
@@ -302,12 +302,16 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 		return "It would not help, because no replica is running."
 	}
 
+	return fmt.Sprintf("Broker %s would lead, although %s. Acknowledged records that only %s would be lost for good. %s",
+		listIDs(winners, "or"), flaw, holders, howToElectUncleanly(p))
+}
+
+// howToElectUncleanly returns the sentence with the commands for an unclean election.
+func howToElectUncleanly(p *partition) string {
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
 	previewCommand := query.Command("elect", args, "--unclean")
 	electCommand := query.Command("elect", args, "--unclean", "--yes")
-	return fmt.Sprintf("Broker %s would lead, although %s. "+
-		"Acknowledged records that only %s would be lost for good. `%s` shows the logs; to accept the loss, run `%s`.",
-		listIDs(winners, "or"), flaw, holders, previewCommand, electCommand)
+	return fmt.Sprintf("`%s` shows the logs; to accept the loss, run `%s`.", previewCommand, electCommand)
 }
 
 // describeReplicas says what is wrong with each of some replicas, as in "broker 1 is fenced and broker 2 has crashed".
