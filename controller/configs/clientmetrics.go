@@ -12,7 +12,7 @@ import (
 // clientMetrics lists the configs of a subscription. It must be sorted by name.
 var clientMetrics = []Def{
 	{Name: MetricsInterval, Type: integer, Default: "300000"},
-	{Name: MetricsMatch, Type: list, Default: ""},
+	{Name: MetricsMatch, Type: list, Default: "", rule: noEmptyElement},
 	{Name: "metrics", Type: list, Default: "", rule: noEmptyElement},
 }
 

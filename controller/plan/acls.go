@@ -138,7 +138,10 @@ func (v *View) checkACLHost(host string) *Refusal {
 		return refuse(kerr.UnsupportedVersion,
 			"CIDR ranges need metadata.version 4.4-IV1; upgrade it, or name single addresses.")
 	}
-	if _, ok := access.ParseRange(host); !ok {
+	addresses, ok := access.ParseRange(host)
+	// Brokers read at most two digits as the length of an IPv4 prefix. They would not apply an ACL for 10.0.0.0/008.
+	_, length, _ := strings.Cut(host, "/")
+	if !ok || addresses.Addr().Is4() && len(length) > 2 {
 		return refuse(kerr.InvalidRequest,
 			"The host %s is not a valid range; write it like 10.0.0.0/8 or 2001:db8::/32.", configs.Quote(host))
 	}

@@ -137,6 +137,11 @@ func (v *View) whyFeatureCannotChange(update *featureUpdate, newMetadataVersion 
 	if reason := v.whyNodesCannotFollow(update.Feature, from, to); reason != "" {
 		return reason
 	}
+	// Any node supports level 0 of any name. Without this check, turning off a misspelled feature would seem to work.
+	isNamed := func(f records.FeatureRange) bool { return f.Name == update.Feature }
+	if from == 0 && !slices.ContainsFunc(records.SupportedFeatures(), isNamed) {
+		return "there is no such feature; check its name"
+	}
 	if to < from && declaresUpgrade {
 		return "that is a downgrade; use kafka-features downgrade"
 	}

@@ -16,26 +16,32 @@ func checkClientMetrics(subscription string, after, before map[string]string) *R
 		return refuse(kerr.InvalidRequest, "The client metrics subscription has no name; add one.")
 	}
 
-	for _, key := range changedConfigKeys(after, before) {
-		if refused := checkClientMetricsConfig(key, after[key]); refused != nil {
+	// As in Kafka, all names come first, then all types, then the meanings. The order decides on the error code.
+	keys := changedConfigKeys(after, before)
+	for _, key := range keys {
+		if _, known := configs.ClientMetrics(key); !known {
+			return refuse(kerr.InvalidRequest,
+				"There is no client metrics config %s; use interval.ms, match or metrics.", configs.Quote(key))
+		}
+	}
+	for _, key := range keys {
+		def, _ := configs.ClientMetrics(key)
+		if problem := def.Check(after[key]); problem != "" {
+			return refuse(kerr.InvalidConfig, "%s", problem)
+		}
+	}
+	for _, key := range keys {
+		if refused := checkClientMetricsValue(key, after[key]); refused != nil {
 			return refused
 		}
 	}
 	return nil
 }
 
-// checkClientMetricsConfig refuses one config of a subscription if it is unknown, or if its value is not allowed.
-func checkClientMetricsConfig(key, value string) *Refusal {
-	def, known := configs.ClientMetrics(key)
-	if !known {
-		return refuse(kerr.InvalidRequest,
-			"There is no client metrics config %s; use interval.ms, match or metrics.", configs.Quote(key))
-	}
-	if problem := def.Check(value); problem != "" {
-		return refuse(kerr.InvalidConfig, "%s", problem)
-	}
-
-	parsed, _ := def.Parse(value) // Check has accepted the value, so it has the config's type.
+// checkClientMetricsValue refuses a value that is not allowed. The config must be known, and the value must have its type.
+func checkClientMetricsValue(key, value string) *Refusal {
+	def, _ := configs.ClientMetrics(key)
+	parsed, _ := def.Parse(value)
 	switch key {
 	case configs.MetricsInterval:
 		millis := parsed.(int64)
