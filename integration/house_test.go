@@ -243,6 +243,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/escape":        {},
 	"cmd/internal/peers":         {},
 	"cmd/internal/history":       {},
+	"cmd/internal/oracle":        {},
 	"cmd/internal/refusals":      {},
 	"cmd/internal/metrics":       {"version"},
 	"cmd/internal/config/source": {},

@@ -118,3 +118,9 @@ func runTool(t testing.TB, version, input, class string, args ...string) (stdout
 	err = harness.RunProcess(ctx, cmd)
 	return out.String(), errs.String(), err
 }
+
+// SourceCommand returns the command that runs a Java source file with the classes of the version Current. It logs only errors.
+func SourceCommand(t testing.TB, file string) *exec.Cmd {
+	t.Helper()
+	return java(t, Current, brokerHeap, "error", logToStdout, shortLivedFlags, file)
+}

@@ -3,6 +3,7 @@
 //
 // A request starts with random fields (fields.go). Mostly it is then turned into one that fits the
 // cluster (plausible.go, configs.go). At last it may get repeated entries and odd values (oddities.go).
+// routine.go has requests that are valid from the start.
 package generator
 
 import (

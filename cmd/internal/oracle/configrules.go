@@ -1,0 +1,154 @@
+package oracle
+
+// This file has the rules for configs.
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// requestedConfigs returns what the request sets or deletes for the subject.
+func (d dispute) requestedConfigs() []records.Config {
+	var all []records.Config
+	add := func(kind kmsg.ConfigResourceType, resource, key string, value *string) {
+		if configsSubject(int8(kind), resource) == d.subject {
+			all = append(all, records.Config{ResourceType: int8(kind), ResourceName: resource, Name: key, Value: value})
+		}
+	}
+
+	switch req := d.Request.(type) {
+	case *kmsg.IncrementalAlterConfigsRequest:
+		for _, r := range req.Resources {
+			for _, c := range r.Configs {
+				if c.Op == kmsg.IncrementalAlterConfigOpDelete {
+					c.Value = nil
+				}
+				add(r.ResourceType, r.ResourceName, c.Name, c.Value)
+			}
+		}
+	case *kmsg.CreateTopicsRequest:
+		for _, t := range req.Topics {
+			for _, c := range t.Configs {
+				add(kmsg.ConfigResourceTypeTopic, t.Topic, c.Name, c.Value)
+			}
+		}
+	case *kmsg.AlterConfigsRequest:
+		for _, r := range req.Resources {
+			for key := range d.Before.Configs(int8(r.ResourceType), r.ResourceName) {
+				add(r.ResourceType, r.ResourceName, key, nil) // This request replaces all configs.
+			}
+			for _, c := range r.Configs {
+				add(r.ResourceType, r.ResourceName, c.Name, c.Value)
+			}
+		}
+	}
+	return all
+}
+
+func configuresController(d dispute) bool {
+	wouldBeIgnored := func(c records.Config) bool {
+		id, err := strconv.ParseInt(c.ResourceName, 10, 32)
+		forController := c.ResourceType == image.ConfigBroker && err == nil && d.Settings.ControllerIDs(int32(id))
+		return forController && c.Value != nil && !configs.ControllerApplies(c.Name)
+	}
+	return d.onlyYAKtRefuses(kerr.InvalidConfig) && slices.ContainsFunc(d.requestedConfigs(), wouldBeIgnored)
+}
+
+// needsCheckByBroker: a broker would refuse the value, or its answer depends on its own state. The tests of package configs
+// compare both lists with a real broker.
+func needsCheckByBroker(d dispute) bool {
+	doubtful := func(c records.Config) bool {
+		invalid := c.Value != nil && configs.CheckDynamic(c.Name, *c.Value, c.ResourceName == "") != ""
+		limitsLocalRetention := c.Name == "log.retention.ms" || c.Name == "log.retention.bytes"
+		return c.ResourceType == image.ConfigBroker && (invalid || limitsLocalRetention || configs.NeedsBroker(c.Name))
+	}
+	return d.onlyYAKtRefuses(kerr.InvalidConfig) && slices.ContainsFunc(d.requestedConfigs(), doubtful)
+}
+
+func cordonsNothing(d dispute) bool {
+	isBlank := func(c records.Config) bool {
+		return c.Name == "cordoned.log.dirs" && c.Value != nil && strings.TrimSpace(*c.Value) == ""
+	}
+	return d.apacheError == kerr.InvalidConfig && d.yaktError == nil && slices.ContainsFunc(d.requestedConfigs(), isBlank)
+}
+
+func throttlesHugeID(d dispute) bool {
+	isHuge := func(id string) bool {
+		_, err := strconv.ParseInt(id, 10, 32)
+		return errors.Is(err, strconv.ErrRange)
+	}
+	hasHugeID := func(c records.Config) bool {
+		if !strings.HasSuffix(c.Name, ".throttled.replicas") || c.Value == nil {
+			return false
+		}
+		ids := strings.FieldsFunc(*c.Value, func(r rune) bool { return r < '0' || r > '9' })
+		return slices.ContainsFunc(ids, isHuge)
+	}
+	return d.yaktError == kerr.InvalidConfig && slices.ContainsFunc(d.requestedConfigs(), hasHugeID)
+}
+
+// hasExoticNumber: Java also reads hexadecimal fractions, NaN, and the digits of other scripts.
+func hasExoticNumber(d dispute) bool {
+	isOtherDigit := func(r rune) bool { return r > unicode.MaxASCII && unicode.IsDigit(r) }
+	isExotic := func(c records.Config) bool {
+		if c.Value == nil {
+			return false
+		}
+		number := strings.TrimLeft(strings.ToLower(withoutBlanks(*c.Value)), "+-")
+		return strings.HasPrefix(number, "0x") || number == "nan" || strings.ContainsFunc(number, isOtherDigit)
+	}
+	return d.yaktError == kerr.InvalidConfig && slices.ContainsFunc(d.requestedConfigs(), isExotic)
+}
+
+// namesNoNode: no node would read these configs, which YAKt checks before their values.
+func namesNoNode(d dispute) bool {
+	requested := d.requestedConfigs()
+	if len(requested) == 0 || requested[0].ResourceType != image.ConfigBroker || requested[0].ResourceName == "" {
+		return false
+	}
+
+	name := requested[0].ResourceName
+	id, _ := strconv.Atoi(name)
+	if d.yaktError == kerr.InvalidRequest {
+		return id < 0 || name != strconv.Itoa(id)
+	}
+	_, registered := d.Before.Broker(int32(id))
+	return d.yaktError == kerr.BrokerIDNotRegistered && d.apacheError == kerr.InvalidConfig && !registered
+}
+
+const ruleSpelling = "replication throttles, numbers in group configs"
+
+// explainConfig returns the rule by which the controllers store a config differently, or nil.
+func (c *comparison) explainConfig(r *records.Config) []string {
+	_, assignsReplicas := c.Request.(*kmsg.AssignReplicasToDirsRequest)
+	_, isOwnState := query.GoalOf(c.Before, r)
+	if assignsReplicas && isOwnState {
+		return []string{ruleNewDisk} // YAKt stores the assignments that wait.
+	}
+
+	apache, inApache := c.apache.Config(r.ResourceType, r.ResourceName, r.Name)
+	yakt, inYAKt := c.yakt.Config(r.ResourceType, r.ResourceName, r.Name)
+	isThrottle := strings.Contains(r.Name, ".replication.throttled.") || r.Name == "replica.alter.log.dirs.io.max.bytes.per.second"
+	isGroupNumber := r.ResourceType == image.ConfigGroup && len(configs.GroupBounds(r.Name)) > 0
+	if (isThrottle || isGroupNumber) && inApache && inYAKt && yakt == withoutBlanks(apache) {
+		return []string{ruleSpelling}
+	}
+	return nil
+}
+
+// withoutBlanks returns a list without spaces and empty elements.
+func withoutBlanks(list string) string {
+	elements := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
+	return strings.Join(elements, ",")
+}

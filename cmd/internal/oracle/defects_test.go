@@ -1,0 +1,77 @@
+package oracle
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+var defectsFlag = flag.Bool("defects", false, "compare Apache's controller with plans that lack some checks")
+
+// removedChecks has plans that lack a check, by the API whose answers must then differ. Each of these APIs also has
+// deliberate differences, whose rules must not hide the defect.
+var removedChecks = map[string]harness.Defect{
+	"AlterPartition": {
+		Name: "restarted-broker-joins-isr",
+		File: "controller/plan/partitions.go",
+		Old:  "return seenEpoch == anyBrokerEpoch || seenEpoch == b.Epoch",
+		New:  "return true",
+	},
+	"BrokerRegistration": {
+		Name: "two-processes-share-an-id",
+		File: "controller/plan/registrationchecks.go",
+		Old:  "old != nil && v.blocksRegistration(old, req)",
+		New:  "false",
+	},
+	"AlterPartitionAssignments": {
+		Name: "replication-factor-changes-unasked",
+		File: "controller/plan/reassignments.go",
+		Old:  "!allowFactorChange && len(wanted.Replicas) != factor",
+		New:  "false",
+	},
+	"CreatePartitions": {
+		Name: "added-partition-has-another-factor",
+		File: "controller/plan/createpartitions.go",
+		Old:  "assignment.Replicas, factor)",
+		New:  "assignment.Replicas, len(assignment.Replicas))",
+	},
+}
+
+// TestRemovedChecksAreFound runs TestPlansAgreeWithApache without those checks. One run does for all, because a cluster never
+// goes on from YAKt's results. Without -defects the test only shows that the defects still fit the sources.
+func TestRemovedChecksAreFound(t *testing.T) {
+	dir := t.TempDir()
+	var overlay struct{ Replace map[string]string }
+	for _, defect := range removedChecks {
+		file, err := defect.Overlay(dir)
+		must(t, err)
+		text, err := os.ReadFile(file)
+		must(t, err)
+		must(t, json.Unmarshal(text, &overlay)) // This adds to the map. Each defect is in another source file.
+	}
+	if !*defectsFlag {
+		return
+	}
+
+	text, err := json.Marshal(overlay)
+	must(t, err)
+	file := filepath.Join(dir, "all.json")
+	must(t, os.WriteFile(file, text, 0o600))
+
+	t.Setenv("YAKT_LONG", "1")
+	out, _ := exec.Command("go", "test", "-vet=off", "-overlay", file, "-run", "^TestPlansAgreeWithApache$", ".",
+		"-all", "-seed", "1", "-requests", "2500").CombinedOutput()
+	for api, defect := range removedChecks {
+		found := regexp.MustCompile(`seed \d+, .* the controllers differ on ` + api + `\n.*`).Find(out)
+		if found == nil {
+			t.Fatalf("%s: the controllers do not differ on %s:\n%s", defect.Name, api, out)
+		}
+		t.Logf("%s: %s", defect.Name, found)
+	}
+}

@@ -1,0 +1,98 @@
+// Package oracle compares a decision of Apache's controller with what YAKt plans from the same state.
+//
+// It compares answers and resulting states, not records, because different records can have the same effect. Where YAKt
+// differs on purpose, a rule says so. Each rule has the name of its row in docs/coverage.md.
+//
+//	answers.go          error codes and the other facts in a response
+//	states.go           brokers, topics, configs and all else but partitions
+//	partitions.go       partitions
+//	requestrules.go     rules for what the controllers answer differently
+//	configrules.go      the same for configs
+//	partitionrules.go   rules for partitions that they change differently
+//
+// The long test of this package gets its decisions by sending random requests to a real controller.
+package oracle
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// Decision is what both controllers have made of one request.
+type Decision struct {
+	// Before is the state from which both have started.
+	Before *image.Image
+	// Settings are those of Apache's active controller, with Self and ControllerIDs.
+	Settings *plan.Settings
+	// Request is nil if the controllers have acted by themselves, as at the end of a broker's session.
+	Request kmsg.Request
+
+	Apache, YAKt Outcome
+}
+
+// Outcome is one controller's part of a decision.
+type Outcome struct {
+	// Records must fit the state before the decision.
+	Records []records.Record
+	// Response is nil if it is unknown. Only the states are compared then.
+	Response kmsg.Response
+}
+
+// Difference is one thing on which the controllers disagree. It never has the value of a config or a credential.
+type Difference struct {
+	// Subject names the thing, such as "broker 1".
+	Subject string
+	// Apache and YAKt describe their results.
+	Apache, YAKt string
+	// Rules names the rules that together explain the whole difference. It is empty if they do not.
+	Rules []string
+}
+
+func (d Difference) String() string {
+	return fmt.Sprintf("%s: Apache has %s; YAKt has %s", d.Subject, d.Apache, d.YAKt)
+}
+
+// Compare returns the differences of a decision, whether they are deliberate or not. It looks only at what the records
+// of either controller touch.
+func Compare(d Decision) []Difference {
+	c := &comparison{
+		Decision: d,
+		apache:   After(d.Before, d.Apache.Records),
+		yakt:     After(d.Before, d.YAKt.Records),
+		written:  slices.Concat(d.Apache.Records, d.YAKt.Records),
+		settled:  map[string]settlement{},
+	}
+	answers := c.compareAnswers()
+	return slices.Concat(answers, c.compareStates(), c.comparePartitions())
+}
+
+// comparison is a decision with the states that it leads to.
+type comparison struct {
+	Decision
+	apache, yakt *image.Image
+	// written has the records of both controllers.
+	written []records.Record
+	// settled has the disputes that a rule explains, by subject.
+	settled map[string]settlement
+}
+
+// After returns the state that some records lead to. It panics if they contradict the image.
+func After(before *image.Image, recs []records.Record) *image.Image {
+	edit := before.Edit()
+	for i, r := range recs {
+		edit.Replay(r, before.EndOffset()+int64(i))
+	}
+	return edit.Image()
+}
+
+// is reports whether a record has the type R.
+func is[R records.Record](r records.Record) bool {
+	_, ok := r.(R)
+	return ok
+}

@@ -1,0 +1,375 @@
+package oracle
+
+// This file has the rules for partitions that YAKt changes differently on purpose. A rule does not excuse a partition. It makes
+// one change to Apache's result, and after all rules that must equal YAKt's. So a second difference in the same partition shows.
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// These differences show in several ways.
+const (
+	ruleNewDisk        = "a replica on a new disk"
+	ruleLostDirectory  = "AlterPartition that adds a replica whose log directory its broker lacks"
+	ruleLostDiskMove   = "a reassignment that would leave only lost disks in sync"
+	ruleRemovedReplica = "eligible leader replicas"
+	ruleNobodyElected  = "ElectLeaders that elects nobody"
+	ruleOnlyRemoved    = "an ELR with only removed replicas"
+	ruleTwoEffects     = "a request with two effects on a partition"
+	ruleELROff         = "turning ELR off"
+)
+
+type partitionRule struct {
+	name string
+	// adjust changes the field want, if the rule applies.
+	adjust func(*partitionCase)
+}
+
+// partitionRules apply in this order.
+var partitionRules = []partitionRule{
+	{"placement of new replicas", (*partitionCase).takePlacement},
+	{"a change of a broker", (*partitionCase).leaveUnrelatedPartition},
+	{"controlled shutdown", (*partitionCase).continueShutdown},
+	{ruleLostDirectory, (*partitionCase).replaceLostDirectories},
+	{ruleLostDiskMove, (*partitionCase).continueReassignment},
+	{ruleTwoEffects, (*partitionCase).keepFailedDirectory},
+	{ruleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk},
+	{ruleNewDisk, (*partitionCase).dropNewDiskFromELR},
+	{"an ELR beside a full ISR", (*partitionCase).dropOutdatedELR},
+	{ruleRemovedReplica, (*partitionCase).dropRemovedFromELR},
+	{"a replica that a reassignment adds", (*partitionCase).dropClaimOfAddedReplica},
+	{ruleOnlyRemoved, (*partitionCase).electLastKnownLeader},
+	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
+	{"a change of `min.insync.replicas`", (*partitionCase).keepOfflineClaims},
+	{ruleELROff, (*partitionCase).clearClaims},
+	{"the last known leader", (*partitionCase).rememberOnlyLeaders},
+}
+
+// explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not.
+func (p *partitionCase) explain() []string {
+	var names []string
+	for _, rule := range partitionRules {
+		before := p.want
+		rule.adjust(p)
+		if !p.same(before, p.want) {
+			names = append(names, rule.name)
+		}
+		if p.same(p.want, p.got) {
+			return names
+		}
+	}
+	return nil
+}
+
+// takePlacement accepts YAKt's choice of as many usable brokers, unless the request has chosen them.
+func (p *partitionCase) takePlacement() {
+	req, ok := p.Request.(*kmsg.CreateTopicsRequest)
+	placed := func(t kmsg.CreateTopicsRequestTopic) bool {
+		return t.Topic == p.place.Topic && len(t.ReplicaAssignment) == 0
+	}
+	if !ok || !slices.ContainsFunc(req.Topics, placed) || len(p.got.Replicas) != len(p.want.Replicas) {
+		return
+	}
+
+	var isr []int32
+	for i, id := range p.got.Replicas {
+		b, registered := p.Before.Broker(id)
+		if !registered || !isUsable(b) || slices.Contains(p.got.Replicas[:i], id) {
+			return
+		}
+		if p.canLead(p.got, id) {
+			isr = append(isr, id)
+		}
+	}
+	if len(isr) > 0 {
+		p.want.Replicas = p.got.Replicas
+		p.want.Directories = p.got.Directories
+		p.want.ISR = isr
+		p.want.Leader = isr[0]
+	}
+}
+
+// leaveUnrelatedPartition: when a broker changes, YAKt visits the partitions in which it has a claim, and those that it could lead.
+func (p *partitionCase) leaveUnrelatedPartition() {
+	var broker int32
+	mayLead := false
+	switch req := p.Request.(type) {
+	case *kmsg.BrokerRegistrationRequest:
+		broker = req.BrokerID
+	case *kmsg.UnregisterBrokerRequest:
+		broker = req.BrokerID
+	case *kmsg.BrokerHeartbeatRequest:
+		broker = req.BrokerID
+		mayLead = p.want.Leader == broker
+	default:
+		return
+	}
+
+	hasClaim := p.old.InISR(broker) || slices.Contains(p.old.ELR, broker)
+	if !hasClaim && !mayLead && p.same(p.got, p.old) {
+		p.want = p.old
+	}
+}
+
+// continueShutdown: each heartbeat of a stopping broker visits the partitions that still have it as their last in-sync replica.
+// ELR or unclean elections may have been turned on since the first one.
+func (p *partitionCase) continueShutdown() {
+	req, ok := p.Request.(*kmsg.BrokerHeartbeatRequest)
+	if !ok || !slices.Equal(p.old.ISR, []int32{req.BrokerID}) || !p.same(p.want, p.old) {
+		return
+	}
+	b, registered := p.Before.Broker(req.BrokerID)
+	if !registered || b.Fenced || !b.InControlledShutdown {
+		return
+	}
+
+	if p.Before.ELREnabled() {
+		p.want.ISR = nil
+		p.want.ELR = append(without(p.old.ELR, b.ID), b.ID)
+	}
+	successor := p.firstThatCanLead(p.old.Replicas)
+	if successor != records.NoLeader && p.allowsUnclean() {
+		p.electUncleanly(successor)
+	}
+}
+
+// replaceLostDirectories: a replica that its leader reports as in sync gets a directory that works.
+func (p *partitionCase) replaceLostDirectories() {
+	if _, ok := p.Request.(*kmsg.AlterPartitionRequest); !ok {
+		return
+	}
+	p.want.Directories = slices.Clone(p.want.Directories)
+	for i, id := range p.want.Replicas {
+		dir, _ := p.got.Directory(id)
+		if p.want.InISR(id) && lacksDirectory(p.Before, p.old, id) && !lacksDirectory(p.Before, p.got, id) {
+			p.want.Directories[i] = dir
+		}
+	}
+
+	// If the change also ends a reassignment that removes the leader, such a replica may be its successor.
+	successor := p.firstThatCanLead(p.want.ISR)
+	if !p.want.HasReplica(p.old.Leader) && lacksDirectory(p.Before, p.old, successor) {
+		p.want.Leader = successor
+		p.want.LastKnownELR = nil
+	}
+}
+
+// continueReassignment: the replicas that Apache's controller removes may have the only copies. They stay, and so do their claims.
+func (p *partitionCase) continueReassignment() {
+	removed := without(p.old.Replicas, p.want.Replicas...)
+	hasDirectory := func(id int32) bool { return !lacksDirectory(p.Before, p.old, id) }
+	if len(removed) == 0 || len(p.want.ISR) == 0 || slices.ContainsFunc(without(p.got.ISR, removed...), hasDirectory) {
+		return
+	}
+
+	sameTarget := len(p.got.Removing) > 0 && slices.Equal(without(p.got.Replicas, p.got.Removing...), p.want.Replicas)
+	keepsCopies := true
+	for i, id := range p.old.Replicas {
+		dir, stays := p.got.Directory(id)
+		keepsCopies = keepsCopies && stays && (dir == p.old.Directories[i] || p.assignsDirectoryOf(id))
+	}
+	named := slices.Concat(p.got.ISR, p.got.ELR, p.got.Adding, p.got.LastKnownELR)
+	strangers := without(named, slices.Concat(p.old.Replicas, p.old.LastKnownELR)...)
+	keepsLeader := p.got.Leader == p.old.Leader || !p.canLead(p.got, p.old.Leader)
+	if sameTarget && keepsCopies && len(strangers) == 0 && keepsLeader {
+		p.want = p.got
+	}
+}
+
+// assignsDirectoryOf reports whether the request may give the broker's replica another directory.
+func (p *partitionCase) assignsDirectoryOf(broker int32) bool {
+	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
+	return ok && req.BrokerID == broker || lacksDirectory(p.Before, p.old, broker)
+}
+
+// keepFailedDirectory: an assignment to a failed directory holds even if the same request ends a reassignment.
+func (p *partitionCase) keepFailedDirectory() {
+	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
+	endsReassignment := p.old.Reassigning() && !p.want.Reassigning()
+	if !ok || !endsReassignment || !lacksDirectory(p.Before, p.got, req.BrokerID) {
+		return
+	}
+
+	dir, _ := p.got.Directory(req.BrokerID)
+	requested := slices.ContainsFunc(req.Directories, func(d kmsg.AssignReplicasToDirsRequestDirectory) bool { return d.ID == dir })
+	if i := slices.Index(p.want.Replicas, req.BrokerID); i >= 0 && requested {
+		p.want.Directories = slices.Clone(p.want.Directories)
+		p.want.Directories[i] = dir
+	}
+}
+
+// dropLeaderOnFailedDisk: a replica that a request assigns to a failed directory does not lead afterwards.
+func (p *partitionCase) dropLeaderOnFailedDisk() {
+	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
+	if !ok || p.old.HasLeader() || p.want.Leader != req.BrokerID || !lacksDirectory(p.Before, p.want, req.BrokerID) {
+		return
+	}
+
+	p.want.Leader = records.NoLeader
+	if p.Before.ELREnabled() {
+		p.want.ISR = nil
+		p.want.ELR = append(without(p.want.ELR, req.BrokerID), req.BrokerID)
+		p.want.LastKnownELR = []int32{req.BrokerID}
+	}
+}
+
+// dropNewDiskFromELR: a replica that leaves a lost directory may be empty.
+func (p *partitionCase) dropNewDiskFromELR() {
+	for _, id := range p.want.ELR {
+		oldDir, _ := p.old.Directory(id)
+		newDir, _ := p.want.Directory(id)
+		if p.old.HasLeader() && newDir != oldDir && lacksDirectory(p.Before, p.old, id) {
+			p.want.ELR = without(p.want.ELR, id)
+		}
+	}
+}
+
+// dropOutdatedELR: the ISR was large enough to acknowledge records that those replicas lack, so none of them has a claim.
+func (p *partitionCase) dropOutdatedELR() {
+	if len(p.old.ISR) < p.minISR() || slices.ContainsFunc(p.Apache.Records, is[*records.ClearELR]) {
+		return
+	}
+	outdated := without(p.old.ELR, p.old.ISR...)
+	p.want.ELR = without(p.want.ELR, outdated...)
+
+	// The rest concerns a leader that has won by such a claim. In these requests it has another one.
+	switch p.Request.(type) {
+	case *kmsg.AlterPartitionRequest, *kmsg.ElectLeadersRequest:
+		return
+	}
+	if !slices.Contains(outdated, p.want.Leader) {
+		return
+	}
+	if p.allowsUnclean() {
+		p.electUncleanly(p.firstThatCanLead(p.want.Replicas))
+		return
+	}
+
+	p.want.Leader = records.NoLeader
+	p.want.ISR = nil
+	p.want.LastKnownELR = p.old.LastKnownELR
+	if !p.old.HasLeader() {
+		p.want.LeaderEpoch = p.old.LeaderEpoch
+	} else if len(p.old.LastKnownELR) == 0 {
+		p.want.LastKnownELR = []int32{p.old.Leader}
+	}
+}
+
+func (p *partitionCase) dropRemovedFromELR() {
+	removed := without(p.want.ELR, p.want.Replicas...)
+	p.want.ELR = without(p.want.ELR, removed...)
+}
+
+func (p *partitionCase) dropClaimOfAddedReplica() {
+	added := without(p.want.Replicas, p.old.Replicas...)
+	p.want.ELR = without(p.want.ELR, added...)
+	p.want.LastKnownELR = without(p.want.LastKnownELR, added...)
+}
+
+// electLastKnownLeader: the earlier rules have emptied the ELR, so there is nobody to wait for.
+func (p *partitionCase) electLastKnownLeader() {
+	emptied := len(p.want.ELR) == 0 && len(partitionAt(p.apache, p.place).ELR) > 0
+	if !emptied || len(p.want.ISR) > 0 || len(p.old.LastKnownELR) != 1 {
+		return
+	}
+	if last := p.old.LastKnownELR[0]; p.canLead(p.old, last) {
+		p.electUncleanly(last)
+	}
+}
+
+func (p *partitionCase) electUncleanly(leader int32) {
+	p.want.Leader = leader
+	p.want.LeaderEpoch++
+	p.want.ISR = []int32{leader}
+	p.want.ELR = nil
+	p.want.LastKnownELR = nil
+	p.want.RecoveryState = image.Recovering
+}
+
+func (p *partitionCase) emptyELRAtMinimum() {
+	if p.want.Leader != p.old.Leader && len(p.want.ISR) >= p.minISR() {
+		p.want.ELR = nil
+	}
+}
+
+// keepOfflineClaims: a partition without a leader has acknowledged nothing under the new value.
+func (p *partitionCase) keepOfflineClaims() {
+	if !p.old.HasLeader() && slices.ContainsFunc(p.Apache.Records, is[*records.ClearELR]) {
+		p.want.ELR = p.old.ELR
+		p.want.LastKnownELR = p.old.LastKnownELR
+	}
+}
+
+func (p *partitionCase) clearClaims() {
+	if _, ok := p.Request.(*kmsg.UpdateFeaturesRequest); ok && !p.apache.ELREnabled() {
+		p.want.ELR = nil
+		p.want.LastKnownELR = nil
+	}
+}
+
+// rememberOnlyLeaders: the last known leader is always a broker.
+func (p *partitionCase) rememberOnlyLeaders() {
+	if !p.old.HasLeader() && slices.Contains(p.want.LastKnownELR, records.NoLeader) {
+		p.want.LastKnownELR = p.old.LastKnownELR
+	}
+}
+
+// config returns a dynamic config of the topic, or else of the controller, or else of all brokers, or else "".
+func (p *partitionCase) config(key string) string {
+	ofTopic, _ := p.Before.Config(image.ConfigTopic, p.place.Topic, key)
+	ofController, _ := p.Before.Config(image.ConfigBroker, strconv.Itoa(int(p.Settings.Self.ControllerID)), key)
+	ofBrokers, _ := p.Before.Config(image.ConfigBroker, "", key)
+	return strings.TrimSpace(cmp.Or(ofTopic, ofController, ofBrokers))
+}
+
+func (p *partitionCase) allowsUnclean() bool {
+	value := p.config("unclean.leader.election.enable")
+	return strings.EqualFold(value, "true") || value == "" && p.Settings.UncleanElection
+}
+
+// minISR returns the topic's min.insync.replicas, as Kafka's controller counts it.
+func (p *partitionCase) minISR() int {
+	minISR, err := strconv.Atoi(p.config(configs.MinISR))
+	if err != nil {
+		minISR = int(p.Settings.MinISR)
+	}
+	first := partitionAt(p.Before, image.Place{Topic: p.place.Topic})
+	return min(minISR, len(first.Replicas))
+}
+
+// firstThatCanLead returns the first of the wanted replicas that is a candidate and can lead, or NoLeader.
+func (p *partitionCase) firstThatCanLead(candidates []int32) int32 {
+	for _, id := range p.want.Replicas {
+		if slices.Contains(candidates, id) && p.canLead(p.want, id) {
+			return id
+		}
+	}
+	return records.NoLeader
+}
+
+// canLead reports whether a replica's broker and directory are online after Apache's decision.
+func (p *partitionCase) canLead(state image.Partition, broker int32) bool {
+	b, registered := p.apache.Broker(broker)
+	return registered && b.Active() && state.HasReplica(broker) && !lacksDirectory(p.apache, state, broker)
+}
+
+// lacksDirectory reports whether a replica is in a directory that its broker does not register.
+func lacksDirectory(img *image.Image, p image.Partition, broker int32) bool {
+	dir, isReplica := p.Directory(broker)
+	b, registered := img.Broker(broker)
+	return isReplica && registered && !b.HasOnlineDir(dir)
+}
+
+// without returns a copy of a list that lacks these ids.
+func without(list []int32, ids ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(ids, id) })
+}

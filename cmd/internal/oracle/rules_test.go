@@ -1,0 +1,263 @@
+package oracle
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// example is a decision that a rule explains, with similar ones that no rule may explain.
+type example struct {
+	rule  string
+	scene scene
+	// nearMisses have only what they change in the scene.
+	nearMisses []scene
+}
+
+const offline = "leader=- isr= "
+
+var (
+	changeISR = new(kmsg.AlterPartitionRequest)
+	reassign  = new(kmsg.AlterPartitionAssignmentsRequest)
+	elect     = new(kmsg.ElectLeadersRequest)
+)
+
+var examples = []example{
+	{"BrokerRegistration",
+		scene{request: register(4, 4), apacheError: kerr.DuplicateBrokerRegistration},
+		[]scene{{request: register(4, -1)}, {request: register(1, 1)}, {apacheError: kerr.InvalidRegistration}}},
+	{"malformed registrations",
+		scene{request: register(9, -1), yaktError: kerr.InvalidRegistration},
+		[]scene{{request: register(1, -1)}}},
+	{"AssignReplicasToDirs",
+		scene{request: assignReplica(directoryOf(2)), apache: "lost=1", yaktError: kerr.LogDirNotFound},
+		[]scene{{request: assignReplica(directoryOf(1))}, {request: assignReplica(records.DirectoryLost)}}},
+	{ruleNewDisk,
+		scene{request: assignReplica(directoryOf(1)), old: offline + "lost=1", apache: "lost=", yaktError: kerr.LeaderNotAvailable},
+		[]scene{{old: "leader=2 isr=2"}, {old: "lost=2"}, {old: "replicas=1"}}},
+	{ruleNewDisk,
+		scene{old: "elr=23 lost=2", apache: "lost=", yakt: "lost= elr=3"},
+		[]scene{{old: "lost="}, {yakt: "elr="}}},
+	{ruleLostDirectory,
+		scene{request: changeISR, old: "lost=2", apache: "isr=12", yaktError: kerr.IneligibleReplica},
+		[]scene{{old: "lost=3"}, {old: "isr=123"}}},
+	{ruleLostDirectory,
+		scene{request: changeISR, old: "lost=23", apache: "isr=12", yakt: "isr=12 lost=3"},
+		[]scene{{yakt: "lost="}, {request: elect}}},
+	{ruleLostDiskMove,
+		scene{request: reassign, old: "leader=- lost=1 adding=3", apache: "replicas=12 adding=", yaktError: kerr.InvalidReplicaAssignment},
+		[]scene{{old: "lost=2"}, {apache: "replicas=321"}}},
+	{ruleLostDiskMove,
+		scene{
+			request: changeISR, old: "isr=123 lost=3 removing=12", apacheError: kerr.NewLeaderElected,
+			apache: "replicas=3 isr=3 removing= leader=- epoch=1",
+		},
+		[]scene{{old: "lost="}, {yakt: "leader=2 epoch=1"}}},
+	{ruleNobodyElected,
+		scene{request: elect, old: "leader=2 isr=2 lost=2", apache: "leader=- epoch=1", yaktError: kerr.PreferredLeaderNotAvailable},
+		[]scene{{apache: "leader=1"}}},
+	{"added partitions",
+		scene{request: addPartition(1, 2), old: "removing=3", apacheError: kerr.InvalidReplicaAssignment},
+		[]scene{{request: addPartition(1)}, {old: "replicas=12 removing="}}},
+	{ruleELROff,
+		scene{request: turnOff(records.FeatureELRVersion), old: offline, yaktError: kerr.InvalidUpdateVersion},
+		[]scene{{old: "isr=1"}, {request: turnOff(records.FeatureShareVersion)}}},
+	{ruleELROff,
+		scene{
+			request: turnOff(records.FeatureELRVersion), old: "elr=2", yakt: "elr=",
+			both: []records.Record{&records.FeatureLevel{Name: records.FeatureELRVersion}},
+		},
+		[]scene{{both: []records.Record{}}}},
+	{"ACL requests",
+		scene{request: createACL("fe80::%1/64"), yaktError: kerr.InvalidRequest},
+		[]scene{{request: createACL("fe80::/64")}}},
+	{"configs for a controller's id",
+		scene{request: setConfig("9", "leader.replication.throttled.rate", "1"), yaktError: kerr.InvalidConfig},
+		[]scene{{request: setConfig("1", "leader.replication.throttled.rate", "1")}, {request: setConfig("9", "max.connections", "9")}}},
+	{"`cordoned.log.dirs`",
+		scene{request: setConfig("1", "cordoned.log.dirs", " "), apacheError: kerr.InvalidConfig},
+		[]scene{{request: setConfig("1", "cordoned.log.dirs", "*")}}},
+	{"lists of throttled replicas",
+		scene{request: setConfig("t", "leader.replication.throttled.replicas", "0:2147483648"), yaktError: kerr.InvalidConfig},
+		[]scene{{request: setConfig("t", "leader.replication.throttled.replicas", "0:2147483647")}}},
+	{"numbers in configs",
+		scene{request: setConfig("t", "retention.ms", "٣"), yaktError: kerr.InvalidConfig},
+		[]scene{{request: setConfig("t", "retention.ms", "3")}}},
+	{"the node that configs are for",
+		scene{request: setConfig("01", "log.roll.ms", "1"), yaktError: kerr.InvalidRequest},
+		[]scene{{request: setConfig("1", "log.roll.ms", "1")}, {request: setConfig("", "log.roll.ms", "1")}}},
+	{"broker configs that no broker has forwarded",
+		scene{request: setConfig("1", "log.roll.ms", "soon"), yaktError: kerr.InvalidConfig},
+		[]scene{{request: setConfig("1", "log.roll.ms", "1000")}, {request: setConfig("t", "segment.ms", "soon")}}},
+	{"placement of new replicas",
+		scene{request: createTopic(), apache: "isr=123", yakt: "replicas=324 isr=32 leader=3"},
+		[]scene{
+			{request: createTopic(kmsg.CreateTopicsRequestTopicReplicaAssignment{})},
+			{yakt: "replicas=32"}, {yakt: "replicas=325"}, {yakt: "isr=324"},
+		}},
+	{"a change of a broker",
+		scene{request: register(2, -1), old: "removing=3", apache: "replicas=12 removing= epoch=1"},
+		[]scene{{old: "elr=2"}, {old: "isr=12"}, {request: changeISR}}},
+	{"a change of a broker",
+		scene{request: &kmsg.BrokerHeartbeatRequest{BrokerID: 2}, old: offline, apache: "leader=3 isr=3 epoch=1"},
+		[]scene{{apache: "leader=2 isr=2"}}},
+	{"controlled shutdown",
+		scene{request: &kmsg.BrokerHeartbeatRequest{BrokerID: 5}, old: "replicas=125 leader=- isr=5", yakt: "isr= elr=5"},
+		[]scene{{yakt: "elr="}, {yakt: "elr= isr=1 leader=1 epoch=1 recovering=1"}}},
+	{"an ELR beside a full ISR",
+		scene{old: "isr=12 elr=3", apache: "isr=1 elr=23", yakt: "isr=1 elr=2"},
+		[]scene{{old: "isr=1 elr=23"}, {yakt: "elr="}}},
+	{"an ELR beside a full ISR",
+		scene{old: "isr=12 elr=3", apache: "leader=3 isr=3 elr=12 epoch=1", yakt: offline + "elr=12 last=1 epoch=1"},
+		[]scene{{old: "isr=1 elr=23"}, {yakt: "last="}}},
+	{ruleTwoEffects,
+		scene{request: assignReplica(records.UUID{2}), old: "leader=-", apache: "leader=1 lost=1", yakt: "isr= elr=1 last=1 lost=1"},
+		[]scene{{apache: "lost=", yakt: "lost="}, {yakt: "elr="}}},
+	{ruleTwoEffects,
+		scene{request: assignReplica(records.UUID{2}), old: "adding=2", apache: "adding=", yakt: "adding= lost=1"},
+		[]scene{{old: "adding="}, {request: assignReplica(directoryOf(1))}}},
+	{ruleRemovedReplica,
+		scene{old: "elr=24", yakt: "elr=2"},
+		[]scene{{old: "replicas=1234"}, {yakt: "elr="}}},
+	{"a replica that a reassignment adds",
+		scene{old: offline + "elr=24 last=4", apache: "replicas=1234", yakt: "replicas=1234 elr=2 last="},
+		[]scene{{old: "replicas=1234"}, {old: "last=2"}}},
+	{ruleOnlyRemoved,
+		scene{
+			request: elect, old: offline + "elr=4 last=2", apacheError: kerr.PreferredLeaderNotAvailable,
+			yakt: "leader=2 isr=2 elr= last= epoch=1 recovering=1",
+		},
+		[]scene{{old: "elr=34"}, {old: "last=3"}, {old: "lost=2"}, {yakt: "recovering=0"}}},
+	{"an election that reaches `min.insync.replicas`",
+		scene{old: offline + "elr=123", apache: "leader=1 isr=12 elr=3", yakt: "leader=1 isr=12 elr="},
+		[]scene{{apache: "isr=1", yakt: "isr=1"}}},
+	{"a change of `min.insync.replicas`",
+		scene{old: offline + "elr=2 last=1", apache: "elr= last=", both: []records.Record{new(records.ClearELR)}},
+		[]scene{{old: "leader=1 isr=1"}, {both: []records.Record{}}}},
+	{"the last known leader",
+		scene{old: offline, apache: "last=-"},
+		[]scene{{apache: "last=1"}}},
+}
+
+// with returns the scene with some changes.
+func (s scene) with(change scene) scene {
+	s.request = cmp.Or(change.request, s.request)
+	s.apacheError = cmp.Or(change.apacheError, s.apacheError)
+	s.yaktError = cmp.Or(change.yaktError, s.yaktError)
+	s.old += " " + change.old
+	s.apache += " " + change.apache
+	s.yakt += " " + change.yakt
+	if change.both != nil {
+		s.both = change.both
+	}
+	return s
+}
+
+func isUnexplained(d Difference) bool { return len(d.Rules) == 0 }
+
+func TestRulesExplainTheirDifferences(t *testing.T) {
+	for _, e := range examples {
+		differences := Compare(e.scene.decision())
+		lacksRule := func(d Difference) bool { return !slices.Contains(d.Rules, e.rule) }
+		if len(differences) == 0 || slices.ContainsFunc(differences, lacksRule) {
+			t.Errorf("the rule %q does not explain %v", e.rule, differences)
+		}
+	}
+}
+
+func TestRulesHideNothingElse(t *testing.T) {
+	// Each example also gets a second difference in each field of the partition.
+	var mistakes []scene
+	for word := range strings.FieldsSeq("leader=6 isr=16 elr=6 last=6 replicas=1236 adding=6 removing=6 lost=12345") {
+		mistakes = append(mistakes, scene{yakt: word})
+	}
+
+	for _, e := range examples {
+		changes := slices.Concat(e.nearMisses, mistakes)
+		if e.scene.yaktError != nil {
+			changes = append(changes, scene{yaktError: kerr.PolicyViolation})
+		}
+		for _, change := range changes {
+			if !slices.ContainsFunc(Compare(e.scene.with(change).decision()), isUnexplained) {
+				t.Errorf("the example of %q is still explained with %+v", e.rule, change)
+			}
+		}
+	}
+}
+
+func TestOnlyBlanksOfThrottlesMayDiffer(t *testing.T) {
+	const throttle = "leader.replication.throttled.replicas"
+	for _, c := range []struct {
+		key, apache, yakt string
+		explained         bool
+	}{
+		{throttle, "0:1, 1:2", "0:1,1:2", true},
+		{throttle, "0:1, 1:2", "0:1", false},
+		{"cleanup.policy", "compact, delete", "compact,delete", false},
+	} {
+		d := scene{}.decision()
+		d.Apache.Records = []records.Record{&records.Config{ResourceType: image.ConfigTopic, ResourceName: "t", Name: c.key, Value: &c.apache}}
+		d.YAKt.Records = []records.Record{&records.Config{ResourceType: image.ConfigTopic, ResourceName: "t", Name: c.key, Value: &c.yakt}}
+		if got := Compare(d); len(got) != 1 || isUnexplained(got[0]) == c.explained {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestEachKindOfStateIsComparedAndNoSecretShown(t *testing.T) {
+	for _, r := range []records.Record{
+		&records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: 1, Fenced: 1},
+		&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: 1},
+		&records.RemoveTopic{TopicID: topicID},
+		&records.ClearELR{},
+		&records.Config{ResourceType: image.ConfigBroker, Name: "ssl.key.password", Value: new("123")},
+		&records.UserScramCredential{Name: "alice", Mechanism: image.ScramSHA256, StoredKey: []byte{123}},
+		&records.ClientQuota{Entity: []records.QuotaEntity{{Type: image.QuotaUser}}, Key: "producer_byte_rate", Value: 1},
+		&records.AccessControlEntry{ID: records.UUID{1}, ResourceType: 2, ResourceName: "t", PatternType: image.ACLLiteral},
+		&records.FeatureLevel{Name: records.FeatureShareVersion, Level: 1},
+		&records.ProducerIDs{BrokerID: 1, NextProducerID: 1000},
+	} {
+		d := scene{old: "elr=2"}.decision()
+		d.Apache.Records = []records.Record{r}
+		d.YAKt.Records = nil
+		if got := Compare(d); len(got) != 1 || !isUnexplained(got[0]) || strings.Contains(got[0].String(), "123") {
+			t.Errorf("only Apache writes %T: got %v", r, got)
+		}
+
+		d.YAKt.Records = d.Apache.Records
+		if got := Compare(d); len(got) > 0 {
+			t.Errorf("both write %T: got %v", r, got)
+		}
+	}
+}
+
+func TestEachRuleHasAnExampleAndARowInTheManual(t *testing.T) {
+	var names []string
+	for _, rule := range requestRules {
+		names = append(names, rule.name)
+	}
+	for _, rule := range partitionRules {
+		names = append(names, rule.name)
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(examples, func(e example) bool { return e.rule == name }) {
+			t.Errorf("the rule %q has no example", name)
+		}
+	}
+
+	page, err := os.ReadFile("../../../docs/coverage.md")
+	must(t, err)
+	for _, name := range append(names, ruleSpelling) {
+		if !strings.Contains(string(page), "\n| "+name+" |") {
+			t.Errorf("docs/coverage.md has no row %q", name)
+		}
+	}
+}
