@@ -3,6 +3,7 @@ package plan
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/records"
@@ -56,5 +57,20 @@ func TestELRBesideAFullISRHasNoClaim(t *testing.T) {
 	orders, _ := v.afterRecords(recs).Image.Topic(topic)
 	if p, _ := orders.Partition(0); p.HasLeader() || len(p.ELR) != 1 {
 		t.Errorf("the partition is %s, expected it to wait for broker 1", partitionText(&p))
+	}
+}
+
+// An election would take the removed replica out of this ELR, which gives the partition no leader.
+func TestElectionWithoutAWinnerIsNoSuccess(t *testing.T) {
+	topic := records.UUID{1}
+	v := newStory(t).view().afterRecords([]records.Record{
+		&records.RegisterBroker{BrokerID: 1, Fenced: true},
+		&records.Topic{Name: "orders", TopicID: topic},
+		&records.Partition{TopicID: topic, Replicas: []int32{1}, Leader: records.NoLeader, EligibleLeaderReplicas: []int32{2}},
+	})
+
+	resp := ElectLeaders(v, &kmsg.ElectLeadersRequest{ElectionType: electionTypeUnclean}).Response.(*kmsg.ElectLeadersResponse)
+	if err := kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != kerr.EligibleLeadersNotAvailable {
+		t.Errorf("the answer is %v, expected ELIGIBLE_LEADERS_NOT_AVAILABLE", err)
 	}
 }

@@ -259,11 +259,8 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	}
 
 	r := c.buildRecord()
-	if r == nil || (c.contest != nil && r.Leader < 0) {
-		return e.whyNoWinner(c)
-	}
-	if r.Leader == records.NoLeader && p.HasLeader() {
-		// Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
+	// A change that names no leader is no success. It may only prune the ELR, or take away a leader that is shutting down.
+	if r == nil || r.Leader < 0 {
 		return e.whyNoWinner(c)
 	}
 
