@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -53,7 +54,7 @@ func TestAuthorOfARegistrationNamesAnUncleanShutdown(t *testing.T) {
 func TestOperationsNameTheirAuthor(t *testing.T) {
 	op := Operation{Caller: access.Caller{Principal: "User:script", Host: "192.0.2.1"}, Name: "RegisterManually"}
 	want := author{Records: 2, API: "RegisterManually", Principal: "User:script", Host: "192.0.2.1"}
-	if a := op.author(2); a != want {
+	if a := op.author(2); !reflect.DeepEqual(a, want) {
 		t.Errorf("%+v", a)
 	}
 	if text := op.LogValue().String(); text != "RegisterManually by User:script" {
