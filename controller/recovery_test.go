@@ -303,6 +303,25 @@ func TestChangeAtTheEndOfTheWaitMakesNoElectionBlind(t *testing.T) {
 	})
 }
 
+func TestWaitOutlastsTheFirstQuestionToABroker(t *testing.T) {
+	slowly := func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			select {
+			case <-time.After(2 * time.Second):
+			case <-ctx.Done():
+			}
+			return ask(ctx, b, req)
+		}
+	}
+	inBlackout(t, slowly, func(o *blackout) {
+		o.beginWait()
+		o.wait(59)
+		o.boot(13, 100)
+		o.wantLeaderAfter(10, 13)
+	})
+}
+
 func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.wait(3)

@@ -1,11 +1,12 @@
 package recovery
 
-// This file asks the brokers for their logs. Each broker has one goroutine at most, so a silent one delays no other.
+// This file asks the brokers for their logs. Each broker has one goroutine at most, so a silent one hardly delays another.
 // A broker opens its listeners only some time after it is unfenced, so the first questions often fail.
 
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"yakt/controller/image"
@@ -19,6 +20,11 @@ const (
 	// maxPartitionsPerRequest keeps the work of a broker for one request well below its timeout.
 	maxPartitionsPerRequest = 2000
 
+	// maxTurns is the number of brokers that are asked at once. The requests and responses of hundreds would take the
+	// processors from the quorum. A turn ends after maxTurn, even if its broker has yet to answer.
+	maxTurns = 2
+	maxTurn  = 100 * time.Millisecond
+
 	// The pause before a question is repeated is a tenth of the time for which it has been in vain, within these limits.
 	retryDivisor  = 10
 	minRetryPause = 200 * time.Millisecond
@@ -30,6 +36,8 @@ type question struct {
 	broker      int32
 	brokerEpoch int64
 	first, last time.Time
+	// failed says that an attempt has ended.
+	failed bool
 }
 
 // dueQuestions has the partitions about which a round asks each broker.
@@ -54,7 +62,7 @@ func (r *Recovery) collectQuestions(v *plan.View, at goals.Partition, contest *b
 			continue
 		}
 		b, registered := v.Image.Broker(replica.Broker)
-		if registered && r.mayAsk(b) && r.waits[at].takeTurn(b, v.Now) {
+		if registered && r.mayAsk(b) && r.waits[at].noteQuestion(b, v.Now) {
 			due[b.ID] = append(due[b.ID], at)
 		}
 	}
@@ -63,22 +71,43 @@ func (r *Recovery) collectQuestions(v *plan.View, at goals.Partition, contest *b
 // mayAsk reports whether a broker has a process that may be listening, and has replied to all earlier questions.
 func (r *Recovery) mayAsk(b *image.Broker) bool { return !b.Fenced && !b.Manual() && !r.asking[b.ID] }
 
-// takeTurn notes that a broker is asked now. It returns false instead if it is too early to ask again.
-func (w *wait) takeTurn(b *image.Broker, now time.Time) bool {
-	i := slices.IndexFunc(w.questions, func(q question) bool { return q.broker == b.ID && q.brokerEpoch == b.Epoch })
-	if i < 0 {
+// noteQuestion notes that a broker is asked now. It returns false instead if it is too early to ask again.
+func (w *wait) noteQuestion(b *image.Broker, now time.Time) bool {
+	q := w.questionTo(b)
+	if q == nil {
 		w.forgetQuestion(b.ID)
 		w.questions = append(w.questions, question{broker: b.ID, brokerEpoch: b.Epoch, first: now, last: now})
 		return true
 	}
 
-	q := &w.questions[i]
 	pause := min(max(q.last.Sub(q.first)/retryDivisor, minRetryPause), maxRetryPause)
 	if now.Sub(q.last).Abs() < pause {
 		return false
 	}
 	q.last = now
 	return true
+}
+
+// questionTo returns the open question to a process of a broker, or nil.
+func (w *wait) questionTo(b *image.Broker) *question {
+	for i, q := range w.questions {
+		if q.broker == b.ID && q.brokerEpoch == b.Epoch {
+			return &w.questions[i]
+		}
+	}
+	return nil
+}
+
+// owesAttempt reports whether a log is unknown only because the controller has yet to finish its first attempt.
+func (w *wait) owesAttempt(img *image.Image, contest *bestlog.Contest) bool {
+	return slices.ContainsFunc(contest.Replicas, func(r bestlog.Replica) bool {
+		if r.Log != nil || !r.Expected || !r.CanLead {
+			return false
+		}
+		b, _ := img.Broker(r.Broker)
+		q := w.questionTo(b)
+		return q == nil || !q.failed
+	})
 }
 
 func (w *wait) forgetQuestion(broker int32) {
@@ -111,6 +140,12 @@ func (r *Recovery) ask(v *plan.View, due dueQuestions) {
 
 // askForLogs asks a broker, and waits for it.
 func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, partitions []goals.Partition) reply {
+	r.turns <- struct{}{}
+	endTurn := sync.OnceFunc(func() { <-r.turns })
+	timer := time.AfterFunc(maxTurn, endTurn)
+	defer timer.Stop()
+	defer endTurn()
+
 	result := reply{image: img, broker: b, partitions: partitions}
 	for some := range slices.Chunk(partitions, maxPartitionsPerRequest) {
 		answers, err := r.collector.Logs(img, b.ID, some)
@@ -152,7 +187,13 @@ func (r *Recovery) readReplies(v *plan.View) {
 
 		for i, at := range result.partitions {
 			w := r.waits[at]
-			if w != nil && i < len(result.answers) {
+			if w == nil {
+				continue
+			}
+			if q := w.questionTo(result.broker); q != nil {
+				q.failed = true // An answer with the log removes the question.
+			}
+			if i < len(result.answers) {
 				_, p := at.Lookup(result.image)
 				w.addAnswer(result.broker, p, &result.answers[i])
 			}

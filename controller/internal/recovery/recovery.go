@@ -42,6 +42,8 @@ type Recovery struct {
 	timeout   time.Duration
 	collector *brokerinfo.Collector
 	access    *Access
+	// turns has an element for each broker whose turn it is to be asked.
+	turns chan struct{}
 
 	// Only Round uses the next fields.
 
@@ -98,6 +100,7 @@ func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collecto
 		timeout:   timeout,
 		collector: collector,
 		access:    access,
+		turns:     make(chan struct{}, maxTurns),
 		waits:     map[goals.Partition]*wait{},
 		evidence:  map[goals.Partition]*bestlog.Evidence{},
 		cohorts:   readCohorts(img),
@@ -181,6 +184,11 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 				w.evidence.FirstFavorite = new(contest.Favorite)
 			}
 			deadline = r.keepTime(at, p, w, v.Now)
+
+			// A controller that is overloaded must not take its own delay for the silence of a broker.
+			if w.evidence.Patience == bestlog.ForNone && w.lastCalls < maxLastCalls && w.owesAttempt(v.Image, contest) {
+				w.evidence.Patience = bestlog.ForRunning
+			}
 			contest.Patience = w.evidence.Patience
 		}
 		if contest.Decide().Leader != records.NoLeader {
