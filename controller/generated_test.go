@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -301,6 +302,16 @@ func tokenOf(i *image.Image, r records.Record) *records.DelegationToken {
 	return created
 }
 
+// onlyRestoresClaims reports whether a record gives a partition the ELR and the last known leader that it had before
+// its operation, and does nothing else.
+func onlyRestoresClaims(i *image.Image, r *records.PartitionChange) bool {
+	_, p := goals.Partition{Topic: r.TopicID, ID: r.PartitionID}.Lookup(i)
+	same := records.NewPartitionChange(r.TopicID, r.PartitionID)
+	same.EligibleLeaderReplicas = append([]int32{}, p.ELR...)
+	same.LastKnownELR = append([]int32{}, p.LastKnownELR...)
+	return reflect.DeepEqual(r, same)
+}
+
 // rightsFor returns the rights that allow a record. One of them is enough.
 func rightsFor(i *image.Image, r records.Record) []access.Denial {
 	cluster := func(ops ...access.Operation) (all []access.Denial) {
@@ -337,7 +348,12 @@ func rightsFor(i *image.Image, r records.Record) []access.Denial {
 		// A new topic can have configs, and UpdateFeatures clears all ELRs.
 		return append(cluster(access.Create, access.AlterConfigs, access.Alter),
 			topic(r.TopicName, access.Create, access.AlterConfigs)...)
-	case *records.PartitionChange, *records.FenceBroker, *records.BrokerRegistrationChange:
+	case *records.PartitionChange:
+		if onlyRestoresClaims(i, r) {
+			return append(cluster(access.AlterConfigs), topic(name(r.TopicID), access.AlterConfigs)...)
+		}
+		return cluster(access.ClusterAction, access.Alter)
+	case *records.FenceBroker, *records.BrokerRegistrationChange:
 		return cluster(access.ClusterAction, access.Alter)
 	case *records.RegisterBroker, *records.UnfenceBroker, *records.ProducerIDs, *records.RegisterController:
 		return cluster(access.ClusterAction)
