@@ -1,5 +1,5 @@
 // Package httpapi serves HTTP with JSON, for people and scripts. It shares its port with Kafka and
-// raft. docs/http.md describes the routes.
+// raft. docs/reference/http.md describes the routes.
 //
 // The way of a request:
 //

@@ -12,7 +12,7 @@ import (
 )
 
 func TestCoveragePageListsEachAPI(t *testing.T) {
-	page, err := os.ReadFile("../../docs/coverage.md")
+	page, err := os.ReadFile("../../docs/reference/coverage.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Command yakt runs and operates a Kafka controller. docs/commands.md lists its subcommands.
+// Command yakt runs and operates a Kafka controller. docs/reference/commands.md lists its subcommands.
 //
 // This package only runs the process: arguments, signals, the log, the pace of the garbage
 // collector and exit codes. The packages in cmd/internal do the work.

@@ -12,7 +12,7 @@ import (
 	"yakt/integration/harness"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/commands.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/commands.md")
 
 const commandsIntro = `# Commands
 
@@ -77,5 +77,5 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 			page.WriteString("\n| argument or flag | meaning |\n| --- | --- |\n" + rows.String())
 		}
 	}
-	harness.CheckGenerated(t, "../../docs/commands.md", page.String(), *rewrite)
+	harness.CheckGenerated(t, "../../docs/reference/commands.md", page.String(), *rewrite)
 }

@@ -39,7 +39,7 @@ var unusualDefaults = []string{
 
 // knownDifference is a way in which YAKt answers unlike a broker.
 type knownDifference struct {
-	// subject is the first cell of its row in docs/coverage.md, which has the reason.
+	// subject is the first cell of its row in docs/reference/coverage.md, which has the reason.
 	subject string
 	// fields matches the paths of the fields that may differ.
 	fields string
@@ -92,7 +92,7 @@ func TestReadsAreAnsweredAsByABroker(t *testing.T) {
 		return nil
 	})
 
-	page, err := os.ReadFile("../../docs/coverage.md")
+	page, err := os.ReadFile("../../docs/reference/coverage.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestReadsAreAnsweredAsByABroker(t *testing.T) {
 			t.Errorf("the answers no longer differ in %q; remove that from the test and the page", d.subject)
 		}
 		if !strings.Contains(string(page), "\n| "+d.subject+" |") {
-			t.Errorf("docs/coverage.md has no row %q", d.subject)
+			t.Errorf("docs/reference/coverage.md has no row %q", d.subject)
 		}
 	}
 }

@@ -18,10 +18,10 @@ import (
 // documented is the address in the documents.
 const documented = "127.0.0.1:5010"
 
-// TestDocumentedCommandsAnswerAsDocumented runs all commands of docs/http.md on a new cluster.
+// TestDocumentedCommandsAnswerAsDocumented runs all commands of docs/reference/http.md on a new cluster.
 func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/http.md")
+	text, err := os.ReadFile("../../docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 		"GET v1", "POST v1", "PATCH v1", "DELETE v1",
 	} {
 		if !seen[r] {
-			t.Errorf("docs/http.md has no example of %s", r)
+			t.Errorf("docs/reference/http.md has no example of %s", r)
 		}
 	}
 }

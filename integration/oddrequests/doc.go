@@ -1,6 +1,6 @@
 // Package oddrequests checks that no request harms more than itself. Its tests send the built program
 // each request in each version that it serves, directly and inside an Envelope, with odd values in each
-// field. docs/simulation.md explains how to run them.
+// field. docs/internals/simulation.md explains how to run them.
 //
 //	oddrequests_test.go  the flags and the tests
 //	rounds_test.go       a series of odd requests to one controller

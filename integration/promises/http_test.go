@@ -17,7 +17,7 @@ import (
 
 type request struct{ method, path, body string }
 
-// undocumented has the routes and fields for which the released docs/http.md has no example.
+// undocumented has the routes and fields for which the released manual has no example.
 var undocumented = []request{
 	{"GET", "/livez", ""},
 	{"GET", "/debug/pprof/", ""},

@@ -1,5 +1,5 @@
 // Package promises checks today's code against the released commits, which it takes from git. See
-// docs/compatibility.md for what is promised.
+// docs/reference/compatibility.md for what is promised.
 //
 //	api_test.go         exported Go names
 //	commands_test.go    commands and flags

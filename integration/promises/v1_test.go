@@ -11,7 +11,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// readsOfV1 has the reads for which the released docs/http.md has no example. By then, the topic
+// readsOfV1 has the reads for which the released manual has no example. By then, the topic
 // hello is offline and kept-1 is under-replicated.
 var readsOfV1 = []request{
 	{"GET", "/", ""},

@@ -46,7 +46,7 @@
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
-// against them. Each invariant has a name, see docs/simulation.md:
+// against them. Each invariant has a name, see docs/internals/simulation.md:
 //
 //	oracle.go              replay
 //	invariants.go          records, partitions and images

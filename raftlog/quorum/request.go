@@ -1,7 +1,7 @@
 package quorum
 
 // This file has the requests that controllers and tools send about the members of a quorum, their replies, and the
-// errors that a caller makes of those replies. docs/formats.md has the bytes.
+// errors that a caller makes of those replies. docs/internals/formats.md has the bytes.
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ type Request struct {
 // RequestKind is the kind of a Request.
 type RequestKind byte
 
-// Kinds of requests. The numbers are sent between nodes, and docs/formats.md lists them.
+// Kinds of requests. The numbers are sent between nodes, and docs/internals/formats.md lists them.
 const (
 	// MayJoin asks whether the quorum would admit the caller. It changes nothing.
 	MayJoin RequestKind = rpckind.MayJoin

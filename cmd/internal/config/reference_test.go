@@ -51,10 +51,10 @@ explains how they work together. This page is generated from ` + "`cmd/internal/
 				row.Meaning)
 		}
 	}
-	harness.CheckGenerated(t, "../../../docs/settings.md", page.String(), *rewrite)
+	harness.CheckGenerated(t, "../../../docs/reference/settings.md", page.String(), *rewrite)
 }
 
-var rewrite = flag.Bool("rewrite", false, "write docs/settings.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/settings.md")
 
 // The rows for TLS and SASL only describe keys that other packages read.
 func TestRowsOfOtherPackagesHaveAnEffect(t *testing.T) {

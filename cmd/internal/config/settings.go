@@ -2,7 +2,7 @@
 // Kafka's controller, so the keys are those of KafkaConfig, and YAKt's own begin with "yakt.".
 //
 // Each setting is one row of the table in table.go. The parser, the flags with their help, the list
-// of ignored keys and docs/settings.md all come from that table. Flags override the file, and the
+// of ignored keys and docs/reference/settings.md all come from that table. Flags override the file, and the
 // file overrides the defaults. load.go has the order of the steps.
 package config
 

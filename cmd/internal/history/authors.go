@@ -1,7 +1,7 @@
 package history
 
 // This file decodes who has sent the records of a batch. The active controller notes that beside the batch, in the
-// raft entry, as a JSON list in the order of the records. docs/formats.md describes it.
+// raft entry, as a JSON list in the order of the records. docs/internals/formats.md describes it.
 
 import (
 	"bytes"

@@ -1,6 +1,6 @@
 package history
 
-// This file has the frames that files and transfers between nodes consist of. docs/formats.md describes them too.
+// This file has the frames that files and transfers between nodes consist of. docs/internals/formats.md describes them too.
 // Their bytes are a stored format, which earlier and later releases read.
 
 import (

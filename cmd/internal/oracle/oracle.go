@@ -1,7 +1,7 @@
 // Package oracle compares a decision of Apache's controller with what YAKt plans from the same state.
 //
 // It compares answers and resulting states, not records, because different records can have the same effect. Where YAKt
-// differs on purpose, a rule says so. Each rule has the name of its row in docs/coverage.md.
+// differs on purpose, a rule says so. Each rule has the name of its row in docs/reference/coverage.md.
 //
 //	answers.go          error codes and the other facts in a response
 //	states.go           brokers, topics, configs and all else but partitions

@@ -253,11 +253,11 @@ func TestEachRuleHasAnExampleAndARowInTheManual(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile("../../../docs/coverage.md")
+	page, err := os.ReadFile("../../../docs/reference/coverage.md")
 	must(t, err)
 	for _, name := range append(names, ruleSpelling) {
 		if !strings.Contains(string(page), "\n| "+name+" |") {
-			t.Errorf("docs/coverage.md has no row %q", name)
+			t.Errorf("docs/reference/coverage.md has no row %q", name)
 		}
 	}
 }
