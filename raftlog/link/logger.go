@@ -4,7 +4,7 @@ package link
 // so that a healthy node shows none of them:
 //
 //	raft's level    slog's level
-//	Error           Warn           raft reports even a silent peer as an error
+//	Error           Warn           but Debug for a failed call to another member
 //	Warn, Info      Debug          package raftlog itself logs changes of leaders, and snapshots
 //	Debug, Trace    below Debug
 
@@ -42,7 +42,7 @@ func NewRaftLogger(to *slog.Logger) *raftLogger { return &raftLogger{to: to} }
 func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 	// A leader that has compacted an entry sends the follower a snapshot instead, so this is no failure.
 	isCompactedEntry := msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))
-	if isCompactedEntry {
+	if isCompactedEntry || isFailedCall(args) {
 		level = slog.LevelDebug
 	}
 	if !l.enabled(level) {
@@ -59,6 +59,13 @@ func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 		}
 	}
 	l.to.Log(context.Background(), level, "raft: "+msg, attrs...)
+}
+
+// isFailedCall reports whether the arguments of a line name another member and an error. raft repeats such a line with
+// each attempt. Package contact logs the first failure, and a health check says how long the member is missing.
+func isFailedCall(args []any) bool {
+	namesMember := slices.Contains(args, "peer") || slices.Contains(args, "target")
+	return namesMember && slices.Contains(args, "error")
 }
 
 // attributeKey returns one of raft's keys as text. An error gets the key that it has in YAKt's own lines.

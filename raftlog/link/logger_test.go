@@ -27,3 +27,13 @@ func TestRaftLinesAreReadable(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriedCallsAreNoWarnings(t *testing.T) {
+	var out strings.Builder
+	l := NewRaftLogger(slog.New(slog.NewTextHandler(&out, nil)))
+	l.Error("failed to heartbeat to", "peer", raft.ServerAddress("h:1"), "error", io.EOF)
+	l.Error("failed to make requestVote RPC", "target", raft.Server{ID: "2:d"}, "error", io.EOF)
+	if out.Len() > 0 {
+		t.Errorf("each call to a dead member is reported: %s", &out)
+	}
+}
