@@ -28,14 +28,14 @@ type historyLookup struct {
 	deadline time.Time
 }
 
-// historyLookupFor returns the lookups for a request. Their time starts now.
+// historyLookupFor returns the lookups for a request.
 func (s *Server) historyLookupFor(r *http.Request) historyLookup {
-	return historyLookup{
-		ctx:      r.Context(),
-		history:  s.config.History,
-		viewer:   s.eventViewerOf(r),
-		deadline: time.Now().Add(lookupTimeout),
-	}
+	return s.newHistoryLookup(r.Context(), s.eventViewerOf(r))
+}
+
+// newHistoryLookup returns the lookups for one answer. Their time starts now.
+func (s *Server) newHistoryLookup(ctx context.Context, viewer *eventViewer) historyLookup {
+	return historyLookup{ctx: ctx, history: s.config.History, viewer: viewer, deadline: time.Now().Add(lookupTimeout)}
 }
 
 // LastChanges returns the newest event of each of some partitions of a topic. It skips the changes for which counts

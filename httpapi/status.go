@@ -4,6 +4,7 @@ package httpapi
 // input. Package health then decides, as pure functions.
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -135,6 +136,17 @@ func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 	}
 	writeJSON(w, http.StatusOK, health.Status(input.image, input.facts, input.sight))
 	return nil
+}
+
+// Health returns what /v1/health would answer with these facts to a caller that may see everything. It is for the
+// process's own metrics and log.
+func (s *Server) Health(ctx context.Context, facts Facts) Health {
+	// A viewer without an authorizer sees everything.
+	v := viewer{image: s.config.Controller.Image()}
+	if s.config.History != nil {
+		facts.History = s.newHistoryLookup(ctx, &eventViewer{viewer: v, seesCluster: true})
+	}
+	return facts.Status(v.image)
 }
 
 // getWhy explains the state of a topic's partitions, or of one of them.

@@ -245,13 +245,14 @@ var mayImport = map[string][]string{
 	"cmd/internal/history":       {},
 	"cmd/internal/oracle":        {},
 	"cmd/internal/refusals":      {},
-	"cmd/internal/metrics":       {"version"},
+	"cmd/internal/monitor":       {},
+	"cmd/internal/metrics":       {"monitor", "version"},
 	"cmd/internal/config/source": {},
 	"cmd/internal/config":        {"config/source"},
 	"cmd/internal/datadir":       {"progress"},
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/node": {
-		"client", "config", "datadir", "history", "metrics", "refusals", "security",
+		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "security",
 		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/client":     {"config", "config/source", "security"},
@@ -277,7 +278,7 @@ var mayImport = map[string][]string{
 	"cmd/yakt": {
 		"cli/balance", "cli/events", "cli/remedy",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "config", "datadir", "node",
-		"cli/completion", "cli/probe", "cli/status", "javahome", "version",
+		"cli/completion", "cli/probe", "cli/status", "javahome", "monitor", "version",
 	},
 
 	"cmd/internal/migration/agreement": {},

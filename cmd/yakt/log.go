@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/monitor"
 )
 
 // jsonFormat is the value of --log-format for collectors. They read standard output and error as
@@ -71,7 +72,8 @@ type warningLimit struct {
 
 // Handle implements slog.Handler. A warning that passes reports how many like it were dropped before.
 func (h limitedHandler) Handle(ctx context.Context, record slog.Record) error {
-	if record.Level != slog.LevelWarn {
+	// Many checks can begin together, and none of their lines is ever repeated.
+	if record.Level != slog.LevelWarn || record.Message == monitor.BeganMessage {
 		return h.Handler.Handle(ctx, record)
 	}
 

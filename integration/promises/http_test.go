@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
@@ -89,7 +90,14 @@ func observe(t *testing.T, p program, commit string, requests []request) names {
 	harness.StartFakeBroker(t, y, 300)
 	harness.StartObserver(t, y, 300).WaitFor(t, y.MustMetadata(t).Offset)
 	send(request{"GET", "/get_metadata", ""})
-	_, page := call(t, y, "GET", "/metrics", "")
+	var page string
+	harness.Eventually(t, time.Minute, "the metrics have the first report on the health", func() error {
+		_, page = call(t, y, "GET", "/metrics", "")
+		if !strings.Contains(page, "yakt_quorum_spare_controllers") {
+			return fmt.Errorf("the page of %s lacks the spare controllers", p)
+		}
+		return nil
+	})
 	facts.addMetrics(t, page)
 	facts.addFields(t, "quorum status", p.run(t, "quorum", "status", "--json", "--server", y.Addr))
 	if commit != released {

@@ -2,7 +2,7 @@ package metrics
 
 // This file adds the metrics that Apache's controllers have about the metadata, the brokers, the log and the quorum.
 // They have Apache's names, so that existing dashboards and alerts keep working. Each function names the class or the
-// group in Kafka that it stands for. docs/monitoring.md lists where a value differs, and requests.go has the rest.
+// group in Kafka that it stands for. docs/reference/metrics.md lists where a value differs, and requests.go has the rest.
 
 import (
 	"math"

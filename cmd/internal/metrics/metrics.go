@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"yakt/cmd/internal/monitor"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
@@ -43,6 +44,8 @@ type Node struct {
 	Kafka *wire.Server
 	HTTP  *httpapi.Server
 
+	// Health is the latest report of the health checks.
+	Health monitor.Result
 	// Ready says that /readyz succeeds.
 	Ready bool
 	// ListenerName is the name of the node's first listener.
@@ -91,15 +94,19 @@ type sample struct {
 	wire       wire.Metrics
 }
 
-func newExporter(node func() Node) *exporter {
+// newRuntimeRegistry returns the standard metrics about Go and the process.
+func newRuntimeRegistry() *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
+	return registry
+}
 
+func newExporter(node func() Node) *exporter {
 	// The first sample is all zeros, because nothing is counted yet.
-	return &exporter{node: node, runtime: registry, samples: []sample{{at: time.Now()}}}
+	return &exporter{node: node, runtime: newRuntimeRegistry(), samples: []sample{{at: time.Now()}}}
 }
 
 // Gather implements prometheus.Gatherer. It returns all metrics, sorted by name.

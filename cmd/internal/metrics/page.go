@@ -1,7 +1,7 @@
 package metrics
 
 // This file has the ways to put a value on the page. Apache's controllers publish their metrics over JMX, and the
-// dashboards for them use one of two schemes of names; see docs/monitoring.md:
+// dashboards for them use one of two schemes of names; see docs/reference/metrics.md:
 //
 //   - the rules that Strimzi gives to Prometheus's JMX exporter, as in kafka_server_raftmetrics_high_watermark
 //   - Strimzi's own metrics reporter, as in kafka_server_raft_metrics_high_watermark

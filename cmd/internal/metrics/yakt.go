@@ -1,7 +1,7 @@
 package metrics
 
 // This file adds the metrics that Apache's controllers do not have. Their names begin with yakt_, and they use seconds
-// and bytes. docs/monitoring.md lists the most useful ones.
+// and bytes. docs/reference/metrics.md lists the most useful ones.
 
 import (
 	"cmp"
@@ -19,7 +19,8 @@ func (s *scrape) addYakt() {
 	s.addQuorum()
 	s.addFencings()
 	s.addGoals()
-	s.addDisksAndPolicies()
+	s.addDisks()
+	s.addClusterHealth()
 	s.addProcess()
 }
 
@@ -56,14 +57,8 @@ func (s *scrape) addServers() {
 	}
 }
 
-// addQuorum adds how many controllers there are to spare, should be, and should not be.
+// addQuorum adds how many controllers there should be, and should not be.
 func (s *scrape) addQuorum() {
-	if s.controller.Active {
-		majority := s.log.Voters/2 + 1
-		s.gauge("yakt_quorum_spare_controllers", "Controllers that may fail before no change is possible. "+
-			"Only the active controller knows it.", float64(s.log.Available-majority))
-	}
-
 	members := s.log.Voters + s.log.Learners
 	s.gauge("yakt_quorum_expected_voters", "Controllers that the quorum is meant to have: "+
 		"its members, or those in this node's settings if they are more.", float64(max(members, s.node.NamedVoters)))
@@ -118,8 +113,8 @@ func (s *scrape) addGoals() {
 		float64(progress.Blocked.Count))
 }
 
-// addDisksAndPolicies adds the brokers' disks and what the policies hold back, which only the active controller knows.
-func (s *scrape) addDisksAndPolicies() {
+// addDisks adds the brokers' disks, as the active controller has measured them. The health checks get the same values.
+func (s *scrape) addDisks() {
 	watched := s.node.Controller.Watched()
 	if watched == nil {
 		return
@@ -139,17 +134,6 @@ func (s *scrape) addDisksAndPolicies() {
 				float64(disk.FullInSeconds), labels...)
 		}
 	}
-	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not tell how full their disks are.",
-		float64(len(watched.Unchecked)))
-
-	// An intent is what a policy is about to do for one broker.
-	heldBack := 0
-	for _, intent := range watched.Intents {
-		if intent.Held {
-			heldBack++
-		}
-	}
-	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.", float64(heldBack))
 }
 
 // addProcess adds the metrics that need no metadata log, so that a node has them in each phase.
@@ -165,8 +149,14 @@ func (s *scrape) addProcess() {
 			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)
 	}
 
+	s.addHealth(s.node.Health)
+	s.addBuild()
+}
+
+// addBuild adds the version of the program.
+func (p *page) addBuild() {
 	build := version.Current()
 	revision := cmp.Or(build.Commit, "unknown")
-	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1,
+	p.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1,
 		"goversion", runtime.Version(), "revision", revision, "version", build.Version)
 }

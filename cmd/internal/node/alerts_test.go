@@ -1,9 +1,13 @@
 package node_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cmdtest"
+	"yakt/integration/harness"
 	"yakt/raftlog"
 )
 
@@ -25,7 +29,7 @@ func TestSingleVoterKnowsHowManyWereMeant(t *testing.T) {
 	s := cmdtest.SettingsIn(t.TempDir())
 	for _, want := range []float64{1, 3} {
 		n, addr := cmdtest.RunNode(t, s)
-		page := scrapeNode(t, addr)
+		page := awaitSeries(t, addr, "yakt_quorum_spare_controllers 0")
 		cmdtest.StopNode(t, n)
 		spare, expected := page.one(t, "yakt_quorum_spare_controllers"), page.one(t, "yakt_quorum_expected_voters")
 		if spare != 0 || expected != want {
@@ -34,4 +38,33 @@ func TestSingleVoterKnowsHowManyWereMeant(t *testing.T) {
 		s.Voters = []raftlog.Peer{{NodeID: 1, Addr: addr}, {NodeID: 2, Addr: "127.0.0.1:1"},
 			{NodeID: 3, Addr: "127.0.0.1:2"}}
 	}
+}
+
+// awaitSeries returns the first page of a node that has all of some lines.
+func awaitSeries(t *testing.T, addr string, lines ...string) (page scraped) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "the metrics have the report", func() error {
+		page = scrapeNode(t, addr)
+		for _, line := range lines {
+			if !strings.Contains(page.text, "\n"+line+"\n") {
+				return fmt.Errorf("no %s; the checks are %v", line, page.series["yakt_health_check"])
+			}
+		}
+		return nil
+	})
+	return page
+}
+
+func TestMetricsFollowAQuorumToItsLoss(t *testing.T) {
+	t.Parallel()
+	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+
+	cmdtest.StopNode(t, nodes[2])
+	awaitSeries(t, addr, "yakt_health_verdict 1", "yakt_health_report_stale 0",
+		`yakt_health_check{code="CONTROLLER_DOWN",severity="warning"} 1`)
+
+	cmdtest.StopNode(t, nodes[1])
+	awaitSeries(t, addr, "yakt_health_verdict 2", "yakt_health_report_stale 1",
+		`yakt_health_check{code="NO_QUORUM",severity="failure"} 1`,
+		`yakt_health_check_objects{code="NO_QUORUM",severity="failure"} 2`)
 }

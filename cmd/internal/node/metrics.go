@@ -15,6 +15,7 @@ func (n *Node) Metrics() metrics.Node {
 	m := metrics.Node{
 		Controller:     n.controller,
 		HTTP:           n.httpServer,
+		Health:         n.monitor.Latest(),
 		Ready:          n.Ready() == nil,
 		ListenerName:   n.settings.ListenerName,
 		ListedVoters:   len(n.settings.Voters) > 0,

@@ -156,7 +156,7 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 			}
 			pages = append(pages, page)
 		}
-		if spare := pages[0].one(t, "yakt_quorum_spare_controllers"); spare != 1 {
+		if spare := pages[0].series["yakt_quorum_spare_controllers"]; len(spare) != 1 || spare[0].value != 1 {
 			return fmt.Errorf("%v of 3 controllers may fail", spare)
 		}
 		return nil
@@ -171,13 +171,13 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 				return matches && err == nil
 			})
 			if served := has(pages, name, labels[i]); served == documented {
-				t.Errorf("%s: %s%v is on a page: %v; docs/monitoring.md leaves it out: %v",
+				t.Errorf("%s: %s%v is on a page: %v; docs/reference/metrics.md leaves it out: %v",
 					list, name, labels[i], served, documented)
 			}
 		}
 	}
 	_, health := runWithTLS(t, cmdtest.SecureFile(t, harness.NewCA(t)))
-	withTLS := append(slices.Clone(pages), scrapeNode(t, health))
+	withTLS := append(slices.Clone(pages), awaitSeries(t, health, `yakt_health_check{code="NO_BROKERS",severity="note"} 1`))
 	for name, labels := range queriedSeries(t) {
 		if !has(withTLS, name, labels) && !strings.HasPrefix(name, "yakt_broker_disk_") { // integration/apache has those
 			t.Errorf("docs/monitoring asks for %s with the labels %v, and no node has it", name, labels)
@@ -204,10 +204,10 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 	}
 }
 
-// leftOutNames returns the patterns of names in the section "Left out" of docs/monitoring.md.
+// leftOutNames returns the patterns of names in the section "Left out" of docs/reference/metrics.md.
 func leftOutNames(t *testing.T) (patterns []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/monitoring.md")
+	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func queriedSeries(t *testing.T) map[string]map[string]string {
 					case f.Label == "__name__":
 						name = f.Value
 					case slices.Contains(scraperLabels, f.Label):
-					case f.IsNegative, f.IsRegexp:
+					case f.IsNegative, f.IsRegexp, f.Label == "severity": // A healthy cluster only has notes.
 						labels[f.Label] = ""
 					default:
 						labels[f.Label] = f.Value

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/monitor"
 	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
@@ -101,6 +102,8 @@ type Node struct {
 	oldControllers oldcontrollers.Watcher
 	// surveys has what the voters have last said about their health.
 	surveys surveyCache
+	// monitor has the latest report of the health checks, for the metrics.
+	monitor *monitor.Monitor
 	// isolated is set while this node seems to be a cluster of its own by mistake; see watchOtherClusters.
 	isolated atomic.Bool
 	// loggedErrors counts the log lines of level ERROR, for a metric.
@@ -134,6 +137,7 @@ func newNode(settings config.Settings, options Options) *Node {
 	logger := cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
 	n.logger = countErrors(logger, &n.loggedErrors)
 	n.panics = newPanicRecorder(n.logger, options.SurvivePanics)
+	n.monitor = monitor.New(monitor.Config{Report: n.healthReport, Logger: n.logger, OnPanic: n.panics.record})
 	n.closeOnce = sync.OnceValue(n.close)
 	return n
 }

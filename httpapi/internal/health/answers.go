@@ -163,6 +163,8 @@ type Counts struct {
 	Partitions     int `json:"partitions" doc:"The cluster has this many partitions."`
 	Troubled       int `json:"troubled" doc:"This many partitions are under-replicated or worse."`
 	Uncertain      int `json:"uncertain" doc:"This many further partitions are in sync on a broker that may not serve."`
+
+	SpareControllers int `json:"spareControllers" doc:"This many voters that serve may fail before no change is possible. It is negative if no majority serves."`
 }
 
 // State says how a partition is doing. If several states apply, the partition has the worst of them.

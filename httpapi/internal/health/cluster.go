@@ -153,5 +153,10 @@ func (c *cluster) numVoters() int {
 	return c.countVoters(func(Member) bool { return true })
 }
 
+// spareControllers returns by how many the voters that serve exceed a majority.
+func (c *cluster) spareControllers() int {
+	return c.countVoters(c.controllerServes) - majority(c.numVoters())
+}
+
 // majority returns how many of some voters are needed to elect a leader, or to commit a change.
 func majority(voters int) int { return voters/2 + 1 }

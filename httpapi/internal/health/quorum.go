@@ -168,7 +168,7 @@ func (c *cluster) checkOtherClusters(checks *checkList) {
 // checkNextControllerFailure warns if the majority needs every voter that still serves. For a single controller that
 // was never meant to have peers, it is only a note.
 func (c *cluster) checkNextControllerFailure(checks *checkList) {
-	if c.countVoters(c.controllerServes) > majority(c.numVoters()) {
+	if c.spareControllers() > 0 {
 		return
 	}
 

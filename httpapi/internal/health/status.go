@@ -31,6 +31,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	}
 	report.Partitions, report.Counts.Troubled = worstPartitions(partitions.groups.troubled())
 	report.Counts.Uncertain = partitions.groups.of(Uncertain).total
+	report.Counts.SpareControllers = c.spareControllers()
 	for _, b := range report.Brokers {
 		switch b.State {
 		case Serves:
