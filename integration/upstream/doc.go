@@ -1,6 +1,6 @@
 // Package upstream runs Apache Kafka's own integration tests, unchanged, with YAKt as their
 // controller. The tests come from Maven's test jars, and a Java agent makes the exchange.
-// docs/reference/coverage.md has the results, and says what the agent replaces.
+// docs/internals/tested.md has the results, and says what the agent replaces.
 //
 //	YAKT_UPSTREAM=all go test -v -timeout 0 ./integration/upstream -run Suite -out /tmp/upstream
 //

@@ -226,9 +226,9 @@ func brokerSection(s *Settings) section {
 		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
 			Meaning: "A broker that is silent for longer is fenced."},
 		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
-			Meaning: "Fence a broker [as soon as its process has ended](../concepts.md#when-a-broker-crashes)."},
+			Meaning: "Fence a broker [as soon as its process has ended](failures.md#when-a-broker-crashes)."},
 		{Key: "yakt.unclean.recovery.enable", Value: boolean(&s.UncleanRecovery), Default: "true",
-			Meaning: "If no replica is known to have all records, [elect the best log](../concepts.md#elections-by-the-logs)."},
+			Meaning: "If no replica is known to have all records, [elect the best log](failures.md#elections-by-the-logs)."},
 		{Key: "yakt.unclean.recovery.timeout.ms", Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
 			Meaning: "The longest time that such an election waits for the other replicas."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
@@ -257,7 +257,7 @@ func brokerSection(s *Settings) section {
 			Default: "1", Meaning: "Length of such a window."},
 		{Key: "replica.lag.time.max.ms", Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
-				"[waits](../balancing.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
+				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
 		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
 			Meaning: "The listener at which the balancer [asks brokers for sizes](../security.md#sizes-for-the-balancer)."},
 		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
@@ -279,7 +279,7 @@ func metadataLogSection(s *Settings) section {
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
 			Default: "3600000", Meaning: "Take a snapshot at least this often. 0: only by size."},
 		{Key: "yakt.history.retention.ms", Value: duration(&s.HistoryAge, ms, 1000, maxLong), Default: "2592000000",
-			Meaning: "Keep the events of the [history](../operations.md#history) for this time."},
+			Meaning: "Keep the events of the [history](../history.md) for this time."},
 		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
 			Meaning: "Largest size of the history. 0: no history."},
 	}}
@@ -296,7 +296,7 @@ func securitySection(s *Settings) section {
 		{Key: ControllersKey,
 			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
 			Meaning: "The principals of the other controllers, besides this node's own. Without it, a node " +
-				"[recognizes them by their addresses](../security.md#which-principals-count-as-controllers)."},
+				"[recognizes them by their addresses](security.md#which-principals-count-as-controllers)."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plain text beside TLS, while a running cluster turns TLS on or off."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),

@@ -13,7 +13,7 @@ package balance
 //
 // If the leader or any successor cannot be asked at all, an ISR that has long been steady counts instead. That misses a
 // follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in
-// docs/balancing.md.
+// docs/reference/balancer.md.
 
 import (
 	"fmt"
