@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -319,6 +320,31 @@ func TestWaitOutlastsTheFirstQuestionToABroker(t *testing.T) {
 		o.wait(59)
 		o.boot(13, 100)
 		o.wantLeaderAfter(10, 13)
+	})
+}
+
+func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
+	var interrupted atomic.Bool
+	failsAfterItsEnd := func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			resp, err := ask(ctx, b, req)
+			switch {
+			case b.ID != 12 || err != nil:
+			case interrupted.Load():
+				resp.Topics[0].Partitions[0].ErrorCode = kerr.UnknownServerError.Code
+			case req.Topics[0].Partitions[0].Timestamp == brokerinfo.NewestRecord:
+				interrupted.Store(true)
+				return nil, context.DeadlineExceeded
+			}
+			return resp, err
+		}
+	}
+	inBlackout(t, failsAfterItsEnd, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.boot(12, 90)
+		o.boot(11, 0)
+		o.wantLeaderAfter(61, 12)
 	})
 }
 

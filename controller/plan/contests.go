@@ -42,7 +42,7 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 		Favorite:     favorite,
 		Unclean:      c.election == electUnclean,
 		Patience:     evidence.PatienceIn(c.old),
-		LastLedEpoch: c.old.LeaderEpoch - 1,
+		LastLedEpoch: bestlog.LastLedEpoch(c.old),
 	}
 
 	candidates := c.uncleanCandidates()

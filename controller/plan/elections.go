@@ -182,6 +182,9 @@ func (c *partitionChange) uncleanLeader() int32 {
 // A replica that the balancer is still copying wins only at an operator's request, and only if no other can lead.
 // Otherwise the mere restart of the broker that it copies from would cost all records that are not copied yet.
 func (c *partitionChange) uncleanCandidates() []int32 {
+	if !c.view.cachedGoals().hasMoves {
+		return c.replicas
+	}
 	move, hasMove := goals.MoveOf(c.view.Image, goals.Partition{Topic: c.topic, ID: c.partition})
 	if !hasMove || move.Stage(c.old) != goals.Copying {
 		return c.replicas
@@ -278,19 +281,22 @@ func (v *View) doubtWeight(broker int32) int {
 	return weight
 }
 
-// demotedCache has the demoted brokers of one image.
-type demotedCache struct {
+// goalsCache has what elections need of the balancer's goals in one image.
+type goalsCache struct {
 	// imageKey is the image's end offset plus one, so that the zero value matches no image.
 	imageKey int64
-	brokers  map[int32]bool
+	demoted  map[int32]bool
+	hasMoves bool
 }
 
-// isDemoted reports whether an operator wants a broker to lead only where no other can. It caches the balancer's goals
-// in the view and reads them once for each image, because one plan may hold thousands of elections.
-func (v *View) isDemoted(broker int32) bool {
+// cachedGoals reads the goals once for each image, because one plan may hold thousands of elections.
+func (v *View) cachedGoals() *goalsCache {
 	imageKey := v.Image.EndOffset() + 1
-	if v.demoted.imageKey != imageKey {
-		v.demoted = demotedCache{imageKey: imageKey, brokers: goals.OfBrokers(v.Image).Demote}
+	if v.goals.imageKey != imageKey {
+		v.goals = goalsCache{imageKey: imageKey, demoted: goals.OfBrokers(v.Image).Demote, hasMoves: goals.HasMoves(v.Image)}
 	}
-	return v.demoted.brokers[broker]
+	return &v.goals
 }
+
+// isDemoted reports whether an operator wants a broker to lead only where no other can.
+func (v *View) isDemoted(broker int32) bool { return v.cachedGoals().demoted[broker] }

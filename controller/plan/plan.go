@@ -111,8 +111,8 @@ type View struct {
 
 	// survivors is the result of Survivors for the crash that the plan deals with. It is nil if there is no such crash.
 	survivors map[int32]int64
-	// demoted remembers which brokers an operator has demoted, once an election has asked.
-	demoted demotedCache
+	// goals remembers the balancer's goals, once an election has asked.
+	goals goalsCache
 	// deferred remembers the deferred assignments of each broker that a plan has asked about.
 	deferred deferredCache
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.

@@ -177,7 +177,7 @@ func newCandidate(
 		return candidate{}, false
 	}
 	if answer.Err != nil && !answer.Unfinished {
-		answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: p.LeaderEpoch - 1}
+		answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.LastLedEpoch(p)}
 	}
 	dir, _ := p.Directory(broker)
 	one := candidate{broker: broker, end: end, answer: answer, isNew: !b.HasOnlineDir(dir)}
@@ -328,7 +328,7 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 // hasForked reports whether the last leader is among some candidates with its old log, and c has forked from that.
 func hasForked(p *image.Partition, c candidate, all []candidate) bool {
 	return slices.ContainsFunc(all, func(last candidate) bool {
-		return hasLedLast(p, last) && !last.isNew && c.answer.Log.ForksFrom(last.answer.Log, c.answer.TailStart, p.LeaderEpoch-1)
+		return hasLedLast(p, last) && !last.isNew && c.answer.Log.ForksFrom(last.answer.Log, c.answer.TailStart, bestlog.LastLedEpoch(p))
 	})
 }
 

@@ -54,6 +54,12 @@ type Answer struct {
 	NoLog bool
 }
 
+// Holds reports whether the answer counts for a process of a broker and a state of the partition. A later process may have
+// lost the end of the log, and in a later state the log may have been written or truncated.
+func (a Answer) Holds(b *image.Broker, p *image.Partition) bool {
+	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch
+}
+
 // PatienceIn returns the stage of the wait for a state of the partition. A change voids all answers, so the running brokers
 // must be asked again. Otherwise a change just before the end of the wait would make the election a blind one.
 func (e *Evidence) PatienceIn(p *image.Partition) Patience {
@@ -63,13 +69,11 @@ func (e *Evidence) PatienceIn(p *image.Partition) Patience {
 	return e.Patience
 }
 
-// AnswerOf returns the answer of a broker, or the zero value if none holds. A later process may have lost the end of the
-// log, and in a later state of the partition the log may have been written or truncated. An unfinished answer counts
-// once there is no time for a better one.
+// AnswerOf returns the answer of a broker, or the zero value if none holds. An unfinished answer counts once there is no
+// time for a better one.
 func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) Answer {
 	for _, a := range e.Answers {
-		holds := a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch
-		if holds && (!a.Unfinished || e.Patience == ForNone) {
+		if a.Holds(b, p) && (!a.Unfinished || e.Patience == ForNone) {
 			return a
 		}
 	}

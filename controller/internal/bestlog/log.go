@@ -5,10 +5,20 @@ package bestlog
 import (
 	"cmp"
 	"fmt"
+
+	"yakt/controller/image"
 )
 
 // NoEpoch is the leader epoch of a log that has never had a record. It is below all others.
 const NoEpoch int32 = -1
+
+// LastLedEpoch returns the latest leader epoch in which a record of a partition can have been written.
+func LastLedEpoch(p *image.Partition) int32 {
+	if p.HasLeader() {
+		return p.LeaderEpoch
+	}
+	return p.LeaderEpoch - 1
+}
 
 // Log is what a broker has told about the log of a replica.
 //

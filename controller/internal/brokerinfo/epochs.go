@@ -22,7 +22,7 @@ import (
 
 // epochSearch is the binary search in one log.
 type epochSearch struct {
-	at goals.Partition
+	subject
 	// answer has the range that is proved so far.
 	answer *LogAnswer
 	// probe is the epoch to ask for next.
@@ -39,11 +39,11 @@ func (s *epochSearch) done() bool { return s.abandoned || !s.answer.loose() || s
 // stay as they are.
 func (q *inquiry) searchEpochs() {
 	var searches []*epochSearch
-	for i, at := range q.partitions {
+	for i, s := range q.subjects {
 		if answer := &q.answers[i]; answer.loose() {
 			// The newest record is usually near the end, so its epoch is the best guess.
 			first := max(answer.Log.MinEpoch, 0)
-			searches = append(searches, &epochSearch{at: at, answer: answer, probe: first, ceiling: answer.Log.MaxEpoch})
+			searches = append(searches, &epochSearch{subject: s, answer: answer, probe: first, ceiling: answer.Log.MaxEpoch})
 		}
 	}
 
@@ -106,13 +106,12 @@ func (q *inquiry) narrow(s *epochSearch, response *kmsg.FetchResponseTopicPartit
 // One that ends in that leader's own epoch cannot have.
 func (q *inquiry) askTailStarts() {
 	var searches []*epochSearch
-	for i, at := range q.partitions {
+	for i, s := range q.subjects {
 		answer := &q.answers[i]
-		_, p := at.Lookup(q.img)
 		epoch := answer.Log.MinEpoch
 		isExact := answer.Err == nil && !answer.loose()
-		if isExact && answer.TailStart > 0 && epoch > 0 && epoch < latestLedEpoch(p) {
-			searches = append(searches, &epochSearch{at: at, answer: answer, probe: epoch - 1})
+		if isExact && answer.TailStart > 0 && epoch > 0 && epoch < s.lastLedEpoch {
+			searches = append(searches, &epochSearch{subject: s, answer: answer, probe: epoch - 1})
 		}
 	}
 	if len(searches) == 0 {
@@ -134,9 +133,9 @@ func (q *inquiry) askTailStarts() {
 }
 
 // refusesFetch reports whether the broker says that the controller may not read a partition.
-func (q *inquiry) refusesFetch(at goals.Partition) bool {
-	responses, _ := q.fetchEpochs([]*epochSearch{{at: at}})
-	return responses[at] != nil && responses[at].ErrorCode == kerr.TopicAuthorizationFailed.Code
+func (q *inquiry) refusesFetch(s subject) bool {
+	responses, _ := q.fetchEpochs([]*epochSearch{{subject: s}})
+	return responses[s.at] != nil && responses[s.at].ErrorCode == kerr.TopicAuthorizationFailed.Code
 }
 
 // fetchEpochs sends the next probe of each search, and returns the responses.
@@ -144,7 +143,7 @@ func (q *inquiry) fetchEpochs(searches []*epochSearch) (map[goals.Partition]*kms
 	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), logsTimeout)
 	defer cancel()
 	b, _ := q.img.Broker(q.broker)
-	resp, err := q.collector.Client.FetchEpochs(ctx, b, q.epochsRequest(searches))
+	resp, err := q.collector.Client.FetchEpochs(ctx, b, epochsRequest(searches))
 	if err != nil {
 		return nil, err
 	}
@@ -159,24 +158,24 @@ func (q *inquiry) fetchEpochs(searches []*epochSearch) (map[goals.Partition]*kms
 }
 
 // epochsRequest returns the Fetch of a consumer that opens no session, does not wait, and is beyond the end of each log.
-func (q *inquiry) epochsRequest(searches []*epochSearch) *kmsg.FetchRequest {
+func epochsRequest(searches []*epochSearch) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
+	req.Topics = make([]kmsg.FetchRequestTopic, 0, len(searches))
 
-	indexOfTopic := map[records.UUID]int{}
+	indexOfTopic := make(map[records.UUID]int, len(searches))
 	for _, s := range searches {
-		t, p := s.at.Lookup(q.img)
-		if _, listed := indexOfTopic[t.ID]; !listed {
-			indexOfTopic[t.ID] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: t.Name, TopicID: t.ID})
+		if _, listed := indexOfTopic[s.at.Topic]; !listed {
+			indexOfTopic[s.at.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: s.topicName, TopicID: s.at.Topic})
 		}
 
 		probe := kmsg.NewFetchRequestTopicPartition()
 		probe.Partition = s.at.ID
-		probe.CurrentLeaderEpoch = p.LeaderEpoch
+		probe.CurrentLeaderEpoch = s.leaderEpoch
 		probe.LastFetchedEpoch = s.probe
 		probe.FetchOffset = math.MaxInt64
 
-		topic := &req.Topics[indexOfTopic[t.ID]]
+		topic := &req.Topics[indexOfTopic[s.at.Topic]]
 		topic.Partitions = append(topic.Partitions, probe)
 	}
 	return req

@@ -62,7 +62,7 @@ func IsRefusal(err error) bool {
 // It takes several requests. They describe the same log as long as the partition has no leader, since each one names
 // the leader epoch, and a broker that is in another one refuses it.
 func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Partition) ([]LogAnswer, error) {
-	q := inquiry{collector: c, img: img, broker: broker, partitions: partitions}
+	q := c.newInquiry(img, broker, partitions...)
 	if err := q.askEnds(); err != nil {
 		return nil, err
 	}
@@ -74,13 +74,13 @@ func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Part
 
 // CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
 func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.Partition) (LogAnswer, error) {
-	q := inquiry{collector: c, img: img, broker: broker, partitions: []goals.Partition{partition}}
+	q := c.newInquiry(img, broker, partition)
 	if err := q.askEnds(); err != nil {
 		return LogAnswer{}, err
 	}
 
 	answer := q.answers[0]
-	if answer.Err == nil && q.refusesFetch(partition) {
+	if answer.Err == nil && q.refusesFetch(q.subjects[0]) {
 		answer.Refused = true
 		answer.Err = fmt.Errorf("broker %d refuses Fetch, so the epochs of its logs may stay in doubt; "+
 			"allow Read on all topics for the user that asks for sizes", broker)
@@ -90,24 +90,31 @@ func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.
 
 // inquiry is a series of requests to one broker about the same logs.
 type inquiry struct {
-	collector  *Collector
-	img        *image.Image
-	broker     int32
-	partitions []goals.Partition
-	// answers has what is known so far, in the order of partitions.
+	collector *Collector
+	img       *image.Image
+	broker    int32
+	subjects  []subject
+	// answers has what is known so far, in the order of subjects.
 	answers []LogAnswer
+}
+
+func (c *Collector) newInquiry(img *image.Image, broker int32, partitions ...goals.Partition) *inquiry {
+	q := &inquiry{collector: c, img: img, broker: broker, subjects: make([]subject, len(partitions))}
+	for i, at := range partitions {
+		q.subjects[i] = subjectOf(img, at)
+	}
+	return q
 }
 
 // askEnds gives each log its first answer: its end, and the widest range of epochs.
 func (q *inquiry) askEnds() error {
-	ends, err := q.positions(LogEnd, q.partitions)
+	ends, err := q.positions(LogEnd, q.subjects)
 	if err != nil {
 		return err
 	}
 
-	q.answers = make([]LogAnswer, len(q.partitions))
-	for i, at := range q.partitions {
-		end := ends[ReplicaOf(at, q.broker)]
+	q.answers = make([]LogAnswer, len(ends))
+	for i, end := range ends {
 		if end.Err != nil {
 			q.answers[i] = unknownLog(end)
 			continue
@@ -115,8 +122,7 @@ func (q *inquiry) askEnds() error {
 
 		log := bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}
 		if log.End > 0 {
-			_, p := at.Lookup(q.img)
-			log.MaxEpoch = latestLedEpoch(p)
+			log.MaxEpoch = q.subjects[i].lastLedEpoch
 		}
 		q.answers[i].Log = log
 		q.answers[i].TailStart = max(log.End-1, 0)
@@ -124,42 +130,39 @@ func (q *inquiry) askEnds() error {
 	return nil
 }
 
-// latestLedEpoch returns the latest leader epoch in which a record can have been written.
-func latestLedEpoch(p *image.Partition) int32 {
-	if p.HasLeader() {
-		return p.LeaderEpoch
-	}
-	return p.LeaderEpoch - 1
-}
-
 // askNewestRecords narrows each range by the record with the highest timestamp. Producers choose the timestamps, so that
 // record can be anywhere in the log, and the rest can be from any later epoch.
 func (q *inquiry) askNewestRecords() {
-	var loose []goals.Partition
-	for i, at := range q.partitions {
+	var subjects []subject
+	var loose []*LogAnswer
+	for i, s := range q.subjects {
 		if q.answers[i].loose() {
-			loose = append(loose, at)
+			subjects = append(subjects, s)
+			loose = append(loose, &q.answers[i])
 		}
 	}
 
 	// This request reads from each log, so a cold disk may be too slow for it. The ends are true all the same.
-	positions, err := q.positions(NewestRecord, loose)
+	positions, err := q.positions(NewestRecord, subjects)
+	if err != nil {
+		for _, answer := range loose {
+			answer.interrupt(err)
+		}
+		return
+	}
 
-	for i, at := range q.partitions {
-		log := &q.answers[i].Log
-		newest, asked := positions[ReplicaOf(at, q.broker)]
+	for i, newest := range positions {
+		answer := loose[i]
+		log := &answer.Log
 		switch {
-		case err != nil && q.answers[i].loose():
-			q.answers[i].interrupt(err)
-		case !asked:
 		case newest.Err != nil:
-			q.answers[i] = unknownLog(newest)
+			*answer = unknownLog(newest)
 		case newest.Offset < 0 || newest.Epoch < 0:
 			// Retention has deleted all records, or they have no timestamps.
 		case newest.Offset >= log.End:
-			q.answers[i] = q.contradiction()
+			*answer = q.contradiction()
 		default:
-			q.answers[i].Newest = newest.Offset
+			answer.Newest = newest.Offset
 			log.MinEpoch = newest.Epoch
 			if newest.Offset == log.End-1 || newest.Epoch > log.MaxEpoch {
 				log.MaxEpoch = newest.Epoch
@@ -168,30 +171,19 @@ func (q *inquiry) askNewestRecords() {
 	}
 }
 
-// positions sends one ListOffsets, unless there are no partitions. The result has a position for each of them.
-func (q *inquiry) positions(what int64, partitions []goals.Partition) (map[Replica]Position, error) {
-	if len(partitions) == 0 {
+// positions sends one ListOffsets, unless there are no subjects. The result is in their order.
+func (q *inquiry) positions(what int64, subjects []subject) ([]Position, error) {
+	if len(subjects) == 0 {
 		return nil, nil
-	}
-	logs := make([]Replica, len(partitions))
-	for i, at := range partitions {
-		logs[i] = ReplicaOf(at, q.broker)
 	}
 
 	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), logsTimeout)
 	defer cancel()
-	resp, err := q.collector.sendListOffsets(ctx, q.img, q.broker, offsetsRequest(q.img, what, logs))
+	resp, err := q.collector.sendListOffsets(ctx, q.img, q.broker, offsetsRequest(what, subjects))
 	if err != nil {
 		return nil, fmt.Errorf("broker %d does not tell its offsets: %w", q.broker, err)
 	}
-
-	all := make(map[Replica]Position, len(logs))
-	ifMissing := Position{Err: leftOutError(q.broker)}
-	for _, log := range logs {
-		all[log] = ifMissing
-	}
-	readResponse(q.img, q.broker, what, resp, all)
-	return all, nil
+	return readResponse(q.broker, what, subjects, resp, Position{Err: leftOutError(q.broker)}), nil
 }
 
 // unknownLog returns the answer for a log about which a response has an error.

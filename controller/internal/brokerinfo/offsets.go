@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
 )
 
@@ -64,67 +65,83 @@ type offsetFailure struct {
 // Positions asks brokers about some of their logs, all at once, and waits for them. what is LogEnd, LogStart or
 // NewestRecord. The result has a position for each log. The image must have their partitions.
 func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
-	byBroker := map[int32][]Replica{}
+	byBroker := map[int32][]subject{}
 	for _, log := range logs {
-		byBroker[log.Broker] = append(byBroker[log.Broker], log)
+		byBroker[log.Broker] = append(byBroker[log.Broker], subjectOf(img, log.Partition))
 	}
 
 	all := make(map[Replica]Position, len(logs))
 	var asking sync.WaitGroup
 	var adding sync.Mutex
-	for broker, logs := range byBroker {
+	for broker, subjects := range byBroker {
 		asking.Go(func() {
-			req := offsetsRequest(img, what, logs)
-			resp, ifMissing := c.listOffsets(img, now, broker, req)
+			resp, ifMissing := c.listOffsets(img, now, broker, offsetsRequest(what, subjects))
 
 			adding.Lock()
 			defer adding.Unlock()
-			for _, log := range logs {
-				all[log] = ifMissing
+			for i, position := range readResponse(broker, what, subjects, &resp, ifMissing) {
+				all[ReplicaOf(subjects[i].at, broker)] = position
 			}
-			readResponse(img, broker, what, &resp, all)
 		})
 	}
 	asking.Wait()
 	return all
 }
 
+// subject is a partition about which a broker is asked. It has all that the requests need, because finding a topic in
+// a large image costs more than the rest of a question.
+type subject struct {
+	at           goals.Partition
+	topicName    string
+	leaderEpoch  int32
+	lastLedEpoch int32
+}
+
+func subjectOf(img *image.Image, at goals.Partition) subject {
+	t, _ := img.Topic(at.Topic)
+	p, _ := t.Partition(at.ID)
+	return subject{at: at, topicName: t.Name, leaderEpoch: p.LeaderEpoch, lastLedEpoch: bestlog.LastLedEpoch(&p)}
+}
+
 // offsetsRequest returns the request for some logs of one broker.
-func offsetsRequest(img *image.Image, what int64, logs []Replica) *kmsg.ListOffsetsRequest {
+func offsetsRequest(what int64, subjects []subject) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = anyReplica
+	req.Topics = make([]kmsg.ListOffsetsRequestTopic, 0, len(subjects))
 
-	indexOfTopic := map[string]int{}
-	for _, log := range logs {
-		t, _ := img.Topic(log.Topic)
-		p, _ := t.Partition(log.ID)
-		if _, listed := indexOfTopic[t.Name]; !listed {
-			indexOfTopic[t.Name] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name})
+	indexOfTopic := make(map[string]int, len(subjects))
+	for _, s := range subjects {
+		index, listed := indexOfTopic[s.topicName]
+		if !listed {
+			index = len(req.Topics)
+			indexOfTopic[s.topicName] = index
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: s.topicName})
 		}
 
-		topic := &req.Topics[indexOfTopic[t.Name]]
+		topic := &req.Topics[index]
 		topic.Partitions = append(topic.Partitions,
-			kmsg.ListOffsetsRequestTopicPartition{Partition: log.ID, CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: what})
+			kmsg.ListOffsetsRequestTopicPartition{Partition: s.at.ID, CurrentLeaderEpoch: s.leaderEpoch, Timestamp: what})
 	}
 	return req
 }
 
-// readResponse replaces the positions of those logs that a broker's response has. It ignores a log that is not in
-// positions, since nobody has asked for it.
-func readResponse(img *image.Image, broker int32, what int64, resp *kmsg.ListOffsetsResponse, positions map[Replica]Position) {
+// readResponse returns the positions in a broker's response, in the order of the subjects.
+func readResponse(broker int32, what int64, subjects []subject, resp *kmsg.ListOffsetsResponse, ifMissing Position) []Position {
+	told := make(map[image.Place]*kmsg.ListOffsetsResponseTopicPartition, len(subjects))
 	for _, topic := range resp.Topics {
-		t, known := img.TopicByName(topic.Topic)
-		if !known {
-			continue
-		}
-		for _, p := range topic.Partitions {
-			log := Replica{goals.Partition{Topic: t.ID, ID: p.Partition}, broker}
-			if _, asked := positions[log]; asked {
-				positions[log] = positionOf(broker, what, p)
-			}
+		for i, p := range topic.Partitions {
+			told[image.Place{Topic: topic.Topic, Partition: p.Partition}] = &topic.Partitions[i]
 		}
 	}
+
+	positions := make([]Position, len(subjects))
+	for i, s := range subjects {
+		positions[i] = ifMissing
+		if p := told[image.Place{Topic: s.topicName, Partition: s.at.ID}]; p != nil {
+			positions[i] = positionOf(broker, what, *p)
+		}
+	}
+	return positions
 }
 
 // positionOf reads what a broker has answered about one log.

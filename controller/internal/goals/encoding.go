@@ -93,6 +93,16 @@ func storedDrain(img *image.Image, broker int32) (value string, ok bool) {
 	return img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
 }
 
+// HasMoves reports whether an image has a move of the balancer. That is quicker than MoveOf for each of many partitions.
+func HasMoves(img *image.Image) bool {
+	for key := range img.Configs(image.ConfigBroker, Resource) {
+		if strings.HasPrefix(key, prefix+"move.") {
+			return true
+		}
+	}
+	return false
+}
+
 // MoveOf returns the balancer's move of a partition, if it has one. It reads no goals, so Automatic is only what is stored.
 func MoveOf(img *image.Image, at Partition) (Move, bool) {
 	var s State

@@ -21,9 +21,10 @@ const (
 	maxPartitionsPerRequest = 2000
 
 	// maxTurns is the number of brokers that are asked at once. The requests and responses of hundreds would take the
-	// processors from the quorum. A turn ends after maxTurn, even if its broker has yet to answer.
-	maxTurns = 2
-	maxTurn  = 100 * time.Millisecond
+	// processors from the quorum. A turn lasts at most twice what its questions cost the controller, even if its broker has
+	// yet to answer. A fixed time would let slow brokers with a few questions each delay all elections by seconds.
+	maxTurns         = 2
+	turnPerPartition = 10 * time.Microsecond
 
 	// The pause before a question is repeated is a tenth of the time for which it has been in vain, within these limits.
 	retryDivisor  = 10
@@ -142,7 +143,7 @@ func (r *Recovery) ask(v *plan.View, due dueQuestions) {
 func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, partitions []goals.Partition) reply {
 	r.turns <- struct{}{}
 	endTurn := sync.OnceFunc(func() { <-r.turns })
-	timer := time.AfterFunc(maxTurn, endTurn)
+	timer := time.AfterFunc(time.Duration(len(partitions))*turnPerPartition, endTurn)
 	defer timer.Stop()
 	defer endTurn()
 
@@ -212,6 +213,12 @@ func (w *wait) addAnswer(b *image.Broker, p *image.Partition, told *brokerinfo.L
 	}
 	if told.Err == nil {
 		w.forgetQuestion(b.ID)
+	}
+
+	// A failed attempt to narrow the epochs must not cost the log, which an election at the end of the wait would use.
+	describesSameLog := func(a bestlog.Answer) bool { return a.Holds(b, p) && a.Log != nil }
+	if answer.Log == nil && !answer.NoLog && slices.ContainsFunc(w.evidence.Answers, describesSameLog) {
+		return
 	}
 
 	// The writer may be reading the old list.

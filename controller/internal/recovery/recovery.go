@@ -188,6 +188,7 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 			// A controller that is overloaded must not take its own delay for the silence of a broker.
 			if w.evidence.Patience == bestlog.ForNone && w.lastCalls < maxLastCalls && w.owesAttempt(v.Image, contest) {
 				w.evidence.Patience = bestlog.ForRunning
+				deadline = v.Now.Add(lastCall) // An estimate, for the report.
 			}
 			contest.Patience = w.evidence.Patience
 		}
