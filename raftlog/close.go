@@ -121,14 +121,13 @@ func (l *Log) abandonWithoutMajority() {
 	}
 }
 
-// fail stops the log for good, and calls Config.Fatal. It is called once, for the first failed write or damaged entry,
-// or for an entry which shows that the quorum has another log. raft stops there.
+// fail stops the log for good, and calls Config.Fatal unless files are lost. It is called for the first failed write,
+// damaged entry or lost file, or for an entry which shows that the quorum has another log. raft stops there.
 func (l *Log) fail(err error) {
-	l.logger.Error("raftlog: the log has failed", "err", err)
 	l.abortWaits()
 	l.cancel(ErrClosed)
 	l.shutdown()
-	go l.config.Fatal(err)
+	l.failOnce.Do(func() { go l.endUnlessFilesLost(err) })
 }
 
 // abortWaits ends all present and later waits for raft with ErrClosed.

@@ -95,7 +95,7 @@ type Config struct {
 	// Logger must limit the rate of warnings, because peers can cause them.
 	Logger *slog.Logger
 	// Fatal is called once, on its own goroutine, when the log has failed. It must end the process, as the default
-	// does.
+	// does. It is not called for a lost file; see Log.LostFile.
 	Fatal func(error)
 
 	// Peers are the controllers whose quorum an empty directory joins. Without Peers and Voters, an empty directory
@@ -136,7 +136,7 @@ type Config struct {
 	// MinFreeBytes is the reserve of the disk, see Log.Full. The default is DefaultMinFreeBytes, and a negative value
 	// means no reserve.
 	MinFreeBytes int64
-	// DiskInterval is the time between two checks of the free disk space. The default is 10 s.
+	// DiskInterval is the time between two checks of the free disk space, and of the files. The default is 10 s.
 	DiskInterval time.Duration
 
 	// silenceTimeout is the first limit of LeaderTimeout: the silence after which a leader is replaced.

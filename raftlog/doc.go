@@ -30,6 +30,7 @@
 //	rivals.go       lets several restored nodes agree on one log
 //	maintenance.go  snapshots by size and age
 //	disk.go         a nearly full disk
+//	lostfiles.go    files that vanish while the node runs
 //	handback.go     the last entry, after which Apache's controllers continue the log
 //	metrics.go      values for metrics
 //
@@ -44,7 +45,7 @@
 //
 // Goroutines: raft has one for entries and votes, one that applies and one that writes snapshots.
 // This package has the proposer, the settler, the verifier, the notifier, the maintenance and the
-// watch for other restored nodes. No callback runs inside the call that registers it, or under a lock.
+// watches for lost files and for other restored nodes. No callback runs inside the call that registers it, or under a lock.
 //
 // The process must end after Config.Fatal was called. Until then the log accepts nothing.
 package raftlog

@@ -93,6 +93,8 @@ type Log struct {
 	// shutdownFuture waits until raft has stopped. shutdownOnce sets it.
 	shutdownFuture raft.Future
 	shutdownOnce   sync.Once
+	// failOnce lets only the first failure decide whether the process ends.
+	failOnce sync.Once
 	// closeErr is the result of each call of Close. closeOnce sets it.
 	closeErr  error
 	closeOnce sync.Once
@@ -127,6 +129,8 @@ type Log struct {
 
 	// verdict is the reason why this node is set aside, and takes no part. It is nil unless it is.
 	verdict atomic.Pointer[string]
+	// lostFile is the file whose loss has stopped the log, or nil.
+	lostFile atomic.Pointer[store.Damage]
 	// endingVerdict lets one EndVerdict run at a time.
 	endingVerdict sync.Mutex
 	// usedByBroker is set once MarkInUse has noted that a broker has used this directory, also before a restart.

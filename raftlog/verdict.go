@@ -40,15 +40,19 @@ func (l *Log) setAside(why string) {
 		return
 	}
 
-	// raft's connections end, and those who wait learn that this node no longer names a leader.
-	l.conns.HangUp()
-	l.wakeWaiters()
-	l.wakeNotifier()
+	l.leaveQuorum()
 
 	// The write comes last, so that the node does not go on taking part while it waits for the disk. A crash before it
 	// is like one just before the finding: the evidence is still there, for the same checks after the restart.
 	stored := l.self.DirectoryID.String() + why
 	_ = l.store.SetValue(store.KeyVerdict, []byte(stored)) // A failure ends the process.
+}
+
+// leaveQuorum ends raft's connections after a verdict. Those who wait learn that this node no longer names a leader.
+func (l *Log) leaveQuorum() {
+	l.conns.HangUp()
+	l.wakeWaiters()
+	l.wakeNotifier()
 }
 
 // loadVerdict adopts the verdict that setAside has stored, unless a recovery has ended it.

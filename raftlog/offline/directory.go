@@ -143,6 +143,9 @@ func (d *Directory) openStore() error {
 		return err
 	}
 	if !description.Exists {
+		if damage, _ := store.FindDamage(d.fs, d.dir); damage != nil {
+			return damage
+		}
 		return fmt.Errorf("raftlog: %s holds no log: its node stopped before it began one", d.dir)
 	}
 

@@ -83,7 +83,7 @@ func (s *Store) setAside(name string) {
 		s.logger.Warn("raftlog: cannot set an unusable snapshot aside", "file", from, "err", err)
 		return
 	}
-	s.logger.Warn("raftlog: set an unusable snapshot aside; delete it unless you want to examine it", "file", to)
+	s.logger.Warn("raftlog: set an unusable snapshot aside; keep it until this node serves", "file", to)
 }
 
 // moveFile renames a file into a folder that may not exist yet, and makes the new name durable.
@@ -164,8 +164,8 @@ func checkLogMeetsSnapshots(dir string, log *store.Store, snapshots *Store) (bas
 	base, hasBase := snapshots.Base(anyIndex)
 	if !hasBase {
 		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, "+
-			"and no good snapshot has the entries before. If the files of %s are elsewhere, put them back. "+
-			"If not: %s", dir, first, store.MetadataDir, store.AdviceOnDamage())
+			"and no good snapshot has the entries before. If the files %v of %s are elsewhere, put them back. "+
+			"If not: %s", dir, first, snapshots.damagedAtOpen, store.MetadataDir, store.AdviceOnDamage())
 	}
 	return base, nil
 }

@@ -67,6 +67,8 @@ type Store struct {
 	// log is the database. It has the rows, and the log that the snapshots allow to compact.
 	log    *store.Store
 	logger *slog.Logger
+	// damagedAtOpen names the files that were missing or had changed when the store was opened.
+	damagedAtOpen []string
 
 	// writing is held while the set of snapshots changes on disk. It is locked before mu.
 	writing sync.Mutex
@@ -175,6 +177,7 @@ func (s *Store) load() (damaged []*trackedFile, err error) {
 		case isDamage(err):
 			s.logger.Error("raftlog: ignoring a corrupt snapshot", "file", name, "err", err)
 			damaged = append(damaged, file)
+			s.damagedAtOpen = append(s.damagedAtOpen, name)
 		case err != nil:
 			return err // A file that cannot be read now may be intact, so it is not given up.
 		default:

@@ -7,11 +7,9 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"slices"
-	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -48,30 +46,6 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 	last, _ := s.LastIndex() // It never fails.
 	pastBootstrap := s.Term() > bootstrapTerm || last > bootstrapIndex
 	return hasSnapshotDir || pastBootstrap, nil
-}
-
-// checkManifest refuses a folder that has the data files of a database, but no manifest, which is Pebble's list of
-// them. Pebble would begin a new database, and delete the files as obsolete.
-func checkManifest(fs vfs.FS, dir string) error {
-	database, err := pebble.Peek(dir, fs)
-	if err != nil {
-		return err
-	}
-	if database.Exists {
-		return nil
-	}
-
-	names, err := fs.List(dir) // A data file in even a partial list matters more than the error.
-	if slices.ContainsFunc(names, isPebbleDataFile) {
-		return fmt.Errorf("raftlog: the database in %s lacks its file marker.manifest.*. If that is elsewhere, "+
-			"put it back. If not: %s", dir, AdviceOnDamage())
-	}
-	return err
-}
-
-// isPebbleDataFile reports whether a name is that of a table or of a write-ahead log.
-func isPebbleDataFile(name string) bool {
-	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log")
 }
 
 // Sealed reports whether another directory continues the log of dir, so that no controller may start on dir.
@@ -182,4 +156,18 @@ func writeFile(fs vfs.FS, path, text string) error {
 		return errors.Join(err, file.Close())
 	}
 	return errors.Join(file.Sync(), file.Close())
+}
+
+// readWholeFile returns the content of a file.
+func readWholeFile(fs vfs.FS, path string) ([]byte, error) {
+	file, err := fs.Open(path, vfs.SequentialReadsOption)
+	if err != nil {
+		return nil, fmt.Errorf("raftlog: %w", err)
+	}
+
+	data, readErr := io.ReadAll(file)
+	if err := errors.Join(readErr, file.Close()); err != nil {
+		return nil, fmt.Errorf("raftlog: read %s: %w", path, err)
+	}
+	return data, nil
 }

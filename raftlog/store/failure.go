@@ -19,6 +19,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -115,6 +116,7 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 	var flush, compaction latestError
 
 	return &pebble.EventListener{
+		WALCreated:    s.noteWALCreated,
 		FlushEnd:      func(info pebble.FlushInfo) { flush.set(info.Err) },
 		CompactionEnd: func(info pebble.CompactionInfo) { compaction.set(info.Err) },
 		BackgroundError: func(err error) {
@@ -149,10 +151,17 @@ func (l *latestError) is(err error) bool {
 	return latest != nil && errors.Is(err, *latest)
 }
 
+// retryPause slows Pebble's retries down in a process that stays after it has lost files. It is short, because Pebble
+// holds its lock meanwhile.
+const retryPause = 50 * time.Millisecond
+
 // failInBackground fails the store after a failed flush or compaction. Pebble would retry that at once and
 // forever, and writes would stall. If a flush fails while the database opens, this function never returns.
 func (s *Store) failInBackground(dir string, err error, isFailedFlush bool) {
 	s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
+	if s.lostFile.Load() != nil {
+		time.Sleep(retryPause)
+	}
 	if !isFailedFlush {
 		return
 	}

@@ -20,12 +20,17 @@
 //	bootstrap.go     the first entry of a new quorum, or of a recovered one
 //	failure.go       ends the store after a failed write
 //	waltail.go       works around Pebble 2.1.7, which can overlook damage
+//	usedwals.go      lists the write-ahead logs that must exist; manifest.go says until when
+//	pebblefs.go      guards the steps in which Pebble begins a new file
+//	lostfiles.go     notices files that vanish while the database is open
 //
 // Other files are about the data directory:
 //
 //	identity.go        the cluster and the node that it belongs to
 //	metaproperties.go  reads and writes the identity in Kafka's format
 //	dir.go             notices a lost or migrated log; creates directories and small files durably
+//	damage.go          finds missing and emptied files
+//	remains.go         reads what is left of a damaged log
 //	lock.go            keeps a second process out
 //
 // # Failures
@@ -33,7 +38,7 @@
 // The first failed write or sync ends the store for good, and then the process. The store never
 // repeats a failed sync. The kernel may have dropped the data, and the next sync would succeed
 // without it. At start, Open distinguishes an interrupted last write from damage, and refuses a
-// damaged database.
+// damaged database. A file that vanishes later ends the store, but not the process.
 //
 // # Goroutines
 //
@@ -65,6 +70,13 @@ import (
 // The store begins no write before the previous one is durable. checkWALTail relies on that.
 type Store struct {
 	db *pebble.DB
+	// fs and dir say where the database is.
+	fs  vfs.FS
+	dir string
+	// wals lists the write-ahead logs that have acknowledged writes.
+	wals walList
+	// currentWAL is the one that gets the next write. It is nil in a store that is open for reading.
+	currentWAL atomic.Pointer[openWAL]
 	// onFail receives the first failure of the database, if that happens after ReportFailures.
 	onFail func(error)
 
@@ -77,6 +89,8 @@ type Store struct {
 
 	// failure is the first failure of the database, or nil. Once it is set, the store refuses all writes.
 	failure atomic.Pointer[error]
+	// lostFile is the file whose loss has been noticed, or nil. It may be the cause of an earlier failure.
+	lostFile atomic.Pointer[Damage]
 	// started is set by ReportFailures. From then on a failure goes to onFail, and can end a goroutine of raft.
 	started atomic.Bool
 	// pendingOpen is the channel on which openDatabase waits for its result. It is nil at all other times.
@@ -139,15 +153,16 @@ const DamageAdvice = "This node must not vote with an incomplete log. Start it w
 func AdviceOnDamage() string {
 	return "This node must not vote with an incomplete log. Keep its directory, which may have the last copy of some " +
 		"changes. If the other controllers have a leader, move it elsewhere, and let the node join them with an empty " +
-		"directory. If not, see docs/recovery.md"
+		"directory. If not, `yakt backup FILE --dir DIR` saves what is left for `yakt restore`; " +
+		"first see docs/recovery.md for copies that may be newer"
 }
 
 // Open opens or creates the database in dir, the DatabaseDir of a locked data directory. onFail
 // receives the first failure after ReportFailures, on the goroutine that encounters it.
 func Open(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error)) (*Store, error) {
-	s := &Store{onFail: onFail}
-	opts := s.options(fs, dir, lock, logger)
-	return s.open(dir, opts)
+	s := &Store{fs: fs, dir: dir, onFail: onFail}
+	opts := s.options(lock, logger)
+	return s.open(opts)
 }
 
 // OpenReporting is Open with ReportFailures in effect from the beginning, for a command that writes a database
@@ -155,28 +170,28 @@ func Open(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail 
 func OpenReporting(
 	fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error),
 ) (*Store, error) {
-	s := &Store{onFail: onFail}
+	s := &Store{fs: fs, dir: dir, onFail: onFail}
 	s.ReportFailures()
-	opts := s.options(fs, dir, lock, logger)
-	return s.open(dir, opts)
+	opts := s.options(lock, logger)
+	return s.open(opts)
 }
 
 // OpenReadOnly is Open for an existing database, and changes no file.
 func OpenReadOnly(fs vfs.FS, dir string, lock *pebble.Lock) (*Store, error) {
-	s := &Store{}
-	opts := s.options(fs, dir, lock, slog.New(slog.DiscardHandler))
+	s := &Store{fs: fs, dir: dir}
+	opts := s.options(lock, slog.New(slog.DiscardHandler))
 	opts.ReadOnly = true
-	return s.open(dir, opts)
+	return s.open(opts)
 }
 
 // options returns Pebble's options for this store. Through them, Pebble reports its failures to the store.
-func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger) *pebble.Options {
+func (s *Store) options(lock *pebble.Lock, logger *slog.Logger) *pebble.Options {
 	opts := &pebble.Options{
-		FS:                 fs,
+		FS:                 pebbleFS{FS: s.fs, store: s},
 		Lock:               lock,
 		FormatMajorVersion: pebbleFormat,
 		Logger:             pebbleLogger{logger: logger, store: s},
-		EventListener:      s.eventListener(dir, logger),
+		EventListener:      s.eventListener(s.dir, logger),
 
 		// These limits are small, because a controller is idle most of the time, and its log is short. Brokers
 		// read new entries at once, from the memtable.
@@ -191,33 +206,48 @@ func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.L
 }
 
 // open checks the files of the database, opens it, and loads the values that the store keeps in memory.
-func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
+func (s *Store) open(opts *pebble.Options) (*Store, error) {
+	dir := s.dir
+
 	// The checks come before Pebble opens the database, because it would drop the damaged or orphaned data.
 	if err := checkWALTail(opts.FS, dir); err != nil {
 		return nil, err
 	}
+	neededWALs, err := checkBeforeOpen(s.fs, dir)
+	if err != nil {
+		return nil, err
+	}
 	if !opts.ReadOnly {
-		if err := checkManifest(opts.FS, dir); err != nil {
-			return nil, err
-		}
 		if err := s.upgradeFormat(dir, opts); err != nil {
 			return nil, fmt.Errorf("raftlog: prepare the database in %s: %w", dir, err)
 		}
 	}
 
-	db, err := s.openDatabase(dir, opts)
-	if pebble.IsCorruptionError(err) {
-		return nil, fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", dir, firstLine(err), AdviceOnDamage())
-	}
+	s.db, err = s.openDatabase(dir, opts)
 	if err != nil {
-		return nil, fmt.Errorf("raftlog: open the database in %s: %w", dir, err)
+		return nil, s.explainFailedOpen(err)
 	}
-	s.db = db
-
 	if err := s.load(); err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, errors.Join(err, s.Close())
+	}
+
+	if !opts.ReadOnly {
+		if err := s.wals.begin(s.fs, dir, neededWALs); err != nil {
+			return nil, errors.Join(fmt.Errorf("raftlog: list the write-ahead logs in %s: %w", dir, err), s.Close())
+		}
 	}
 	return s, nil
+}
+
+// explainFailedOpen returns the error for a database that Pebble has refused.
+func (s *Store) explainFailedOpen(err error) error {
+	if damage := refusedTable(s.fs, s.dir, err); damage != nil {
+		return damage
+	}
+	if pebble.IsCorruptionError(err) {
+		return fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", s.dir, firstLine(err), AdviceOnDamage())
+	}
+	return fmt.Errorf("raftlog: open the database in %s: %w", s.dir, err)
 }
 
 // load reads the ends of the log, the committed index and the current term into memory.
@@ -267,7 +297,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	return s.db.Close()
+	return errors.Join(s.db.Close(), s.wals.close())
 }
 
 // keepOpen keeps the database open until the caller calls release, or returns ErrClosed. Pebble panics if a closed

@@ -1,8 +1,8 @@
 package store
 
 // This file works around record.Reader.readAheadForCorruption in Pebble 2.1.7, which is the answer
-// to cockroachdb/pebble#453. Once a release closes the gaps below, delete this file and its two
-// calls in Store.open.
+// to cockroachdb/pebble#453. Once a release closes the gaps below, delete checkWALTail and
+// upgradeFormat.
 //
 // Pebble first appends each write to a write-ahead log (WAL), in one or more chunks with a checksum each.
 // After a crash, the last write in the newest WAL may be incomplete. Pebble reads the
@@ -33,10 +33,8 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
@@ -94,7 +92,7 @@ func checkWALTail(fs vfs.FS, dir string) error {
 
 	newest := logs[len(logs)-1]
 	_, path := newest.SegmentLocation(0)
-	data, err := readWAL(fs, path)
+	data, err := readWholeFile(fs, path)
 	if err != nil {
 		return err
 	}
@@ -108,20 +106,6 @@ func checkWALTail(fs vfs.FS, dir string) error {
 		where = fmt.Sprintf("after offset %d", lastIntactOffset)
 	}
 	return fmt.Errorf("raftlog: %s is damaged at byte %d, %s. %s", path, position, where, AdviceOnDamage())
-}
-
-// readWAL returns the whole content of a write-ahead log.
-func readWAL(fs vfs.FS, path string) ([]byte, error) {
-	file, err := fs.Open(path, vfs.SequentialReadsOption)
-	if err != nil {
-		return nil, fmt.Errorf("raftlog: %w", err)
-	}
-
-	data, readErr := io.ReadAll(file)
-	if err := errors.Join(readErr, file.Close()); err != nil {
-		return nil, fmt.Errorf("raftlog: read %s: %w", path, err)
-	}
-	return data, nil
 }
 
 // findDamage reports whether the WAL with this number has a bad chunk that a later write follows. If so, it returns

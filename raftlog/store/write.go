@@ -40,6 +40,10 @@ func (s *Store) writeSynced(batch *pebble.Batch, operation string) error {
 	if s.Err() != nil {
 		return fmt.Errorf("raftlog: %s: the database failed", operation)
 	}
+
+	if err := s.wals.noteWrite(s.fs, s.dir); err != nil {
+		return s.fail(fmt.Errorf("raftlog: %s: list the write-ahead log: %w", operation, err))
+	}
 	return nil
 }
 

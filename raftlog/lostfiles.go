@@ -1,0 +1,90 @@
+package raftlog
+
+// This file notices that a running node has lost files of its data directory. The log then stops, as after any failure,
+// so the node neither votes nor acknowledges. But the process stays, because its memory may have the last copy of the
+// metadata. See docs/decisions/0039-a-missing-file-is-noticed.md.
+
+import (
+	"errors"
+	"os"
+	"sync"
+	"time"
+
+	"yakt/raftlog/store"
+)
+
+// diagnosisTimeout limits the search for lost files after a failure. A disk that has failed may hang too.
+const diagnosisTimeout = 10 * time.Second
+
+// LostFile says which file this node has lost since its start, as in "PATH is missing", or returns nothing. Such a node
+// also has a Verdict, until its process ends.
+func (l *Log) LostFile() string {
+	damage := l.lostFile.Load()
+	if damage == nil {
+		return ""
+	}
+	return damage.String()
+}
+
+// watchFiles is the goroutine that checks the files. The store reports a loss to fail.
+func (l *Log) watchFiles() {
+	ticker := time.NewTicker(l.config.DiskInterval)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-ticker.C:
+		case <-l.ctx.Done():
+			return
+		}
+
+		l.replaceLostSnapshot()
+		if _, err := l.store.CheckFiles(); err != nil {
+			l.logger.Warn("raftlog: cannot check the files of the data directory", "dir", l.config.Dir, "err", err)
+		}
+	}
+}
+
+// replaceLostSnapshot takes a snapshot if the file of the newest one is gone or empty. The state in memory has all that
+// the file had, so this loss need not stop the node.
+func (l *Log) replaceLostSnapshot() {
+	newest, found := l.snapshots.Newest()
+	if !found {
+		return
+	}
+
+	path := l.config.FS.PathJoin(l.config.Dir, store.MetadataDir, newest.ID.FileName())
+	info, err := l.config.FS.Stat(path)
+	isEmpty := err == nil && info.Size() == 0
+	if !isEmpty && !errors.Is(err, os.ErrNotExist) {
+		return
+	}
+
+	l.logger.Error("raftlog: a snapshot has been deleted or emptied; taking another one", "file", path)
+	if err := l.Snapshot(); err != nil {
+		l.logger.Warn("raftlog: snapshot failed", "due", "a lost file", "err", err)
+	}
+}
+
+// endUnlessFilesLost calls Config.Fatal for a log that has failed, unless it has lost files. Such a loss can show as any
+// failed read or write before watchFiles finds it.
+func (l *Log) endUnlessFilesLost(failure error) {
+	endProcess := sync.OnceFunc(func() {
+		l.logger.Error("raftlog: the log has failed", "err", failure)
+		l.config.Fatal(failure)
+	})
+	watchdog := time.AfterFunc(diagnosisTimeout, endProcess)
+	damage, _ := l.store.CheckFiles() // Files that cannot be checked are not known to be lost.
+	watchdog.Stop()
+	if damage == nil {
+		endProcess()
+		return
+	}
+
+	// This verdict is not stored, because the next start checks the files itself, and they may be back by then.
+	l.lostFile.Store(damage)
+	l.verdict.Store(new("it has lost a file: " + damage.String()))
+	l.logger.Error("raftlog: this node has lost a file, and takes no part in its quorum", "why", damage.String(),
+		"advice", "run `yakt backup FILE` before you stop it; see CONTROLLER_FILES_LOST in docs/health.md")
+	l.leaveQuorum()
+}

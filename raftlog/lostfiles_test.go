@@ -1,0 +1,123 @@
+package raftlog
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/raftlog/store"
+)
+
+// filesOf returns the paths of the files in the data directory d.
+func filesOf(fs vfs.FS) []string {
+	paths := []string{"d/" + store.MetaFile}
+	for _, folder := range []string{"d/" + store.DatabaseDir, "d/" + store.MetadataDir} {
+		names, err := fs.List(folder)
+		must(err)
+		for _, name := range names {
+			paths = append(paths, folder+"/"+name)
+		}
+	}
+	return paths
+}
+
+// removeFiles deletes the files whose path contains a text.
+func removeFiles(fs vfs.FS, text string) {
+	for _, path := range filesOf(fs) {
+		if strings.Contains(path, text) {
+			_ = fs.Remove(path) // The node may have been quicker.
+		}
+	}
+}
+
+// checkStaysWithoutAcknowledging checks a node that has lost a file.
+func checkStaysWithoutAcknowledging(t *testing.T, n *node) {
+	t.Helper()
+	if _, leads := n.Leading(); leads || n.Verdict() == "" {
+		t.Errorf("the node leads (%v), or lacks a verdict (%q)", leads, n.Verdict())
+	}
+	if n.append(n.batch("a", "lost")) == nil {
+		t.Error("the node acknowledges a change")
+	}
+	if len(n.fatal) > 0 {
+		t.Errorf("the process ends: %v", <-n.fatal)
+	}
+}
+
+func TestRunningNodeStopsOnlyForFilesThatItNeeds(t *testing.T) {
+	for name, needed := range map[string]bool{
+		".log": true, ".sst": true, "/MANIFEST": true, "marker.manifest": true, "marker.format": true, store.MetaFile: true,
+		"d/": true, "OPTIONS": false, "USED-WALS": false, ".checkpoint": false,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs := stoppedAfterSnapshots(t, 3)
+				n := openNode(t, fs, "d")
+				n.lead()
+				n.snapshot()
+				synctest.Wait()
+				removeFiles(fs, name)
+				time.Sleep(time.Minute) // virtual
+
+				if !needed {
+					n.set("b", "2")
+					n.Close()
+					checkOpensWhole(t, fs)
+					return
+				}
+				if !strings.Contains(n.LostFile(), name) {
+					t.Errorf("the node reports %q", n.LostFile())
+				}
+				checkStaysWithoutAcknowledging(t, n)
+			})
+		})
+	}
+}
+
+// TestBusyNodeOutlivesItsDirectory lets the database run into the loss before the regular check does.
+func TestBusyNodeOutlivesItsDirectory(t *testing.T) {
+	fs := vfs.NewMem()
+	n := openNode(t, fs, "d", func(c *Config) { c.DiskInterval = time.Hour })
+	n.lead()
+	value := strings.Repeat("x", 30_000)
+	for range 200 { // Afterwards Pebble has old logs to reuse.
+		n.set("a", value)
+	}
+
+	must(fs.Rename("d", "elsewhere"))
+	for written := 0; n.append(n.batch("a", value)) == nil; written++ {
+		if written > 1000 {
+			t.Fatal("the node goes on without its directory")
+		}
+	}
+	await(t, n, "the node knows of the loss", func() bool { return n.Verdict() != "" })
+	checkStaysWithoutAcknowledging(t, n)
+	acknowledged := n.EndOffset()
+	n.Close()
+
+	must(fs.Rename("elsewhere", "d"))
+	n = openNode(t, fs, "d")
+	n.lead()
+	if n.EndOffset() <= acknowledged {
+		t.Errorf("with its directory back, the log ends at %d; %d was acknowledged", n.EndOffset(), acknowledged)
+	}
+}
+
+func TestVoterWithoutItsFilesDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, first := three(t)
+		removeFiles(c.disks[0], ".log")
+		time.Sleep(time.Minute) // virtual
+		checkStaysWithoutAcknowledging(t, first)
+
+		next := c.leader(1, 2)
+		next.set("a", "2")
+		c.stop(3 - c.index(next))
+		if next.append(next.batch("a", "3")) == nil {
+			t.Error("a change is committed with the help of the node that has lost its files")
+		}
+	})
+}
