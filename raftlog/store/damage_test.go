@@ -317,10 +317,10 @@ func TestRemainsHaveTheNewestVersionOfEachEntry(t *testing.T) {
 	}
 	checkEpochs := func(base records.SnapshotID, want ...int32) {
 		t.Helper()
-		remains, err := ReadRemains(fs, "")
+		remains, err := readRemains(fs, "")
 		must(err)
 		var got []int32
-		for _, batch := range remains.BatchesAfter(base) {
+		for batch := range remains.BatchesAfter(base) {
 			got = append(got, batch.LeaderEpoch())
 		}
 		if !slices.Equal(got, want) {

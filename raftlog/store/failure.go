@@ -151,16 +151,16 @@ func (l *latestError) is(err error) bool {
 	return latest != nil && errors.Is(err, *latest)
 }
 
-// retryPause slows Pebble's retries down in a process that stays after it has lost files. It is short, because Pebble
+// retryBackoff slows Pebble's retries down in a process that stays after it has lost files. It is short, because Pebble
 // holds its lock meanwhile.
-const retryPause = 50 * time.Millisecond
+const retryBackoff = 50 * time.Millisecond
 
 // failInBackground fails the store after a failed flush or compaction. Pebble would retry that at once and
 // forever, and writes would stall. If a flush fails while the database opens, this function never returns.
 func (s *Store) failInBackground(dir string, err error, isFailedFlush bool) {
 	s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
 	if s.lostFile.Load() != nil {
-		time.Sleep(retryPause)
+		<-time.After(retryBackoff)
 	}
 	if !isFailedFlush {
 		return

@@ -37,7 +37,13 @@ type rowVersion struct {
 
 // ReadRemains reads each file of the database in a data directory into memory, up to its first damage. It takes no lock
 // and changes nothing. A file that the system refuses to read is an error, because it may be intact.
-func ReadRemains(fs vfs.FS, dir string) (*Remains, error) {
+func ReadRemains(dir string) (*Remains, error) { return readRemains(vfs.Default, dir) }
+
+func readRemains(fs vfs.FS, dir string) (*Remains, error) {
+	if err := CheckSealed(fs, dir); err != nil {
+		return nil, err
+	}
+
 	databaseDir := fs.PathJoin(dir, DatabaseDir)
 	names, err := fs.List(databaseDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -157,9 +163,9 @@ func (r *Remains) entries() iter.Seq[raft.Log] {
 	}
 }
 
-// BatchesAfter returns the batches that continue a snapshot, or the empty state for the zero id, up to the first lost
-// entry. The last of them may never have been committed.
-func (r *Remains) BatchesAfter(base records.SnapshotID) []records.Batch {
+// BatchesAfter yields the batches that continue a snapshot, or the empty state for the zero id, up to the first lost
+// entry. The last of them may never have been committed. It yields no error.
+func (r *Remains) BatchesAfter(base records.SnapshotID) iter.Seq2[records.Batch, error] {
 	sequence := records.Sequence{End: base.EndOffset, Epoch: base.Epoch}
 	var batches, held []records.Batch
 	var previous raft.Log
@@ -183,5 +189,12 @@ func (r *Remains) BatchesAfter(base records.SnapshotID) []records.Batch {
 		held, counting = records.Hold(held, batch, count)
 		batches = append(batches, counting...)
 	}
-	return batches
+
+	return func(yield func(records.Batch, error) bool) {
+		for _, batch := range batches {
+			if !yield(batch, nil) {
+				return
+			}
+		}
+	}
 }
