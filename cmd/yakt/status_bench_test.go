@@ -1,13 +1,19 @@
 package main
 
 import (
+	"encoding/json"
 	"io"
+	"net/http/httptest"
+	"os"
 	"testing"
 	"time"
 
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/monitor"
+	"yakt/httpapi"
+	"yakt/integration/harness"
 )
 
 // BenchmarkStatus measures `yakt status` at a million partitions, of which a tenth are
@@ -27,4 +33,39 @@ func BenchmarkStatus(b *testing.B) {
 	b.Run("lagging", measure)
 	c.setFenced(105, true)
 	b.Run("fenced", measure)
+}
+
+// BenchmarkVerdict measures which share of a core the health checks take in the background, in the same cluster. Then a
+// rack and one more broker are fenced.
+func BenchmarkVerdict(b *testing.B) {
+	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	c := &large{b: b, controller: n.Controller()}
+	c.fill()
+	cpuTime := func(b *testing.B) time.Duration {
+		used, err := harness.CPUTimeOf(os.Getpid())
+		if err != nil {
+			b.Skip(err)
+		}
+		return used
+	}
+	measure := func(b *testing.B) {
+		var report httpapi.Health
+		before := cpuTime(b)
+		for b.Loop() {
+			w := httptest.NewRecorder()
+			n.Metrics().HTTP.ServeHTTP(w, httptest.NewRequest("GET", "/v1/health", nil))
+			if err := json.Unmarshal(w.Body.Bytes(), &report); err != nil || report.Verdict == "" {
+				b.Fatal(err, w.Body)
+			}
+		}
+		perReport := (cpuTime(b) - before).Seconds() / float64(b.N)
+		b.ReportMetric(100*perReport/monitor.PauseAfter(&report).Seconds(), "%-of-a-core")
+	}
+
+	b.Run("lagging", measure)
+	for id := int32(0); id < largeBrokers; id += 3 {
+		c.setFenced(100+id, true)
+	}
+	c.setFenced(101, true)
+	b.Run("outage", measure)
 }

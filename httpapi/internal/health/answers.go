@@ -14,11 +14,14 @@
 //	checks.go          collects what the checks find
 //	remedies.go        what to do, as data and in words
 //	repairs.go         which remedy a partition needs
+//	racks.go           names brokers by their racks
 //	words.go           parts of sentences
 //
 // The three questions:
 //
 //	status.go          the verdict, and the order of its checks
+//	overview.go        the verdict for people: the cause first, and each remedy once
+//	needs.go           the brokers whose return would end a failure
 //	why.go             the explanation of partitions
 //	stop.go            whether nodes can stop
 //
@@ -93,6 +96,8 @@ type Report struct {
 
 	MetadataVersion string           `json:"metadataVersion" doc:"This names the level of metadata.version. It is empty without metadata."`
 	Features        map[string]int16 `json:"features" doc:"These are the levels of the features that are on, by name."`
+
+	Overview Overview `json:"overview,omitzero" doc:"This arranges the report for people. An earlier release lacks it."`
 }
 
 // Check is what one check has found, with its remedy.

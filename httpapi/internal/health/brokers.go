@@ -37,7 +37,7 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
 		fix.hint = "If a process runs, it may be the one that BROKER_LOGIN_FAILED finds. " + fix.hint
 	}
-	checks.add("BROKER_FENCED", Warning, found, found.subjectWith("is", "are")+" fenced.", fix)
+	checks.add("BROKER_FENCED", Warning, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
 }
 
 // addFencingTimes adds to each listed broker the time of its last fencing, if the history has that.
@@ -126,7 +126,7 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 		if slices.ContainsFunc(found.ids, c.makesRequestsFail) {
 			severity = Failure
 		}
-		summary := found.subjectWith(check.singular, check.plural) + "."
+		summary := c.brokersWith(found.ids, check.singular, check.plural) + "."
 		checks.add(check.code, severity, found, summary, c.remedyForBrokers(found.ids).withHint(check.hint))
 	}
 }

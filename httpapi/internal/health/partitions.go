@@ -32,7 +32,7 @@ var partitionStateChecks = []struct {
 }
 
 // checkPartitionStates runs the partitionStateChecks. A partition only counts under its worst state.
-func checkPartitionStates(checks *checkList, groups *stateGroups) {
+func (c *cluster) checkPartitionStates(checks *checkList, groups *stateGroups) {
 	for _, check := range partitionStateChecks {
 		group := groups.of(check.state)
 		found := finding{total: group.total}
@@ -44,7 +44,7 @@ func checkPartitionStates(checks *checkList, groups *stateGroups) {
 		if check.hint != "" {
 			fix.hint = check.hint
 		}
-		checks.add(check.code, check.severity, found, group.summary(check.state), fix)
+		checks.add(check.code, check.severity, found, c.describeGroup(group, check.state), fix)
 	}
 }
 

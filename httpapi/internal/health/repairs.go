@@ -19,8 +19,10 @@ func (c *cluster) addStepsToHeal(fix *remedy, p *partition, awaited []int32) {
 		return
 	}
 
-	for _, broker := range p.ISR {
-		c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
+	if c.hasDoubtfulISR(p) {
+		for _, broker := range p.ISR {
+			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
+		}
 	}
 	for _, broker := range awaited {
 		if !p.InISR(broker) {

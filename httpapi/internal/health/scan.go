@@ -17,6 +17,8 @@ type scanResult struct {
 	groups stateGroups
 	// nextFailure says what the failure of one more broker would do.
 	nextFailure nextFailure
+	// needs says which brokers have to return for the partitions that fail.
+	needs brokerNeeds
 	// replicas counts the replicas of each broker.
 	replicas replicaCounter
 }
@@ -36,6 +38,9 @@ func (c *cluster) scan(partitions partitionIterator) *scanResult {
 			c.addToGroup(result.groups.of(p.state), &p)
 			c.noteFailedDisks(&p)
 		}
+		if p.state.severity() == Failure {
+			c.addNeeds(&result.needs, &p)
+		}
 
 		c.addRisk(&result.nextFailure, &p)
 		for _, broker := range stored.Replicas {
@@ -49,7 +54,8 @@ func (c *cluster) scan(partitions partitionIterator) *scanResult {
 // noteFailedDisks remembers the brokers on which a replica of a partition is in a failed log directory.
 func (c *cluster) noteFailedDisks(p *partition) {
 	for _, broker := range p.Replicas {
-		if c.onFailedDisk(p, broker) {
+		serves := slices.Contains(p.margin.Serving, broker) // This is much cheaper than a look at the disk.
+		if !serves && c.onFailedDisk(p, broker) {
 			c.hasLostReplica[broker] = true
 		}
 	}
@@ -94,12 +100,12 @@ func (c *cluster) addToGroup(group *stateGroup, p *partition) {
 	}
 }
 
-// summary describes the group in a sentence, given its state.
-func (g *stateGroup) summary(state State) string {
+// describeGroup describes a group in a sentence, given its state.
+func (c *cluster) describeGroup(g *stateGroup, state State) string {
 	text := counted(g.total, "partition") + " " + state.predicate(g.total)
 	if len(g.waitsFor) > 0 {
-		brokers := slices.Sorted(maps.Keys(g.waitsFor))
-		text += ", waiting for " + nameAll(kindBroker, brokers)
+		names, _ := c.nameBrokers(slices.Sorted(maps.Keys(g.waitsFor)))
+		text += ", waiting for " + names
 	}
 	return text + "."
 }

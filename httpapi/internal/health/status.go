@@ -53,6 +53,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	} else {
 		report.Summary = report.Checks[0].Summary
 	}
+	report.Overview = c.overview(&report, &partitions.needs)
 	return report
 }
 
@@ -103,7 +104,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	}
 
 	// Do the partitions have their replicas, and are those well placed?
-	checkPartitionStates(&checks, &partitions.groups)
+	c.checkPartitionStates(&checks, &partitions.groups)
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)
 	c.checkRacks(&checks)

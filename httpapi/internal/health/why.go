@@ -32,7 +32,7 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 		why.Summary = fmt.Sprintf("Partition %s %s.", p.name(), p.state.predicate(1))
 	} else {
 		why.Partitions, why.Total = worstPartitions(result.groups[:])
-		why.Summary = summarizeTopic(t, &result.groups)
+		why.Summary = c.summarizeTopic(t, &result.groups)
 	}
 	c.addLastChanges(&why)
 
@@ -67,13 +67,13 @@ func partitionsOf(topic *image.Topic, wanted int32) partitionIterator {
 }
 
 // summarizeTopic describes a topic, with a sentence for each state other than Well that its partitions are in.
-func summarizeTopic(topic *image.Topic, groups *stateGroups) string {
+func (c *cluster) summarizeTopic(topic *image.Topic, groups *stateGroups) string {
 	summary := fmt.Sprintf("Topic %s has %s.", topic.Name, counted(topic.NumPartitions(), "partition"))
 	allAreWell := true
 	for _, state := range AllStates {
 		group := groups.of(state)
 		if group.total > 0 {
-			summary += " " + group.summary(state)
+			summary += " " + c.describeGroup(group, state)
 			allAreWell = false
 		}
 	}

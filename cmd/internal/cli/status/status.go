@@ -34,6 +34,8 @@ type Status struct {
 	cli.Format
 	Watch bool `xor:"repeat" help:"Keep running, and print the status whenever it changes."`
 	Wait  bool `xor:"repeat" help:"Wait until all is well, for at most --timeout."`
+
+	Ignore []string `placeholder:"CODE" help:"Accept the warnings of these checks. A failure still counts."`
 }
 
 // Help implements kong.HelpProvider.
@@ -47,11 +49,15 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, noAnswer(err)
 	}
+	c.Ignore, err = parseCodes(c.Ignore)
+	if err != nil {
+		return nil, noAnswer(err)
+	}
 	if c.Watch {
 		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, cluster, w) }), nil
 	}
 
-	latest := askHealth(ctx, cluster)
+	latest := c.askHealth(ctx, cluster)
 	if c.Wait {
 		latest = c.wait(ctx, cluster, latest, screen)
 	}
@@ -69,15 +75,23 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 // report is the outcome of asking for the health. If there is an answer, it is also the result of Status.
 type report struct {
 	*httpapi.Health
+	// Ignored has the codes of the warnings that do not count, because of --ignore.
+	Ignored []string `json:"ignored,omitempty"`
 	// err says why there is no answer. Health is then nil.
 	err error
 }
 
 // askHealth returns the health from the node that knows best.
-func askHealth(ctx context.Context, cluster *client.Client) report {
+func (c *Status) askHealth(ctx context.Context, cluster *client.Client) report {
 	freshness := func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset }
 	health, err := ask(ctx, cluster, healthPath, freshness)
-	return report{Health: health, err: err}
+	if err != nil {
+		return report{err: err}
+	}
+
+	answer := report{Health: health}
+	answer.ignore(c.Ignore)
+	return answer
 }
 
 // noAnswerReport is the result of Status if no node has answered. It is printed with --json and with --watch.
@@ -114,7 +128,7 @@ func (c *Status) wait(ctx context.Context, cluster *client.Client, latest report
 		}
 
 		// A request that the end of the wait has cut short says nothing about the cluster, so the one before it counts.
-		next := askHealth(ctx, cluster)
+		next := c.askHealth(ctx, cluster)
 		cutShort := next.err != nil && client.Ended(ctx)
 		if !cutShort {
 			latest = next
@@ -150,7 +164,7 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 	lastFingerprint := ""
 	var printErr error
 	for printErr == nil {
-		latest := askHealth(ctx, cluster)
+		latest := c.askHealth(ctx, cluster)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -173,7 +187,7 @@ func (r report) fingerprint() string {
 	if r.err != nil {
 		return "no answer"
 	}
-	text := fmt.Sprint(r.Summary, r.LeaderID)
+	text := fmt.Sprint(r.headline(), r.LeaderID)
 	for _, check := range r.Checks {
 		text += check.Summary
 	}
@@ -197,10 +211,17 @@ func (c *Status) printChange(w io.Writer, latest report) error {
 }
 
 func (r report) Text(w io.Writer) {
-	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), r.Summary)
-	printChecks(w, r.Checks)
+	headline := r.headline()
+	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), headline[0])
+	for _, line := range headline[1:] {
+		cli.Line(w, "%s", line)
+	}
+	printChecks(w, r.arrangedChecks())
 
 	cli.Line(w, "")
+	if len(r.Ignored) > 0 {
+		cli.Line(w, "ignored:     %s", cli.List(r.Ignored))
+	}
 	r.printControllers(w)
 	hasMetadata := r.Offset > 0
 	if hasMetadata {
@@ -211,6 +232,32 @@ func (r report) Text(w io.Writer) {
 	}
 	printDisks(w, r.Disks)
 	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
+}
+
+// headline returns the first lines of the status. An earlier release only sends a summary.
+func (r report) headline() []string {
+	if len(r.Overview.Headline) == 0 {
+		return []string{r.Summary}
+	}
+	return r.Overview.Headline
+}
+
+// arrangedChecks returns the checks in the order of the overview, and with its remedies. If the overview is missing or
+// does not fit, it returns them as they are.
+func (r report) arrangedChecks() []httpapi.HealthCheck {
+	var arranged []httpapi.HealthCheck
+	for _, section := range r.Overview.Sections {
+		if section.Check >= 0 && section.Check < len(r.Checks) {
+			check := r.Checks[section.Check]
+			check.Remedy = section.Remedy
+			arranged = append(arranged, check)
+		}
+	}
+
+	if len(arranged) != len(r.Checks) {
+		return r.Checks
+	}
+	return arranged
 }
 
 // printControllers prints one line that has each controller with its role, or with the reason why it has none.

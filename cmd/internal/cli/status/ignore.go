@@ -1,0 +1,54 @@
+package status
+
+// This file has --ignore, with which a script accepts a known warning. It never hides a failure: some checks turn into
+// one when requests begin to fail, and a rolling restart must not go on then.
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/httpapi"
+)
+
+// codePattern matches the code of any check. The cluster may run a later release, which has more of them.
+var codePattern = regexp.MustCompile(`^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$`)
+
+// parseCodes returns the codes in the values of --ignore, in upper case.
+func parseCodes(values []string) ([]string, error) {
+	var codes []string
+	for _, text := range cli.Entries(values...) {
+		code := strings.ToUpper(text)
+		if !codePattern.MatchString(code) {
+			return nil, fmt.Errorf("--ignore: %q is not the code of a check, such as DISK_LOW; see docs/health.md", text)
+		}
+		codes = append(codes, code)
+	}
+	return codes, nil
+}
+
+// ignore takes the warnings with some codes out of the verdict and the summary. They stay among the checks.
+func (r *report) ignore(codes []string) {
+	var counting []httpapi.HealthCheck
+	for _, check := range r.Checks {
+		switch {
+		case check.Severity == "warning" && slices.Contains(codes, check.Code):
+			r.Ignored = append(r.Ignored, check.Code)
+		case check.Severity != "note":
+			counting = append(counting, check)
+		}
+	}
+	if len(r.Ignored) == 0 || r.Verdict != "warning" {
+		return
+	}
+
+	if len(counting) == 0 {
+		r.Verdict = "ok"
+		r.Summary = "The cluster has only warnings that you ignore."
+	} else {
+		r.Summary = counting[0].Summary
+	}
+	r.Overview.Headline = []string{r.Summary}
+}

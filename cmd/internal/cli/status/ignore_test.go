@@ -1,0 +1,45 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/controller/access"
+	"yakt/controller/plan"
+	"yakt/httpapi"
+)
+
+func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
+	t.Parallel()
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1}
+	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	flags := at(addr)
+	known := []string{"DISK_LOW,broker_fenced", "PARTITIONS_OFFLINE"}
+
+	fence(t, n, true)
+	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101")
+	expect(t, &Status{Flags: flags, Ignore: known, Wait: true}, 0, "OK: ", "[warning] BROKER_FENCED", "ignored: ")
+	expect(t, &Status{Flags: flags, Ignore: known, Format: cli.Format{JSON: true}}, 0, `"ok"`, `"ignored"`)
+	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all" is not the code of a check`)
+
+	fence(t, n, false)
+	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)
+	fence(t, n, true)
+	expect(t, &Status{Flags: flags, Ignore: known}, 2, "FAILURE: Broker 101 is down.")
+}
+
+func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
+	check := httpapi.HealthCheck{Code: "DISK_LOW", Severity: "warning", Summary: "Little is free.", Remedy: "Free some."}
+	var out strings.Builder
+	report{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary, Checks: []httpapi.HealthCheck{check}}}.Text(&out)
+
+	want := "WARNING: Little is free.\n\n[warning] DISK_LOW: Little is free.\n    Remedy: Free some.\n"
+	if !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}

@@ -1,0 +1,260 @@
+package health
+
+// This file arranges a report for people. One outage raises many checks, which name the same nodes and have the same
+// remedy. So the overview begins with what is down, puts causes before their consequences, and gives each step once.
+// It judges nothing: the verdict and the checks are complete without it.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/controller/query"
+)
+
+// Overview is a report as `yakt status` and the web page show it.
+type Overview struct {
+	Headline        []string  `json:"headline" doc:"These lines say what is wrong, beginning with the cause."`
+	DownControllers []int32   `json:"downControllers,omitempty" doc:"These voters do not answer."`
+	DownBrokers     []int32   `json:"downBrokers,omitempty" doc:"These brokers are fenced, silent or have crashed."`
+	DownRacks       []string  `json:"downRacks,omitempty" doc:"Each of these racks has several brokers, and all of them are down."`
+	NeededBrokers   []int32   `json:"neededBrokers,omitempty" doc:"The failing partitions that wait for brokers would take writes again if these returned."`
+	Sections        []Section `json:"sections" doc:"These are all checks in the order in which to read them."`
+}
+
+// Section is the place of one check in an Overview.
+type Section struct {
+	Check  int    `json:"check" doc:"This is the index of the check in the report."`
+	Remedy string `json:"remedy" doc:"This is the check's remedy without what earlier sections have said."`
+}
+
+// overview arranges the checks of a report, which is otherwise complete.
+func (c *cluster) overview(report *Report, needs *brokerNeeds) Overview {
+	o := Overview{DownControllers: c.downControllers(), DownBrokers: c.downBrokers()}
+	o.DownRacks, _ = c.splitByRack(o.DownBrokers)
+	o.NeededBrokers = needs.enough(c.wholeRacksFirst(o.DownBrokers))
+	o.Sections = sectionsOf(report.Checks)
+
+	outage := slices.Concat(
+		c.describeDown(&o),
+		c.describeNeededControllers(report.Checks),
+		c.describeNeededBrokers(report.Checks, o.NeededBrokers, needs),
+	)
+	switch {
+	case len(report.Checks) == 0 || !o.explains(report.Checks[0]):
+		// A broker that happens to be down must not hide something worse, such as lost metadata.
+		o.Headline = append([]string{report.Summary}, outage...)
+	case report.Verdict == Failure:
+		o.Headline = append(outage, report.Summary)
+	default:
+		o.Headline = outage
+	}
+	return o
+}
+
+// explains reports whether a check is due to the outage: its remedy begins with the return of a node that is down.
+func (o *Overview) explains(check Check) bool {
+	if len(check.Steps) == 0 {
+		return false
+	}
+	first := check.Steps[0]
+	down := o.DownBrokers
+	if first.Kind == kindController {
+		down = o.DownControllers
+	}
+	bringsBack := first.Action == Start || first.Action == Reconnect
+	return bringsBack && slices.ContainsFunc(first.IDs, func(id int32) bool { return slices.Contains(down, id) })
+}
+
+// downControllers returns the voters that do not answer. With Facts.Led, the fault may be that of the node that asks.
+func (c *cluster) downControllers() []int32 {
+	var down []int32
+	for _, m := range c.facts.Members {
+		if c.controllerCondition(m) == unreachable && !c.facts.Led {
+			down = append(down, m.ID)
+		}
+	}
+	return down
+}
+
+// downBrokers returns the brokers that are down, in the order of their ids.
+func (c *cluster) downBrokers() []int32 {
+	var down []int32
+	for b := range c.img.Brokers() {
+		if c.isDown(b.ID) {
+			down = append(down, b.ID)
+		}
+	}
+	return down
+}
+
+// isDown reports whether a broker shows no sign of life. Without a leader, nobody would see one.
+func (c *cluster) isDown(broker int32) bool {
+	switch c.brokerConditions[broker] {
+	case query.Fenced, query.Crashed, query.Silent:
+		_, triesToLogIn := c.logins.lockedOut[broker]
+		return c.hasLeader() && !triesToLogIn
+	}
+	return false
+}
+
+// describeDown returns a line that names all nodes that are down, or no line if there are none.
+func (c *cluster) describeDown(o *Overview) []string {
+	var sentences []string
+	if len(o.DownBrokers) > 0 {
+		names, count := c.nameByRack(o.DownBrokers)
+		sentences = append(sentences, capitalized(names)+plural(count, " is", " are")+" down.")
+	}
+	if count := len(o.DownControllers); count > 0 {
+		names := nameAll(kindController, o.DownControllers)
+		sentences = append(sentences, capitalized(names)+plural(count, " does", " do")+" not answer.")
+	}
+
+	if len(sentences) == 0 {
+		return nil
+	}
+	return []string{strings.Join(sentences, " ")}
+}
+
+// describeNeededControllers returns a line on the controllers that a lost majority needs, if starting them is all that
+// the worst check asks for.
+func (c *cluster) describeNeededControllers(checks []Check) []string {
+	if len(checks) == 0 || checks[0].Code != "NO_QUORUM" {
+		return nil
+	}
+	steps := checks[0].Steps
+	if len(steps) != 1 || steps[0].Action != Start {
+		return nil
+	}
+
+	down := steps[0].IDs
+	waiting := c.countVoters(func(m Member) bool { return c.controllerCondition(m) == noLeader })
+	missing := majority(c.numVoters()) - waiting
+	names := nameAll(kindController, down)
+	switch {
+	case missing <= 0 || missing > len(down):
+		return nil
+	case missing == 1:
+		names = nameAny(kindController, down)
+	case missing < len(down):
+		names = fmt.Sprintf("any %d of %s", missing, names)
+	}
+	return []string{"The return of " + names + " would restore the majority."}
+}
+
+// describeNeededBrokers returns a line on what the return of the needed brokers would achieve, if there are any. It only
+// promises the end of the failure if nothing else fails.
+func (c *cluster) describeNeededBrokers(checks []Check, needed []int32, needs *brokerNeeds) []string {
+	if len(needed) == 0 {
+		return nil
+	}
+
+	otherFailure := slices.ContainsFunc(checks, func(check Check) bool {
+		return check.Severity == Failure && !isAboutPartitions(check)
+	})
+	effect := "end the failure"
+	if otherFailure || needs.beyondHelp > 0 {
+		effect = "let " + counted(needs.helped, "partition") + " take writes again, but not end the failure"
+	}
+
+	names, _ := c.nameByRack(needed)
+	line := "The return of " + names + " would " + effect + "."
+	if needs.mayCompareLogs {
+		line += " After a crash, an election also waits for the other replicas."
+	}
+	return []string{line}
+}
+
+// isAboutPartitions reports whether a check is one of the partitionStateChecks.
+func isAboutPartitions(check Check) bool {
+	for _, ofState := range partitionStateChecks {
+		if ofState.code == check.Code {
+			return true
+		}
+	}
+	return false
+}
+
+// brokerCauses has the checks that say why a replica is missing.
+var brokerCauses = []string{
+	"BROKER_LOGIN_FAILED", "BROKER_REFUSED", "BROKER_FENCED", "BROKER_CRASHED", "BROKER_SILENT", "BROKER_DISK_FAILED",
+}
+
+// sectionsOf returns a section for each of some sorted checks. The worst stay first, except that the brokerCauses move
+// ahead of all checks of partitions.
+func sectionsOf(checks []Check) []Section {
+	var first, rest []int
+	for i, check := range checks {
+		beforePartitions := len(rest) == 0 && !isAboutPartitions(check)
+		if beforePartitions || slices.Contains(brokerCauses, check.Code) {
+			first = append(first, i)
+		} else {
+			rest = append(rest, i)
+		}
+	}
+
+	sections := []Section{}
+	given := givenAdvice{tasks: map[task]string{}, hints: map[string]bool{}}
+	for _, i := range slices.Concat(first, rest) {
+		sections = append(sections, Section{Check: i, Remedy: given.remainderOf(checks[i])})
+		given.add(checks[i])
+	}
+	return sections
+}
+
+// givenAdvice has the parts of remedies that a reader has already seen.
+type givenAdvice struct {
+	// tasks has the code of the first check that has asked for each task.
+	tasks map[task]string
+	hints map[string]bool
+}
+
+// add notes that the reader has seen the remedy of a check.
+func (g givenAdvice) add(check Check) {
+	fix := remedyOf(check)
+	for t := range fix.tasks {
+		if g.tasks[t] == "" {
+			g.tasks[t] = check.Code
+		}
+	}
+	g.hints[fix.hint] = true
+}
+
+// remainderOf returns what the remedy of a check adds to the given advice, or "" if that is nothing.
+func (g givenAdvice) remainderOf(check Check) string {
+	rest := remedyOf(check)
+	earlier := map[string]bool{}
+	for t := range rest.tasks {
+		if code := g.tasks[t]; code != "" {
+			earlier[code] = true
+			delete(rest.tasks, t)
+		}
+	}
+	if g.hints[rest.hint] {
+		rest.hint = ""
+	}
+
+	// What is left must not look complete. An unclean election, for one, is only to follow the start of the replicas.
+	_, text := rest.stepsAndText()
+	if text != "" && len(earlier) > 0 {
+		return "Follow the remedy of " + joined(slices.Sorted(maps.Keys(earlier)), "and") + ". " + text
+	}
+	return text
+}
+
+// remedyOf splits the remedy of a check into its tasks and its hint. One that has words of its own for its steps stays
+// in one piece, as a hint.
+func remedyOf(check Check) remedy {
+	var fix remedy
+	for _, step := range check.Steps {
+		fix.add(step.Action, step.Kind, step.IDs...)
+	}
+
+	_, usualWords := fix.stepsAndText()
+	hint, usual := strings.CutPrefix(check.Remedy, usualWords)
+	if !usual {
+		return remedy{hint: check.Remedy}
+	}
+	return fix.withHint(strings.TrimSpace(hint))
+}
