@@ -26,6 +26,7 @@
 //
 //	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	topicstates.go     the state of a topic, and the filters of /v1/topics
+//	topicorder.go      the orders of /v1/topics
 //	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
 //	v1configs.go       the dynamic configs of one broker, and of all
 //	pages.go           paging and search for lists

@@ -8,6 +8,7 @@ import (
 	"context"
 	"iter"
 	"net/http"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,12 +24,13 @@ import (
 // topicRoutes returns the routes of /v1/topics.
 func (s *Server) topicRoutes() []route {
 	nameInPath := []param{{name: "name", description: "The name of the topic.", schema: topicNameSchema()}}
+	paging := pageParameters("Only topics with this text in their name.", stringSchema())
 	return []route{{
 		method:      "GET",
 		pattern:     "/v1/topics",
 		summary:     "List topics",
-		description: "The list and its totals have only the topics that the caller may describe, sorted by name.",
-		parameters:  append(pageParameters("Only topics with this text in their name.", stringSchema()), topicFilterParameters()...),
+		description: "The list and its totals have only the topics that the caller may describe, by default sorted by name.",
+		parameters:  slices.Concat(paging, topicFilterParameters(), []param{topicOrderParameter()}),
 		read:        s.listTopics,
 		responses:   jsonOf[topicPageJSON](),
 	}, {
@@ -121,6 +123,10 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
+	order, p := parseTopicOrder(r)
+	if p != nil {
+		return p
+	}
 	v, stateOf, err := s.viewerAndStates(r)
 	if err != nil {
 		return err
@@ -128,15 +134,16 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 
 	// A large cluster takes long to scan, so this waits for its share of the processors.
 	var page topicPageJSON
-	runInTurn(func() { page = v.topicPage(asked, filter, stateOf) })
+	runInTurn(func() { page = v.topicPage(asked, filter, order, stateOf) })
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
 // topicPage returns one page of the visible topics that match a search and a filter. For the totals it looks at the
-// name of each topic. Without a filter, it only looks at the partitions of the page.
-func (v viewer) topicPage(asked pageRequest, filter topicFilter, stateOf partitionStateFunc) topicPageJSON {
-	page := topicPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset()}}
+// name of each topic. Unless the filter or the order needs more, it only looks at the partitions of the page.
+func (v viewer) topicPage(asked pageRequest, filter topicFilter, order topicOrder, stateOf partitionStateFunc) topicPageJSON {
+	page := topicPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset()}, Topics: []topicSummaryJSON{}}
+	var first []placedTopic
 	for t := range v.image.Topics() {
 		matches := asked.matches(t.Name) && v.seesTopic(t.Name) && filter.selects(t, stateOf)
 		if !matches {
@@ -146,14 +153,16 @@ func (v viewer) topicPage(asked pageRequest, filter topicFilter, stateOf partiti
 		page.TotalPartitions += t.NumPartitions()
 
 		// One topic beyond the limit tells cutPage that there is another page.
-		needsMore := len(page.Topics) <= asked.limit
-		if needsMore && t.Name > asked.after {
-			page.Topics = append(page.Topics, toTopicSummary(t, stateOf))
+		cursor := order.cursorOf(t, stateOf)
+		if asked.after == "" || order.compare(cursor, asked.after) > 0 {
+			first = order.insert(first, placedTopic{Topic: t, cursor: cursor}, asked.limit+1)
 		}
 	}
 
-	cursorOf := func(t topicSummaryJSON) string { return t.Name }
-	page.Topics, page.Next = cutPage(page.Topics, asked, cursorOf)
+	first, page.Next = cutPage(first, asked, func(t placedTopic) string { return t.cursor })
+	for _, t := range first {
+		page.Topics = append(page.Topics, toTopicSummary(t.Topic, stateOf))
+	}
 	return page
 }
 

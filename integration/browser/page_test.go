@@ -155,19 +155,12 @@ func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 	harness.Long(t)
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
-	send := func(method, path, body string) {
-		t.Helper()
-		resp, err := y.Do(method, path, strings.NewReader(body))
-		if err != nil || resp.Body.Close() != nil || resp.StatusCode >= http.StatusMultipleChoices {
-			t.Fatal(path, resp, err)
-		}
-	}
 	register(t, y, 101, "left")
 	register(t, y, 102, "right")
-	send("POST", "/v1/topics", `{"name":"orders","replicationFactor":2,"configs":{"min.insync.replicas":2}}`)
-	send("POST", "/v1/topics", `{"name":"logs","replicationFactor":2}`)
+	y.Send(t, "POST", "/v1/topics", `{"name":"orders","replicationFactor":2,"configs":{"min.insync.replicas":2}}`)
+	y.Send(t, "POST", "/v1/topics", `{"name":"logs","replicationFactor":2}`)
 	ask(t, y, "test", topics(101, "payments"))
-	send("PUT", "/broker_registration_change", `{"brokerId":102,"fenced":true}`)
+	y.Send(t, "PUT", "/broker_registration_change", `{"brokerId":102,"fenced":true}`)
 	vanishing := harness.StartFakeBroker(t, y, 103)
 	ask(t, y, "test", topics(103, "visits"))
 
@@ -199,9 +192,9 @@ func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 
 	// The only log directory of a replica fails, and its broker stays unfenced.
 	register(t, y, 104, "left")
-	send("PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["1GgEfXkLRLKbSvP2HECzhQ"]}`)
+	y.Send(t, "PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["1GgEfXkLRLKbSvP2HECzhQ"]}`)
 	ask(t, y, "test", topics(104, "files"))
-	send("PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["2GgEfXkLRLKbSvP2HECzhQ"]}`)
+	y.Send(t, "PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["2GgEfXkLRLKbSvP2HECzhQ"]}`)
 	c.open(t, "http://"+y.Addr+"/?node=7")
 	c.waitText(t, `#brokers [data-key="104"]`, "Failed disk")
 	c.waitText(t, "#broker", "Broker 7 is not registered")

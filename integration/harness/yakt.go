@@ -227,6 +227,20 @@ func (y *Yakt) Do(method, path string, body io.Reader) (*http.Response, error) {
 	return client.Do(request)
 }
 
+// Send sends a change over HTTP, and fails the test unless it succeeds.
+func (y *Yakt) Send(t testing.TB, method, path, body string) {
+	t.Helper()
+	resp, err := y.Do(method, path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		problem, _ := io.ReadAll(resp.Body)
+		t.Fatalf("%s %s: %s: %s", method, path, resp.Status, problem)
+	}
+}
+
 // Dial opens a connection for requests of Kafka's protocol.
 func (y *Yakt) Dial(ctx context.Context, clientID string) (*Conn, error) {
 	return y.Connect(ctx, y.Addr, clientID)

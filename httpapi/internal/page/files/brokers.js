@@ -1,9 +1,9 @@
-// Shows the brokers, and one of them in a drawer. Whether a broker serves comes from the report of
+// Shows the brokers by rack, and one of them in a drawer. Whether a broker serves comes from the report of
 // the cluster's health, because the metadata only knows whether it is fenced.
 
-import { link, parameter } from './address.js';
+import { bind, link, parameter, watch } from './address.js';
 import { get, Poller, Problem } from './api.js';
-import { checkRows, nodeBadge } from './cluster.js';
+import { arrangedChecks, checkRows, nodeBadge } from './cluster.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
 import {
@@ -48,39 +48,82 @@ function accountOf({ brokerId, state }) {
   return account ?? { state: 'unknown', reason: 'unknown' };
 }
 
-const pager = new Pager(byId('brokers'), 24, () => brokers.now());
+const pager = new Pager(byId('brokers'), 36, () => showBrokers(brokers));
 
+// The page loads all brokers, because the filter and the racks' totals need their states, which the list lacks.
 export const brokers = new Poller({
   every: 15000,
-  load: (signal) => get('v1/brokers', pager.query, signal),
+  async load(signal) {
+    const all = [];
+    let page;
+    do {
+      page = await get('v1/brokers', { limit: 1000, after: page?.next }, signal);
+      all.push(...page.brokers);
+    } while (page.next !== null);
+    return { ...page, brokers: all.sort(byRack) };
+  },
   show: showBrokers,
 });
 
-function showBrokers({ value: page, problem }) {
-  show(byId('brokers-total'), page?.total > 0 && number(page.total));
-  show(byId('brokers-list'), notice(problem, page), page && [
-    page.total === 0 ? empty('No broker has registered yet.') : brokerTable(page),
-    pager.buttons(page),
+const rackOf = (b) => b.rack ?? '';
+const rackNames = new Intl.Collator('en', { numeric: true });
+
+// byRack puts brokers without a rack last.
+const byRack = (a, b) => !a.rack - !b.rack || rackNames.compare(rackOf(a), rackOf(b));
+
+// filtered returns the brokers that match each word of the filter. A word that is an id or a rack means only that, since
+// "a" or "1" would occur in most addresses.
+function filtered(all) {
+  const words = parameter('brokers').toLowerCase().split(/\s+/).filter(Boolean);
+  const names = (b) => [`${b.brokerId}`, rackOf(b).toLowerCase()];
+  const text = (b) =>
+    [...names(b), stateBadge(b).textContent, ...b.endpoints.map((e) => `${e.host}:${e.port}`)].join(' ').toLowerCase();
+  const known = new Set(all.flatMap(names));
+  return all.filter((b) => words.every((word) => (known.has(word) ? names(b) : text(b)).includes(word)));
+}
+
+function showBrokers({ value: list, problem }) {
+  const found = filtered(list?.brokers ?? []);
+  const total = found.length;
+  if (pager.query.after >= total) pager.reset(); // the list has shrunk
+  const { limit, after: first = 0 } = pager.query;
+  show(byId('brokers-total'), total > 0 && `${number(total)}${parameter('brokers') ? ' found' : ''}`);
+  show(byId('brokers-list'), notice(problem, list), list && [
+    total === 0 && empty(list.total === 0 ? 'No broker has registered yet.' : 'No broker matches.'),
+    total > 0 && brokerTable(found.slice(first, first + limit), list),
+    pager.buttons({ total, next: first + limit < total ? first + limit : null }),
   ]);
 }
 
-function brokerTable({ brokers: all, totalReplicas, totalLeaders }) {
+// rackRow is the heading of a rack. It counts all of its members, whatever the filter and the page.
+function rackRow(rack, members) {
+  const states = members.map((b) => accountOf(b).state);
+  const serving = states.filter((state) => state === 'serves').length;
+  const out = states.filter((state) => state === 'does-not-serve').length;
+  const text = `${number(serving)} of ${number(members.length)} serving`;
+  return [`rack ${rack}`, [
+    h('strong', null, rack ? ['Rack ', plain(rack)] : 'No rack'),
+    out > 0 ? badge(out === members.length ? 'failure' : 'warning', text) : h('span.faint', null, text),
+  ]];
+}
+
+function brokerTable(shown, { brokers: all, totalReplicas, totalLeaders }) {
   // Both columns have one scale, on which the largest share fills its bar.
   const part = (n, total) => (total ? n / total : 0);
   const most = Math.max(...all.flatMap((b) => [part(b.numReplicas, totalReplicas), part(b.numLeaders, totalLeaders)]));
   const share = (n, total) => h('div.share', null,
     h('meter', { value: part(part(n, total), most).toFixed(3), 'aria-hidden': 'true' }),
     h('span', null, number(n), h('span.faint', null, ` · ${Math.round(100 * part(n, total))}%`)));
-  const racks = all.some((b) => b.rack);
-  return table(['Broker', 'State', `Address${racks ? ' and rack' : ''}.wide.text`, 'Replicas', 'Leaders',
-    ...disks.size > 0 ? ['Disk'] : []],
-    all.map((b) => [
-      b.brokerId, link({ node: b.brokerId }, b.brokerId), stateBadge(b),
-      [b.endpoints.slice(0, 1).map(address), b.rack && h('span.faint', null, ' · ', plain(b.rack))],
-      share(b.numReplicas, totalReplicas),
-      share(b.numLeaders, totalLeaders),
-      ...disks.size > 0 ? [(disks.get(b.brokerId) ?? []).map(fill)] : [],
-    ]));
+  const row = (b) => [
+    b.brokerId, link({ node: b.brokerId }, b.brokerId), stateBadge(b), b.endpoints.slice(0, 1).map(address),
+    share(b.numReplicas, totalReplicas),
+    share(b.numLeaders, totalLeaders),
+    ...disks.size > 0 ? [(disks.get(b.brokerId) ?? []).map(fill)] : [],
+  ];
+  const racks = Map.groupBy(all, rackOf);
+  const group = ([rack, members]) => [rackRow(rack, racks.get(rack)), ...members.map(row)];
+  return table(['Broker', 'State', 'Address.wide.text', 'Replicas', 'Leaders', ...disks.size > 0 ? ['Disk'] : []],
+    all.some(rackOf) ? [...Map.groupBy(shown, rackOf)].flatMap(group) : shown.map(row));
 }
 
 const fill = (d) => h(d.filling ? 'div.share.filling' : 'div.share', { key: d.path, title: visible(d.path) },
@@ -116,7 +159,7 @@ function describe({ detail: b, stop, topics }) {
   const account = accountOf(b);
   const concerns = ({ objects, steps }) => objects.some((o) => o.kind === 'broker' && o.name === `${b.brokerId}`) ||
     steps.some((step) => step.kind === 'broker' && step.ids.includes(b.brokerId));
-  const checks = report?.checks.filter(concerns) ?? [];
+  const checks = arrangedChecks(report).filter(concerns);
   const configs = Object.entries(b.configs ?? {});
   const lines = (items) => items.length > 0 && items.map((item) => h('div', null, item));
   return [
@@ -144,6 +187,11 @@ function describe({ detail: b, stop, topics }) {
   ];
 }
 
+bind(byId('brokers-filter'));
+watch(['brokers'], () => {
+  pager.reset();
+  showBrokers(brokers);
+});
 brokers.now();
 drawer(byId('broker'), 'node', (id) => {
   broker.value = broker.problem = null;

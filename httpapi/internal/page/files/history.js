@@ -4,7 +4,7 @@
 import { bind, change, link, parameter, watch } from './address.js';
 import { asProblem, follow, get } from './api.js';
 import { byId, h, inUse, show } from './dom.js';
-import { badge, button, count, day, empty, facts, ids, notice, onAction, plain, time, visible } from './parts.js';
+import { badge, button, count, day, empty, facts, ids, notice, onAction, plain, time, visible, zone } from './parts.js';
 
 const pageSize = 50;
 const mostShown = 500;
@@ -139,6 +139,7 @@ function draw() {
   drawing = null;
   if (!shown || !reading()) [shown, arrived] = [latest, 0];
   const held = shown && (arrived > 0 || shown.extended);
+  show(byId('zone'), `Times in ${zone(Date.now())}`);
   show(byId('history-state'), filters.some(parameter) && button('clear', 'Clear filters'),
     problem || outdated ? badge('unknown', 'Not live') :
       latest && (held ? badge('note', 'Paused') : badge('ok', 'Live')));
@@ -158,7 +159,7 @@ function end({ events, previous, begins, whole, thinned }) {
 const rows = (events) => events.map((e, i) => [
   (i === 0 || day(e.time) !== day(events[i - 1].time)) && h('li.day', { key: day(e.time) }, day(e.time)),
   h('li', { key: e.id, class: `event ${tone(e)}` }, h('details', null,
-    h('summary', null, time(e.time, { dated: false }), h('span', null, visible(e.text), author(e))),
+    h('summary', null, time(e.time, { short: true }), h('span', null, visible(e.text), author(e))),
     details(e))),
 ]);
 

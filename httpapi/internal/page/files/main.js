@@ -29,6 +29,8 @@ const health = new Poller({
     if (health.value && !health.problem && Date.now() - answered > 30000) health.fail(noAnswer); // the computer slept
     const report = await get('v1/health', {}, signal);
     answered = Date.now();
+    // During an upgrade, a load balancer may pass the request to an earlier release.
+    report.overview ??= { headline: [report.summary], sections: report.checks.map(({ remedy }, check) => ({ check, remedy })) };
     return report;
   },
   show({ value: report, problem }) {
@@ -53,7 +55,7 @@ const health = new Poller({
   },
 });
 
-// judge returns the verdict. It is only green for a fresh report.
+// judge returns the verdict. It is only green for a fresh report. Its text is one line, or a list of lines.
 function judge(report, problem) {
   const unknown = (word, title, text) => ({ tone: 'unknown', word, title, text });
   switch (problem?.status) {
@@ -69,7 +71,7 @@ function judge(report, problem) {
     default:
       return unknown('Unknown', 'This node cannot tell how the cluster is', problem.message);
   }
-  const text = report.summary;
+  const text = report.overview.headline;
   if (report.leaderId < 0) return { tone: 'failure', word: 'No majority', title: 'This node has no majority', text };
   switch (report.verdict) {
     case 'ok':
@@ -93,7 +95,7 @@ function showVerdict({ tone, word, title, text }, report, problem) {
   show(byId('state'), badge(tone, word));
   show(byId('source'), report?.clusterId && `Cluster ${visible(report.clusterId)} · `,
     report && `controller ${report.nodeId}`);
-  show(byId('verdict-words'), h('h1', null, title), h('p', null, visible(text)));
+  show(byId('verdict-words'), h('h1', null, title), [text].flat().map((line) => h('p', null, visible(line))));
   show(byId('verdict-more'), advice(report, problem), report?.offset > 0 && totals(report));
 }
 

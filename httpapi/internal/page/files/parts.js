@@ -5,6 +5,7 @@ import { h } from './dom.js';
 const numbers = new Intl.NumberFormat('en');
 const clock = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
 const calendar = new Intl.DateTimeFormat('en', { dateStyle: 'medium' });
+const zones = new Intl.DateTimeFormat('en', { timeZoneName: 'short' });
 
 export const number = (n) => numbers.format(n);
 
@@ -20,11 +21,17 @@ export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1
 
 export const day = (when) => calendar.format(new Date(when));
 
-// time shows a moment in the browser's time zone, with its date unless that is today.
-export function time(when, { dated = day(when) !== day(Date.now()) } = {}) {
+// zone names the browser's time zone at a moment, such as GMT+2.
+export const zone = (when) => zones.formatToParts(new Date(when)).find(({ type }) => type === 'timeZoneName').value;
+
+// time shows a moment in the browser's time zone, with its date unless that is today. A short one is for a list that
+// names the date and the present zone.
+export function time(when, { short = false } = {}) {
   const date = new Date(when);
+  const dated = !short && day(when) !== day(Date.now());
+  const zoned = !short || zone(when) !== zone(Date.now());
   return h('time', { datetime: date.toISOString(), title: date.toISOString() },
-    (dated ? `${day(date)}, ` : '') + clock.format(date));
+    (dated ? `${day(date)}, ` : '') + clock.format(date) + (zoned ? ` ${zone(date)}` : ''));
 }
 
 // plain isolates a stranger's text, and spells out the characters that would be invisible or
@@ -57,15 +64,19 @@ export function notice(problem, outdated) {
     problem.status !== 401 && plain(problem.message), outdated && ' This is the last known state.');
 }
 
-// table has columns such as 'Leaders.number', whose classes go to their cells. A row is a key and
-// its cells.
-export function table(columns, rows) {
+// table has columns such as 'Leaders.number', whose classes go to their cells. A row is a key and its cells; a single
+// cell is the heading of a group. sorting may return, for the title of a column, a link and the present direction.
+export function table(columns, rows, sorting = () => null) {
   const parsed = columns.map((column) => column.split('.'));
-  const cell = (tag, i, content) =>
-    h([tag, ...parsed[i].slice(1)].join('.'), { scope: tag === 'th' && 'col' }, content);
+  const cell = (tag, i, attributes, content) => h([tag, ...parsed[i].slice(1)].join('.'), attributes, content);
+  const head = ([title], i) => {
+    const sort = sorting(title);
+    return cell('th', i, { scope: 'col', 'aria-sort': sort?.direction }, sort?.link ?? title);
+  };
+  const row = ([key, ...cells]) => h('tr', { key }, cells.length === 1 ?
+    h('th.group', { colspan: columns.length }, cells) : cells.map((content, i) => cell('td', i, null, content)));
   return h('div.table', { key: 'table' }, h('table', null,
-    h('thead', null, h('tr', null, parsed.map(([title], i) => cell('th', i, title)))),
-    h('tbody', null, rows.map(([key, ...cells]) => h('tr', { key }, cells.map((c, i) => cell('td', i, c)))))));
+    h('thead', null, h('tr', null, parsed.map(head))), h('tbody', null, rows.map(row))));
 }
 
 // facts lists pairs of a name and a value, without those that have no value.

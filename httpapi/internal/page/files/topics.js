@@ -1,7 +1,7 @@
-// Shows one page of the topics, and one topic in a dialog. The node searches and pages, so the size
+// Shows one page of the topics, and one topic in a dialog. The node searches, sorts and pages, so the size
 // of the cluster does not matter here.
 
-import { bind, parameter, topicLink, watch } from './address.js';
+import { bind, link, parameter, topicLink, watch } from './address.js';
 import { get, Poller, Problem } from './api.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
@@ -15,29 +15,45 @@ export const topics = new Poller({
   every: 15000,
   load(signal) {
     const state = parameter('state') === 'trouble' ? troubles.join() : parameter('state');
-    return get('v1/topics', { search: parameter('search'), state, ...pager.query }, signal);
+    return get('v1/topics', { search: parameter('search'), state, sort: parameter('sort'), ...pager.query }, signal);
   },
   show({ value: page, problem }) {
     const searching = parameter('search') + parameter('state') !== '';
     show(byId('topics-total'), page?.total > 0 && `${number(page.total)}${searching ? ' found' : ''}`);
     show(byId('topics-list'), notice(problem, page), page && [
       page.total === 0 && empty(searching ? 'No topic matches.' : 'There is no topic, or none that you may describe.'),
-      page.total > 0 && topicTable(page.topics),
+      page.total > 0 && topicTable(page.topics, sorting),
       pager.buttons(page),
     ]);
   },
 });
 
-export const topicTable = (all) => table(['Topic.text', 'State', 'Partitions.number', 'Replication factor.number.wide'],
+// firstOrders has the order that the first click on each column asks for. A second click reverses it.
+const firstOrders = { Topic: 'name', State: 'state', Partitions: '-partitions' };
+const reversed = (order) => (order.startsWith('-') ? order.slice(1) : `-${order}`);
+
+function sorting(title) {
+  const first = firstOrders[title];
+  if (!first) return null;
+  const order = parameter('sort') || 'name';
+  const sorted = order === first || order === reversed(first);
+  return {
+    link: link({ sort: sorted ? reversed(order) : first }, title),
+    direction: sorted && (order.startsWith('-') ? 'descending' : 'ascending'),
+  };
+}
+
+export const topicTable = (all, sortable) => table(
+  ['Topic.text', 'State', 'Partitions.number', 'Replication factor.number.wide'],
   all.map((t) => [
     t.name, [topicLink(t.name), t.internal && h('span.faint', null, ' internal')], stateBadge(t),
     number(t.numPartitions), t.replicationFactor,
-  ]));
+  ]), sortable);
 
 byId('topics-state').append(...Object.entries(states).map(([value, [, name]]) => h('option', { value }, name)));
 bind(byId('topics-state'));
 bind(byId('search'));
-watch(['search', 'state'], () => {
+watch(['search', 'state', 'sort'], () => {
   pager.reset();
   topics.now();
 });

@@ -1,0 +1,37 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"yakt/records"
+)
+
+func TestTopicsAreSortedAcrossPages(t *testing.T) {
+	offline := records.NewPartitionChange(topicID("d"), 0)
+	offline.Leader = records.NoLeader
+	img := with(emptyImage(), slices.Concat(
+		[]records.Record{brokerIn(1, "a")},
+		topicOn("a", 2, 1), topicOn("b", 10, 1), topicOn("c", 1, 1), topicOn("d", 2, 1), topicOn("e", 9, 1),
+		[]records.Record{offline})...)
+	s := New(Config{Controller: &fakeController{image: img}})
+
+	for order, want := range map[string]string{
+		"name": "abcde", "-name": "edcba", "partitions": "cadeb", "-partitions": "beadc", "state": "dabce", "-state": "abced",
+	} {
+		got := ""
+		for after := new(""); after != nil && len(got) <= len(want); {
+			page := read[topicPageJSON](t, s, "/v1/topics?limit=2&sort="+order+"&after="+*after)
+			got += strings.Join(page.names(), "")
+			after = page.Next
+		}
+		if got != want {
+			t.Errorf("by %s: got %s, want %s", order, got, want)
+		}
+	}
+	if w := get(s, "/v1/topics?sort=size"); w.Code != http.StatusBadRequest {
+		t.Errorf("an unknown order gets the status %d", w.Code)
+	}
+}

@@ -1,0 +1,70 @@
+package browser
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+var screenshot = flag.String("screenshot", "", "write a PNG of the page during the outage of a rack to this file")
+
+// TestOutageOfARackIsNamedFirst has 30 brokers in three racks. The rack east and broker 103 are down.
+func TestOutageOfARackIsNamedFirst(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t)
+	racks := []string{"north", "east", "west"}
+	for i := range 30 {
+		register(t, y, 100+i, racks[i%3])
+	}
+	y.Send(t, "POST", "/v1/topics", `{"name":"orders","numPartitions":90,"replicationFactor":3,"configs":{"min.insync.replicas":2}}`)
+	y.Send(t, "POST", "/v1/topics", `{"name":"logs","numPartitions":120,"replicationFactor":3}`)
+	ask(t, y, "test", topics(100, "audit"))
+	for _, id := range []int{101, 104, 107, 110, 113, 116, 119, 122, 125, 128, 103} {
+		y.Send(t, "PUT", "/broker_registration_change", fmt.Sprintf(`{"brokerId":%d,"fenced":true}`, id))
+	}
+
+	const cause = "Rack east (10 brokers) and broker 103 (rack north) are down."
+	const cure = "The return of broker 103 (rack north) would end the failure."
+	out, _ := harness.RunYakt(t, "status", "--server", y.Addr, "--timeout", "2m") // The exit code is that of a failure.
+	t.Log(out)
+	if !strings.HasPrefix(out, "FAILURE: "+cause+"\n"+cure) || strings.Count(out, "Start broker") != 1 {
+		t.Error("want the cause first, and its remedy once")
+	}
+
+	c.do(t, "Emulation.setTimezoneOverride", object{"timezoneId": "Asia/Tokyo"})
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitText(t, "#verdict", cause, cure)
+	c.waitFor(t, "document.body.innerText.match(/Start broker/g).length", "1")
+	c.waitText(t, "#history .heading", "GMT+9")
+	c.waitText(t, `#brokers [data-key="rack east"]`, "0 of 10 serving")
+	c.waitText(t, `#brokers [data-key="rack north"]`, "9 of 10 serving")
+
+	const listedTopics = "[...document.querySelectorAll('#topics tbody tr')].map(e => e.dataset.key).join()"
+	for _, step := range []struct{ column, want string }{
+		{"Partitions", "logs,orders,audit"}, {"Partitions", "audit,orders,logs"}, {"State", "orders,logs,audit"},
+		{"Topic", "audit,logs,orders"},
+	} {
+		c.waitText(t, "#topics thead", step.column)
+		c.run(t, fmt.Sprintf("[...document.querySelectorAll('#topics th a')].find(a => a.innerText === %q).click()", step.column))
+		c.waitFor(t, listedTopics, step.want)
+	}
+	if *screenshot != "" {
+		var png struct{ Data []byte }
+		c.resize(t, 1280, 2700)
+		check(t, c.call("Page.captureScreenshot", nil, &png))
+		check(t, os.WriteFile(*screenshot, png.Data, 0o644))
+	}
+
+	c.run(t, "document.getElementById('brokers-filter').focus()")
+	c.press(t, strings.Split("north fenced", "")...)
+	c.waitFor(t, "[...document.querySelectorAll('#brokers tbody tr')].map(e => e.dataset.key).join()", "rack north,103")
+	c.resize(t, 360, 740)
+	c.waitFor(t, "[document.documentElement, ...document.querySelectorAll('main .table')]"+
+		".every(e => e.scrollWidth <= e.clientWidth)", "true")
+}
