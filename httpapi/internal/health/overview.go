@@ -33,8 +33,13 @@ type Section struct {
 func (c *cluster) overview(report *Report, needs *brokerNeeds) Overview {
 	o := Overview{DownControllers: c.downControllers(), DownBrokers: c.downBrokers()}
 	o.DownRacks, _ = c.splitByRack(o.DownBrokers)
-	o.NeededBrokers = needs.enough(c.wholeRacksFirst(o.DownBrokers))
 	o.Sections = sectionsOf(report.Checks)
+
+	// A check may hold back the start of a broker, to save its metadata. The headline must not advise that start then.
+	needed := needs.enough(c.wholeRacksFirst(o.DownBrokers))
+	if remediesBringBack(report.Checks, needed) {
+		o.NeededBrokers = needed
+	}
 
 	outage := slices.Concat(
 		c.describeDown(&o),
@@ -63,8 +68,22 @@ func (o *Overview) explains(check Check) bool {
 	if first.Kind == kindController {
 		down = o.DownControllers
 	}
-	bringsBack := first.Action == Start || first.Action == Reconnect
-	return bringsBack && slices.ContainsFunc(first.IDs, func(id int32) bool { return slices.Contains(down, id) })
+	return first.bringsBack() && slices.ContainsFunc(first.IDs, func(id int32) bool { return slices.Contains(down, id) })
+}
+
+// bringsBack reports whether a step asks for the return of its nodes, as they were.
+func (s Step) bringsBack() bool { return s.Action == Start || s.Action == Reconnect }
+
+// remediesBringBack reports whether the checks ask for the return of each of some brokers.
+func remediesBringBack(checks []Check, brokers []int32) bool {
+	for _, check := range checks {
+		for _, step := range check.Steps {
+			if step.Kind == kindBroker && step.bringsBack() {
+				brokers = without(brokers, step.IDs...)
+			}
+		}
+	}
+	return len(brokers) == 0
 }
 
 // downControllers returns the voters that do not answer. With Facts.Led, the fault may be that of the node that asks.
