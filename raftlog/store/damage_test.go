@@ -349,3 +349,12 @@ func TestRemainsHaveTheNewestVersionOfEachEntry(t *testing.T) {
 	removeWALs(fs)
 	checkEpochs(records.SnapshotID{})
 }
+
+func TestNoWriteToALogThatWasDeletedUnusedIsAcknowledged(t *testing.T) {
+	fs := vfs.NewMem()
+	s, _ := openTest(t, fs)
+	removeWALs(fs)
+	if err := s.StoreLog(entry(1)); !errors.As(err, new(*Damage)) {
+		t.Errorf("the write returns %v, expected a missing file", err)
+	}
+}

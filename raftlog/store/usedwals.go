@@ -108,14 +108,15 @@ func (w *walList) noteWrite(fs vfs.FS, dir string) error {
 	var written []fileNumber
 	for _, number := range candidates {
 		err := checkWALHasWrite(fs, dir, number)
-		_, isEmptyOrDeleted := errors.AsType[*Damage](err)
-		if isEmptyOrDeleted {
-			continue
-		}
-		if err != nil {
+		damage, lacksWrite := errors.AsType[*Damage](err)
+		switch {
+		case err == nil:
+			written = append(written, number)
+		case !lacksWrite:
 			return err
+		case damage.Problem == fileMissing && number == slices.Max(candidates):
+			return damage // Pebble never deletes the newest WAL, and no line would expose its loss later.
 		}
-		written = append(written, number)
 	}
 	return w.add(written)
 }
