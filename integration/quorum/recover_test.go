@@ -58,7 +58,7 @@ func TestLastNodeRecoversTheQuorum(t *testing.T) {
 	dry, status := yakt(t, "quorum", "recover", left.Dir)
 	for _, s := range []string{
 		"node 3, cluster " + left.ClusterID, "node 1 at " + q.Nodes[0].Addr, "voter, this node",
-		"The recovery commits these", "topic-0002", "Nothing has changed",
+		"The recovery commits these", "3 topics", "1 broker: 101", "the creation of topic topic-0002", "Nothing has changed",
 	} {
 		if status != 0 || !strings.Contains(dry, s) {
 			t.Fatalf("the dry run ended with status %d, and %q is missing:\n%s", status, s, dry)

@@ -31,7 +31,7 @@ type Recover struct {
 	cli.Format
 }
 
-// maxPrintedBatches limits how many uncommitted batches are printed.
+// maxPrintedBatches limits how many uncommitted batches --json prints.
 const maxPrintedBatches = 20
 
 // joinUnderScripts says how the other controllers join a recovered or restored one, if they get no flags.
@@ -41,6 +41,8 @@ const joinUnderScripts = "Under Kafka's scripts, format their new directories wi
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
 	storedLog
+	// Contents is nil unless a recovery is needed.
+	Contents *logContents `json:"contents,omitempty"`
 	// Needed is false if the node can serve alone already.
 	Needed bool `json:"needed"`
 	// SetAside is the verdict that the recovery ends. It is empty if the node is not set aside.
@@ -56,8 +58,6 @@ type recovery struct {
 	addr string
 	// members has a line of text for each member of the old quorum.
 	members []string
-	// moreBatches counts the batches that did not fit into Uncommitted.
-	moreBatches int
 }
 
 // Run implements cli.Command.
@@ -92,6 +92,10 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 			"run on it", unsupported[0].Name, unsupported[0].Level, c.Dir)
 	}
 
+	result.Contents, err = contentsOf(stopped, img)
+	if err != nil {
+		return nil, err
+	}
 	result.addMembers(stopped)
 	if err := result.addUncommitted(stopped); err != nil {
 		return nil, err
@@ -124,7 +128,7 @@ func (r *recovery) addMembers(stopped *offline.Directory) {
 	}
 }
 
-// addUncommitted adds the batches that the recovery commits: the first ones as JSON, and the number of the others.
+// addUncommitted adds the first batches that the recovery commits.
 func (r *recovery) addUncommitted(stopped *offline.Directory) error {
 	var dump Dump // Without flags, it hides secrets.
 	for batch, err := range stopped.Batches() {
@@ -135,8 +139,7 @@ func (r *recovery) addUncommitted(stopped *offline.Directory) error {
 			continue
 		}
 		if len(r.Uncommitted) == maxPrintedBatches {
-			r.moreBatches++
-			continue
+			break
 		}
 
 		line, _ := dump.appendBatch(nil, batch) // The JSON of an unreadable record has the error.
@@ -152,6 +155,7 @@ func (r *recovery) Text(w io.Writer) {
 		return
 	}
 
+	r.Contents.print(w)
 	r.printQuorum(w)
 	r.printUncommitted(w)
 	r.printLoss(w)
@@ -170,19 +174,12 @@ func (r *recovery) printQuorum(w io.Writer) {
 	}
 }
 
-// printUncommitted prints the records that the recovery commits, although the old quorum may not have.
+// printUncommitted says how many records the recovery commits, although the old quorum may not have.
 func (r *recovery) printUncommitted(w io.Writer) {
 	fmt.Fprintf(w, "\nIn this log, %s.\n", r.certainty())
 	if r.Committed < r.End {
-		fmt.Fprintf(w, "The recovery commits these %d records, offsets %d to %d:\n",
-			r.End-r.Committed, r.Committed, r.End-1)
-	}
-	for _, batch := range r.Uncommitted {
-		fmt.Fprintf(w, "  %s\n", batch)
-	}
-	if r.moreBatches > 0 {
-		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n",
-			r.moreBatches, query.Command("dump", []string{r.layout.Dir}))
+		fmt.Fprintf(w, "The recovery commits these %d records, offsets %d to %d. To see them, run: %s\n",
+			r.End-r.Committed, r.Committed, r.End-1, query.Command("dump", []string{r.layout.Dir}))
 	}
 }
 
