@@ -77,7 +77,10 @@ func (n *Node) answerWithOwnVoters(ctx context.Context, from access.Caller, req 
 func (s serving) whyNoLog() error {
 	n := s.node
 	verdict := n.log.Verdict()
-	if verdict == "" {
+
+	// A node that has lost files goes on answering from memory, like one without a leader. It may be the only one that
+	// can tell `yakt status` and the metrics what has happened.
+	if verdict == "" || n.log.LostFile() != "" {
 		return nil
 	}
 

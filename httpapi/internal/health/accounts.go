@@ -297,6 +297,9 @@ func (c *cluster) addControllerStep(fix *remedy, m Member) {
 	if m.Node != nil && takenForCopy(m.Node.SetAside) {
 		action = Readmit
 	}
+	if m.hasLostFiles() && !c.hasLeader() {
+		action = SaveMetadata
+	}
 	fix.add(action, kindController, m.ID)
 }
 

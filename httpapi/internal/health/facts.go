@@ -75,6 +75,8 @@ type Node struct {
 
 	// SetAside says why the node takes no part in the quorum.
 	SetAside string `json:"setAside"`
+	// LostFile says which file has vanished while the node runs. The node is then set aside too.
+	LostFile string `json:"lostFile,omitempty"`
 	// Unadmitted is set if the node runs at a new address that no leader has admitted. It names that address, and
 	// the place where the node's settings list the controllers.
 	Unadmitted string `json:"unadmitted"`

@@ -63,6 +63,15 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 
 	var reason string
 	switch {
+	case c.countVoters(Member.hasLostFiles) > 0:
+		// This comes before a recovery, which begins with a stop of all controllers.
+		reason = "The voters that still have their files have not elected a leader"
+		fix = remedy{}
+		for _, m := range c.facts.Members {
+			if m.hasLostFiles() || !m.Reachable {
+				c.addControllerStep(&fix, m)
+			}
+		}
 	case c.needsRecovery():
 		reason = "Too many voters are set aside to elect a leader"
 		fix = newRemedy(RestoreQuorum, noNode)
@@ -107,7 +116,7 @@ func (c *cluster) checkSetAside(checks *checkList) {
 
 	var hints []string
 	for id, node := range c.reports() {
-		if node.SetAside == "" {
+		if node.SetAside == "" || node.LostFile != "" { // checkFilesLost reports the latter.
 			continue
 		}
 		found.addNode(kindController, id, node.SetAside)

@@ -13,6 +13,7 @@ type Action string
 
 // The actions. The table sentences says what each of them means.
 const (
+	SaveMetadata     Action = "save-metadata"
 	RestoreQuorum    Action = "restore-quorum"
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
@@ -77,6 +78,8 @@ var sentences = []struct {
 	action Action
 	text   string
 }{
+	{SaveMetadata, "Do not stop NODES, whose memory may have the last copy of the metadata. Save it with `yakt backup`, " +
+		`and then see "A controller has lost files" in docs/recovery.md.`},
 	{RestoreQuorum, "Stop all controllers, keep a copy of each data directory, and run `yakt quorum recover` on the " +
 		`one that you trust; see "After volumes have gone back in time" in docs/recovery.md.`},
 	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost metadata" in docs/recovery.md.`},

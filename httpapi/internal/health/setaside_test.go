@@ -40,3 +40,26 @@ func TestDecidedDifferenceHasOneRemedy(t *testing.T) {
 		t.Errorf("the checks are %s", found)
 	}
 }
+
+func TestNodeWithTheLastCopyIsNotToBeStopped(t *testing.T) {
+	for _, hasLeader := range []bool{true, false} {
+		w := newWorld(true)
+		losers := w.Members[2:]
+		if !hasLeader {
+			w.LeaderID = -1
+			losers = w.Members
+		}
+		for _, m := range losers {
+			m.Node.LostFile = "000007.log is missing"
+			m.Node.SetAside = "it has lost a file"
+		}
+
+		checks := Status(w.img, w.Facts, seesAll).Checks
+		text := fmt.Sprint(checks)
+		advisesStop := strings.Contains(text, "set the data directory aside") || strings.Contains(text, "Stop all")
+		if !strings.HasPrefix(codes(checks), "CONTROLLER_FILES_LOST") || !strings.Contains(text, "000007.log") ||
+			advisesStop != hasLeader || strings.Contains(text, "yakt backup") == hasLeader {
+			t.Errorf("with a leader (%v), the checks are %s", hasLeader, text)
+		}
+	}
+}

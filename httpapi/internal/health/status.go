@@ -63,6 +63,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	var checks checkList
 
 	// Do the controllers form one quorum with one log, and can they work together?
+	c.checkFilesLost(&checks)
 	c.checkNotAdmitted(&checks)
 	c.checkStaleAnswer(&checks)
 	c.checkNoQuorum(&checks)

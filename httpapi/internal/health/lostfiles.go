@@ -1,0 +1,40 @@
+package health
+
+// This file checks for controllers whose files have vanished while they run. Such a node is set aside. But unlike the
+// others of that kind it must not simply be stopped, because only its memory may have the metadata.
+
+import (
+	"fmt"
+	"strings"
+
+	"yakt/controller/query"
+)
+
+// hasLostFiles reports whether the member says that it has lost a file of its data directory.
+func (m Member) hasLostFiles() bool { return m.Node != nil && m.Node.LostFile != "" }
+
+// checkFilesLost fails if a controller has lost a file. With a leader the node can join again, and without one its
+// metadata has to be saved.
+func (c *cluster) checkFilesLost(checks *checkList) {
+	var found finding
+	var fix remedy
+	var running []string
+	for _, m := range c.facts.Members {
+		if m.hasLostFiles() {
+			found.addNode(kindController, m.ID, m.Node.LostFile)
+			c.addControllerStep(&fix, m)
+		}
+		if m.Node != nil {
+			running = append(running, m.Address)
+		}
+	}
+
+	fix.hint = "Find out what has removed the file, such as a job that cleans up."
+	if !c.hasLeader() {
+		command := query.Command("backup", []string{"rescued.backup"}, "--server="+strings.Join(running, ","))
+		fix.hint = fmt.Sprintf("The command is `%s`. %s", command, fix.hint)
+	}
+	summary := found.subjectWith("has lost a file of its data directory, and takes",
+		"have lost files of their data directories, and take") + " no part in the quorum."
+	checks.add("CONTROLLER_FILES_LOST", Failure, found, summary, fix)
+}
