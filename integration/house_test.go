@@ -252,14 +252,15 @@ var mayImport = map[string][]string{
 	"cmd/internal/datadir":       {"progress"},
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/node": {
-		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "security",
+		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "rescue", "security",
 		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/client":     {"config", "config/source", "security"},
 	"cmd/internal/cli":        {},
+	"cmd/internal/rescue":     {"datadir"},
 	"cmd/internal/cli/events": {"cli", "client"},
 	"cmd/internal/cli/remedy": {"cli", "client"},
-	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress", "migration/logcopy"},
+	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress", "rescue", "migration/logcopy"},
 	"cmd/internal/cli/status": {"cli", "client"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {

@@ -15,6 +15,8 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/rescue"
 	"yakt/controller"
 	"yakt/raftlog"
 )
@@ -84,12 +86,13 @@ func (n *Node) logConfig(
 ) raftlog.Config {
 	settings := n.settings
 
-	// Other nodes and commands send these RPCs during a migration. A caller may signal that its state in a
+	// Other nodes and commands send these RPCs for a migration or a backup. A caller may signal that its state in a
 	// take-over has changed. This node's own take-over is over once it opens its log, so it ignores that signal.
 	ignoreNews := func() {}
-	migrationHandlers := map[byte]raftlog.Answerer{
+	handlers := map[byte]raftlog.Answerer{
 		byte(handback.Kind):     n.handBack.Answerer(),
 		byte(takeover.Question): takeover.Answer(n.migrationStatus, ignoreNews),
+		peers.KindRescue:        rescue.Answerer(n.ownMetadata),
 	}
 
 	// A controller that takes this node for a member of its own quorum belongs to an older cluster. It is
@@ -121,7 +124,7 @@ func (n *Node) logConfig(
 		Fatal:            onFatal,
 		Awaits:           onWait,
 		Sender:           n.identifySender,
-		Questions:        migrationHandlers,
+		Questions:        handlers,
 		HandedBack:       n.handBack.Committed,
 		Mistaken:         onMistaken,
 		HasBrokers:       n.controller.HasBrokers,

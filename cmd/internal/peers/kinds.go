@@ -13,6 +13,8 @@ package peers
 const (
 	// KindHistory asks a node for the events in a gap of the caller's history.
 	KindHistory = 129
+	// KindRescue asks a node without a leader for its own copy of the metadata.
+	KindRescue = 130
 	// KindHandBack asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
 	KindHandBack = 160
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.

@@ -163,7 +163,20 @@ func (r *round) backUp(*machine) (finish func() error, err error) {
 
 func (c *cluster) backupFile() string { return filepath.Join(c.operatorDir, "metadata.backup") }
 
-func (c *cluster) saveBackup() error { return c.yaktRemotely("backup", c.backupFile()) }
+// saveBackup fails unless a leader has confirmed the backup, because only that promises all acknowledged changes.
+func (c *cluster) saveBackup() error {
+	flags := c.connectionFlags(c.addressList(c.controllers))
+	out, err := c.yakt(append([]string{"backup", c.backupFile()}, flags...)...)
+	if err == nil && strings.Contains(string(out), "No leader has confirmed") {
+		err = fmt.Errorf("it is unconfirmed: %s", oneLine(string(out)))
+	}
+	if err != nil {
+		c.note("`yakt backup` fails: %v", err)
+		return fmt.Errorf("`yakt backup` fails: %w", err)
+	}
+	c.note("the operator has run `yakt backup`")
+	return nil
+}
 
 // restoreBackup writes the data directory of a controller from the latest backup.
 func (c *cluster) restoreBackup(m *machine, dir string) error {

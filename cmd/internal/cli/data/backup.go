@@ -4,7 +4,7 @@ package data
 
 // This file has `yakt backup`. It fetches the committed metadata log from the running controllers, as a broker does, into
 // a temporary directory in Apache's layout. It replays that copy to check it, and then packs it into one tar archive.
-// Both have password hashes. series.go has --keep.
+// Both have password hashes. series.go has --keep, and unconfirmed.go the backups without a leader.
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/rescue"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 )
@@ -29,6 +30,7 @@ import (
 type Backup struct {
 	File string `arg:"" help:"The file to write, or - for standard output. It replaces an older backup at the end."`
 	Keep *int   `placeholder:"N" help:"Add the backup to the directory <file>, and keep the newest N there."`
+	Dir  string `placeholder:"DIR" help:"Save what is left in this data directory of YAKt, even a damaged one."`
 	client.Flags
 	cli.Format
 }
@@ -86,6 +88,10 @@ func (c *Backup) writeFile(ctx context.Context, file string, screen io.Writer) (
 		return backup, nil
 	}
 	err := backup.joinSeries(*c.Keep)
+	if err == nil && backup.Unconfirmed != "" {
+		// A series runs unattended, and only a failure tells anybody that it no longer follows the cluster.
+		err = errors.New("the backup is saved, but no leader has confirmed it; run `yakt status`")
+	}
 	return backup, err
 }
 
@@ -121,26 +127,38 @@ func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
 		return cli.WriteJSON(os.Stderr, backup, "  ")
 	}
 	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", backup.backupSummary)
+	backup.warnIfUnconfirmed(os.Stderr)
 	return nil
 }
 
 // save copies the log of the cluster to copyDir, and writes the file from there.
 func (c *Backup) save(ctx context.Context, copyDir, file string, screen io.Writer) (savedBackup, error) {
+	if c.Dir != "" {
+		return c.saveDirectory(copyDir, file, screen)
+	}
+
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return savedBackup{}, err
 	}
-	if err := logcopy.Fetch(ctx, cluster, copyDir, screen); err != nil {
-		return savedBackup{}, err
+	if fetchErr := logcopy.Fetch(ctx, cluster, copyDir, screen); fetchErr != nil {
+		metadata, err := askEachServer(ctx, cluster, screen)
+		if errors.Is(err, rescue.ErrNoAnswer) {
+			return savedBackup{}, fetchErr
+		}
+		if err != nil {
+			return savedBackup{}, errors.Join(fetchErr, err)
+		}
+		return saveUnconfirmed(metadata, copyDir, file, screen)
 	}
 
-	summary, err := pack(copyDir, file, screen)
+	summary, err := pack(copyDir, file, time.Now(), screen)
 	return savedBackup{File: file, backupSummary: summary}, err
 }
 
 // pack writes a copy of the log into a file. It first replays the whole log, so that a log that YAKt cannot read is
 // noticed now, and not when the backup is needed.
-func pack(copyDir, file string, screen io.Writer) (_ backupSummary, err error) {
+func pack(copyDir, file string, asOf time.Time, screen io.Writer) (_ backupSummary, err error) {
 	steps := progress.New(screen)
 	log, err := datadir.OpenApache(copyDir, steps)
 	if err != nil {
@@ -159,7 +177,7 @@ func pack(copyDir, file string, screen io.Writer) (_ backupSummary, err error) {
 	}
 
 	showProgress := func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes/bytesPerMiB) }
-	manifest, err := log.Pack(file, time.Now(), showProgress)
+	manifest, err := log.Pack(file, asOf, showProgress)
 	return summaryOf(manifest, img), err
 }
 
@@ -167,6 +185,8 @@ func pack(copyDir, file string, screen io.Writer) (_ backupSummary, err error) {
 type savedBackup struct {
 	File string `json:"file"`
 	backupSummary
+	// Unconfirmed says where the metadata comes from, unless that is a leader.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 	// Deleted has the older backups that --keep has deleted.
 	Deleted []string `json:"deleted,omitempty"`
 	// Spared has the older backups that stay although they exceed --keep, because the new one may not replace them.
@@ -176,6 +196,7 @@ type savedBackup struct {
 func (s savedBackup) Text(w io.Writer) {
 	fmt.Fprintf(w, "%s: %v\nIt contains password hashes, so only you can read it. Keep it on another machine.\n",
 		s.File, s.backupSummary)
+	s.warnIfUnconfirmed(w)
 	for _, file := range s.Deleted {
 		fmt.Fprintln(w, "Deleted", file)
 	}
@@ -191,7 +212,7 @@ type backupSummary struct {
 	End int64 `json:"endOffset"`
 	// Epoch is the leader epoch of the last batch.
 	Epoch int32 `json:"epoch"`
-	// Time is when the backup was written.
+	// Time is when the backup was written, or the time of its last record if no leader has confirmed it.
 	Time time.Time `json:"time"`
 
 	Topics     int `json:"topics"`

@@ -77,7 +77,7 @@ func listSeries(dir, except string) ([]string, error) {
 //
 // Controllers that lose all their volumes start an empty cluster, whose backups succeed. Without this check, those
 // would push out the very backups that the operator then needs.
-func (s *savedBackup) supersedes(olderFile string) bool {
+func (s backupSummary) supersedes(olderFile string) bool {
 	older, err := readManifest(olderFile)
 	if err != nil {
 		return false

@@ -1,0 +1,67 @@
+package data
+
+// This file has the backups that no leader has confirmed. They come from the files of one data directory, or from the
+// running controller with the newest copy. Package rescue gets that copy.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/rescue"
+)
+
+// saveDirectory writes a backup of what the directory of --dir has.
+func (c *Backup) saveDirectory(copyDir, file string, screen io.Writer) (savedBackup, error) {
+	if c.Server != "" {
+		return savedBackup{}, errors.New("--dir reads files, and asks no server; remove either it or --server")
+	}
+
+	metadata, err := rescue.FromDirectory(datadir.Locate(c.Dir).Data)
+	if err != nil {
+		return savedBackup{}, err
+	}
+	return saveUnconfirmed(metadata, copyDir, file, screen)
+}
+
+// askEachServer returns the newest metadata that one of the servers has by itself.
+func askEachServer(ctx context.Context, cluster *client.Client, screen io.Writer) (rescue.Metadata, error) {
+	metadata, skipped, err := rescue.FromNodes(ctx, cluster.Caller(), cluster.Servers, max(cluster.Timeout, peers.Timeout))
+	for _, reason := range skipped {
+		cli.Line(screen, "skipped %v", reason)
+	}
+	return metadata, err
+}
+
+// saveUnconfirmed writes a backup of one controller's metadata. The backup gets the time of its last record, because it
+// may lack any later change.
+func saveUnconfirmed(metadata rescue.Metadata, copyDir, file string, screen io.Writer) (savedBackup, error) {
+	img := metadata.Image
+	planned := backupSummary{Cluster: metadata.Cluster, End: img.EndOffset(), Epoch: img.Epoch()}
+	if _, err := readManifest(file); err == nil && !planned.supersedes(file) {
+		return savedBackup{}, fmt.Errorf("the backup %s may have records that this controller's copy lacks; "+
+			"keep it, and choose another name", file)
+	}
+
+	if err := metadata.WriteCopy(copyDir); err != nil {
+		return savedBackup{}, err
+	}
+	summary, err := pack(copyDir, file, time.UnixMilli(img.Timestamp()), screen)
+	return savedBackup{File: file, backupSummary: summary, Unconfirmed: metadata.Source}, err
+}
+
+// warnIfUnconfirmed says what such a backup is.
+func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
+	if s.Unconfirmed == "" {
+		return
+	}
+	cli.Line(w, "No leader has confirmed this backup. It comes from %s.", s.Unconfirmed)
+	fmt.Fprintln(w, "It may lack changes after the time above, or end with some that were never committed.\n"+
+		"Before you restore it, see docs/recovery.md: another controller or a broker may have a newer copy.")
+}

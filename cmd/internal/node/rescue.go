@@ -1,0 +1,41 @@
+package node
+
+// This file has what a node gives to `yakt backup` if no leader answers that command.
+
+import (
+	"errors"
+	"fmt"
+
+	"yakt/cmd/internal/rescue"
+)
+
+// ownMetadata returns the newest metadata that this node has, unless a leader can deliver a confirmed copy.
+func (n *Node) ownMetadata() (rescue.Metadata, error) {
+	if _, hasLog := n.currentPhase().(serving); !hasLog {
+		return rescue.Metadata{}, errors.New("it has not opened a log; its /readyz says why")
+	}
+
+	// If only the caller cannot reach the leader, its backups must fail, so that somebody repairs that.
+	leader, _ := n.controller.Leader()
+	if leader >= 0 && n.log.HasLeader() && n.log.Standing().Connected {
+		return rescue.Metadata{}, fmt.Errorf("controller %d leads its quorum; take the backup from that one", leader)
+	}
+
+	self := fmt.Sprintf("controller %d, which knows no leader", n.controller.NodeID())
+	if verdict := n.log.Verdict(); verdict != "" {
+		self = fmt.Sprintf("controller %d, which takes no part in its quorum, because %s", n.controller.NodeID(), verdict)
+	}
+	inMemory := rescue.Metadata{Cluster: n.log.ClusterID(), Image: n.controller.Image(), Source: "the memory of " + self}
+
+	// The memory has only what this process has seen committed. After a restart without a majority that is the last
+	// snapshot, and a follower may have stored an acknowledged change without hearing of its commit.
+	onDisk, err := rescue.FromDirectory(n.settings.DataDir)
+	if err == nil && onDisk.Cluster == inMemory.Cluster && onDisk.Image.EndOffset() > inMemory.Image.EndOffset() {
+		onDisk.Source = "the files of " + self
+		return onDisk, nil
+	}
+	if inMemory.Image.EndOffset() == 0 {
+		return rescue.Metadata{}, errors.Join(errors.New("it has no metadata"), err)
+	}
+	return inMemory, nil
+}
