@@ -156,6 +156,7 @@ func (n contactNode) State() contact.NodeState {
 	state.Applied = l.offsets.extent()
 	state.LastIndex, state.LastTerm = localNode{l}.LastEntry()
 	state.Leader = n.liveLeader()
+	state.Superseded = l.superseded.all()
 	state.Restored = l.restoreRank
 	state.UsedByBroker = n.usedByBroker()
 	return state
@@ -200,4 +201,13 @@ func (n contactNode) Transfer(to raft.ServerID) error {
 		return err
 	}
 	return localNode(n).Transfer(successor)
+}
+
+// Add implements contact.Node. It makes a server a non-voter, with all checks of an operator's addition.
+func (n contactNode) Add(ctx context.Context, id raft.ServerID, address string) error {
+	server, err := records.ParseReplicaKey(string(id))
+	if err != nil {
+		return err
+	}
+	return n.log.quorum.Add(ctx, server, address)
 }

@@ -89,6 +89,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		case raft.LogConfiguration:
 			effects.members = new(raft.DecodeConfiguration(entry.Data))
 			effects.membersIndex = entry.Index
+			f.log.noteSeats(*effects.members, entry.Index)
 		case raft.LogCommand:
 			if err := f.takeCommand(entry, &effects); err != nil {
 				results[i] = err
@@ -282,6 +283,7 @@ func (f *fsm) Restore(stream io.ReadCloser) error {
 		return err
 	}
 
+	l.noteSeats(restored.Row.Configuration, restored.Row.ConfigurationIndex)
 	l.setMembers(restored.Row.Configuration, restored.Row.ConfigurationIndex)
 	f.noteApplied(restored.Row.Index)
 	l.wakeWaiters()

@@ -133,6 +133,8 @@ type Log struct {
 	lostFile atomic.Pointer[store.Damage]
 	// endingVerdict lets one EndVerdict run at a time.
 	endingVerdict sync.Mutex
+	// superseded has the directories that this quorum has replaced.
+	superseded supersededDirectories
 	// usedByBroker is set once MarkInUse has noted that a broker has used this directory, also before a restart.
 	usedByBroker atomic.Bool
 	// lastCommitted saves committedFor a read of the store for each request. Nothing else uses it.
@@ -155,6 +157,8 @@ type Log struct {
 	members raft.Configuration
 	// membersVersion is the index of the entry with that configuration.
 	membersVersion uint64
+	// seats has the last committed server of each node id, which may have been removed since; see seats.go.
+	seats map[int32]raft.Server
 	// changed is closed when the end offset or the leader changes. It is nil until a caller of Wait needs it.
 	changed chan struct{}
 }

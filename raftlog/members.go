@@ -167,9 +167,17 @@ func (l *Log) askAdvertisedAddress(ctx context.Context, address string) string {
 
 // RemoveVoter removes a member and returns when that is committed. The error is os.ErrInvalid if
 // another attempt is of no use. A leader that is to remove itself transfers leadership and returns
-// an error; ask the next leader then.
+// an error; ask the next leader then. It also ends the seat of the node id, even if that is vacant; see Seats.
 func (l *Log) RemoveVoter(ctx context.Context, id int32, directory records.UUID) error {
-	return l.quorum.Remove(ctx, records.ReplicaKey{ID: id, DirectoryID: directory})
+	if _, leads := l.Leading(); leads && l.endVacantSeat(id) {
+		return nil
+	}
+
+	if err := l.quorum.Remove(ctx, records.ReplicaKey{ID: id, DirectoryID: directory}); err != nil {
+		return err
+	}
+	l.endVacantSeat(id)
+	return nil
 }
 
 // splitHostPort splits an address whose port must be a number.

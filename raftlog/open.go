@@ -138,6 +138,7 @@ func (l *Log) openDirectory() error {
 	l.termAtOpen = int32(l.store.Term())
 
 	l.loadUsedByBroker()
+	l.loadSuperseded()
 
 	// Neither step needs the other's result. Both run, and the errors of both are reported.
 	verdictErr := l.loadVerdict()

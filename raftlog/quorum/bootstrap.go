@@ -67,6 +67,13 @@ func (s *startupState) noteCluster(cluster string) {
 	s.knownCluster = cluster
 }
 
+// isEmptyBesideCluster reports whether this node's directory is empty, although a peer belongs to a cluster.
+func (s *startupState) isEmptyBesideCluster() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isEmpty && s.knownCluster != ""
+}
+
 // SetVoters checks the list of voters, if there is one, and sorts it by id. The others on it become the peers.
 func (c *Config) SetVoters() error {
 	if len(c.Voters) == 0 {

@@ -249,6 +249,10 @@ func (q *Quorum) decideNewQuorum(attempt *joinAttempt, replies []error, roundBeg
 // waitReason names the peers that this node waits for after a round of replies. A voter that has consented
 // to a new quorum is not among them.
 func (q *Quorum) waitReason(replies []error) string {
+	if q.startup.isEmptyBesideCluster() {
+		return "this node has an empty directory, and waits to join the quorum of " + peerList(q.config.Peers) +
+			"; only a leader can admit it, so see `yakt status` at a controller that has its data"
+	}
 	if len(q.config.Voters) == 0 {
 		return "this node waits to join the quorum of " + peerList(q.config.Peers) + "; its log has the details"
 	}

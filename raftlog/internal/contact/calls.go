@@ -102,11 +102,7 @@ func (m *Monitor) callBack(
 // record after the call. A call that the end of ctx cuts short is no evidence: nothing is stored, and fresh is false.
 func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind callKind) (_ memberRecord, fresh bool) {
 	began := time.Now()
-	req := request{
-		NoCallback:   kind == callback,
-		Range:        m.node.Checksum(allOffsets).Range,
-		DroppedIndex: m.node.LastDroppedIndex(),
-	}
+	req := m.comparingRequest(kind)
 	hello, resp, err := m.callServer(ctx, id, m.transport.Address(id), req)
 	if ctx.Err() != nil {
 		return m.record(id), false
@@ -149,7 +145,22 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 		m.learnAddresses(id, resp.NodeState)
 		m.compareLogs(ctx, id, req, resp, kind)
 	}
+	if err == nil && resp != nil && kind == periodicCall {
+		m.node.LearnSuperseded(resp.Superseded)
+	}
+	if other, ok := errors.AsType[otherServerError](err); ok && kind == periodicCall {
+		m.rejoinIfSuperseded(ctx, id, other.answering)
+	}
 	return after, true
+}
+
+// comparingRequest returns a request whose response lets this node compare the two logs.
+func (m *Monitor) comparingRequest(kind callKind) request {
+	return request{
+		NoCallback:   kind == callback,
+		Range:        m.node.Checksum(allOffsets).Range,
+		DroppedIndex: m.node.LastDroppedIndex(),
+	}
 }
 
 // rejectionIn returns an error if a response says that its sender does not work with this node.

@@ -16,6 +16,7 @@
 //	callers.go    tells members from copies of their directories
 //	duplicates.go sets aside a copy that advertises the address of its member; readmit.go ends that verdict
 //	moves.go      decides whether a member gets another address
+//	superseded.go lets a node rejoin that has returned to an earlier directory
 //	spellings.go  recognizes a member under another spelling of its address
 //	addresses.go  compares addresses, and looks them up in the settings
 //	compare.go    notices that the committed logs differ
@@ -75,6 +76,10 @@ type Node interface {
 	MarkInUse()
 	// Transfer hands the leadership of this node to another voter.
 	Transfer(to raft.ServerID) error
+	// LearnSuperseded adds to NodeState.Superseded what another member knows.
+	LearnSuperseded(Superseded)
+	// Add makes a server a non-voter, in the place of a silent member with its node id. This node must lead.
+	Add(ctx context.Context, id raft.ServerID, address string) error
 }
 
 // Member is a member of the quorum. Nodes of different releases exchange it, so the JSON names must stay.

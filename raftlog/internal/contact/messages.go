@@ -3,7 +3,11 @@ package contact
 // This file has the two messages of a call between the members of a quorum: one request and one response, as JSON.
 // Nodes of different releases exchange them, so the JSON names must stay. rpc.go sends them.
 
-import "github.com/hashicorp/raft"
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
 
 // A request is what the caller sends.
 type request struct {
@@ -71,6 +75,8 @@ type NodeState struct {
 	Restored *RestoreRank `json:"restored"`
 	// ListedAddresses has the addresses of the other controllers in the node's settings.
 	ListedAddresses []string `json:"listed"`
+	// Superseded has the latest directories that the quorum has replaced.
+	Superseded Superseded `json:"superseded,omitempty"`
 
 	// CommitIndex is the last entry that the node knows to be committed, in Term or an earlier term.
 	CommitIndex uint64 `json:"committed"`
@@ -90,6 +96,11 @@ type NodeState struct {
 
 // addressOf returns the address at which the node knows a member. It is empty if the node knows no such member.
 func (s NodeState) addressOf(id raft.ServerID) string { return addressOf(s.Members, id) }
+
+// hasNodeAt reports whether the node knows a member with a node id at an address.
+func (s NodeState) hasNodeAt(node int32, address string) bool {
+	return slices.ContainsFunc(s.Members, func(m Member) bool { return nodeID(m.ID) == node && sameAddress(m.Address, address) })
+}
 
 // hasLogAsNewAs reports whether the node's log is at least as new as another node's, by the rule of raft's elections.
 func (s NodeState) hasLogAsNewAs(other NodeState) bool {

@@ -235,7 +235,8 @@ func (mv move) leaderVouches() bool {
 // isNewcomer reports whether the mover is no known member, but has joined this quorum while this node was away.
 // Its log must be as new as this node's, have the mover at its present address, and have a majority of the voters
 // at the addresses where this node has them. A server of a copied cluster fails that test, since such a cluster can
-// only add a server once its voters have moved.
+// only add a server once its voters have moved. A voter counts with any directory, because its disk may have been
+// replaced meanwhile.
 func (m *Monitor) isNewcomer(mv move) bool {
 	if mv.oldAddress != "" || !mv.mover.hasLogAsNewAs(mv.own) {
 		return false
@@ -244,7 +245,7 @@ func (m *Monitor) isNewcomer(mv move) bool {
 	_, majority := m.otherMembers()
 	votersInPlace := 0
 	for _, member := range mv.own.Members {
-		if member.Voter && sameAddress(mv.mover.addressOf(member.ID), member.Address) {
+		if member.Voter && mv.mover.hasNodeAt(nodeID(member.ID), member.Address) {
 			votersInPlace++
 		}
 	}

@@ -72,6 +72,9 @@ type memberRecord struct {
 	duplicateProofs int
 	// lastDuplicateProof is when the latest of those calls was counted.
 	lastDuplicateProof time.Time
+
+	// lastRejoinAttempt is when this node has last tried to replace the member by a superseded directory.
+	lastRejoinAttempt time.Time
 }
 
 // record returns a copy of the record of a member. That is the zero value if nothing is known about it.

@@ -10,7 +10,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -81,7 +80,7 @@ func (m *Monitor) callServer(
 
 	// The handshake has succeeded. If it shows the wrong node, that matters more than a failure after it.
 	if hello.From != id {
-		return link.Hello{}, nil, fmt.Errorf("node %s answers there", hello.From)
+		return link.Hello{}, nil, otherServerError{answering: hello.From}
 	}
 	if err := checkAdvertises(hello, address); err != nil {
 		return link.Hello{}, nil, err

@@ -1,0 +1,95 @@
+package contact
+
+// A directory is "superseded" once its node has joined again with another one. If the node later returns to it, as when
+// a volume is mounted again, its log still says that it is a member, so it never asks to join. The leader notices it at
+// the member's address, and lets it replace the member. Like an empty directory, it votes only once it has caught up.
+//
+// A copy at another address is never called, and neither is a node that an operator has removed. So both stay out.
+// See docs/decisions/0006-manual-quorum-changes.md.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/quorum"
+)
+
+// rejoinInterval is the least time between two attempts for one member. Each may read the logs of both nodes.
+const rejoinInterval = 10 * time.Second
+
+// Superseded has directories that have been members, each with the index of an entry that has its successor.
+type Superseded map[raft.ServerID]uint64
+
+// otherServerError is the failure of a call that has reached another node, or another directory of the same node.
+type otherServerError struct{ answering raft.ServerID }
+
+func (e otherServerError) Error() string { return fmt.Sprintf("node %s answers there", e.answering) }
+
+// rejoinIfSuperseded lets the server that has answered in a member's place replace that member, if this node leads and
+// that server is a superseded directory of the same node.
+func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member, answering raft.ServerID) {
+	if nodeID(answering) != nodeID(member) || m.node.State().Leader != m.self {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
+	defer cancel()
+
+	address := m.transport.Address(member)
+	req := m.comparingRequest(callback)
+	_, resp, err := m.callServer(ctx, answering, address, req)
+	if err != nil || resp == nil {
+		return
+	}
+
+	// Any other directory asks for itself, or waits for an operator. One that has a leader has just joined, or
+	// belongs to another quorum.
+	awaitsLeader := resp.addressOf(answering) != "" && resp.Leader == ""
+	if !awaitsLeader || !m.takeRejoinAttempt(member) {
+		return
+	}
+
+	err = m.checkOnlyBehind(answering, req, resp)
+	if err == nil {
+		err = m.node.Add(ctx, answering, address)
+	}
+	if err != nil {
+		m.config.Logger.Warn("raftlog: a member runs on another directory, which cannot rejoin",
+			"member", string(member), "node", string(answering), "err", err)
+	}
+}
+
+// takeRejoinAttempt reports whether an attempt to replace a member is due, and postpones the next one if so.
+func (m *Monitor) takeRejoinAttempt(member raft.ServerID) (due bool) {
+	m.updateRecord(member, func(r *memberRecord) {
+		due = time.Since(r.lastRejoinAttempt) >= rejoinInterval
+		if due {
+			r.lastRejoinAttempt = time.Now()
+		}
+	})
+	return due
+}
+
+// checkOnlyBehind returns an error if a response shows more than an earlier state of this leader's log. It may be
+// this quorum that has lost its data, and that directory then has the last copy. A difference that shows only
+// later sets the node aside before any committed entry is replaced.
+func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response) error {
+	if resp.IsSetAside {
+		return errCalleeSetAside
+	}
+
+	own := m.node.State()
+	if own.Superseded[id] == 0 {
+		return errors.New("it is not known to have been a member of this quorum")
+	}
+	if resp.Term > own.Term || resp.CommitIndex > own.LastIndex || !own.hasLogAsNewAs(resp.NodeState) {
+		return errors.New("its log is ahead of the leader's")
+	}
+	if difference := m.findDifference(req, resp); difference != nil {
+		return fmt.Errorf("it has another log: %v", difference)
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package raftlog
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+)
+
+// swapDisk restarts node i of three on another disk, and returns the one that it has had.
+func (c *cluster) swapDisk(i int, disk *vfs.MemFS) *vfs.MemFS {
+	c.t.Helper()
+	old := c.disks[i]
+	c.stop(i)
+	c.disks[i] = disk
+	c.join(i, (i+1)%3, (i+2)%3)
+	return old
+}
+
+// awaitVote waits until each running node knows that node i votes with its present directory.
+func (c *cluster) awaitVote(i int) {
+	c.t.Helper()
+	votes := func(s raft.Server) bool { return s.ID == serverID(c.nodes[i].self) && s.Suffrage == raft.Voter }
+	for _, n := range c.nodes {
+		if n != nil {
+			await(c.t, n, fmt.Sprintf("node %d votes", i+1), func() bool {
+				members, _ := n.membership()
+				return slices.ContainsFunc(members.Servers, votes)
+			})
+		}
+	}
+}
+
+func (n *node) mustHaveSeats(want ...int32) {
+	n.t.Helper()
+	var ids []int32
+	for _, seat := range n.Seats() {
+		ids = append(ids, seat.ID)
+	}
+	if !slices.Equal(ids, want) {
+		n.t.Errorf("node %d has the seats %v, want %v", n.config.NodeID, ids, want)
+	}
+}
+
+// TestQuorumRollsOntoOtherVolumesAndBack lets the first node return when no member is left that its log knows.
+func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := threeVoters(t)
+			spare := []*vfs.MemFS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
+			for step := range 9 {
+				i := step % 3
+				spare[i] = c.swapDisk(i, spare[i])
+				c.awaitVote(i)
+				c.mustWrite(fmt.Sprint(step))
+				c.converge()
+				time.Sleep(5 * time.Second) // virtual; the members call each other
+				if compacted {
+					for _, n := range c.nodes {
+						n.snapshot()
+					}
+				}
+			}
+			c.mustBeWhole(map[string]string{"a": "8"})
+		})
+	}
+}
+
+func TestOldVolumeWithoutAListFollowsReplacedPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, snapshots := copiedCluster(t)
+		for i := 1; i < 3; i++ {
+			c.swapDisk(i, vfs.NewMem())
+			c.awaitVote(i)
+		}
+		c.crash(0)
+		c.mustWrite("2")
+
+		c.disks[0] = snapshots.disks[0]
+		c.join(0)
+		c.mustBeWhole(map[string]string{"a": "2"})
+	})
+}
+
+func TestOnlyASupersededDirectoryAtTheMembersAddressRejoins(t *testing.T) {
+	for name, start := range map[string]func(*cluster) *node{
+		"at another address": func(c *cluster) *node { return c.moveTo(2, "copy:9093", listing(originalAddrs...)) },
+		"a copy that claims the address": func(c *cluster) *node {
+			return c.moveTo(2, "copy:9093", func(config *Config) { config.Advertise = address(2) })
+		},
+		"an empty one that waits": func(c *cluster) *node {
+			c.disks[2] = vfs.NewMem()
+			return c.startWaiting(2, 0)
+		},
+		"without a majority": func(c *cluster) *node {
+			c.crash(1)
+			return c.join(2, 0, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, l := three(t)
+				old := c.swapDisk(2, vfs.NewMem())
+				c.awaitVote(2)
+				l.set("since", "1")
+				time.Sleep(time.Minute) // virtual; the leader gives up on the directory that it has removed
+				c.stop(2)
+
+				c.disks[2] = old
+				n := start(c)
+				time.Sleep(time.Minute) // virtual
+				if l.quorum.IsMember(n.self) || n.machine.get("since") != "" {
+					t.Error("the directory has joined")
+				}
+			})
+		})
+	}
+}
+
+// TestLastCopySurvivesBesideAnEmptiedQuorum mounts one real volume again after all nodes have begun anew, with the same
+// cluster id. The new log is shorter, longer, or compacted beyond the old one.
+func TestLastCopySurvivesBesideAnEmptiedQuorum(t *testing.T) {
+	for _, test := range []struct{ changes, snapshots int }{{0, 0}, {30, 0}, {30, 3}} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				earlier, l := three(t)
+				for i := range 10 {
+					l.set("real", fmt.Sprint(i))
+				}
+				earlier.converge()
+				for i := 2; i >= 0; i-- {
+					earlier.stop(i)
+				}
+
+				c := emptyCluster(t, 3)
+				first := c.moveTo(0, address(0), func(config *Config) { config.ClusterID = l.ClusterID() })
+				first.lead()
+				for i := 1; i < 3; i++ {
+					c.join(i, 0)
+					c.awaitVote(i)
+				}
+				for i := range test.changes {
+					first.set("new", fmt.Sprint(i))
+					if i >= test.changes-test.snapshots {
+						first.snapshot()
+					}
+				}
+
+				c.swapDisk(2, earlier.disks[2])
+				time.Sleep(time.Minute) // virtual
+				for i := range c.nodes {
+					c.stop(i)
+				}
+				recoverDir(t, earlier.disks[2])
+				n := earlier.join(2)
+				n.lead()
+				if n.machine.get("real") != "9" || n.machine.get("new") != "" {
+					t.Errorf("the real volume has %v", n.machine.copy())
+				}
+				n.mustHaveSeats(3)
+			})
+		})
+	}
+}
+
+// TestSeatOutlastsALeaderThatHasOnlyRemovedTheOldDirectory restarts all nodes between the two changes.
+func TestSeatOutlastsALeaderThatHasOnlyRemovedTheOldDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		old := c.nodes[2]
+		c.removeAndStop(2)
+		for i := range 2 {
+			c.crash(i)
+			c.join(i)
+		}
+		l := c.letLead(1, 0, 1)
+		l.mustHaveSeats(1, 2, 3)
+
+		for _, n := range []*node{old, c.nodes[0]} {
+			if err := l.remove(n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.mustHaveSeats(2)
+	})
+}
