@@ -54,7 +54,7 @@ func (c *Controller) activate(term int32) {
 // and KRaftVoters follow if the log lacks them or has other values.
 func (c *Controller) openingRecords() []records.ControlRecord {
 	head := c.writer.Head()
-	voters := c.raftVoters(head)
+	voters := c.votersToRecord(head)
 
 	voterIDs := make([]int32, 0, len(voters))
 	for _, voter := range voters {

@@ -43,10 +43,14 @@ func (c *Controller) listenerOf(from access.Caller) listener {
 	return listener{name: c.listenerName, protocol: self.Listeners[0].SecurityProtocol}
 }
 
-// raftVoters returns the voters that raft knows. Their additional endpoints come from their
-// registrations in an image.
+// raftVoters returns the voters that raft knows, with all their endpoints.
 func (c *Controller) raftVoters(img *image.Image) []records.Voter {
-	voters := slices.Clone(c.log.Voters())
+	return c.withAllEndpoints(c.log.Voters(), img)
+}
+
+// withAllEndpoints returns a copy of some voters, with the additional endpoints of their registrations in an image.
+func (c *Controller) withAllEndpoints(voters []records.Voter, img *image.Image) []records.Voter {
+	voters = slices.Clone(voters)
 	for i := range voters {
 		voter := &voters[i]
 		registration := c.registrationOf(voter.ID, img)

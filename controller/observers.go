@@ -80,3 +80,7 @@ func (c *Controller) Unused() bool { return c.observers.Unused() }
 // WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this
 // active controller, because they have records that it lacks.
 func (c *Controller) WaitingBrokers() (ids []int32) { return c.observers.WaitingBrokers() }
+
+// BrokersAhead returns the brokers, registered or not, that keep fetching from a position which this node's log does not
+// have. On a standby, that may only mean that the node lags.
+func (c *Controller) BrokersAhead() []query.BrokerAhead { return c.observers.BrokersAhead() }

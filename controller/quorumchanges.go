@@ -148,7 +148,7 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 	}
 
 	recorded := c.Image().Voters()
-	present := c.raftVoters(c.Image())
+	present := c.votersToRecord(c.Image())
 	if !sameVoters(recorded, present) {
 		return refuseVoter(kerr.RequestTimedOut, "The last change of the quorum is not committed yet; try again.")
 	}
@@ -160,7 +160,7 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 func (c *Controller) addToQuorum(
 	ctx context.Context, key records.ReplicaKey, address string, waitUntilVoting bool,
 ) *plan.Refusal {
-	for _, voter := range c.Image().Voters().Voters {
+	for _, voter := range c.log.Voters() {
 		if voter.ID != key.ID {
 			continue
 		}
@@ -181,7 +181,9 @@ func (c *Controller) addToQuorum(
 		return nil
 	}
 
-	isAdded := func(voters []records.Voter) bool { return hasVoterWithKey(voters, key) }
+	isAdded := func(voters []records.Voter) bool {
+		return hasVoterWithKey(voters, key) && hasVoterWithKey(c.log.Voters(), key)
+	}
 	if !c.awaitVotersRecord(ctx, isAdded) {
 		return c.uncommittedRefusal(
 			"Node %d is now a member. It votes when it has caught up; no further request is necessary.", key.ID)
@@ -197,7 +199,7 @@ func (c *Controller) moveVoter(ctx context.Context, key records.ReplicaKey, addr
 	}
 
 	agreesWithRaft := func(voters []records.Voter) bool {
-		return sameVoters(&records.KRaftVoters{Voters: voters}, c.raftVoters(c.Image()))
+		return sameVoters(&records.KRaftVoters{Voters: voters}, c.votersToRecord(c.Image()))
 	}
 	if !c.awaitVotersRecord(ctx, agreesWithRaft) {
 		return c.uncommittedRefusal("Node %d has moved, but the record of that is not committed yet.", key.ID)
@@ -205,10 +207,11 @@ func (c *Controller) moveVoter(ctx context.Context, key records.ReplicaKey, addr
 	return nil
 }
 
-// removeFromQuorum removes a member. That may also be one which is still catching up, and does not vote yet.
+// removeFromQuorum removes a member. That may also be one which is still catching up, and does not vote yet, or a
+// recorded voter whose successor has never arrived.
 func (c *Controller) removeFromQuorum(ctx context.Context, key records.ReplicaKey) *plan.Refusal {
 	isMember, otherVoters := c.findMember(key)
-	if !isMember {
+	if !isMember && !c.isVacant(key) {
 		return refuseVoter(kerr.VoterNotFound, "The quorum has no member %d with directory %s.", key.ID, key.DirectoryID)
 	}
 	if otherVoters == 0 {
@@ -219,7 +222,7 @@ func (c *Controller) removeFromQuorum(ctx context.Context, key records.ReplicaKe
 		return c.voterRefusal(err)
 	}
 
-	isRemoved := func(voters []records.Voter) bool { return !hasVoterWithKey(voters, key) }
+	isRemoved := func(voters []records.Voter) bool { return !hasVoter(voters, key.ID) }
 	if !c.awaitVotersRecord(ctx, isRemoved) {
 		return c.uncommittedRefusal("Node %d was removed, but the record of that is not committed yet.", key.ID)
 	}
@@ -237,6 +240,15 @@ func (c *Controller) findMember(key records.ReplicaKey) (isMember bool, otherVot
 		}
 	})
 	return isMember, otherVoters
+}
+
+// isVacant reports whether a voter is still recorded, although no member has its node id.
+func (c *Controller) isVacant(key records.ReplicaKey) bool {
+	taken := false
+	c.log.Progress(func(id int32, _ records.UUID, _ bool, _ int64, _, _ time.Time) {
+		taken = taken || id == key.ID
+	})
+	return !taken && hasVoterWithKey(c.voters(), key)
 }
 
 // hasVoterWithKey reports whether one of the voters has this node id and this directory id.

@@ -7,6 +7,7 @@ package controller
 import (
 	"slices"
 
+	"yakt/controller/image"
 	"yakt/controller/internal/writer"
 	"yakt/records"
 )
@@ -15,7 +16,7 @@ import (
 // record, committed or not. Only the run loop calls it. It does so at each tick, so a lost record is repeated.
 func (c *Controller) reportVoters() {
 	w := c.writer
-	voters := c.raftVoters(w.Head())
+	voters := c.votersToRecord(w.Head())
 	if !w.Active() || c.reportingVoters {
 		return
 	}
@@ -29,6 +30,31 @@ func (c *Controller) reportVoters() {
 		Control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
 		Done:    func(writer.Outcome) { c.reportingVoters = false },
 	})
+}
+
+// votersToRecord returns the voters that the KRaftVoters record of an image should have: those of raft, and the recorded
+// ones whose directories are being replaced. Without the latter, the rest would look like a whole quorum, and a tool
+// such as Strimzi's operator would stop the next controller. Such a voter keeps its old directory id until the new
+// one votes.
+func (c *Controller) votersToRecord(img *image.Image) []records.Voter {
+	voters := slices.Clone(c.log.Voters())
+	log, hasSeats := c.log.(interface{ Seats() []records.Voter })
+	if !hasSeats || img.Voters() == nil {
+		return c.withAllEndpoints(voters, img)
+	}
+
+	for _, recorded := range img.Voters().Voters {
+		if hasVoter(voters, recorded.ID) {
+			continue
+		}
+		for _, seat := range log.Seats() {
+			if seat.ID == recorded.ID {
+				seat.DirectoryID = recorded.DirectoryID
+				voters = append(voters, seat)
+			}
+		}
+	}
+	return c.withAllEndpoints(voters, img)
 }
 
 // voters returns the voters from the committed KRaftVoters record, or from raft before there is such a

@@ -42,6 +42,9 @@ func (s *Server) Fetch(
 		return resp, false
 	}
 	resp.ErrorCode = checkFetch(req, s.clusterID)
+	if resp.ErrorCode == kerr.InconsistentClusterID.Code {
+		s.noteIfAhead(from, req)
+	}
 	if resp.ErrorCode != 0 {
 		return resp, false
 	}
@@ -67,6 +70,9 @@ func (s *Server) Fetch(
 	if isServed(out) {
 		s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
 		s.waiting.noteServed(replica, s.clock())
+		s.ahead.forget(replica)
+	} else {
+		s.noteIfAhead(from, req)
 	}
 
 	endpoint, known := s.node.VoterEndpoint(out.CurrentLeader.LeaderID, from)

@@ -11,6 +11,7 @@
 //	pace.go            under load, answers many brokers in rounds
 //	restored.go        recognizes a broker whose log has committed records that this log lacks
 //	waiting.go         remembers such brokers, which get empty responses so that they do not halt
+//	ahead.go           remembers the brokers that any node sees ahead of its log, for the health checks
 //	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
 // The tests here use a fixed log. Those that need commits or registered brokers are in package controller.
@@ -105,6 +106,8 @@ type Server struct {
 	checkpoints shared.Cache[checkpointPiece]
 	// waiting knows the brokers that cannot follow this log.
 	waiting *waiting
+	// ahead knows the brokers that have records which this node lacks.
+	ahead sightings
 	// catchUp knows how far the unfenced brokers have fetched.
 	catchUp *catchUp
 
@@ -125,6 +128,7 @@ func New(cfg Config) *Server {
 		confirmedWithin: cfg.ConfirmedWithin,
 		olderCluster:    cfg.OlderCluster,
 		waiting:         newWaiting(cfg),
+		ahead:           sightings{byBroker: map[int32]sighting{}},
 		catchUp:         newCatchUp(),
 		observers:       map[records.ReplicaKey]*observer{},
 	}

@@ -72,16 +72,21 @@ func DenyVote(req *kmsg.VoteRequest) *kmsg.VoteResponse {
 	return resp
 }
 
-// Unused reports whether this node leads, alone, a cluster that it has started and that holds nothing
-// yet: no topic, no ACL and no broker in service.
+// Unused reports whether this node leads, alone, a cluster that holds nothing yet.
 func (s *Server) Unused() bool {
-	img := s.node.Image()
-	if !s.node.Active() || img.NumTopics() > 0 {
+	if !s.node.Active() || !s.holdsNothing() {
 		return false
 	}
+	hasPeers := len(s.log.Voters()) > 1
+	return !hasPeers
+}
 
+// holdsNothing reports whether this cluster has begun with empty directories, and has no topic, no ACL and no broker
+// in service.
+func (s *Server) holdsNothing() bool {
+	img := s.node.Image()
 	continuesOlderLog := img.ContinuationAfter(0) != nil // It comes from a migration, a recovery or a restore.
-	if continuesOlderLog || len(s.log.Voters()) > 1 {
+	if continuesOlderLog || img.NumTopics() > 0 {
 		return false
 	}
 

@@ -180,22 +180,27 @@ func stateOf(id int32, directory records.UUID, end int64, fetched, caughtUp time
 	return state
 }
 
-// addMembers adds the members of the quorum to the response. A member that does not vote yet, because it is still
-// catching up, counts as an observer.
+// addMembers adds the members of the quorum to the response. A new member counts as an observer until it votes. One that
+// replaces the directory of a voter is listed as that voter instead, and has not caught up until it votes: tools take
+// that for the sign that the quorum can spare another one.
 func (s *Server) addMembers(
 	resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition, now time.Time,
 ) {
-	members := map[records.ReplicaKey]replicaState{}
-	s.log.Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time) {
-		state := stateOf(id, directory, end, answered, caughtUp)
-		members[records.ReplicaKey{ID: id, DirectoryID: directory}] = state
-		if !voter {
-			out.Observers = append(out.Observers, state)
+	voters := s.node.Voters()
+	members := map[int32]replicaState{}
+	s.log.Progress(func(id int32, directory records.UUID, votes bool, end int64, answered, caughtUp time.Time) {
+		switch {
+		case votes:
+			members[id] = stateOf(id, directory, end, answered, caughtUp)
+		case slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == id }):
+			members[id] = stateOf(id, directory, end, answered, time.Time{})
+		default:
+			out.Observers = append(out.Observers, stateOf(id, directory, end, answered, caughtUp))
 		}
 	})
 
-	for _, voter := range s.node.Voters() {
-		state, known := members[records.ReplicaKey{ID: voter.ID, DirectoryID: voter.DirectoryID}]
+	for _, voter := range voters {
+		state, known := members[voter.ID]
 		switch {
 		case voter.ID == s.nodeID: // The leader always has the whole log.
 			state = stateOf(voter.ID, voter.DirectoryID, out.HighWatermark, now, now)

@@ -138,7 +138,7 @@ func (s *Server) MayHaveLostPermission(from access.Caller, req kmsg.Request) boo
 		return false
 	}
 
-	logReplaced := s.Unused() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
+	logReplaced := s.holdsNothing() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
 	return logReplaced && s.treatmentOf(ReplicaID(fetch), from, asked) == letWait
 }
 
@@ -161,8 +161,7 @@ func (s *Server) reportIfOfOlderCluster(from access.Caller, req *kmsg.FetchReque
 	}
 
 	replica := ReplicaID(req)
-	otherClusterID := req.ClusterID != nil && *req.ClusterID != s.clusterID
-	if !otherClusterID && s.treatmentOf(replica, from, asked) == serveNormally {
+	if !s.namesOtherCluster(req) && s.treatmentOf(replica, from, asked) == serveNormally {
 		return false
 	}
 	return s.reportOlderCluster(fmt.Sprintf("broker %d at %s", replica, from.Host))

@@ -50,17 +50,18 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 		return nil, err
 	}
 
-	// The address counts too, because the command also gives a voter a new one.
+	// The address counts too, because the command also gives a voter a new one. A node that replaces the directory of a
+	// voter is listed in its place, but has never caught up until it votes.
 	votesAtAddr := func(quorum *client.Quorum) bool {
 		member, found := quorum.Find(node.ID, node.DirectoryID)
-		return found && member.Votes && config.SameAddr(member.Address(), peer.Addr)
+		return found && member.Votes && member.CaughtAgo >= 0 && config.SameAddr(member.Address(), peer.Addr)
 	}
 	timeout := min(c.Timeout, maxAddTimeout)
 	result := membership{ID: node.ID, Directory: node.DirectoryID.String(), Votes: true}
 	newRequest := func(quorum *client.Quorum) kmsg.Request {
 		member, found := quorum.Find(node.ID, node.DirectoryID)
-		if found && member.Votes {
-			result.movedFrom = member.Address() // A voter only needs this request if it has another address.
+		if found && member.Votes && !config.SameAddr(member.Address(), peer.Addr) {
+			result.movedFrom = member.Address()
 		}
 
 		req := kmsg.NewPtrAddRaftVoterRequest()
