@@ -87,6 +87,8 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	facts := httpapi.NodeFacts{
 		ID:             n.controller.NodeID(),
 		ClusterID:      n.log.ClusterID(),
+		Directory:      n.log.DirectoryID().String(),
+		BrokersAhead:   n.controller.BrokersAhead(),
 		NamedVoters:    n.settings.NamedVoters(),
 		FreeBytes:      n.log.Metrics().FreeBytes,
 		DiskFull:       n.log.Full(),

@@ -110,6 +110,11 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 
 	if quorum == nil {
 		facts.LeaderID = noLeader
+		for _, voter := range n.log.LatestVoters() {
+			if reply := replies[voter.ID]; reply != nil {
+				reply.expectDirectory(voter.DirectoryID)
+			}
+		}
 		for _, reply := range replies {
 			facts.Members = append(facts.Members, reply.member)
 		}
@@ -163,7 +168,13 @@ func (n *Node) addLeadersView(
 	ctx context.Context, facts *httpapi.Facts, quorum *client.Quorum, replies map[int32]*voterReply,
 ) {
 	n.askMissedVoters(ctx, quorum, replies)
+	for _, voter := range quorum.Voters() {
+		if !voter.Leads {
+			replies[voter.ID].expectDirectory(voter.DirectoryID)
+		}
+	}
 	facts.LeaderID = quorum.Leader
+	facts.LeaderEnd = records.SnapshotID{EndOffset: quorum.End, Epoch: quorum.Epoch}
 	facts.Members = membersOf(quorum, replies)
 
 	// A leader of an earlier release reports no facts at all, or none about the brokers although it is active.
@@ -216,7 +227,10 @@ func membersOf(quorum *client.Quorum, replies map[int32]*voterReply) []httpapi.M
 			reply := replies[listed.ID]
 			knowsOtherLeader := reply.member.Node != nil && reply.leader != quorum.Leader
 			member = reply.member
-			member.CaughtUp = listed.CaughtUp() && !knowsOtherLeader
+			member.CaughtUp = listed.CaughtUp() && !knowsOtherLeader && !member.OtherDirectory
+			if slices.Contains(learners, listed.ID) { // It replaces a voter's directory, and is listed in its place.
+				member.Role = "observer"
+			}
 		case slices.Contains(learners, listed.ID):
 			member.ID = listed.ID
 			member.Role = "observer"
@@ -334,6 +348,10 @@ func (n *Node) explainSilence(ctx context.Context, member *httpapi.MemberFacts, 
 	reason := strings.TrimPrefix(whyNotReady, member.Address+": ")
 	if reason != "" {
 		member.Silence = reason
+	}
+	if member.Starting && n.hasEmptyDirectory(ctx, member.ID, member.Address) {
+		member.EmptyDirectory = true
+		member.Silence = "it runs, but its data directory is empty"
 	}
 }
 

@@ -8,7 +8,6 @@ package health
 // the image and the other controllers know.
 
 import (
-	"slices"
 	"strings"
 
 	"yakt/controller/image"
@@ -34,6 +33,10 @@ const (
 	setAside     query.Condition = "set-aside"
 	stuck        query.Condition = "stuck"
 	cutOff       query.Condition = "cut-off"
+
+	emptyDirectory query.Condition = "empty-directory"
+	otherDirectory query.Condition = "other-directory"
+	outdatedLog    query.Condition = "outdated"
 )
 
 // meaning explains a condition to an operator.
@@ -74,10 +77,14 @@ var controllerMeanings = map[query.Condition]meaning{
 	setAside:       {"is set aside, and takes no part in the quorum", SetAside},
 	stuck:          {"is stuck, and makes no progress", CheckDisk},
 	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
+	emptyDirectory: {"has an empty data directory", AskReadiness},
+	otherDirectory: {"runs on another data directory", ReplaceDirectory},
+	outdatedLog:    {"has an old log, and does not know the present members", ListMembers},
 }
 
 // classifyBrokers decides for each registered broker whether it serves, and stores the results in the cluster.
 func (c *cluster) classifyBrokers() {
+	c.lostMetadata = c.findLostMetadata()
 	c.sharedAddresses = c.findSharedAddresses()
 	c.brokerConditions = map[int32]query.Condition{}
 	c.usableBrokers = map[int32]*image.Broker{}
@@ -106,7 +113,7 @@ func (c *cluster) classifyBrokers() {
 func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 	if b.Fenced {
 		// The remedy for a fenced broker is a start with the same data, which would leave this one waiting.
-		if slices.Contains(c.active.WaitingBrokers, b.ID) {
+		if c.knowsLostRecords(b.ID) {
 			return query.KnowsLostRecords
 		}
 
@@ -144,7 +151,7 @@ func (c *cluster) observedCondition(b *image.Broker) query.Condition {
 	if b.Manual() || !c.facts.surveyed() {
 		return query.Serving
 	}
-	if slices.Contains(c.active.WaitingBrokers, b.ID) {
+	if c.knowsLostRecords(b.ID) {
 		return query.KnowsLostRecords
 	}
 
@@ -249,6 +256,12 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 	switch {
 	case m.isSetAside():
 		return setAside
+	case m.OtherDirectory:
+		return otherDirectory
+	case m.EmptyDirectory:
+		return emptyDirectory
+	case c.isOutdated(m):
+		return outdatedLog
 	case !m.votes():
 		return joining
 	case c.hasExpiredCertificate(m):
@@ -293,6 +306,14 @@ func (c *cluster) controllerAccount(m Member) Account {
 
 // addControllerStep adds to a remedy what a member needs in order to serve. It adds nothing if the member serves.
 func (c *cluster) addControllerStep(fix *remedy, m Member) {
+	if c.needsRecovery() {
+		fix.add(c.recoveryAction(), noNode)
+		return
+	}
+	if !c.hasLeader() && m.lacksDirectory() {
+		return // The other voters must elect a leader first, and until then its directory may be needed.
+	}
+
 	action := controllerMeanings[c.controllerCondition(m)].action
 	if m.Node != nil && takenForCopy(m.Node.SetAside) {
 		action = Readmit
@@ -318,6 +339,10 @@ func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
 	_, lockedOut := c.logins.lockedOut[broker]
 	if lockedOut && (action == Start || action == Reconnect) {
 		action = FixLogin
+	}
+	if c.endangersLastCopy(action, broker) {
+		fix.add(KeepBrokers, noNode)
+		return
 	}
 	fix.add(action, kindBroker, broker)
 

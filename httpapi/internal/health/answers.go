@@ -29,6 +29,8 @@
 //
 //	quorum.go          whether the controllers have a majority, and one log
 //	controllers.go     controllers that are down, behind or otherwise unwell
+//	directories.go     controllers on empty or old data directories
+//	lostmetadata.go    brokers that have metadata which the controllers lack
 //	network.go         the addresses of controllers, and their calls to each other
 //	credentials.go     the certificates and passwords of controllers
 //	brokers.go         brokers

@@ -13,19 +13,6 @@ import (
 	"yakt/controller/query"
 )
 
-// checkLostMetadata fails if brokers have metadata records that the controllers lack, as after a restore from a
-// backup. The copy of such a broker may be the only one, so the remedy warns against a restart.
-func (c *cluster) checkLostMetadata(checks *checkList) {
-	var found finding
-	for _, id := range c.active.WaitingBrokers {
-		// Its fetches show only that it runs. If it has started since the loss, it hangs and serves no client.
-		found.addNode(kindBroker, id, "it runs, but gets no metadata")
-	}
-
-	summary := found.subjectWith("knows", "know") + " records that are lost."
-	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, found.remedyForAll(ResetMetadata))
-}
-
 // checkFencedBrokers warns of fenced brokers, and says since when they are fenced.
 func (c *cluster) checkFencedBrokers(checks *checkList) {
 	found := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
@@ -172,6 +159,9 @@ func (c *cluster) checkRefusedBrokers(checks *checkList) {
 	for _, node := range c.reports() {
 		refusals = append(refusals, node.Refused...)
 	}
+
+	// For a broker that knows lost records, a refusal is only a symptom, and its reason may advise a restart.
+	refusals = slices.DeleteFunc(refusals, func(r query.RefusedBroker) bool { return c.knowsLostRecords(r.ID) })
 
 	// A broker tries all controllers, so several may report it. Only the latest refusal of each id and host stays.
 	slices.SortFunc(refusals, func(a, b query.RefusedBroker) int {

@@ -29,6 +29,8 @@ type cluster struct {
 
 	// classifyBrokers fills the following fields before any check runs.
 
+	// lostMetadata has the brokers that know records which the controllers lack, with the evidence.
+	lostMetadata map[int32]string
 	// brokerConditions says for each registered broker whether it serves, or why it does not.
 	brokerConditions map[int32]query.Condition
 	// usableBrokers has the brokers that serve, and those of which that is unknown.

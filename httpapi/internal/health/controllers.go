@@ -6,8 +6,6 @@ package health
 import (
 	"fmt"
 	"slices"
-
-	"yakt/controller/query"
 )
 
 const (
@@ -25,7 +23,7 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	var found finding
 	var fix remedy
 	for _, m := range c.facts.Members {
-		if m.votes() && !m.Reachable {
+		if m.votes() && !m.Reachable && !m.OtherDirectory {
 			detail := m.Address + ": " + m.Silence
 			if c.isUnresolved(m.ID) {
 				detail += "; its name does not resolve, which is normal only for a stopped container"
@@ -36,7 +34,7 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	}
 
 	summary := found.subjectWith("does", "do") + " not answer."
-	starting := c.countVoters(func(m Member) bool { return c.controllerCondition(m) == query.Starting })
+	starting := c.countVoters(func(m Member) bool { return m.Starting })
 	if starting == found.total {
 		summary = found.subjectWith("is starting, or waits", "are starting, or wait") + " for the quorum."
 	}
@@ -48,8 +46,8 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 func (c *cluster) checkControllersBehind(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
-		// Members that are joining, down or set aside have checks of their own.
-		if !m.votes() || !m.Reachable || m.isSetAside() {
+		// Members that are joining, down, outdated or set aside have checks of their own.
+		if !m.votes() || !m.Reachable || m.isSetAside() || c.isOutdated(m) {
 			continue
 		}
 		switch {

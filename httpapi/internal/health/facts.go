@@ -10,6 +10,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // Facts has what the image does not know. The node that answers collects them from all members of
@@ -19,6 +20,8 @@ type Facts struct {
 	ClusterID string
 	// Members has the members of the quorum, in the order of their ids.
 	Members []Member
+	// LeaderEnd has the high watermark and the epoch of the leader. It is zero if no leader has answered.
+	LeaderEnd records.SnapshotID
 	// History looks up past events. It is nil if there is no history.
 	History History
 
@@ -46,6 +49,10 @@ type Member struct {
 	Expired bool
 	// Starting says that the member accepts connections, but no requests yet.
 	Starting bool
+	// EmptyDirectory says that the member's node runs, but on an empty data directory.
+	EmptyDirectory bool
+	// OtherDirectory says that it runs on another data directory than the member's.
+	OtherDirectory bool
 	// OtherCluster says that a node of another cluster answers at the member's address.
 	OtherCluster bool
 }
@@ -100,6 +107,10 @@ type Node struct {
 	Panics string `json:"panics"`
 	// Strangers has the processes that the node refuses, although they have the ids of a member.
 	Strangers []Stranger `json:"strangers"`
+	// Directory is the id of the node's data directory.
+	Directory string `json:"directory"`
+	// BrokersAhead has the brokers whose metadata logs have records that the node lacks.
+	BrokersAhead []query.BrokerAhead `json:"brokersAhead"`
 	// Refused has the brokers that the node has lately refused.
 	Refused []query.RefusedBroker `json:"refused"`
 	// RefusedTopics has the internal topics that the node keeps refusing to create.

@@ -41,7 +41,7 @@ func (c *cluster) checkMoved(checks *checkList) {
 	var admitCommands []string
 	for id, node := range c.reports() {
 		for _, stranger := range node.Strangers {
-			if c.isHarmlessCopy(id, stranger) {
+			if c.isHarmlessCopy(id, stranger) || c.refusesPresentMember(id, stranger) {
 				continue
 			}
 			refusal := describeRefusal(id, stranger)
@@ -149,6 +149,9 @@ func (c *cluster) isUnresolved(id int32) bool {
 func (c *cluster) checkCutOff(checks *checkList) {
 	var found finding
 	addFailedCall := func(caller, callee int32, reason string) {
+		if c.isOutdated(c.member(caller)) || c.isOutdated(c.member(callee)) {
+			return // The network works, and CONTROLLER_OUTDATED has the cause.
+		}
 		found.addNode(kindController, caller, fmt.Sprintf("it cannot call controller %d: %s", callee, reason))
 	}
 

@@ -74,7 +74,10 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		}
 	case c.needsRecovery():
 		reason = "Too many voters are set aside to elect a leader"
-		fix = newRemedy(RestoreQuorum, noNode)
+		if c.countVoters(Member.lacksDirectory) > 0 {
+			reason = "Too many voters run on empty or other data directories to elect a leader"
+		}
+		fix = newRemedy(c.recoveryAction(), noNode)
 	case answering >= majority(voters):
 		reason = "The voters have not elected a leader"
 		fix.hint = "An election takes seconds. If it takes longer, check the controllers' logs, disks and network."
@@ -85,17 +88,18 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	checks.add("NO_QUORUM", Failure, found, reason+", so no topic, leader or ISR can change. "+caveat, fix)
 }
 
-// needsRecovery reports whether so many voters are set aside for their logs that the rest is no majority. An empty
-// directory cannot replace them then, because only a leader admits a new member.
+// needsRecovery reports whether so many voters are set aside for their logs, or lack their directories, that the rest
+// is no majority. An empty directory cannot replace them then, because only a leader admits a new member.
 func (c *cluster) needsRecovery() bool {
 	// An only voter that is set aside has given way to another restored node, and can join that one.
 	voters := c.numVoters()
-	if voters <= 1 {
+	if c.hasLeader() || voters <= 1 {
 		return false
 	}
 
 	withOtherLog := c.countVoters(func(m Member) bool { return m.isSetAside() && !takenForCopy(m.Node.SetAside) })
-	return voters-withOtherLog < majority(voters)
+	withoutDirectory := c.countVoters(Member.lacksDirectory)
+	return voters-withOtherLog-withoutDirectory < majority(voters)
 }
 
 // takenForCopy reports whether the reason why a node is set aside is that it seems to be a copy, and not its log.

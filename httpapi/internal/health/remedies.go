@@ -15,6 +15,10 @@ type Action string
 const (
 	SaveMetadata     Action = "save-metadata"
 	RestoreQuorum    Action = "restore-quorum"
+	RecoverQuorum    Action = "recover-quorum"
+	KeepBrokers      Action = "keep-brokers"
+	ReplaceDirectory Action = "replace-directory"
+	ListMembers      Action = "list-members"
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
 	SetAside         Action = "set-aside"
@@ -82,9 +86,20 @@ var sentences = []struct {
 		`and then see "A controller has lost files" in docs/recovery.md.`},
 	{RestoreQuorum, "Stop all controllers, keep a copy of each data directory, and run `yakt quorum recover` on the " +
 		`one that you trust; see "After volumes have gone back in time" in docs/recovery.md.`},
+	{RecoverQuorum, "Leave the brokers running, and delete no directory. If the voters' own volumes exist, start them on " +
+		"those, which loses nothing. Otherwise stop all controllers, run `yakt quorum recover` on the newest data " +
+		`directory, and start them again; see "Restore a quorum" in docs/recovery.md.`},
+	{KeepBrokers, "Leave the brokers running until the controllers have all metadata again, and then ask again: " +
+		"a broker may have the last copy."},
 	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost metadata" in docs/recovery.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
-		"directories aside, and start them with empty directories and -e."},
+		"directories aside, and start them with empty directories and -e. " +
+		"Keep the old ones: they may have the only copy of some changes."},
+	{ReplaceDirectory, "A directory that is merely old rejoins within a minute; otherwise the leader's log says why not. Then " +
+		"start NODES on the voter's own volume. If that is gone, set the present directory aside, and start the node with " +
+		"a new one and -e. Never delete it: if the cluster lacks topics, it may have the last copy; see docs/recovery.md."},
+	{ListMembers, "Make the changes that CONTROLLER_OUTDATED names in the settings of NODES, and restart only what you " +
+		"change, with the same data."},
 	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
 		"Never delete that directory: it may be the only one with some changes. " +
 		"To keep those instead of the quorum's, see docs/recovery.md."},

@@ -71,6 +71,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkLogsDiffer(&checks)
 	c.checkOtherClusters(&checks)
 	c.checkStuck(&checks)
+	c.checkOtherDirectories(&checks)
+	c.checkOutdatedMembers(&checks)
 	c.checkMoved(&checks)
 	c.checkCopies(&checks)
 	c.checkCredentialRefused(&checks)
@@ -133,6 +135,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	if c.canJudgeMembers() {
 		c.checkNextControllerFailure(&checks)
 	}
+
+	c.protectLastCopies(checks)
 	return checks
 }
 

@@ -133,7 +133,7 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 // shutdown waits for it.
 func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query.Condition, doubtful bool) {
 	// This counts even for a broker that is to stop: its copy of the lost metadata may be the only one.
-	if slices.Contains(c.active.WaitingBrokers, b.ID) {
+	if c.knowsLostRecords(b.ID) {
 		return query.KnowsLostRecords, true
 	}
 

@@ -1,0 +1,52 @@
+package node
+
+// This file is the part of a survey that finds out on which data directory each voter runs. A node on an empty or an
+// earlier directory has the voter's id and address, but not its vote.
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"yakt/raftlog"
+	"yakt/records"
+)
+
+// identifyTimeout limits the handshake with a node that is known to accept connections.
+const identifyTimeout = time.Second
+
+// hasEmptyDirectory reports whether a node with this id runs at an address, and belongs to no cluster yet. Such a
+// node answers only the handshake between controllers.
+func (n *Node) hasEmptyDirectory(ctx context.Context, id int32, addr string) bool {
+	// The request that the node has left unanswered may have used up the survey's time.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), identifyTimeout)
+	defer cancel()
+
+	conn, err := n.security.Dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stopClosing()
+
+	identity, err := raftlog.Identify(conn)
+	return err == nil && identity.ID == id && identity.ClusterID == ""
+}
+
+// expectDirectory takes back the answer of a node that runs on another directory than the voter's. Its report is that
+// of a node outside the quorum, which would blame the members for refusing it.
+func (r *voterReply) expectDirectory(expected records.UUID) {
+	facts := r.member.Node
+	if facts == nil || facts.Directory == "" || facts.Directory == expected.String() {
+		return
+	}
+	if facts.SetAside != "" { // That says more, and has its own remedy.
+		return
+	}
+
+	r.member.OtherDirectory = true
+	r.member.Reachable = false
+	r.member.Node = nil
+	r.member.Silence = fmt.Sprintf("it runs on directory %.40s, and the voter is directory %s", facts.Directory, expected)
+}

@@ -1,0 +1,66 @@
+package health
+
+// This file checks whether each controller runs on the data directory that the quorum knows. A node with an empty
+// directory, or with one that it has had earlier, is another voter than the member with its id. Only a leader can let
+// it take that member's place.
+
+// lacksDirectory reports whether the member's node runs, but not on the member's directory.
+func (m Member) lacksDirectory() bool { return m.EmptyDirectory || m.OtherDirectory }
+
+// checkOtherDirectories warns of nodes that run on another directory beside a leader. One that is merely old rejoins
+// within seconds. Any other may have changes that the quorum lacks.
+func (c *cluster) checkOtherDirectories(checks *checkList) {
+	var found finding
+	for _, m := range c.facts.Members {
+		if c.hasLeader() && c.controllerCondition(m) == otherDirectory {
+			found.addNode(kindController, m.ID, m.Address+": "+m.Silence)
+		}
+	}
+
+	summary := found.subjectWith("runs", "run") + " on another data directory than the quorum knows."
+	checks.add("CONTROLLER_OTHER_DIRECTORY", Warning, found, summary, found.remedyForAll(ReplaceDirectory))
+}
+
+// checkOutdatedMembers warns of controllers whose logs are so old that they take the present members for strangers.
+func (c *cluster) checkOutdatedMembers(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		for _, stranger := range node.Strangers {
+			if c.refusesPresentMember(id, stranger) {
+				found.addNode(kindController, id, stranger.Edit)
+			}
+		}
+	}
+
+	summary := found.subjectWith("has an old log, and does", "have old logs, and do") + " not know the present members."
+	checks.add("CONTROLLER_OUTDATED", Warning, found, summary, found.remedyForAll(ListMembers))
+}
+
+// refusesPresentMember reports whether a controller that does not follow the leader refuses one that does, at the
+// address which the leader has for it. The fault then lies with the one that refuses.
+func (c *cluster) refusesPresentMember(refusedBy int32, stranger Stranger) bool {
+	refused := c.member(stranger.ID)
+	isPresentMember := refused.CaughtUp && normalizeAddress(refused.Address) == normalizeAddress(stranger.Address)
+	return c.hasLeader() && isPresentMember && stranger.Edit != "" && !c.member(refusedBy).CaughtUp
+}
+
+// isOutdated reports whether checkOutdatedMembers finds a member.
+func (c *cluster) isOutdated(m Member) bool {
+	if m.Node == nil {
+		return false
+	}
+	for _, stranger := range m.Node.Strangers {
+		if c.refusesPresentMember(m.ID, stranger) {
+			return true
+		}
+	}
+	return false
+}
+
+// recoveryAction returns what a quorum that needsRecovery needs.
+func (c *cluster) recoveryAction() Action {
+	if c.countVoters(Member.isSetAside) > 0 {
+		return RestoreQuorum
+	}
+	return RecoverQuorum
+}

@@ -1,0 +1,135 @@
+package health
+
+// This file finds out whether the controllers have lost metadata, as on emptied volumes or after a restore. The evidence
+// is a broker that still has it, whichever controller sees that broker. It may have the last copy, and it could not
+// start again. So this file also holds back the remedies of other checks that would stop a broker.
+
+import (
+	"fmt"
+	"slices"
+
+	"yakt/controller/query"
+)
+
+// findLostMetadata returns the brokers that know records which the controllers lack, each with the evidence in words.
+// They need not be registered.
+func (c *cluster) findLostMetadata() map[int32]string {
+	evidence := map[int32]string{}
+	for id, node := range c.reports() {
+		for _, broker := range node.BrokersAhead {
+			if c.provesLoss(c.member(id), broker) {
+				evidence[broker.ID] = describeAhead(broker)
+			}
+		}
+	}
+	for _, id := range c.active.WaitingBrokers {
+		// Its fetches show only that it runs. If it has started since the loss, it hangs and serves no client.
+		evidence[id] = "it runs, but gets no metadata"
+	}
+	return evidence
+}
+
+// provesLoss reports whether the whole quorum lacks the records of a broker, and not just the member that has seen it.
+func (c *cluster) provesLoss(seenBy Member, broker query.BrokerAhead) bool {
+	// If the broker with this id follows the log, the Fetches were those of another process, or of an earlier one.
+	follows := c.active.Brokers[broker.ID].Condition.Serves() && !c.isDummy(broker.ID)
+	leaderEnd := c.facts.LeaderEnd
+	if follows || !c.hasLeader() || leaderEnd.EndOffset == 0 {
+		return false
+	}
+
+	switch {
+	case broker.OtherCluster:
+		// Emptied controllers may make up a new cluster id. Beside brokers of their own, this one is only a stray.
+		return !c.hasRealBrokers()
+	case broker.Diverged && seenBy.CaughtUp:
+		return true
+	case broker.End.Epoch == leaderEnd.Epoch:
+		return broker.End.EndOffset > leaderEnd.EndOffset
+	}
+	return broker.End.Epoch > leaderEnd.Epoch
+}
+
+// isDummy reports whether a broker is registered, but has no process.
+func (c *cluster) isDummy(id int32) bool {
+	b, registered := c.img.Broker(id)
+	return registered && b.Manual()
+}
+
+// hasRealBrokers reports whether a broker with a process is registered.
+func (c *cluster) hasRealBrokers() bool {
+	for b := range c.img.Brokers() {
+		if !b.Manual() {
+			return true
+		}
+	}
+	return false
+}
+
+func describeAhead(broker query.BrokerAhead) string {
+	text := fmt.Sprintf("it runs at %s, and has metadata up to offset %d of epoch %d",
+		broker.Host, broker.End.EndOffset, broker.End.Epoch)
+	if broker.OtherCluster {
+		text += ", under another cluster id"
+	}
+	return text
+}
+
+// knowsLostRecords reports whether a broker has metadata records that the controllers lack.
+func (c *cluster) knowsLostRecords(broker int32) bool { return c.lostMetadata[broker] != "" }
+
+// checkLostMetadata fails if brokers have metadata records that the controllers lack.
+func (c *cluster) checkLostMetadata(checks *checkList) {
+	var found finding
+	for id, evidence := range byNode(c.lostMetadata) {
+		found.addNode(kindBroker, id, evidence)
+	}
+
+	summary := found.subjectWith("knows", "know") + " records that are lost."
+	fix := found.remedyForAll(ResetMetadata)
+	if !c.hasRealBrokers() {
+		summary += " The controllers know no broker, so they may have started on empty directories."
+		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on those. " +
+			"If this is meant to be a new cluster, connect such a broker to its own controllers."
+	}
+	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, fix)
+}
+
+// stoppingActions are the actions whose sentences ask to stop or restart a broker.
+var stoppingActions = []Action{
+	FixBroker, FixLogin, AlignListeners, Uncordon, ReturnDisk, RepairDisk, FixAddress, SetRack, EndGoals,
+}
+
+// endangersLastCopy reports whether an action would stop a broker that may have the last copy of some metadata. If the
+// directories of a majority are lost, any broker may be ahead of the remaining controllers.
+func (c *cluster) endangersLastCopy(action Action, broker int32) bool {
+	if !slices.Contains(stoppingActions, action) {
+		return false
+	}
+	return c.knowsLostRecords(broker) || c.needsRecovery()
+}
+
+// protectLastCopies replaces each remedy that would stop such a broker. The usual one applies again once the
+// metadata is safe.
+func (c *cluster) protectLastCopies(checks checkList) {
+	endangers := func(step Step) bool {
+		isAtRisk := func(id int32) bool { return c.endangersLastCopy(step.Action, id) }
+		return step.Kind == kindBroker && slices.ContainsFunc(step.IDs, isAtRisk)
+	}
+
+	for i := range checks {
+		check := &checks[i]
+		if slices.ContainsFunc(check.Steps, endangers) {
+			check.Steps, check.Remedy = newRemedy(KeepBrokers, noNode).stepsAndText()
+		}
+
+		// Brokers whose users are lost cannot log in, and so cannot show what they know.
+		stopsUnknownBroker := slices.ContainsFunc(check.Steps, func(step Step) bool {
+			return step.Action == FixBroker || step.Action == FixLoginAtHost
+		})
+		if stopsUnknownBroker && !c.hasRealBrokers() {
+			check.Remedy += " But if this cluster has had brokers, its controllers have lost their data: " +
+				`leave the brokers running, and see "Start again without controllers" in docs/recovery.md.`
+		}
+	}
+}
