@@ -210,6 +210,7 @@ var mayImport = map[string][]string{
 	"controller/internal/deferred":  {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/observers": {
 		"records", "controller/access", "controller/image", "controller/internal/dummies", "controller/internal/shared",
+		"controller/query",
 	},
 	"controller/internal/changes": {"records", "controller/image", "controller/internal/shared"},
 	"controller/internal/shared": {

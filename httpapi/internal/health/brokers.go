@@ -145,10 +145,11 @@ func (c *cluster) checkEarlyFencing(checks *checkList) {
 	checks.add("EARLY_FENCING_OFF", Note, found, summary, found.remedyForAll(OpenListener))
 }
 
-// checkNoBrokers notes that no broker has registered. A node without any metadata cannot know that.
+// checkNoBrokers notes that no broker has registered. A node without any metadata cannot know that. After a loss
+// of the metadata, a new broker would only put the wrong cluster into use.
 func (c *cluster) checkNoBrokers(checks *checkList) {
 	hasMetadata := c.facts.Offset > 0
-	if hasMetadata && c.img.NumBrokers() == 0 {
+	if hasMetadata && c.img.NumBrokers() == 0 && len(c.lostMetadata) == 0 {
 		checks.addAlways("NO_BROKERS", Note, finding{}, "No broker is registered.", newRemedy(AddBroker, noNode))
 	}
 }

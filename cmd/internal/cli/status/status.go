@@ -268,6 +268,10 @@ func (r report) printControllers(w io.Writer) {
 		switch {
 		case controller.Reason == "starting":
 			state = "starting or waiting"
+		case controller.Reason == "empty-directory":
+			state = "empty directory"
+		case controller.Reason == "other-directory":
+			state = "other directory"
 		case !controller.Reachable:
 			state = "no answer"
 		}
