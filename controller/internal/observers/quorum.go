@@ -189,12 +189,13 @@ func (s *Server) addMembers(
 	voters := s.node.Voters()
 	members := map[int32]replicaState{}
 	s.log.Progress(func(id int32, directory records.UUID, votes bool, end int64, answered, caughtUp time.Time) {
+		recorded := slices.IndexFunc(voters, func(v records.Voter) bool { return v.ID == id })
 		switch {
-		case votes:
+		case recorded >= 0 && votes && voters[recorded].DirectoryID == directory:
 			members[id] = stateOf(id, directory, end, answered, caughtUp)
-		case slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == id }):
+		case recorded >= 0:
 			members[id] = stateOf(id, directory, end, answered, time.Time{})
-		default:
+		case !votes:
 			out.Observers = append(out.Observers, stateOf(id, directory, end, answered, caughtUp))
 		}
 	})

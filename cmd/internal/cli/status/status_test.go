@@ -245,5 +245,5 @@ func TestDiagnosticsWorkWithoutAMajority(t *testing.T) {
 			cmdtest.StopNode(t, n)
 		}
 	})
-	expect(t, &Status{Flags: at(first)}, 2, "2 (starting or waiting)", "waits to join")
+	expect(t, &Status{Flags: at(first)}, 2, "2 (empty directory)", "yakt quorum recover")
 }
