@@ -4,6 +4,7 @@
 //	cluster_test.go   waits for the operator, and looks at the pods
 //	load_test.go      a producer and an admin client, and what was acknowledged to them
 //	new_test.go       the life of a cluster that begins with YAKt
+//	storage_test.go   controllers on ephemeral storage
 //	move_test.go      a cluster of Apache's controllers moves to YAKt and back
 //
 // The tests run on demand, since each takes many minutes:
