@@ -14,6 +14,7 @@
 //	faults.go        the kinds of faults
 //	copies.go        the faults that use snapshots of volumes
 //	operations.go    the operator's planned work
+//	volumes.go       older and emptied volumes, and their remedies
 //	round.go         the steps of a round
 //	remedies.go      the operator follows `yakt status`
 //

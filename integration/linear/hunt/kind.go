@@ -41,6 +41,7 @@ const (
 	moves    // The node advertises another address.
 	rebuilds // A new quorum continues the log of the old one.
 	rivals   // Several new quorums do, so all but one have to give way.
+	stepwise // It waits for a whole cluster between its steps.
 	upgrades // It needs a cluster that a release has started.
 
 	yaktOnly       // It does not apply to Apache's controllers.

@@ -24,6 +24,10 @@ var operations = []*kind{
 	{name: "move-member", traits: moves | yaktOnly, procedure: (*round).moveMember},
 	{name: "wipe-member", traits: yaktOnly, procedure: (*round).wipeMember},
 
+	{name: "superseded-volume", traits: stepwise | yaktOnly, procedure: (*round).returnToSupersededVolume},
+	{name: "outdated-volume", traits: stepwise | yaktOnly, procedure: (*round).rewindPastNewDisks},
+	{name: "emptied-majority", traits: rebuilds | yaktOnly, procedure: (*round).emptyMajority},
+
 	{name: "backup", traits: atAll | harmless | routine | yaktOnly, procedure: (*round).backUp},
 	{name: "restore", traits: rebuilds | yaktOnly, procedure: (*round).restoreOne},
 	{name: "restore-everywhere", traits: rebuilds | rivals | atAll | yaktOnly, procedure: (*round).restoreAll},
@@ -235,18 +239,29 @@ func (r *round) recoverQuorum(survivor *machine) (finish func() error, err error
 	resume := r.ledger.pauseWriters()
 	defer resume()
 
-	paused := r.now()
-	hasLedger := demand{soundNodesFollow, func() error { return r.follows(survivor, paused) }}
-	if err := r.await(patience, hasLedger); err != nil {
+	if err := r.awaitLedgerAt(survivor); err != nil {
 		return nil, err
 	}
-
-	killTogether(r.controllers)
-	if _, err := r.yakt("quorum", "recover", survivor.data(), "--yes"); err != nil {
-		return nil, operationsSucceed.broken("`yakt quorum recover` for %v fails: %v", survivor, err)
+	if err := r.recoverDirectory(survivor); err != nil {
+		return nil, err
 	}
 	r.startNewQuorum([]*machine{survivor})
 	return nil, nil
+}
+
+// awaitLedgerAt waits until a controller has all acknowledged changes. The writers must pause.
+func (r *round) awaitLedgerAt(m *machine) error {
+	paused := r.now()
+	return r.await(patience, demand{soundNodesFollow, func() error { return r.follows(m, paused) }})
+}
+
+// recoverDirectory ends all controllers, and makes one of them the only voter.
+func (r *round) recoverDirectory(survivor *machine) error {
+	killTogether(r.controllers)
+	if _, err := r.yakt("quorum", "recover", survivor.data(), "--yes"); err != nil {
+		return operationsSucceed.broken("`yakt quorum recover` for %v fails: %v", survivor, err)
+	}
+	return nil
 }
 
 // startNewQuorum starts some controllers as usual, and the others with empty directories.

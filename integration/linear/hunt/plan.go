@@ -107,5 +107,5 @@ func mayPrecedeOperation(first, operation blow) bool {
 	if operation.is(rebuilds) {
 		return !first.disturbs() // The hunt has to know that the new quorum gets the whole ledger.
 	}
-	return true
+	return !operation.is(stepwise) || !first.disturbs()
 }

@@ -65,7 +65,11 @@ func (r *round) followRemedies() error {
 		r.revive() // There is nobody to ask.
 		return nil
 	}
-	at := pick(r.rand, up)
+	return r.followRemediesAt(pick(r.rand, up))
+}
+
+// followRemediesAt is followRemedies at a certain controller.
+func (r *round) followRemediesAt(at *machine) error {
 	status, err := r.status(at)
 	if err != nil {
 		r.note("%v", err)
@@ -78,6 +82,9 @@ func (r *round) followRemedies() error {
 	}
 	for _, found := range status.Checks {
 		for _, step := range found.Steps {
+			if step.Action == "recover-quorum" {
+				return r.recoverAsAdvised() // The rest of this status describes the old quorum.
+			}
 			if err := r.followStep(step); err != nil {
 				return err
 			}
@@ -98,6 +105,8 @@ func (r *round) followStep(step remedyStep) error {
 		r.startStopped(named)
 	case "set-aside":
 		return r.replaceDirectories(named)
+	case "replace-directory":
+		r.replaceOtherDirectories(named)
 	case "reset-metadata":
 		r.resetMetadata(named)
 	}

@@ -29,6 +29,8 @@ type round struct {
 
 	// rebuiltAt is when a restore or a recovery has started a new quorum. It is 0 without one.
 	rebuiltAt time.Duration
+	// survivor is the only controller with a directory, until the operator has recovered the quorum from it.
+	survivor *machine
 	// remedies counts the steps that the operator has done because `yakt status` said so.
 	remedies int
 	// lastCodes are those that the operator has last seen in `yakt status`.
