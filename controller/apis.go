@@ -100,7 +100,7 @@ func init() {
 		queryAPI(0, 2, query.SASLAuthenticate),
 		queryAPI(1, 5, query.DescribeLogDirs).needs(access.Describe),
 		changeAPI(0, 3, plan.CreatePartitions, refuseCreatePartitions).forwarded(),
-		changeAPI(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded(),
+		changeAPI(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded().admittedBy(admitConfigs),
 		changeAPI(1, 3, plan.CreateDelegationToken, refuseRequest).forwarded(),
 		changeAPI(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
 		changeAPI(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),

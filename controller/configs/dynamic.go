@@ -110,6 +110,12 @@ var dependsOnBrokerState = nameSet(`
 		remote.log.manager.copier.thread.pool.size remote.log.manager.expiration.thread.pool.size
 		remote.log.manager.follower.thread.pool.size remote.log.reader.threads`)
 
+// ThreadPools returns the configs for the pools of threads that both brokers and Apache's controllers have, each with
+// Kafka's default.
+func ThreadPools() map[string]string {
+	return map[string]string{"background.threads": "10", "num.io.threads": "8", "num.network.threads": "3"}
+}
+
 // clusterWideListenerConfigs has the configs of a single listener that can be a default for all brokers.
 var clusterWideListenerConfigs = nameSet("max.connection.creation.rate max.connections num.network.threads")
 

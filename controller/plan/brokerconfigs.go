@@ -157,6 +157,9 @@ func (v *View) checkBrokerConfigChange(node string, change configChange, before 
 			return nil
 		}
 	}
+	if allBrokers && v.isSafeThreadCountChange(change, before) {
+		return nil
+	}
 	if !v.onlyBrokerCanCheck(node, change) {
 		return nil
 	}

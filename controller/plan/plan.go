@@ -106,6 +106,9 @@ type View struct {
 	// new replicas in proportion to it.
 	FreePercent map[int32]int
 
+	// BrokerFile has the thread counts that the properties file of a broker sets. Nil means that they are not known.
+	BrokerFile map[string]string
+
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 

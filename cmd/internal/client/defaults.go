@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -22,14 +23,14 @@ import (
 // describeConfigsWithSynonyms is the first version of DescribeConfigs that lists the overridden values too (KIP-226).
 const describeConfigsWithSynonyms = 1
 
-// AskDefaults returns those properties in a broker's file from which topics and groups inherit. It implements
-// controller.Config.AskDefaults.
+// AskDefaults returns those properties in a broker's file from which topics and groups inherit, and its thread counts.
+// It implements controller.Config.AskDefaults.
 func (bc *BrokerClient) AskDefaults(ctx context.Context, b *image.Broker) (map[string]string, error) {
 	definitions := slices.Collect(configs.Groups())
 	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
 		definitions = append(definitions, ofTopics.Def)
 	}
-	var names []string
+	names := slices.Sorted(maps.Keys(configs.ThreadPools()))
 	for _, def := range definitions {
 		for _, synonym := range def.Synonyms {
 			names = append(names, synonym.Name)
