@@ -31,7 +31,7 @@ import (
 const originTimeout = 2 * requestTimeout
 
 // rejoinAdvice tells an operator what to do with a node that has another log.
-const rejoinAdvice = "move its data elsewhere (under Kafka's scripts or with --take-over, the folder yakt); " +
+const rejoinAdvice = "move its data elsewhere and keep it (under Kafka's scripts or with --take-over, the folder yakt); " +
 	"with an empty data directory, it copies the log from the others"
 
 // errOtherLog is wrapped by the error about a node whose log has another origin.

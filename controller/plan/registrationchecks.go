@@ -67,8 +67,8 @@ func (v *View) checkBrokerIdentity(req *kmsg.BrokerRegistrationRequest, old *ima
 	switch {
 	case req.ClusterID != v.Settings.ClusterID:
 		return refuse(kerr.InconsistentClusterID,
-			"This is cluster %s, not %s; connect the broker to its own controllers, or format its log directories "+
-				"for this cluster.", v.Settings.ClusterID, req.ClusterID)
+			"This is cluster %s, not %s; connect the broker to its own controllers, or, if it is new, "+
+				"format empty log directories for this cluster. Keep any that have data.", v.Settings.ClusterID, req.ClusterID)
 	case id < 0:
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
 	case v.isController(id):
@@ -131,12 +131,12 @@ func (v *View) checkDirectories(broker int32, dirs []records.UUID) *Refusal {
 	for _, dir := range dirs {
 		if reservedDirectory(dir) {
 			return refuse(kerr.InvalidRegistration,
-				"Directory id %v of broker %d is reserved; delete its meta.properties and format it again.",
+				"Directory id %v of broker %d is reserved; remove the line directory.id from its meta.properties.",
 				dir, broker)
 		}
 		if claimed[dir] {
 			return refuse(kerr.InvalidRegistration,
-				"Two directories of broker %d have id %v; format the copied directory again.", broker, dir)
+				"Two directories of broker %d have id %v; take the copy out of log.dirs.", broker, dir)
 		}
 		claimed[dir] = true
 	}
@@ -148,7 +148,7 @@ func (v *View) checkDirectories(broker int32, dirs []records.UUID) *Refusal {
 		for _, dir := range other.LogDirs {
 			if claimed[dir] {
 				return refuse(kerr.InvalidRegistration,
-					"Directory id %v belongs to broker %d; format the directory again, or unregister that broker.",
+					"Directory id %v belongs to broker %d; use a new directory and keep this one, or unregister that broker.",
 					dir, other.ID)
 			}
 		}

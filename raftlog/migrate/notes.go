@@ -52,10 +52,10 @@ func readNote(fs vfs.FS, path string, value any) error {
 	decoder := json.NewDecoder(io.LimitReader(file, maxNoteBytes))
 	err = decoder.Decode(&stored)
 	if isIOError(err) {
-		return err // The note may be intact, so the operator must not be told to delete it.
+		return err // The note may be intact, so the operator must not be told to remove it.
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged: %w; delete it", path, err)
+		return fmt.Errorf("%s is damaged: %w; restore it from a copy, or else move it elsewhere", path, err)
 	}
 
 	if stored.Version != noteVersion {

@@ -29,11 +29,11 @@ type olderClusterNote struct {
 func (note olderClusterNote) explain(dir string) error {
 	return fmt.Errorf(`this node started a new, empty cluster in %s, but %s belongs to an older one; it serves neither
 if the real data directory exists, mount it, or name it with -d
-if other YAKt controllers run, empty %[1]s and start this node with -e ID/HOST:PORT of one of them
+if other YAKt controllers run, move the files of %[1]s elsewhere, and start this node with -e ID/HOST:PORT of one of them
 if the controllers are Apache's, use "yakt migrate"
-if all controllers are lost, empty %[1]s, leave the brokers running, and see
+if all controllers are lost, move the files of %[1]s elsewhere, leave the brokers running, and see
   "Start again without controllers" in docs/recovery.md
-if you do want a new cluster, stop that node or format it again, and delete %[3]s`,
+if you do want a new cluster, stop that node or give it a new directory, and delete %[3]s`,
 		dir, note.Witness, filepath.Join(dir, olderClusterFile))
 }
 

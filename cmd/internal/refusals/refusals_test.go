@@ -108,7 +108,7 @@ func TestRefusedBrokerIsListedWhileItKeepsTrying(t *testing.T) {
 		f.expectRefused(t, "with the permission", "")
 
 		f.heartbeats(3, 1000, kerr.StaleBrokerEpoch.Code)
-		f.expectRefused(t, "without a registration", "restart it")
+		f.expectRefused(t, "without a registration", "keep it running")
 		f.register()
 		f.expectRefused(t, "after that restart", "")
 

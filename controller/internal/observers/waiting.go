@@ -193,7 +193,7 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
 			"or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, \"Brokers that know lost metadata\")",
 		"otherwise", "give up those records: stop all such brokers together, "+
-			"on each delete only its __cluster_metadata-0 directory, and start them again")
+			"on each move __cluster_metadata-0 out of its log directory and keep it, and start them again")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has
