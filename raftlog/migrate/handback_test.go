@@ -391,7 +391,7 @@ func TestRootHandsBackToTheOwnerOfApachesFiles(t *testing.T) {
 	check(t, l.handBack(vfs.Default))
 	l.checkApache(t, "as root", vfs.Default)
 	check(t, filepath.Walk(l.apache, func(path string, info os.FileInfo, err error) error {
-		if o, _ := ownerOf(info); err == nil && path != l.apache && o != (owner{kafka, kafka}) {
+		if o, _ := ownerOf(info); err == nil && path != l.apache && o != (owner{uid: kafka, gid: kafka}) {
 			t.Errorf("%s belongs to %v", path, o)
 		}
 		return err

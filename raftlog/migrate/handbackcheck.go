@@ -54,6 +54,14 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 	if err := h.checkWritable(dir); err != nil {
 		return "", err
 	}
+
+	// Finish deletes Apache's old log. If that is another user's, its folder may not be shared as the rest is.
+	oldLog := h.fs.PathJoin(h.ApacheDir, store.MetadataDir)
+	if _, err := h.fs.Stat(oldLog); err == nil && kafkaUser.shared != 0 && !h.InPlace {
+		if err := h.checkWritable(oldLog); err != nil {
+			return "", err
+		}
+	}
 	if err := h.checkFreeSpace(dir, size); err != nil {
 		return "", err
 	}

@@ -2,11 +2,15 @@ package migrate
 
 // A command that writes files for Apache Kafka may run as root, while Kafka runs as a user of its own and must be able
 // to write them. This file finds out who that user is, and gives the files to that user.
+//
+// Only root can give files away. Another user can share them, as the old files were shared. That is the case of a pod whose
+// user id has changed, and whose volume Kubernetes has made writable for its fsGroup.
 
 import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,12 +21,21 @@ import (
 // rootUID is the user id of root.
 const rootUID = 0
 
+// These are the permissions with which a file is shared.
+const (
+	sharedWithGroup os.FileMode = 0o060
+	sharedWithAll   os.FileMode = 0o066
+)
+
 // owner is the user and the group that a file belongs to.
-type owner struct{ uid, gid int }
+type owner struct {
+	uid, gid int
+	// shared has the permissions that new files need in addition, so that the user of the old files can use them too.
+	shared os.FileMode
+}
 
 // firstOwner returns the owner of the first path that exists and does not belong to root. Without one, it returns this
-// process's user. It is an error if the owner is another user and this process is not root, because only root can
-// write files for others.
+// process's user. If that path is another user's and this process is not root, it must be shared.
 func firstOwner(fs vfs.FS, paths ...string) (owner, error) {
 	self := owner{uid: os.Geteuid(), gid: os.Getegid()}
 	for _, path := range paths {
@@ -39,12 +52,27 @@ func firstOwner(fs vfs.FS, paths ...string) (owner, error) {
 		}
 
 		if self.uid != rootUID && found.uid != self.uid {
-			return found, fmt.Errorf("%s belongs to user %s, but this process runs as %s; run it as that user or as root",
-				path, userName(found.uid), userName(self.uid))
+			return self.sharingWith(found, path, info.Mode())
 		}
 		return found, nil
 	}
 	return self, nil
+}
+
+// sharingWith returns an owner whose files are shared as a path of another user is. It is an error if this process may
+// not write that path: Kafka then runs as that other user, and could not use the new files.
+func (o owner) sharingWith(other owner, path string, mode os.FileMode) (owner, error) {
+	groups, _ := os.Getgroups() // After an error only the primary group counts.
+	isInGroup := other.gid == o.gid || slices.Contains(groups, other.gid)
+
+	switch {
+	case mode&sharedWithAll == sharedWithAll:
+		return owner{uid: o.uid, gid: o.gid, shared: sharedWithAll}, nil
+	case mode&sharedWithGroup == sharedWithGroup && isInGroup:
+		return owner{uid: o.uid, gid: other.gid, shared: sharedWithGroup}, nil
+	}
+	return other, fmt.Errorf("%s belongs to user %s, but this process runs as %s; run it as that user or as root, "+
+		"or let a group of both users write all files there", path, userName(other.uid), userName(o.uid))
 }
 
 // makeDir creates a directory and its missing parents for the owner. Those that exist keep theirs.
@@ -67,9 +95,9 @@ func (o owner) makeDir(fs vfs.FS, dir string) error {
 	return o.chownAll(fs, dir)
 }
 
-// chownAll gives a file, or a folder with its content, to the owner. It does nothing if that is this process's user.
+// chownAll gives a file, or a folder with its content, to the owner.
 func (o owner) chownAll(fs vfs.FS, path string) error {
-	if o.uid == os.Geteuid() {
+	if o.uid == os.Geteuid() && o.shared == 0 {
 		return nil
 	}
 
@@ -77,7 +105,10 @@ func (o owner) chownAll(fs vfs.FS, path string) error {
 	// And a link may lead out of the directory.
 	var names []string
 	info, err := os.Lstat(path)
-	if err == nil && info.IsDir() {
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
 		names, _ = fs.List(path)
 	}
 
@@ -86,7 +117,26 @@ func (o owner) chownAll(fs vfs.FS, path string) error {
 			return err
 		}
 	}
+	if o.shared != 0 {
+		return o.share(path, info)
+	}
 	return os.Lchown(path, o.uid, o.gid)
+}
+
+// share gives a file of this process's user the owner's group and permissions. It leaves links and other users' files alone.
+func (o owner) share(path string, info os.FileInfo) error {
+	if current, _ := ownerOf(info); current.uid != o.uid || info.Mode()&os.ModeSymlink != 0 {
+		return nil
+	}
+
+	mode := info.Mode() | o.shared
+	if info.IsDir() {
+		mode |= o.shared >> 1 // Whoever may write a folder may also enter it.
+	}
+	if err := os.Lchown(path, o.uid, o.gid); err != nil {
+		return err
+	}
+	return os.Chmod(path, mode)
 }
 
 // chownLockFile gives the lock file in a directory of Apache Kafka to the owner, if there is one. A process that is

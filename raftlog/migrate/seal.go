@@ -21,7 +21,7 @@ import (
 // movedFile is the file with the path of the new directory. It only counts while its own directory is sealed.
 const movedFile = "migrated.to"
 
-// sealMarker is the content of meta.properties in a sealed directory. Kafka takes a directory without that file for
+// sealMarker is the beginning of meta.properties in a sealed directory. Kafka takes a directory without that file for
 // empty, and containers format those before each start. It takes one with an unknown version for
 // unreadable, which it neither formats nor accepts for the metadata log.
 const sealMarker = "# Sealed by `yakt migrate`. The original is " + store.SealedFile + ".\nversion=99\n"
@@ -29,8 +29,38 @@ const sealMarker = "# Sealed by `yakt migrate`. The original is " + store.Sealed
 // sealMarkerPart is the name of the marker until the directory is sealed.
 const sealMarkerPart = store.MetaFile + partSuffix
 
+// markerFor returns the whole marker for a directory. It repeats the ids of the cluster and the node, because playbooks
+// read them there to format the brokers. It lacks the directory id, which no voter has any more.
+func markerFor(fs vfs.FS, dir string) (string, error) {
+	isSealed, err := store.Sealed(fs, dir)
+	if err != nil {
+		return "", err
+	}
+	original, err := readText(fs, identityPath(fs, dir, isSealed))
+	if err != nil {
+		return "", err
+	}
+
+	marker := sealMarker
+	endsLine := func(r rune) bool { return r == '\n' || r == '\r' }
+	for line := range strings.FieldsFuncSeq(original, endsLine) {
+		if strings.HasPrefix(line, "cluster.id=") || strings.HasPrefix(line, "node.id=") {
+			marker += line + "\n"
+		}
+	}
+	return marker, nil
+}
+
+// identityPath returns the path of the original meta.properties.
+func identityPath(fs vfs.FS, dir string, isSealed bool) string {
+	if isSealed {
+		return fs.PathJoin(dir, store.SealedFile)
+	}
+	return fs.PathJoin(dir, store.MetaFile)
+}
+
 // Seal prevents a process from starting on a directory. Sealing it again completes a seal that
-// lacks the marker, and changes nothing else.
+// lacks the marker or its ids, and changes nothing else.
 //
 // The error is store.ErrInUse if a process is running there.
 func Seal(dir string) error { return withLock(vfs.Default, dir, seal) }
@@ -41,8 +71,12 @@ func seal(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	marker, err := markerFor(fs, dir)
+	if err != nil {
+		return err
+	}
 	metaText, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)) // A marker that cannot be read is written again.
-	if isSealed && metaText == sealMarker {
+	if isSealed && metaText == marker {
 		return nil
 	}
 
@@ -62,8 +96,13 @@ func seal(fs vfs.FS, dir string) error {
 // prepareSeal writes the marker under a temporary name, where it has no effect yet. That is the part of a seal that
 // needs disk space, so a full disk cannot leave half a seal.
 func prepareSeal(fs vfs.FS, dir string) error {
+	marker, err := markerFor(fs, dir)
+	if err != nil {
+		return fmt.Errorf("cannot seal %s: %w", dir, err)
+	}
+
 	path := fs.PathJoin(dir, sealMarkerPart)
-	if err := writeText(fs, path, sealMarker); err != nil {
+	if err := writeText(fs, path, marker); err != nil {
 		sealErr := fmt.Errorf("cannot seal %s: %w", dir, err)
 		return errors.Join(sealErr, fs.RemoveAll(path))
 	}
@@ -135,11 +174,7 @@ func readIdentity(fs vfs.FS, dir string) (id store.Identity, isSealed bool, err 
 		return store.Identity{}, false, err
 	}
 
-	name := store.MetaFile
-	if isSealed {
-		name = store.SealedFile
-	}
-	id, err = store.ReadIdentityFile(fs, fs.PathJoin(dir, name))
+	id, err = store.ReadIdentityFile(fs, identityPath(fs, dir, isSealed))
 	return id, isSealed, err
 }
 
