@@ -22,6 +22,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -37,6 +38,8 @@ const (
 	// apiAttempts is how often a request is sent while the API server is unreachable or overloaded. After that the
 	// process exits, and Kubernetes starts it again.
 	apiAttempts = 7
+	// maxRetryAfter limits a pause that the API server asks for, so that a wrong header cannot hold up a start for good.
+	maxRetryAfter = 30 * time.Second
 )
 
 // Tests replace these variables.
@@ -45,6 +48,8 @@ var (
 	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 	// firstAPIBackoff is the pause after the first failed request. Each further pause is twice as long.
 	firstAPIBackoff = 250 * time.Millisecond
+	// afterAPIPause begins such a pause.
+	afterAPIPause = time.After
 )
 
 // secretPath matches SECRET or NAMESPACE/SECRET, so a reference cannot name another resource of the API.
@@ -154,47 +159,68 @@ func (a *apiServer) readSecret(name string) (map[string][]byte, error) {
 
 	backoff := firstAPIBackoff
 	for attempt := 1; ; attempt++ {
-		data, mayPass, err := a.get(url)
+		data, err := a.get(url)
+		transient, mayPass := errors.AsType[transientError](err)
 		if !mayPass || attempt == apiAttempts {
 			return data, err
 		}
-		<-time.After(backoff)
+		<-afterAPIPause(max(backoff, transient.retryAfter))
 		backoff *= 2
 	}
 }
 
-// get asks once for a Secret. mayPass says that the error may be over soon. No error quotes the response.
-func (a *apiServer) get(url string) (data map[string][]byte, mayPass bool, err error) {
+// A transientError may be over soon.
+type transientError struct {
+	error
+	// retryAfter is the pause that the server has asked for, or 0.
+	retryAfter time.Duration
+}
+
+// retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 without a valid one.
+func retryAfter(header http.Header) time.Duration {
+	text := header.Get("Retry-After")
+	if date, err := http.ParseTime(text); err == nil {
+		return min(time.Until(date), maxRetryAfter)
+	}
+	seconds, _ := strconv.ParseUint(text, 10, 16) // A number that is too large gives the largest one.
+	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+}
+
+// get asks once for a Secret. No error quotes the response.
+func (a *apiServer) get(url string) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), apiRequestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	request.Header.Set("Authorization", "Bearer "+a.token)
 	request.Header.Set("Accept", "application/json")
 
 	response, err := a.transport.RoundTrip(request)
 	if err != nil {
-		return nil, true, fmt.Errorf("no answer from Kubernetes' API server at %s: %w", a.addr, err)
+		return nil, transientError{error: fmt.Errorf("no answer from Kubernetes' API server at %s: %w", a.addr, err)}
 	}
 	defer response.Body.Close()
 
 	switch status := response.StatusCode; {
 	case status == http.StatusNotFound:
-		return nil, false, errors.New("there is no such Secret; create it, or correct its name")
+		return nil, errors.New("there is no such Secret; create it, or correct its name")
 	case status == http.StatusForbidden:
-		return nil, false, errors.New("the pod may not read this Secret; let its service account get it, with a Role")
+		return nil, errors.New("the pod may not read this Secret; let its service account get it, with a Role")
 	case status != http.StatusOK:
-		mayPass = status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
-		return nil, mayPass, fmt.Errorf("the API server of Kubernetes answers with the status %d", status)
+		err := fmt.Errorf("the API server of Kubernetes answers with the status %d", status)
+		if status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
+			return nil, transientError{error: err, retryAfter: retryAfter(response.Header)}
+		}
+		return nil, err
 	}
 
 	var secret struct {
 		Data map[string][]byte `json:"data"` // The decoder undoes Base64.
 	}
 	if json.NewDecoder(io.LimitReader(response.Body, maxSecretBytes)).Decode(&secret) != nil {
-		return nil, true, errors.New("the answer of Kubernetes' API server is no complete Secret")
+		return nil, transientError{error: errors.New("the answer of Kubernetes' API server is no complete Secret")}
 	}
-	return secret.Data, false, nil
+	return secret.Data, nil
 }

@@ -9,8 +9,10 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const secretProviderLines = "config.providers=k8s\nconfig.providers.k8s.class=" + secretProviderClass + "\n"
@@ -139,5 +141,29 @@ func TestReadKeyAsksNoProviderForOtherKeys(t *testing.T) {
 
 	if roles, err := ReadKey(in, "process.roles"); roles != "broker" || err != nil {
 		t.Errorf("got %q: %v", roles, err)
+	}
+}
+
+func TestProviderPausesAsLongAsTheAPIServerAsks(t *testing.T) {
+	headers := []string{"3", "soon", "99999999999", "Fri, 01 Jan 2500 00:00:00 GMT"}
+	var requests atomic.Int32
+	in := inPod(t, func(w http.ResponseWriter, r *http.Request) {
+		if n := int(requests.Add(1)); n <= len(headers) {
+			w.Header().Set("Retry-After", headers[n-1])
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		serveSecrets(w, r)
+	})
+
+	var pauses []time.Duration
+	t.Cleanup(func() { afterAPIPause = time.After })
+	afterAPIPause = func(pause time.Duration) <-chan time.Time {
+		pauses = append(pauses, pause)
+		return time.After(0)
+	}
+	_, err := read(t, secretProviderLines+"pw=${k8s:login:password}", in)
+	if want := []time.Duration{3 * time.Second, 0, maxRetryAfter, maxRetryAfter}; err != nil || !slices.Equal(pauses, want) {
+		t.Errorf("the pauses are %v, want %v: %v", pauses, want, err)
 	}
 }

@@ -111,7 +111,7 @@ type List struct {
 
 	// env has the variables of Input.Environ by name.
 	env map[string]string
-	// system has the Java system properties in KAFKA_OPTS by name.
+	// system has the Java system properties by name.
 	system map[string]string
 }
 
@@ -137,7 +137,7 @@ func ReadKey(in Input, key string) (string, error) {
 // collect returns the properties as they are written, with their references.
 func collect(in Input) (*List, error) {
 	l := &List{values: map[string]Value{}, env: parseEnviron(in.Environ)}
-	l.system = systemProperties(l.env[optsVariable])
+	l.system = systemProperties(JavaOptions(in.Environ))
 
 	// If several places set a key, the later one wins. errors.Join drops the nil entries of problems.
 	var problems []error

@@ -1,8 +1,8 @@
 package source
 
 // Kafka takes a few settings from Java's system properties, which its scripts pass on from KAFKA_OPTS. This file reads
-// that variable, so that an existing setup keeps working: it may name a JAAS file, and it may limit the login modules
-// and the URLs of OAUTHBEARER.
+// that variable and Java's own, so that an existing setup keeps working: they may name a JAAS file, and limit the login
+// modules and the URLs of OAUTHBEARER.
 
 import (
 	"errors"
@@ -33,11 +33,10 @@ const (
 	trustStoreProperty = "javax.net.ssl.trustStore"
 )
 
-// systemProperties returns the options of the form -Dname=value, by name. Like Kafka's scripts, it splits the variable
-// at white space, and removes no quotes.
-func systemProperties(opts string) map[string]string {
+// systemProperties returns the options of the form -Dname=value, by name. The last one with a name counts.
+func systemProperties(options []string) map[string]string {
 	all := map[string]string{}
-	for option := range strings.FieldsSeq(opts) {
+	for _, option := range options {
 		if property, ok := strings.CutPrefix(option, "-D"); ok {
 			name, value, _ := strings.Cut(property, "=")
 			all[name] = value
