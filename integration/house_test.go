@@ -166,6 +166,7 @@ var mayImport = map[string][]string{
 		"controller/internal/minisr",
 	},
 	"controller": {
+		"controller/configs",
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/balance", "controller/internal/brokerinfo", "controller/internal/goals",
@@ -249,7 +250,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/monitor":       {},
 	"cmd/internal/metrics":       {"monitor", "version"},
 	"cmd/internal/config/source": {},
-	"cmd/internal/config":        {"config/source"},
+	"cmd/internal/config":        {"config/source", "datadir"},
 	"cmd/internal/datadir":       {"progress"},
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/node": {
@@ -373,7 +374,7 @@ func TestImportsFollowTheHouse(t *testing.T) {
 // libraries lists the folders that may import a library. Their subfolders may import it too.
 var libraries = map[string][]string{
 	"github.com/hashicorp/raft":         {"raftlog"},
-	"github.com/cockroachdb/pebble":     {"raftlog"},
+	"github.com/cockroachdb/pebble":     {"raftlog", "cmd/internal/datadir"}, // the latter only for vfs.Default
 	"github.com/go-chi/chi":             {"httpapi"},
 	"github.com/alecthomas/kong":        {"cmd"},
 	"github.com/twmb/franz-go/pkg/kgo":  {"integration", "wire"}, // only for tests, see below

@@ -131,7 +131,7 @@ func runAsJava(args []string) error {
 		return err
 	}
 	settings, err := controller.Load(context.Background())
-	return runServer(settings, err, controller.File, controller.EndFirstStart)
+	return runServer(settings, err, controller.File, controller.LogOutput(os.Stderr), controller.EndFirstStart)
 }
 
 // exitOnError ends the process if a command has failed, and prints the error unless the log has it already.

@@ -26,15 +26,15 @@ func (c *server) run() error {
 
 	// Load returns a level and a format for the log even with an error, so that the error appears in that format.
 	settings, err := config.Load(c.Flags)
-	return runServer(settings, err, c.Config, nil)
+	return runServer(settings, err, c.Config, os.Stderr, nil)
 }
 
 // A companion is work that runs beside a node from its start on, until ctx ends.
 type companion func(ctx context.Context, current func() *image.Image, logger *slog.Logger)
 
 // runServer runs a controller with settings from a file, or reports why they could not be loaded. beside may be nil.
-func runServer(settings config.Settings, err error, file string, beside companion) error {
-	out := newOutput(os.Stdout, os.Stderr, settings.LogLevel, settings.LogFormat)
+func runServer(settings config.Settings, err error, file string, log io.Writer, beside companion) error {
+	out := newOutput(os.Stdout, log, settings.LogLevel, settings.LogFormat)
 	if err != nil {
 		return out.end(settings.LogFormat, err)
 	}

@@ -137,3 +137,44 @@ func checkApacheLeadsAfterItsFirstEpoch(t *testing.T, handedBack *harness.Proces
 		t.Errorf("Apache leads in epoch %d, want one after %d", current, first)
 	}
 }
+
+func TestImageAndToolsOfApacheUnderstandASealedDirectory(t *testing.T) {
+	needJava(t)
+	root, final := harness.TempDir(t), harness.TempDir(t)
+	yakt := scripts(filepath.Join(root, "java"))
+	addr := harness.FreeAddr(t)
+	dir := filepath.Join(root, "my data")
+	file := filepath.Join(final, "server.properties")
+	logging := []byte("Configuration: {Loggers: {Root: {level: WARN}, Logger: []}}")
+	err := errors.Join(
+		os.Symlink(harness.Binary(t), string(yakt)),
+		os.WriteFile(filepath.Join(root, "log4j2.yaml"), logging, 0o600),
+		os.WriteFile(filepath.Join(root, "tools-log4j2.yaml"), logging, 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	expect := func(want, class string, args ...string) {
+		t.Helper()
+		cmd := yakt.command(t, class, args...)
+		cmd.Env = []string{
+			"PATH=" + os.Getenv("PATH"), "CLUSTER_ID=image", "KAFKA_PROCESS_ROLES=controller", "KAFKA_NODE_ID=1",
+			"KAFKA_LISTENERS=CONTROLLER://" + addr, "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+			"KAFKA_CONTROLLER_QUORUM_VOTERS=1@" + addr, "KAFKA_LOG_DIRS=" + dir,
+		}
+		if output, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
+			t.Fatalf("%s ends with %v, want %q:\n%s", class, err, want, output)
+		}
+	}
+	startContainer := func(want string) *harness.Yakt {
+		expect(want, "kafka.docker.KafkaDockerWrapper", "setup", "-D", root, "-M", root, "--final-configs-dir", final)
+		return harness.Attach(t, harness.StartProcess(t, "yakt", yakt.command(t, brokerMain, file)), addr, dir)
+	}
+
+	startContainer("for YAKt").Stop(t)
+	startContainer("already formatted").WaitReady(t)
+	expect("cluster.id=image", storageTool, "info", "-c", file)
+	expect("is a voter already", "org.apache.kafka.tools.MetadataQuorumCommand",
+		"--bootstrap-controller", addr, "--command-config="+file, "add-controller")
+}

@@ -45,8 +45,9 @@ func (s *Settings) useImageDefaults() {
 	if s.Properties["listeners"] == "" {
 		s.Addr = imageAddr
 	}
+	s.inputs.imageDir = s.defaultDataDirInImage()
 	if s.DataDir == "" {
-		s.DataDir = s.defaultDataDirInImage()
+		s.DataDir = s.inputs.imageDir
 	}
 }
 

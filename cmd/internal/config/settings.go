@@ -124,10 +124,16 @@ type Settings struct {
 	inputs inputs
 }
 
+// MaxRequestBytes caps Settings.MaxFrameBytes at the lengths whose first byte is 0. A port recognizes Kafka's protocol
+// by that byte.
+const MaxRequestBytes = 16<<20 - 1
+
 // inputs are the values from which Load derives other settings, and what its steps note for each other.
 type inputs struct {
 	// givenFlags has the long name of each flag of the table that the command line has.
 	givenFlags map[string]bool
+	// imageDir is the data directory that a container has unless its settings name one. It is empty elsewhere.
+	imageDir string
 	// lenientProblems has the mistakes that stop a new node, but of which a node with data only warns.
 	lenientProblems []error
 	// badListeners says that the listeners could not be loaded. Their addresses are only defaults, so comparing them

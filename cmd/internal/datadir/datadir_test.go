@@ -43,31 +43,47 @@ func TestStartRecognizesEachKindOfDirectory(t *testing.T) {
 	)
 	type files = map[string]string
 	for name, test := range map[string]struct {
+		kind    datadir.Kind
 		files   files
 		refusal string
 	}{
-		"formatted by 4.0":        {files{meta: kafkas, "bootstrap.checkpoint": ""}, apache},
-		"formatted by 4.4":        {files{meta: kafkas, zero: ""}, apache},
-		"formatted for a broker":  {files{meta: kafkas}, apache},
-		"without quorum-state":    {files{meta: kafkas, log: ""}, apache},
-		"without meta.properties": {files{log: ""}, apache},
-		"after a mistaken start":  {files{meta: kafkas, zero: "", "raft/": ""}, apache},
-		"of migrate out":          {files{meta: own, log: ""}, apache},
-		"sealed":                  {files{meta + ".migrated": kafkas, meta: "version=99\n"}, apache},
-		"moved":                   {files{meta + ".migrated": kafkas, log: "", "migrated.to": "/new\n"}, "log to /new"},
-		"without its database":    {files{meta: own}, "no folder raft"},
-		"unfinished":              {files{".yakt-part/raft/": ""}, "repeat that command"},
-		"split":                   {files{".yakt-whole/" + meta: own, "raft/": ""}, "repeat that command"},
-		"empty volume":            {files{"lost+found/": ""}, ""},
-		"migrated":                {files{meta: own, zero: "", "raft/": ""}, ""},
-		"begun after a format":    {files{meta: kafkas, datadir.MetadataDir + "/": "", "raft/": ""}, ""},
+		"formatted by 4.0":         {datadir.Apache, files{meta: kafkas, "bootstrap.checkpoint": ""}, apache},
+		"formatted by 4.4":         {datadir.Apache, files{meta: kafkas, zero: ""}, apache},
+		"formatted for a broker":   {datadir.Apache, files{meta: kafkas}, apache},
+		"without quorum-state":     {datadir.Apache, files{meta: kafkas, log: ""}, apache},
+		"without meta.properties":  {datadir.Apache, files{log: ""}, apache},
+		"after a mistaken start":   {datadir.Apache, files{meta: kafkas, zero: "", "raft/": ""}, apache},
+		"of migrate out":           {datadir.Apache, files{meta: own, log: ""}, apache},
+		"sealed":                   {datadir.Sealed, files{meta + ".migrated": kafkas, meta: "version=99\n"}, apache},
+		"moved":                    {datadir.Sealed, files{meta + ".migrated": kafkas, log: "", "migrated.to": "/new\n"}, "log to /new"},
+		"without its database":     {datadir.Damaged, files{meta: own}, "no folder raft"},
+		"unfinished":               {datadir.Unfinished, files{".yakt-part/raft/": ""}, "repeat that command"},
+		"split":                    {datadir.Unfinished, files{".yakt-whole/" + meta: own, "raft/": ""}, "repeat that command"},
+		"empty volume":             {datadir.New, files{"lost+found/": ""}, ""},
+		"migrated":                 {datadir.Whole, files{meta: own, zero: "", "raft/": ""}, ""},
+		"begun after a format":     {datadir.Whole, files{meta: kafkas, datadir.MetadataDir + "/": "", "raft/": ""}, ""},
+		"without its manifest":     {datadir.Damaged, files{meta: own, "raft/000002.log": ""}, "marker.manifest"},
+		"waiting to join":          {datadir.New, files{"raft/LOCK": ""}, ""},
+		"without its identity":     {datadir.Damaged, files{"raft/000002.log": ""}, "no meta.properties"},
+		"with an empty identity":   {datadir.Damaged, files{meta: "", "raft/": ""}, meta},
+		"sealed by migrate out":    {datadir.Sealed, files{meta + ".migrated": own, "raft/": ""}, "is sealed"},
+		"nested, without its log":  {datadir.Damaged, files{"yakt/" + meta: own}, "keeps its data in"},
+		"with a file for a folder": {datadir.Unreadable, files{"raft": ""}, "cannot read"},
 	} {
-		isNew, err := datadir.Inspect(writeFiles(t, test.files))
-		if test.refusal == "" && (err != nil || isNew != (test.files[meta] == "")) ||
-			test.refusal != "" && (err == nil || !strings.Contains(err.Error(), test.refusal)) {
-			t.Errorf("%s: new %t, %v", name, isNew, err)
+		found := datadir.Inspect(writeFiles(t, test.files))
+		if found.Kind != test.kind {
+			t.Errorf("%s: the directory is %s, want %s", name, found.Kind, test.kind)
+		}
+		err := found.CheckStart()
+		if (err == nil) != (test.refusal == "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
+			t.Errorf("%s: got %v, want the refusal %q", name, err, test.refusal)
 		}
 	}
+}
+
+func TestCommandsNameADirectoryOfApache(t *testing.T) {
+	_, err := datadir.OpenStopped(writeFiles(t, map[string]string{"meta.properties": "", "bootstrap.checkpoint": ""}))
+	cmdtest.CheckRefused(t, err, "belongs to Apache Kafka")
 }
 
 func TestDiskErrorsNameTheirRemedy(t *testing.T) {
@@ -99,5 +115,30 @@ func TestOtherOwnerIsNamed(t *testing.T) {
 	datadir.WarnOfOtherOwner(dir, slog.New(slog.NewTextHandler(&logged, nil)))
 	if !strings.Contains(logged.String(), "chown -R 54321") {
 		t.Errorf("root gets the warning %q", logged.String())
+	}
+}
+
+func TestRootLeavesNewFilesToTheOwnerOfTheDirectory(t *testing.T) {
+	volume := writeFiles(t, map[string]string{"other/meta.properties": "", "linked/meta.properties": ""})
+	if err := os.Chown(volume, 54321, 54321); err != nil {
+		t.Skip("only root can give files away:", err)
+	}
+	dir := filepath.Join(volume, "new", "data")
+	owner := datadir.OwnerOf(dir)
+	err := errors.Join(
+		os.MkdirAll(dir, 0o700),
+		os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0o600),
+		os.Symlink(filepath.Join(volume, "other"), filepath.Join(dir, "soft")),
+		os.Link(filepath.Join(volume, "linked", "meta.properties"), filepath.Join(dir, "hard")),
+		owner.GiveFiles(),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for path, wantRoot := range map[string]bool{"new": false, "new/data/meta.properties": false, "other": true, "linked": true} {
+		if isRoots := datadir.OwnerOf(filepath.Join(volume, path)).LeavesFilesToRoot(); isRoots != wantRoot {
+			t.Errorf("%s belongs to root: %t", path, isRoots)
+		}
 	}
 }

@@ -2,8 +2,7 @@ package datadir
 
 // This file finds the data directory within the directory that an operator names. Under Kafka's scripts and after a
 // take-over the two differ: log.dirs is sealed against Apache's controller, and the node's files are in a folder there.
-// A command that overlooked this would take a healthy node for one without a log. So each command asks Locate, and
-// nothing else decides which layout a directory has.
+// A command that overlooked this would take a healthy node for one without a log.
 
 import (
 	"fmt"
@@ -13,18 +12,11 @@ import (
 	"yakt/raftlog/store"
 )
 
-// A Layout says where the files of a node are.
-type Layout struct {
-	// Dir is the directory that the operator has named, as an argument or in log.dirs.
-	Dir string
-	// Data is the node's data directory: Dir itself, or its migrate.InnerFolder. It may not exist yet.
-	Data string
-}
-
-// Locate returns the layout of a directory. It changes nothing, and takes no lock. If it cannot read the directory, Data
-// is Dir, and whoever opens that reports the reason.
-func Locate(dir string) Layout {
+// locateData returns the data directory within a directory. If that cannot be read, it returns the directory itself.
+func locateData(dir string) string {
 	inner := filepath.Join(dir, migrate.InnerFolder)
+	listing, _ := listDataDir(inner) // The name may be that of an unrelated file.
+	hasData := HasIdentity(inner) || listing.hasLog()
 
 	var isNested bool
 	switch {
@@ -32,30 +24,33 @@ func Locate(dir string) Layout {
 		isNested = false
 	case Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote):
 		// A format leaves no log of Apache's, and the first start creates the folder.
-		isNested = HasIdentity(inner) || !Exists(dir, MetadataDir)
+		isNested = hasData || !Exists(dir, MetadataDir)
+	case Exists(dir, store.SealedFile) && !Exists(dir, MetadataDir):
+		// The note of the format is lost. No other log is here.
+		isNested = hasData
 	case HasIdentity(dir):
 		// The directory is Apache's, as after a hand-back. The folder may be left over, and its log is out of date.
 		isNested = false
 	default:
 		// The files around the folder are lost. The directory must not pass for a new one.
-		isNested = HasIdentity(inner)
+		isNested = hasData
 	}
 
 	if isNested {
-		return Layout{Dir: dir, Data: inner}
+		return inner
 	}
-	return Layout{Dir: dir, Data: dir}
+	return dir
 }
 
 // IsNested reports whether the data directory is a folder in the directory that the operator has named.
-func (l Layout) IsNested() bool { return l.Data != l.Dir }
+func (d Directory) IsNested() bool { return d.Data != d.Dir }
 
 // CheckApacheDir refuses a nested layout for a command that needs a directory of Apache Kafka. Any log of Apache's that
 // is still there lacks the changes that YAKt has made since.
-func (l Layout) CheckApacheDir() error {
-	if l.IsNested() {
+func (d Directory) CheckApacheDir() error {
+	if d.IsNested() {
 		return fmt.Errorf("%s belongs to YAKt, which keeps its data in %s; name a directory of Apache Kafka, "+
-			"or use `yakt migrate out`", l.Dir, l.Data)
+			"or use `yakt migrate out`", d.Dir, d.Data)
 	}
 	return nil
 }

@@ -22,7 +22,9 @@ func TestDataDirectoryIsFoundInEachLayout(t *testing.T) {
 		"formatted by Kafka's scripts":         {sealed + "take-over.json first-start.json", "yakt"},
 		"started by Kafka's scripts":           {sealed + "take-over.json " + innerData, "yakt"},
 		"without the files of the format":      {innerData, "yakt"},
+		"without the note of the format":       {sealed + innerData, "yakt"},
 		"taken over":                           {sealed + "take-over.json " + apacheLog + innerData, "yakt"},
+		"taken over, without its identity":     {sealed + "take-over.json " + apacheLog + "yakt/raft/000002.log", "yakt"},
 		"taken over into another directory":    {sealed + "take-over.json " + apacheLog, "."},
 		"migrated by hand into the folder":     {sealed + apacheLog + innerData, "."},
 		"Apache's, with the folder of a trial": {"meta.properties " + apacheLog + innerData, "."},
@@ -39,11 +41,11 @@ func TestDataDirectoryIsFoundInEachLayout(t *testing.T) {
 			}
 		}
 
-		layout := datadir.Locate(dir)
+		layout := datadir.Inspect(dir)
 		if want := filepath.Join(dir, c.data); layout.Data != want {
 			t.Errorf("%s: the data directory is %s, want %s", name, layout.Data, want)
 		}
-		if _, err := datadir.Inspect(dir); layout.IsNested() && err == nil {
+		if layout.IsNested() && layout.CheckStart() == nil {
 			t.Errorf("%s: a node may start beside its data", name)
 		}
 	}

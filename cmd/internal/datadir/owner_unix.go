@@ -32,3 +32,9 @@ func checkWritable(dir string) error {
 	}
 	return &os.PathError{Op: "write", Path: dir, Err: err}
 }
+
+// ownershipOf returns who owns a file on disk.
+func ownershipOf(info os.FileInfo) ownership {
+	stat := info.Sys().(*syscall.Stat_t)
+	return ownership{uid: int(stat.Uid), gid: int(stat.Gid), hasOtherNames: !info.IsDir() && stat.Nlink > 1}
+}

@@ -20,7 +20,19 @@ const MetadataDir = image.MetadataTopic + "-0"
 // OpenStopped opens the data directory of a stopped node.
 func OpenStopped(dir string) (*offline.Directory, error) {
 	stopped, err := offline.Open(dir)
-	return stopped, WithStopAdvice(err)
+	if err == nil || errors.Is(err, raftlog.ErrInUse) {
+		return stopped, WithStopAdvice(err)
+	}
+
+	// Package offline knows only YAKt's own files, so it would misname a directory of another kind.
+	switch found := InspectLayout(dir); {
+	case found.Kind == Apache:
+		return nil, fmt.Errorf("%s belongs to Apache Kafka; name a data directory of YAKt. "+
+			"`yakt dump` and Kafka's tools read the files in its folder %s", dir, MetadataDir)
+	case found.Kind == Damaged, found.Kind == Unfinished:
+		return nil, found.Problem
+	}
+	return nil, err
 }
 
 // OpenApache opens the log directory of a stopped Apache process, or a copy in that layout.

@@ -12,11 +12,11 @@ package javahome
 // controller exits. It would otherwise begin an empty cluster with the same id.
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
@@ -81,14 +81,28 @@ func (f firstStart) check(s config.Settings) error {
 // isFormatted reports whether a directory has anything of a controller, be that Apache's or YAKt. A part is enough,
 // since a format over the rest of a directory would let its node begin a second cluster.
 func isFormatted(dir string) (bool, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
+	found := datadir.InspectLayout(dir)
+	if found.Kind == datadir.Unreadable {
+		return false, found.Problem
 	}
 
-	signs := []string{store.MetaFile, store.SealedFile, store.MetadataDir, store.DatabaseDir, bootstrapFile}
-	isSign := func(entry os.DirEntry) bool { return slices.Contains(signs, entry.Name()) }
-	return datadir.Locate(dir).IsNested() || slices.ContainsFunc(entries, isSign), err
+	// For `yakt server`, a directory with only these folders is still new.
+	hasFolder := datadir.Exists(dir, store.MetadataDir) || datadir.Exists(dir, store.DatabaseDir)
+	return found.IsNested() || found.Kind != datadir.New || hasFolder, nil
+}
+
+// completeMarker adds the ids to the marker of a seal, which lacks them if an earlier release has written it.
+func completeMarker(dir string) error {
+	marker, _ := os.ReadFile(filepath.Join(dir, store.MetaFile)) // A marker that cannot be read is written again.
+	if bytes.Contains(marker, []byte("cluster.id=")) || !datadir.Exists(dir, store.SealedFile) {
+		return nil
+	}
+
+	// A hand-back seals the node's data first, and from then on has the marker to itself.
+	if found := datadir.InspectLayout(dir); !found.IsNested() || found.Kind != datadir.Whole {
+		return nil
+	}
+	return migrate.Seal(dir)
 }
 
 // writeFormat formats a directory. The identity comes last, so the next format repeats one that was interrupted.

@@ -34,6 +34,9 @@ func (p process) format(options formatOptions, stdout io.Writer) error {
 		return acceptFormatted(located, options.ignoreFormatted, stdout)
 	}
 
+	if _, err := located.CheckOtherDirs(); err != nil {
+		return err
+	}
 	first, err := p.firstStartOf(options, located)
 	if err != nil {
 		return fmt.Errorf("format: %w", err)
@@ -57,6 +60,9 @@ func (p process) format(options formatOptions, stdout io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(stdout, "Formatting metadata directory %s for YAKt with metadata.version %v.\n", dir, settings.MetadataVersion)
+	if options.releaseVersion == "" && p.findServerJar() == "" {
+		fmt.Fprintln(stdout, "The class path shows no release of Kafka. Check that the brokers support that version.")
+	}
 	return nil
 }
 
@@ -96,7 +102,11 @@ func (p process) firstStartOf(options formatOptions, s config.Settings) (first f
 		first.MetadataVersion = strings.TrimSpace(level)
 	}
 	if first.MetadataVersion == "" {
-		first.MetadataVersion = p.defaultMetadataVersion()
+		version, err := p.defaultMetadataVersion()
+		if err != nil {
+			return first, err
+		}
+		first.MetadataVersion = version.String()
 	}
 
 	// The settings check this too, but their error would name a flag of YAKt that nobody has typed.
@@ -118,15 +128,8 @@ func (p process) firstStartOf(options formatOptions, s config.Settings) (first f
 	return first, err
 }
 
-// defaultMetadataVersion returns the newest version of the Kafka whose script is running, as that tool would choose it.
-// YAKt's own default may be too new for the brokers beside it.
-func (p process) defaultMetadataVersion() string {
-	version, err := records.ParseMetadataVersion(p.line.kafkaRelease())
-	if err != nil {
-		return records.DefaultMetadataVersion.String()
-	}
-	return min(version, records.LatestMetadataVersion).String()
-}
+// errNoVoters means that nothing says how the quorum begins.
+var errNoVoters = errors.New("the file has no " + votersKey)
 
 // checkQuorumOptions applies Kafka's rule that exactly one place says how the quorum begins.
 func checkQuorumOptions(options formatOptions, hasStaticVoters bool) error {
@@ -142,7 +145,7 @@ func checkQuorumOptions(options formatOptions, hasStaticVoters bool) error {
 	case given > 1:
 		return errors.New("give only one of " + choices)
 	case given == 0 && !hasStaticVoters:
-		return errors.New("the file has no " + votersKey + "; give one of " + choices)
+		return fmt.Errorf("%w; give one of %s", errNoVoters, choices)
 	case given == 1 && hasStaticVoters && !options.noInitialControllers:
 		return errors.New("--standalone and --initial-controllers do not go with " + votersKey + "; remove one of them")
 	}

@@ -1,9 +1,11 @@
 // Package javahome lets Kafka's own scripts start YAKt. Those run $JAVA_HOME/bin/java, so a release has a folder
 // java-home, whose bin/java is a link to the program. Under that name the program reads a JVM's command line:
 //
-//	kafka.tools.StorageTool format ...  formats the directory of a dedicated controller
-//	kafka.Kafka FILE ...                runs a dedicated controller
-//	anything else                       goes to the real Java
+//	kafka.tools.StorageTool format ...     formats the directory of a dedicated controller
+//	kafka.docker.KafkaDockerWrapper setup  does so in the image apache/kafka
+//	kafka.tools.StorageTool info ...       describes that directory
+//	kafka.Kafka FILE ...                   runs a dedicated controller
+//	anything else                          goes to the real Java
 //
 // Strimzi starts its nodes with those scripts too. See docs/java-home.md.
 //
@@ -12,8 +14,12 @@
 //	realjava.go   finds and starts the real Java
 //	options.go    the options of `kafka-storage.sh format`
 //	format.go     obeys them
+//	release.go    chooses the metadata.version if they name none
 //	directory.go  what a format leaves in the directory
 //	server.go     chooses between a new cluster and a take-over
+//	image.go      the format in the image apache/kafka
+//	tools.go      the tools that read a controller's directory: info and add-controller
+//	daemonlog.go  rotates the output of `kafka-server-start.sh -daemon`
 package javahome
 
 import (
@@ -28,10 +34,12 @@ import (
 	"yakt/cmd/internal/config/source"
 )
 
-// These are the classes behind kafka-storage.sh and kafka-server-start.sh.
+// These are the classes behind kafka-storage.sh, kafka-server-start.sh, kafka-metadata-quorum.sh and the image apache/kafka.
 const (
 	storageClass = "kafka.tools.StorageTool"
 	serverClass  = "kafka.Kafka"
+	quorumClass  = "org.apache.kafka.tools.MetadataQuorumCommand"
+	imageClass   = "kafka.docker.KafkaDockerWrapper"
 )
 
 // Invoked reports whether a program that was started under this name is to act as Java.
@@ -55,7 +63,7 @@ func Run(args, environ []string, stdout, stderr io.Writer) (*Server, error) {
 			return &Server{process: p, File: file, overrides: overrides}, argsErr
 		}
 
-	case line.class == storageClass && len(line.args) > 0 && line.args[0] == "format":
+	case line.runs(storageClass, "format"):
 		options, argsErr := parseFormatOptions(line.args[1:])
 		if options.wantsHelp || options.file == "" {
 			break // Kafka's tool explains its usage, and formats nothing.
@@ -69,6 +77,21 @@ func Run(args, environ []string, stdout, stderr io.Writer) (*Server, error) {
 		}
 		if isOurs {
 			return nil, p.format(options, stdout)
+		}
+
+	case line.runs(imageClass, "setup"):
+		if isOurs, err := p.setUpImage(stdout); isOurs || err != nil {
+			return nil, err
+		}
+
+	case line.runs(storageClass, "info"):
+		if isOurs, err := p.info(stdout); isOurs {
+			return nil, err
+		}
+
+	case line.class == quorumClass && slices.Contains(line.args, "add-controller"):
+		if isOurs, err := p.addController(stdout, stderr); isOurs {
+			return nil, err
 		}
 	}
 	return nil, runRealJava(args, environ, stderr)

@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/raftlog/migrate"
+	"yakt/records"
 )
 
 // The nodes of these tests are never started, and the controllers that they name do not exist.
@@ -120,11 +121,29 @@ func TestFormatDecidesWhoBeginsTheQuorum(t *testing.T) {
 }
 
 func TestDefaultVersionIsThatOfTheKafkaOnTheClassPath(t *testing.T) {
-	c := newController(t, alone)
-	write(t, filepath.Join(filepath.Dir(c.file), "libs", "kafka_2.13-4.0.2.jar"), "")
-	c.mustFormat(t, "-t", "id")
-	if version := c.mustLoad(t).MetadataVersion.String(); version != "4.0-IV3" {
-		t.Errorf("the version is %s, with which those brokers cannot run", version)
+	const refused = ""
+	for release, want := range map[string]string{
+		"4.0.2":              "4.0-IV3",
+		"3.9.0.redhat-00003": "3.9-IV0",
+		"7.9.1-ccs":          "3.9-IV0",
+		"8.0.0-ce":           "4.0-IV3",
+		"8.1.0-0-ccs":        "4.1-IV1",
+		"4.99.0":             records.LatestMetadataVersion.String(),
+		"8.0.0":              refused,
+		"4.1.0-ccs":          refused,
+		"2.8.2":              refused,
+	} {
+		c := newController(t, alone)
+		write(t, filepath.Join(filepath.Dir(c.file), "libs", "kafka_2.13-"+release+".jar"), "")
+		if want == refused {
+			cmdtest.CheckRefused(t, c.format("-t", "id"), "add --release-version")
+			c.mustFormat(t, "-t", "id", "-r", "4.0")
+			continue
+		}
+		c.mustFormat(t, "-t", "id")
+		if version := c.mustLoad(t).MetadataVersion.String(); version != want {
+			t.Errorf("%s gives the version %s, want %s", release, version, want)
+		}
 	}
 }
 

@@ -3,17 +3,19 @@ package javahome
 // This file splits the command line of a JVM, which is `java OPTIONS CLASS ARGUMENTS`.
 
 import (
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"yakt/cmd/internal/config"
 )
 
-// jvmLine is the command line of a JVM. Options that mean nothing to YAKt, such as the size of the heap, are left out.
+// jvmLine is the command line of a JVM.
 type jvmLine struct {
-	// properties has each option -DNAME=VALUE.
-	properties []string
-	classPath  string
+	// all has the whole line, without the name of the program.
+	all []string
+	// options has the options of the JVM that are a single argument, such as -DNAME=VALUE.
+	options   []string
+	classPath string
 	// class is the main class. It is empty if the JVM would run none that the line names, as with -version or -jar.
 	class string
 	// args are the arguments of the class.
@@ -36,6 +38,7 @@ var (
 
 // parseJVMLine reads the arguments of java.
 func parseJVMLine(args []string) (line jvmLine) {
+	line.all = args
 	for len(args) > 0 {
 		arg := args[0]
 		args = args[1:]
@@ -49,9 +52,8 @@ func parseJVMLine(args []string) (line jvmLine) {
 			args = args[1:]
 		case slices.Contains(optionsWithValue, arg) && hasNext:
 			args = args[1:]
-		case strings.HasPrefix(arg, "-D"):
-			line.properties = append(line.properties, arg)
 		case strings.HasPrefix(arg, "-"), strings.HasPrefix(arg, "@"): // @FILE has further options.
+			line.options = append(line.options, arg)
 		default:
 			line.class = arg
 			line.args = args
@@ -61,18 +63,39 @@ func parseJVMLine(args []string) (line jvmLine) {
 	return line
 }
 
-// serverJar matches the name of the jar with Kafka's server. Its group is the release, such as 4.3.
-var serverJar = regexp.MustCompile(`^kafka_2\.\d+-(\d+\.\d+)\..*jar$`)
+// runs reports whether the line runs a subcommand of a class.
+func (l jvmLine) runs(class, subcommand string) bool {
+	return l.class == class && len(l.args) > 0 && l.args[0] == subcommand
+}
 
-// kafkaRelease returns the release of Kafka on the class path, such as 4.3, or "" if it has none.
-func (l jvmLine) kafkaRelease() string {
-	for _, entry := range filepath.SplitList(l.classPath) {
-		jars, _ := filepath.Glob(entry) // An entry may end with a star. One that is no valid pattern has no match.
-		for _, jar := range jars {
-			if groups := serverJar.FindStringSubmatch(filepath.Base(jar)); groups != nil {
-				return groups[1]
-			}
+// findValue returns the value of an option of the class, and the index in all of the argument that ends with it. The value is
+// empty if no option has one of these names.
+func (l jvmLine) findValue(names ...string) (value string, index int) {
+	for i := len(l.all) - 1; i >= len(l.all)-len(l.args); i-- {
+		if slices.Contains(names, l.all[i-1]) {
+			return l.all[i], i
+		}
+		if name, value, hasValue := splitOption(l.all[i]); hasValue && slices.Contains(names, name) {
+			return value, i
 		}
 	}
-	return ""
+	return "", 0
+}
+
+// droppedOptionWarnings names the options of a JVM on which monitoring or security may depend, and that YAKt cannot obey.
+func droppedOptionWarnings(options []string) (warnings []string) {
+	const useMetrics = "for metrics, set " + config.HealthKey + " and scrape /metrics there"
+	for _, option := range options {
+		name, _, _ := strings.Cut(option, "=") // The arguments of an agent may have a secret.
+		switch {
+		case name == "-Dcom.sun.management.jmxremote.port":
+			warnings = append(warnings, "JMX_PORT ("+name+") has no effect, because YAKt has no JMX; "+useMetrics)
+		case strings.HasPrefix(name, "-javaagent:"), strings.HasPrefix(name, "-agent"):
+			warnings = append(warnings, name+" has no effect, because YAKt runs no Java agent; "+useMetrics)
+		case strings.HasPrefix(name, "@"):
+			warnings = append(warnings, "YAKt does not read the options in "+name+"; put system properties into KAFKA_OPTS")
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }

@@ -41,6 +41,17 @@ func runRealJava(args, environ []string, stderr io.Writer) error {
 	return fmt.Errorf("cannot start %s: %w", java, err)
 }
 
+// realJavaCommand returns a command that runs the real Java as a child of this process.
+func realJavaCommand(args, environ []string) (*exec.Cmd, error) {
+	java, err := findRealJava(environ)
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(java, args...)
+	cmd.Env = environForJava(java, environ)
+	return cmd, nil
+}
+
 // findRealJava returns the path of the first java that is not this program, and that has not been tried yet.
 func findRealJava(environ []string) (string, error) {
 	folders := filepath.SplitList(variable(environ, "PATH"))

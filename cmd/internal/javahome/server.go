@@ -14,7 +14,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/config/source"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/peers"
@@ -66,6 +66,9 @@ func (s *Server) Load(ctx context.Context) (config.Settings, error) {
 		return located, err
 	}
 	s.dir = located.ApacheDir
+	if _, err := located.CheckOtherDirs(); err != nil {
+		return located, err
+	}
 	if err := checkDirectory(s.dir); err != nil {
 		return located, err
 	}
@@ -75,6 +78,13 @@ func (s *Server) Load(ctx context.Context) (config.Settings, error) {
 		return settings, err
 	}
 	settings.ByKafkaScripts = true
+
+	warnings := droppedOptionWarnings(source.JavaOptions(s.process.environWithOptions()))
+	if err := completeMarker(s.dir); err != nil {
+		warnings = append(warnings, "scripts find no cluster id in meta.properties: "+err.Error())
+	}
+	settings.Values.Warnings = append(settings.Values.Warnings, warnings...)
+
 	err = s.useMetricsAddr(&settings)
 	return settings, err
 }
@@ -94,8 +104,8 @@ func checkDirectory(dir string) error {
 	// Such a directory has a valid identity and no seal, so Apache's controller would start on it.
 	if migrate.BelongsToYakt(dir) {
 		return fmt.Errorf("%s is a data directory of `yakt server`, which nothing protects from Apache's controller; "+
-			"go on with `yakt server`, or move its files elsewhere and format it while the other controllers run, "+
-			"so that this node joins them", dir)
+			"go on with `yakt server`. Only if the other controllers have a leader without this node, you can move "+
+			"its files elsewhere and format it, so that it joins them", dir)
 	}
 	return nil
 }
@@ -110,11 +120,15 @@ func (s *Server) loadForDirectory(ctx context.Context) (config.Settings, error) 
 	if first != nil {
 		settings, err := s.loadFirstStart(*first)
 		isEmpty := !datadir.Exists(settings.DataDir, store.MetaFile)
-		if err != nil || !isEmpty || !othersAreMigrating(ctx, settings) {
+		if err != nil || !isEmpty {
 			return settings, err
 		}
+		if len(settings.OtherLogs()) == 0 && !othersAreMigrating(ctx, settings) {
+			return settings, nil
+		}
 
-		// The cluster exists, so this node has lost its volume. As a take-over it tells the operator what it waits for.
+		// The cluster exists, so this node has lost or changed its volume. As a take-over it only joins, and tells the
+		// operator what it waits for.
 		if err := removeFirstStart(s.dir); err != nil {
 			return settings, err
 		}
@@ -172,10 +186,8 @@ func othersAreMigrating(ctx context.Context, settings config.Settings) bool {
 
 // isOnlyFormattedByApache reports whether Kafka's own tool has formatted a directory, and no controller has run there.
 func isOnlyFormattedByApache(dir string) bool {
-	_, isSealed, err := migrate.ReadIdentity(dir)
-	files, _ := os.ReadDir(filepath.Join(dir, store.MetadataDir)) // The take-over reports a folder that it cannot read.
-	isSegment := func(file os.DirEntry) bool { return filepath.Ext(file.Name()) == ".log" }
-	return err == nil && !isSealed && !slices.ContainsFunc(files, isSegment)
+	found := datadir.InspectLayout(dir)
+	return found.Kind == datadir.Apache && !found.HasLog
 }
 
 // refuseOrWarnOfApacheFormat tells the operator why a node on such a directory begins no cluster.
@@ -268,7 +280,12 @@ func (p process) parseFlags(file string, overrides, flags []string) (config.Flag
 		return parsed, fmt.Errorf("%s: %w", optsVariable, err)
 	}
 
-	// The scripts collect the JVM's system properties from several variables, so the command line has all of them.
-	parsed.Environ = append(withoutVariable(p.environ, "KAFKA_OPTS"), "KAFKA_OPTS="+strings.Join(p.line.properties, " "))
+	parsed.Environ = p.environWithOptions()
 	return parsed, nil
+}
+
+// environWithOptions returns the variables, with the options of the command line as KAFKA_OPTS. The scripts collect those
+// from several variables.
+func (p process) environWithOptions() []string {
+	return append(withoutVariable(p.environ, "KAFKA_OPTS"), "KAFKA_OPTS="+strings.Join(p.line.options, " "))
 }

@@ -21,13 +21,8 @@ import (
 	"yakt/wire"
 )
 
-const (
-	// firstBytesTimeout is how long a new connection may take to send its first bytes.
-	firstBytesTimeout = 10 * time.Second
-	// maxFirstFrame limits Kafka requests to lengths whose first byte is 0. The port recognizes
-	// Kafka's protocol by that byte.
-	maxFirstFrame = 16<<20 - 1
-)
+// firstBytesTimeout is how long a new connection may take to send its first bytes.
+const firstBytesTimeout = 10 * time.Second
 
 // openServers serves all listeners. HTTP is answered at once. Connections of Kafka's protocol wait until
 // n.serveKafka is called.
@@ -91,7 +86,7 @@ func newKafkaServer(
 		Handler:        handler,
 		Logger:         logger,
 		MaxConnections: settings.MaxConnections,
-		MaxFrameBytes:  min(int(settings.MaxFrameBytes), maxFirstFrame),
+		MaxFrameBytes:  min(int(settings.MaxFrameBytes), config.MaxRequestBytes),
 		IdleTimeout:    settings.IdleTimeout,
 	})
 	server.CatchPanics(panics.record)

@@ -108,6 +108,13 @@ func (n *Node) prepare() error {
 			return err
 		}
 	}
+	otherLogs, err := settings.CheckOtherDirs()
+	if err != nil {
+		return err
+	}
+	for _, other := range otherLogs {
+		n.logger.Warn("another directory has a log of this node", "reason", other)
+	}
 	if settings.UsersFileErr != nil {
 		n.logger.Warn("--add-scram ignored; the file is missing", "err", settings.UsersFileErr)
 	}
@@ -121,11 +128,11 @@ func (n *Node) prepare() error {
 
 // inspectDataDir notes whether the data directory is new. It refuses one that the settings do not fit.
 func (n *Node) inspectDataDir() error {
-	var err error
-	n.newDir, err = datadir.Inspect(n.settings.DataDir)
-	if err != nil {
+	dir := datadir.InspectLayout(n.settings.DataDir)
+	if err := dir.CheckStart(); err != nil {
 		return err
 	}
+	n.newDir = dir.Kind == datadir.New
 	if n.newDir {
 		return n.settings.CheckFirstStart()
 	}

@@ -55,7 +55,7 @@ func (c *Dump) run(stdin io.Reader, stdout, stderr io.Writer) error {
 	var errs []error
 	for _, name := range c.Files {
 		if isDirectory(name) {
-			errs = append(errs, c.dumpDirectory(datadir.Locate(name).Data, out, stderr))
+			errs = append(errs, c.dumpDirectory(datadir.Inspect(name).Data, out, stderr))
 		} else {
 			errs = append(errs, c.dumpFile(name, out))
 		}

@@ -32,7 +32,7 @@ type Export struct {
 
 // Run implements cli.Command.
 func (c *Export) Run(context.Context, io.Writer) (_ cli.Result, err error) {
-	stopped, err := datadir.OpenStopped(datadir.Locate(c.Dir).Data)
+	stopped, err := datadir.OpenStopped(datadir.Inspect(c.Dir).Data)
 	if err != nil {
 		return nil, err
 	}

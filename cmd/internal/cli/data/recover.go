@@ -53,7 +53,7 @@ type recovery struct {
 	Uncommitted []json.RawMessage `json:"uncommittedBatches"`
 
 	// layout has the directory that the operator has named.
-	layout datadir.Layout
+	layout datadir.Directory
 	// addr is the address of the node, at which the other controllers will join it.
 	addr string
 	// members has a line of text for each member of the old quorum.
@@ -62,7 +62,14 @@ type recovery struct {
 
 // Run implements cli.Command.
 func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err error) {
-	layout := datadir.Locate(c.Dir)
+	layout := datadir.Inspect(c.Dir)
+	owner := datadir.OwnerOf(layout.Data)
+	defer func() { // This runs after the database is closed, and has written its last file.
+		if c.Yes && err == nil {
+			err = owner.GiveFiles()
+		}
+	}()
+
 	stopped, err := datadir.OpenStopped(layout.Data)
 	if err != nil {
 		return nil, err

@@ -45,8 +45,9 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return nil, errors.New("name the data directory to write with -d, or add --check to only read the backup")
 	}
 
-	layout := datadir.Locate(c.DataDir)
+	layout := datadir.Inspect(c.DataDir)
 	c.DataDir = layout.Data
+	owner := datadir.OwnerOf(c.DataDir)
 
 	// The reservation keeps a second command from removing or completing the unfinished files of this one.
 	var result restored
@@ -58,7 +59,11 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 	result.nested = layout.IsNested()
-	return result, nil
+	result.ownedByRoot = owner.LeavesFilesToRoot()
+	if !result.Written {
+		return result, nil
+	}
+	return result, owner.GiveFiles()
 }
 
 // check reads the backup as a restore does, in a temporary directory.
@@ -231,6 +236,8 @@ type restored struct {
 	brokers []string
 	// nested says that DataDir is a folder in a directory that Kafka's scripts have formatted.
 	nested bool
+	// ownedByRoot says that only root can read the new files.
+	ownedByRoot bool
 }
 
 func (r restored) Text(w io.Writer) {
@@ -248,9 +255,12 @@ func (r restored) Text(w io.Writer) {
 		fmt.Fprintf(w, `
 %s is complete. FILE is the properties file of the controller. Start the node:
   yakt server -i %d -a %s -d %[1]s --config FILE
-On each other controller, with an empty directory:
+On each other controller, with a new directory (keep the old one):
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
 `, dir, r.NodeID, addr)
+	}
+	if r.ownedByRoot {
+		fmt.Fprintf(w, "The files belong to root. If the node runs as another user, first run `chown -R USER %s`.\n", dir)
 	}
 	fmt.Fprintf(w, "Never start an old controller again. This command names each broker that knows newer records:\n"+
 		"  yakt quorum status --server %s\n", addr)
@@ -271,8 +281,8 @@ The backup lacks all changes since its time:
 - Deleted users and permissions are valid again.
 
 Afterwards, "yakt quorum status" names each broker that knows newer records. That broker waits and keeps
-serving clients. Stop all such brokers together, delete %s in their log directories, and
-start them again. Do not delete more. Their partitions are unavailable meanwhile.
+serving clients. To give up those records, stop all such brokers together, move %s out of
+their log directories, and start them again. Keep those folders. Their partitions are unavailable meanwhile.
 Brokers in the backup: %s. Later ones may exist too.
 
 Nothing has changed. To write %[1]s, add --yes.

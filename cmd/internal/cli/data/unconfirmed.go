@@ -23,7 +23,7 @@ func (c *Backup) saveDirectory(copyDir, file string, screen io.Writer) (savedBac
 		return savedBackup{}, errors.New("--dir reads files, and asks no server; remove either it or --server")
 	}
 
-	metadata, err := rescue.FromDirectory(datadir.Locate(c.Dir).Data)
+	metadata, err := rescue.FromDirectory(datadir.Inspect(c.Dir).Data)
 	if err != nil {
 		return savedBackup{}, err
 	}

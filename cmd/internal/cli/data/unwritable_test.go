@@ -27,7 +27,7 @@ func TestUnwritableDirectoryIsReadButNotStarted(t *testing.T) {
 	if err := (&Dump{Files: []string{dir}}).run(nil, io.Discard, io.Discard); err != nil {
 		t.Error(err)
 	}
-	if _, err := datadir.Inspect(dir); !errors.Is(err, fs.ErrPermission) {
+	if err := datadir.Inspect(dir).CheckStart(); !errors.Is(err, fs.ErrPermission) {
 		t.Error(err)
 	}
 }

@@ -33,7 +33,7 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 		return nil, err
 	}
 
-	if err := datadir.Locate(c.Dir).CheckApacheDir(); err != nil {
+	if err := datadir.Inspect(c.Dir).CheckApacheDir(); err != nil {
 		return nil, err
 	}
 

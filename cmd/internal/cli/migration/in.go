@@ -54,11 +54,11 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	}
 
 	for _, dir := range c.dirs() {
-		if err := datadir.Locate(dir).CheckApacheDir(); err != nil {
+		if err := datadir.Inspect(dir).CheckApacheDir(); err != nil {
 			return nil, err
 		}
 	}
-	c.DataDir = datadir.Locate(c.DataDir).Data
+	c.DataDir = datadir.Inspect(c.DataDir).Data
 
 	job := &byhand.In{
 		Dirs:       c.dirs(),
@@ -78,6 +78,8 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		return c.migrateOrUndo(ctx, job)
 	}
 
+	owner := datadir.OwnerOf(c.DataDir)
+
 	// The reservation keeps a second command from removing or completing the unfinished files of this one.
 	var result cli.Result
 	err = migrate.Reserve(c.DataDir, func() (err error) {
@@ -87,6 +89,9 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		}
 		return migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
 	})
+	if _, isWritten := result.(continued); isWritten && err == nil {
+		err = owner.GiveFiles()
+	}
 	return result, err
 }
 
@@ -209,7 +214,8 @@ func (c continued) Text(w io.Writer) {
 	}
 
 	if c.beside {
-		fmt.Fprintln(w, ".\nStart YAKt's nodes as before, the others with empty directories, and seal nothing else.")
+		fmt.Fprintln(w, ".\nStart YAKt's nodes as before, the others with empty directories, and seal nothing else.\n"+
+			"Keep their old directories until the cluster is healthy.")
 	} else {
 		fmt.Fprintf(w, `.
 FILE is the properties file of the old controller. Start the node now:

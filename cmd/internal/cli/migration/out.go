@@ -53,7 +53,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if c.To == "" {
 		return nil, errors.New("--to is missing; add a new directory for the folders of Apache's controllers")
 	}
-	c.Dir = datadir.Locate(c.Dir).Data
+	c.Dir = datadir.Inspect(c.Dir).Data
 	if c.Undo {
 		return c.undo()
 	}
@@ -65,7 +65,13 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if !c.Yes {
 		return c.report(screen)
 	}
-	return c.writeFolders(controllers, screen)
+
+	owner := datadir.OwnerOf(c.To)
+	result, err := c.writeFolders(controllers, screen)
+	if err != nil {
+		return nil, err
+	}
+	return result, owner.GiveFiles()
 }
 
 // undo removes the folders in --to, and lets the node start again. UndoOut refuses that once a controller has started on

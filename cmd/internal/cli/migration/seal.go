@@ -42,7 +42,7 @@ func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
 // target returns the directory whose seal changes. In a nested layout the outer seal only keeps Apache's controller out,
 // so a node of YAKt needs a second one on its data. An undo lifts that one first.
 func (c *Seal) target(dir string) string {
-	data := datadir.Locate(dir).Data
+	data := datadir.Inspect(dir).Data
 	hasNoSealToLift := c.Undo && !datadir.Exists(data, store.SealedFile)
 	if !datadir.HasIdentity(data) || hasNoSealToLift {
 		return dir

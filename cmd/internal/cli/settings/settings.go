@@ -52,7 +52,7 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	settings, loadErr := config.Load(c.Flags)
 
 	// On a nested layout the node only runs as with --take-over, which Kafka's scripts imply. So that start is checked.
-	layout := datadir.Locate(settings.DataDir)
+	layout := datadir.Inspect(settings.DataDir)
 	isNested := layout.IsNested() && settings.DataDir == settings.ApacheDir
 	if isNested {
 		flags := c.Flags
@@ -71,6 +71,13 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 		result.Notes = append(result.Notes, "the node keeps its data in "+layout.Data+
 			", so it runs under Kafka's scripts or with --take-over")
 	}
+
+	// Kafka's sample file has such a value, so it is no error, and a start does not mention it.
+	if settings.MaxFrameBytes > config.MaxRequestBytes {
+		result.Warnings = append(result.Warnings, fmt.Sprintf("socket.request.max.bytes counts as %d, "+
+			"because a request to YAKt must be smaller than 16 MiB", config.MaxRequestBytes))
+	}
+
 	unreadable := loadErr != nil && len(settings.Properties) == 0
 	if !unreadable {
 		result.Settings = settings.Effective(c.Flags)
@@ -103,14 +110,17 @@ func startWarnings(settings config.Settings, nodeSecurity *security.Node) []stri
 		warnings = append(warnings, risk.Warning+"; "+risk.Advice)
 	}
 
-	isNew, startErr := datadir.Inspect(settings.DataDir)
-	if isNew && startErr == nil {
+	dir := datadir.Inspect(settings.DataDir)
+	startErr := dir.CheckStart()
+	if dir.Kind == datadir.New && startErr == nil {
 		startErr = settings.CheckFirstStart()
 	}
+	otherLogs, otherDirsErr := settings.CheckOtherDirs()
+	warnings = append(warnings, otherLogs...)
 	certificateErr := nodeSecurity.CheckCertificates()
 
 	// The error may quote a secret from a config provider, which Mask keeps out of the output.
-	if err := errors.Join(certificateErr, settings.Mask(startErr)); err != nil {
+	if err := errors.Join(certificateErr, settings.Mask(startErr), otherDirsErr); err != nil {
 		warnings = append(warnings, strings.Split(err.Error(), "\n")...)
 	}
 	return warnings

@@ -56,3 +56,12 @@ func TestAllErrorsComeAtOnce(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestRequestLimitAboveTheCapIsNamed(t *testing.T) {
+	for limit, isCapped := range map[string]bool{"16777215": false, "16777216": true} {
+		out, err := check(t, "socket.request.max.bytes="+limit, false)
+		if err != nil || strings.Contains(out, "counts as 16777215") != isCapped {
+			t.Errorf("%s: %v:\n%s", limit, err, out)
+		}
+	}
+}

@@ -152,6 +152,10 @@ func (n *Node) open() (hasData bool, err error) {
 		return true, migrate.RemoveCopy(n.mirror.dir)
 	}
 
+	if found := datadir.InspectLayout(dir); found.Kind == datadir.Damaged {
+		return false, found.Problem
+	}
+
 	// The combined node on this machine keeps running, so nothing may be written into its log directory.
 	for _, place := range []string{dir, filepath.Dir(dir)} {
 		if datadir.Exists(place, store.MetaFile) {

@@ -168,8 +168,8 @@ func (t *Takeover) seal() error {
 // operator knows which of them is the cluster's, so that is an error.
 func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err error) {
 	s := t.settings
-	isNew, err := datadir.Inspect(s.DataDir)
-	if err != nil || isNew {
+	dir := datadir.InspectLayout(s.DataDir)
+	if err := dir.CheckStart(); err != nil || dir.Kind == datadir.New {
 		return false, err
 	}
 

@@ -1,0 +1,61 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/node"
+)
+
+func TestEditedSettingsDoNotLeaveTheLogBehind(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	old, added := filepath.Join(root, "old"), filepath.Join(root, "added")
+	first := cmdtest.RunFixedNode(t, old)
+	directory := first.Log().DirectoryID()
+	cmdtest.StopNode(t, first)
+
+	paths := strings.NewReplacer("OLD", filepath.ToSlash(old), "ADDED", filepath.ToSlash(added))
+	const (
+		both   = "log.dirs=OLD\nmetadata.log.dir=ADDED\n"
+		voters = "listeners=CONTROLLER://127.0.0.1:1\ncontroller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2\n"
+	)
+	for file, flags := range map[string][]string{
+		both:                          nil,
+		both + voters:                 nil,
+		voters + both:                 {"--take-over"},
+		"log.dirs=ADDED,OLD":          nil,
+		"log.dir=OLD\nlog.dirs=ADDED": nil,
+		"log.dirs=OLD":                {"-d", added},
+	} {
+		_, err := node.Start(t.Context(), cmdtest.Settings(t, paths.Replace(file), flags...), node.Options{})
+		cmdtest.CheckRefused(t, err, paths.Replace("is in OLD"))
+	}
+
+	for file, flags := range map[string][]string{
+		"log.dirs=OLD,ADDED,OLD/":                  nil,
+		"log.dirs=ADDED,OLD\nmetadata.log.dir=OLD": nil,
+		both + "node.id=2":                         nil,
+		voters + "log.dirs=OLD":                    {"-d", added},
+	} {
+		s := cmdtest.Settings(t, paths.Replace(file), flags...)
+		if _, err := s.CheckOtherDirs(); err != nil {
+			t.Errorf("%q is refused: %v", file, err)
+		}
+	}
+
+	// The advice works. The rename would fail if a refused start had created the directory.
+	if err := os.Rename(old, added); err != nil {
+		t.Fatal(err)
+	}
+	moved := cmdtest.Settings(t, paths.Replace(both))
+	if warnings, err := moved.CheckOtherDirs(); err != nil || len(warnings) > 0 {
+		t.Errorf("after the move: %q, %v", warnings, err)
+	}
+	if cmdtest.RunFixedNode(t, moved.DataDir).Log().DirectoryID() != directory {
+		t.Error("the node has not kept its directory")
+	}
+}
