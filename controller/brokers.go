@@ -99,7 +99,7 @@ func shutDownNowResponse(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeat
 // admitBroker passes a request other than a heartbeat to the writer. The request names the epoch of the
 // broker that has sent it.
 func admitBroker(c *Controller, op writer.Operation) {
-	id, epoch := brokerEpochOf(op.Request)
+	id, epoch, _ := query.BrokerEpochOf(op.Request)
 	const isHeartbeat = false
 	op.Done = c.brokers.TrackRequest(op.Ctx, id, epoch, isHeartbeat, op.Done)
 
@@ -115,28 +115,12 @@ func admitBroker(c *Controller, op writer.Operation) {
 // Listeners without authentication cannot tell a broker from any other client, so the right epoch is
 // enough for the brokers' share.
 func (c *Controller) shareOf(req kmsg.Request) fair.Share {
-	id, epoch := brokerEpochOf(req)
+	id, epoch, _ := query.BrokerEpochOf(req)
 	broker, ok := c.Image().Broker(id)
 	if !ok || broker.Epoch != epoch {
 		return writer.ShareJoining
 	}
 	return writer.ShareBrokers
-}
-
-// brokerEpochOf returns the broker and the epoch that a request names as its sender. It panics for a
-// request that has no such fields.
-func brokerEpochOf(req kmsg.Request) (id int32, epoch int64) {
-	switch r := req.(type) {
-	case *kmsg.BrokerHeartbeatRequest:
-		return r.BrokerID, r.BrokerEpoch
-	case *kmsg.AlterPartitionRequest:
-		return r.BrokerID, r.BrokerEpoch
-	case *kmsg.AllocateProducerIDsRequest:
-		return r.BrokerID, r.BrokerEpoch
-	case *kmsg.AssignReplicasToDirsRequest:
-		return r.BrokerID, r.BrokerEpoch
-	}
-	panic("controller: " + kmsg.NameForKey(req.Key()) + " names no broker epoch")
 }
 
 // noteRefusal takes the refusal of any request, and remembers it for RefusedBrokers if it shuts a broker

@@ -7,7 +7,8 @@ package httpapi
 import (
 	"net/http"
 	"net/http/pprof"
-	"strings"
+
+	"yakt/controller/query"
 )
 
 // profileRoutes returns the routes below /debug/pprof. There is none for pprof.Cmdline, because the node's flag
@@ -63,11 +64,4 @@ func cameThroughProxy(r *http.Request) bool {
 }
 
 // isLoopback reports whether an address, with or without a port, is localhost or a loopback IP.
-func isLoopback(address string) bool {
-	host := withoutPort(address)
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	ip, isIP := parseIP(host)
-	return isIP && ip.Unmap().IsLoopback()
-}
+func isLoopback(address string) bool { return query.IsLoopback(withoutPort(address)) }

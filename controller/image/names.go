@@ -11,6 +11,15 @@ import (
 // MetadataTopic is the name of the metadata log. An image never has a topic with this name.
 const MetadataTopic = "__cluster_metadata"
 
+// These are the topics that brokers create for themselves when they first need them.
+const (
+	OffsetsTopic      = "__consumer_offsets"
+	TransactionsTopic = "__transaction_state"
+	ShareGroupsTopic  = "__share_group_state"
+	// RemoteLogTopic belongs to tiered storage. Kafka does not flag it as internal.
+	RemoteLogTopic = "__remote_log_metadata"
+)
+
 // InternalTopic reports whether Kafka uses the topic itself. Clients see this as a flag.
 func InternalTopic(name string) bool {
 	return strings.HasPrefix(name, "__") && slices.Contains(InternalTopics(), name)
@@ -18,7 +27,7 @@ func InternalTopic(name string) bool {
 
 // InternalTopics returns the names of the topics that Kafka uses itself.
 func InternalTopics() []string {
-	return []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
+	return []string{OffsetsTopic, TransactionsTopic, ShareGroupsTopic}
 }
 
 // maxTopicName is the longest name in bytes. The name of a partition's directory is longer by

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 )
 
 // The types of keys that have coordinators, with their numbers in the request.
@@ -28,9 +29,9 @@ const (
 // coordinatorTopics has the internal topic for each type of key. The leaders of its partitions are
 // the coordinators.
 var coordinatorTopics = map[int8]string{
-	groupKey:       "__consumer_offsets",
-	transactionKey: "__transaction_state",
-	shareKey:       "__share_group_state",
+	groupKey:       image.OffsetsTopic,
+	transactionKey: image.TransactionsTopic,
+	shareKey:       image.ShareGroupsTopic,
 }
 
 // noCoordinator is the node in an answer with an error.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"yakt/controller/query"
 	"yakt/raftlog"
 )
 
@@ -55,13 +56,8 @@ func hasPort(addr, port string) bool { return strings.HasSuffix(addr, ":"+port) 
 // isWildcard reports whether a host means all interfaces, as the empty host, 0.0.0.0 and :: do.
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// isLoopback reports whether a host is localhost or a loopback address.
-func isLoopback(host string) bool {
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
-}
-
 // OnLoopback reports whether only this machine can reach a HOST:PORT.
-func OnLoopback(addr string) bool { return isLoopback(hostOf(addr)) }
+func OnLoopback(addr string) bool { return query.IsLoopback(hostOf(addr)) }
 
 // Reachable returns an address at which this machine can connect to its own listener. That is the listener's
 // address, with 127.0.0.1 in place of a wildcard.

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller/query"
 	"yakt/raftlog"
 )
 
@@ -151,7 +152,7 @@ func (s *Settings) hasMovedFrom(entry string, stated statedAddr) bool {
 	// Kafka's sample file advertises localhost to other machines. If that counted as a move, a node would use its
 	// entry at the first start, and localhost at the second.
 	entryHost := hostOf(entry)
-	if isLoopback(stated.host) && !isLoopback(entryHost) {
+	if query.IsLoopback(stated.host) && !query.IsLoopback(entryHost) {
 		return false
 	}
 

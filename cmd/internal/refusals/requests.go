@@ -19,9 +19,8 @@ import (
 // noEpoch stands for the broker epoch of a request that names none.
 const noEpoch = -1
 
-// internalTopics has the topics that brokers create for themselves when they first need them. Kafka does not flag that of
-// tiered storage as internal.
-var internalTopics = append(image.InternalTopics(), "__remote_log_metadata")
+// internalTopics has the topics that brokers create for themselves when they first need them.
+var internalTopics = append(image.InternalTopics(), image.RemoteLogTopic)
 
 // requestKey names one kind of request of one process. The epoch tells two processes with the same id apart.
 type requestKey struct {
@@ -57,15 +56,10 @@ func (w watcher) Begin(
 // senderOf returns the broker that has sent a request, and the epoch that it names. It returns noBroker for the
 // requests of clients, and for those whose refusals the controller lists itself.
 func (r *Recorder) senderOf(from wire.Caller, req kmsg.Request) (id int32, epoch int64) {
-	switch req := req.(type) {
-	case *kmsg.BrokerHeartbeatRequest:
-		return req.BrokerID, req.BrokerEpoch
-	case *kmsg.AlterPartitionRequest:
-		return req.BrokerID, req.BrokerEpoch
-	case *kmsg.AllocateProducerIDsRequest:
-		return req.BrokerID, req.BrokerEpoch
-	case *kmsg.AssignReplicasToDirsRequest:
-		return req.BrokerID, req.BrokerEpoch
+	if id, epoch, named := query.BrokerEpochOf(req); named {
+		return id, epoch
+	}
+	switch req.(type) {
 	case *kmsg.EnvelopeRequest, *kmsg.CreateTopicsRequest:
 		return r.registeredBroker(from.ClientID), noEpoch // A broker's client id is its node id.
 	}

@@ -129,10 +129,10 @@ func (r *Referrals) Coordinator(
 	var resource access.Resource
 	switch req.CoordinatorType {
 	case groupCoordinator:
-		topic = "__consumer_offsets"
+		topic = image.OffsetsTopic
 		resource.Type = access.GroupType
 	case transactionCoordinator:
-		topic = "__transaction_state"
+		topic = image.TransactionsTopic
 		resource.Type = access.TransactionalIDType
 	default: // Only brokers ask for the coordinators of share partitions.
 		return Referral{}

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"yakt/controller/image"
 )
 
 // internalTopic says what an internal topic is for.
@@ -20,10 +22,10 @@ type internalTopic struct {
 
 // internalTopics has the internal topics by name.
 var internalTopics = map[string]internalTopic{
-	"__consumer_offsets":    {"consumer groups", "offsets.topic.replication.factor"},
-	"__transaction_state":   {"transactions", "transaction.state.log.replication.factor"},
-	"__share_group_state":   {"share groups", "share.coordinator.state.topic.replication.factor"},
-	"__remote_log_metadata": {"tiered storage", "rlmm.config.remote.log.metadata.topic.replication.factor"},
+	image.OffsetsTopic:      {"consumer groups", "offsets.topic.replication.factor"},
+	image.TransactionsTopic: {"transactions", "transaction.state.log.replication.factor"},
+	image.ShareGroupsTopic:  {"share groups", "share.coordinator.state.topic.replication.factor"},
+	image.RemoteLogTopic:    {"tiered storage", "rlmm.config.remote.log.metadata.topic.replication.factor"},
 }
 
 // checkRefusedTopics fails while brokers ask in vain for an internal topic.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -144,11 +145,11 @@ func (c *cluster) checkLocalAddresses(checks *checkList) {
 
 // isLocalHost reports whether each client would take a host for its own machine.
 func isLocalHost(host string) bool {
-	if strings.EqualFold(host, "localhost") {
+	if query.IsLoopback(host) {
 		return true
 	}
 	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+	return err == nil && ip.IsUnspecified()
 }
 
 // addressOf returns the host and port of a listener. The broker has chosen the host, so its length is limited.
