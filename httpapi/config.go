@@ -78,7 +78,7 @@ type Config struct {
 	Facts func(context.Context) (Facts, error)
 	// HostNames are the names by which browsers may reach this node, besides those of the voters.
 	HostNames []string
-	// ReadOnly refuses all changes.
+	// ReadOnly refuses all changes, but not their dry runs.
 	ReadOnly bool
 	// History answers GET /v1/events. It is nil if the node keeps no history.
 	History events.History

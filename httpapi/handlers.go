@@ -86,6 +86,8 @@ type typedChange struct {
 	result reflect.Type
 	// serve parses the body and makes the change.
 	serve func(*changeRequest) (result any, err error)
+	// isPreview reports whether a body only asks what would happen. It is nil if the route has no such form.
+	isPreview func(body []byte) bool
 }
 
 // noBody is the body of a request that needs none.
@@ -107,12 +109,27 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 	}
 }
 
+// previewable is the body of a change that can also be a dry run.
+type previewable interface {
+	isPreview() bool
+}
+
+// changeOrPreviewBy is changeBy for a route with dry runs, which a read-only node serves too.
+func changeOrPreviewBy[Body previewable, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
+	change := changeBy(serve)
+	change.isPreview = func(text []byte) bool {
+		var body Body
+		return parseBody(text, &body) == nil && body.isPreview()
+	}
+	return change
+}
+
 // changeHandler returns the handler of a route that changes metadata. The active controller serves it; any
 // other node forwards the request.
 func (s *Server) changeHandler(row route) http.HandlerFunc {
 	queryNames := row.queryNames()
 	return func(w http.ResponseWriter, r *http.Request) {
-		if p := s.checkChange(r, queryNames); p != nil {
+		if p := s.checkChange(r, row.change, queryNames); p != nil {
 			writeProblem(w, p)
 			return
 		}
@@ -123,6 +140,10 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 			return
 		}
 		defer release()
+		if s.config.ReadOnly && !row.change.isPreview(body) {
+			writeProblem(w, s.readOnly(r))
+			return
+		}
 
 		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitTimeout)
 		defer cancel()
@@ -142,8 +163,8 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 }
 
 // checkChange returns a problem if this node refuses a change before it reads the body.
-func (s *Server) checkChange(r *http.Request, queryNames []string) *problem {
-	if s.config.ReadOnly {
+func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []string) *problem {
+	if s.config.ReadOnly && change.isPreview == nil {
 		return s.readOnly(r)
 	}
 

@@ -34,7 +34,7 @@ func (s *Server) electionRoutes() []route {
 		pattern:     "/v1/elections",
 		summary:     "Elect preferred leaders, or any for offline partitions",
 		description: "It needs the permission Alter on the cluster. The status is 200 even if some elections fail.",
-		change:      changeBy(s.elect),
+		change:      changeOrPreviewBy(s.elect),
 	}}
 }
 
@@ -46,6 +46,10 @@ type electBody struct {
 	AcceptLoss *bool   `json:"acceptLoss" doc:"Unless this is true, unclean elections are only a dry run."`
 	Broker     *int32  `json:"broker" doc:"The winner of unclean elections. The default has the best log, by epoch and length."`
 }
+
+// isPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept
+// that in so many words.
+func (body electBody) isPreview() bool { return isTrue(body.Unclean) && !isTrue(body.AcceptLoss) }
 
 // electionsJSON is the response.
 type electionsJSON struct {
@@ -111,15 +115,13 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 			"to move leaders off one, use `yakt demote`.")
 	}
 
-	// An unclean election loses records for good, so the caller must accept that in so many words.
-	dryRun := unclean && !isTrue(body.AcceptLoss)
 	run := electionRun{
 		server:  s,
 		request: r,
 		before:  s.viewerOf(r.Request),
 		unclean: unclean,
 		winner:  body.Broker,
-		result:  electionsJSON{DryRun: dryRun, Partitions: []electionJSON{}},
+		result:  electionsJSON{DryRun: body.isPreview(), Partitions: []electionJSON{}},
 	}
 
 	due, p := run.duePartitions(body)

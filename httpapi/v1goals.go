@@ -39,7 +39,7 @@ func (s *Server) goalRoutes() []route {
 		pattern:     "/v1/goals",
 		summary:     "Preview or store a change of the balancer's goals",
 		description: "It needs Alter and AlterConfigs on the cluster, and AlterConfigs on the topics that move.",
-		change:      changeBy(s.changeGoals),
+		change:      changeOrPreviewBy(s.changeGoals),
 	}}
 }
 
@@ -143,6 +143,8 @@ func (goalsBody) refine(s *schema) {
 	s.setMinimum("diskLimit", 1)
 }
 
+func (body goalsBody) isPreview() bool { return !isTrue(body.Store) }
+
 // toChange returns the change in the controller's terms.
 func (body goalsBody) toChange() (query.GoalChange, *problem) {
 	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
@@ -162,7 +164,7 @@ func (body goalsBody) toChange() (query.GoalChange, *problem) {
 		Partial:      isTrue(body.Partial),
 		Pause:        body.Pause,
 		ListMoves:    isTrue(body.ListMoves),
-		Store:        isTrue(body.Store),
+		Store:        !body.isPreview(),
 	}, nil
 }
 

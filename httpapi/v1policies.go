@@ -37,7 +37,7 @@ func (s *Server) policyRoutes() []route {
 		pattern:     "/v1/policies/try",
 		summary:     "Show what the policies would do, and change nothing",
 		description: "It needs Alter and AlterConfigs on the cluster. A policy for moves that is off counts as on.",
-		change:      changeBy(s.tryPolicies),
+		change:      changeOrPreviewBy(s.tryPolicies),
 	}}
 }
 
@@ -194,6 +194,8 @@ type trialBody struct {
 	Set  configValues `json:"set" doc:"Other values to try, by policy name."`
 	Dead idList       `json:"dead" doc:"Brokers that count as dead."`
 }
+
+func (trialBody) isPreview() bool { return true }
 
 // tryPolicies returns what the policies would do.
 func (s *Server) tryPolicies(r *changeRequest, body trialBody) (query.PolicyTrial, error) {

@@ -117,10 +117,17 @@ func TestHTTPReadModeRefusesChanges(t *testing.T) {
 		}
 	}
 	for name, route := range routes {
-		if method, _, _ := strings.Cut(name, " "); method != "GET" {
+		isPreview := name == "POST /v1/goals" || name == "POST /v1/policies/try"
+		if method, _, _ := strings.Cut(name, " "); method != "GET" && !isPreview {
 			expect(t, y, method, route.url, route.body, 403, "--http=read")
 		}
 	}
+	expect(t, y, "POST", "/v1/goals", `{"pause":true}`, 200, "")
+	expect(t, y, "POST", "/v1/goals", `{"pause":true,"store":true}`, 403, "--http=read")
+	expect(t, y, "GET", "/v1/goals", "", 200, `"policiesPaused":false`)
+	expect(t, y, "POST", "/v1/elections", `{"unclean":true}`, 200, "")
+	expect(t, y, "POST", "/v1/elections", `{"unclean":true,"acceptLoss":true}`, 403, "--http=read")
+	expect(t, y, "POST", "/v1/policies/try", `{}`, 200, "")
 	expect(t, y, "GET", "/v1/quotas", "", 200, "")
 	registration := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
 	a, err := ask(t.Context(), nil, "POST", "http://"+y.Addr+"/register_broker", registration)
