@@ -187,6 +187,19 @@ func (s *Settings) findOwnBootstrapServer() string {
 	return ""
 }
 
+// IsThisMachine asks DNS whether a host leads to this machine, and to no other.
+func IsThisMachine(host string) bool {
+	// Debian gives the machine's own name a loopback address that no interface lists.
+	machine, _ := os.Hostname()
+	firstLabel, _, _ := strings.Cut(host, ".")
+	if strings.EqualFold(host, machine) || strings.EqualFold(firstLabel, machine) {
+		return true
+	}
+
+	const allInterfaces = ""
+	return resolvesToListener(host, allInterfaces)
+}
+
 // resolvesToListener asks DNS whether a host name leads to a listener of this machine, and to no other machine.
 // A failed lookup counts as no.
 func resolvesToListener(name, listenerHost string) bool {

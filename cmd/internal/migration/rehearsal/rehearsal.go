@@ -5,6 +5,7 @@
 //
 //	rehearsal.go  the entry points, and the trial migration
 //	nodes.go      the controllers and brokers, their releases, and the connections to the voters
+//	address.go    whether the brokers will reach the address that YAKt advertises
 //	compare.go    the comparison with Apache's own checkpoint
 //	settings.go   the settings and configs, and what YAKt will do differently with them
 //	report.go     the result as text and as JSON
@@ -109,6 +110,7 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	r.findFormerBrokers(ctx, from)
 	r.checkImage()
 	r.checkVoters(ctx)
+	r.checkOnlyVoter(ctx)
 	return r, nil
 }
 
@@ -146,6 +148,7 @@ func (r *Report) checkImage() {
 	firstOfSettings := len(r.Problems)
 	r.checkSettings()
 	r.checkDynamicConfigs()
+	r.checkLoopback()
 	r.OfSettings = slices.Clone(r.Problems[firstOfSettings:])
 
 	r.checkOldKeys()

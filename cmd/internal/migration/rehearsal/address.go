@@ -1,0 +1,136 @@
+package rehearsal
+
+// This file checks that the brokers will reach the address that YAKt advertises. With static voters, each broker takes the
+// controllers' addresses from its own file, so a wrong one in a controller's file does no harm for years. YAKt writes its
+// address into the log (KIP-853). From then on the brokers send their heartbeats there, and are fenced if it leads nowhere.
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// addressAdvice ends a problem with the advertised address of a dedicated controller.
+const addressAdvice = "put the address that the brokers use into controller.quorum.voters and advertised.listeners " +
+	"of the controller's file, and check that file with --config"
+
+// checkLoopback refuses an address that only the controller's own machine can reach, if a broker may run on another one.
+func (r *Report) checkLoopback() {
+	advertised := r.unprovenAddress()
+	if !config.OnLoopback(advertised) {
+		return
+	}
+
+	// A combined node that votes is left out: it may advertise anything to clients, and its address as a voter is checked.
+	var brokers []*image.Broker
+	for b := range r.image.Brokers() {
+		votes := slices.ContainsFunc(r.quorum.Voters(), func(voter client.Member) bool { return voter.ID == b.ID })
+		if !votes && !b.Manual() {
+			brokers = append(brokers, b)
+		}
+	}
+	isLocal := peers.All(brokers, runsOnThisMachine)
+	remote := slices.Index(isLocal, false)
+	if remote < 0 {
+		return
+	}
+
+	advice := addressAdvice
+	if r.combined {
+		advice = "correct -a or --advertise"
+	}
+	r.addProblem("YAKt would tell the brokers to connect to %s, but broker %d advertises another machine, and would be "+
+		"cut off; %s", advertised, brokers[remote].ID, advice)
+}
+
+// runsOnThisMachine reports whether a broker's listeners show that. One on loopback proves nothing beside others, because
+// a container advertises such a listener for the clients on its host.
+func runsOnThisMachine(b *image.Broker) bool {
+	var hosts []string
+	for _, endpoint := range b.EndPoints {
+		if !query.IsLoopback(endpoint.Host) {
+			hosts = append(hosts, endpoint.Host)
+		}
+	}
+	return len(hosts) == 0 || slices.ContainsFunc(hosts, config.IsThisMachine)
+}
+
+// checkOnlyVoter connects to the address of a single controller. No other voter uses that, so it may have been wrong all along.
+func (r *Report) checkOnlyVoter(ctx context.Context) {
+	voters := r.quorum.Voters()
+	advertised := r.unprovenAddress()
+	if advertised == "" || len(voters) != 1 || r.combined {
+		return
+	}
+
+	// The timeout is its own, since the trial migration may have used up that of ctx.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
+	defer cancel()
+
+	var err error
+	if config.SameAddr(advertised, voters[0].Address()) {
+		err = tryToConnect(ctx, advertised)
+	} else { // The file names a new address, at which nothing needs to listen yet.
+		host, _, _ := net.SplitHostPort(advertised)
+		_, err = net.DefaultResolver.LookupHost(ctx, host)
+	}
+	if err != nil {
+		r.addProblem("YAKt would tell the brokers to connect to %s, which this machine cannot reach: %v; %s",
+			advertised, err, addressAdvice)
+	}
+}
+
+func tryToConnect(ctx context.Context, addr string) error {
+	conn, err := security.Connect(ctx, addr, nil)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// unprovenAddress returns the address that YAKt would advertise. It returns "" if that is not chosen yet, or if the brokers
+// are known to reach it.
+func (r *Report) unprovenAddress() string {
+	voters := r.quorum.Voters()
+	if r.image == nil || r.image.NumBrokers() == 0 || r.migrated || len(voters) == 0 {
+		return ""
+	}
+
+	// A node beside combined nodes gets its address from its flags, which `yakt migrate check` does not have.
+	isRunningNode := r.hasUsableSettings() && r.settings.applied.TakeOver
+	if r.combined && !isRunningNode {
+		return ""
+	}
+
+	var advertised string
+	if len(voters[0].Endpoints) > 0 {
+		advertised = voters[0].Address()
+	}
+	if r.hasUsableSettings() {
+		s := &r.settings.applied
+		advertised = cmp.Or(s.Advertise, s.Addr)
+
+		// With this file, Apache's controller too is only reached over loopback.
+		if !r.combined && config.OnLoopback(s.Addr) && config.OnLoopback(advertised) {
+			return ""
+		}
+	}
+
+	// The brokers of a dynamic quorum already take the addresses from the log.
+	if stored := r.image.Voters(); stored != nil && r.image.KRaftVersion() > 0 {
+		for _, voter := range stored.Voters {
+			if config.SameAddr(peers.AddrOf(voter), advertised) {
+				return ""
+			}
+		}
+	}
+	return advertised
+}
