@@ -46,7 +46,11 @@ type (
 	FailedLoginFacts = health.FailedLogin
 	// BrokerLoginFacts describes the latest successful login of a broker at a member.
 	BrokerLoginFacts = health.BrokerLogin
-	// RefusedTopicFacts describes an internal topic that a member keeps refusing to create.
+	// OverrideFacts describes a setting for which the cluster stores something else.
+	OverrideFacts = health.Override
+	// FetcherFacts describes a broker from which nothing but fetches arrives.
+	FetcherFacts = health.Fetcher
+	// RefusedTopicFacts describes a topic that a member keeps refusing to create.
 	RefusedTopicFacts = health.RefusedTopic
 )
 
@@ -124,6 +128,8 @@ func (s *Server) gatherHealthInput(r *http.Request) (healthInput, error) {
 	sight := health.Sight{
 		Topic:   v.seesTopic,
 		Configs: func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) },
+
+		ClusterConfigs: v.may(access.DescribeConfigs, access.Cluster),
 	}
 	return healthInput{image: v.image, facts: facts, sight: sight}, nil
 }

@@ -256,6 +256,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/node": {
 		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "rescue", "security",
 		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
+		"version",
 	},
 	"cmd/internal/client":     {"config", "config/source", "security"},
 	"cmd/internal/cli":        {},

@@ -33,6 +33,9 @@ type row struct {
 	// DefaultNote describes a default that depends on other settings, or that the package which reads the key applies.
 	// It is only shown, and never parsed.
 	DefaultNote string
+	// Common says that all controllers should have the same value, because it changes what the active one decides or whom
+	// it admits. The health checks compare these, and the defaults of topics and groups; see common.go.
+	Common bool
 	// Meaning explains the setting in Markdown, for the reference page and the help.
 	Meaning string
 }
@@ -157,12 +160,12 @@ func listenerSection(s *Settings) section {
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
 			DefaultNote: "for each client that may be unable to reach a broker",
 			Meaning:     "Include the active controller in the metadata for clients."},
-		{Key: "yakt.client.listener.names", Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
+		{Key: "yakt.client.listener.names", Common: true, Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
 			DefaultNote: "usually the brokers' inter-broker listener",
 			Meaning:     "The brokers' listeners for [clients of this node](configuration.md#clients-of-a-controller)."},
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
-		{Key: "socket.request.max.bytes", Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
+		{Key: "socket.request.max.bytes", Common: true, Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
 			Meaning: "Largest request. Even with a higher value, a request must be smaller than 16 MiB."},
 		// Kafka has no limit, but the store must never run out of file descriptors.
 		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
@@ -193,7 +196,7 @@ func quorumSection(s *Settings) section {
 			Meaning: "Members of the quorum to join."},
 		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.inputs.autoJoin)), Default: "true",
 			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
-		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
+		{Key: "controller.quorum.fetch.timeout.ms", Common: true, Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
 			DefaultNote: "1000 if it is silent, 2000 in the other cases",
 			Meaning: "How long the active controller may be silent, cut off from the majority, " +
 				"or blocked on its disk before it is replaced."},
@@ -223,46 +226,46 @@ func newClusterSection(s *Settings) section {
 // brokerSection has the settings by which the active controller fences brokers, creates topics and balances replicas.
 func brokerSection(s *Settings) section {
 	return section{title: "Brokers and topics", rows: []row{
-		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
+		{Key: "broker.session.timeout.ms", Common: true, Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
 			Meaning: "A broker that is silent for longer is fenced."},
-		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
+		{Key: "yakt.early.fencing.enable", Common: true, Value: boolean(&s.EarlyFencing), Default: "true",
 			Meaning: "Fence a broker [as soon as its process has ended](failures.md#when-a-broker-crashes)."},
-		{Key: "yakt.unclean.recovery.enable", Value: boolean(&s.UncleanRecovery), Default: "true",
+		{Key: "yakt.unclean.recovery.enable", Common: true, Value: boolean(&s.UncleanRecovery), Default: "true",
 			Meaning: "If no replica is known to have all records, [elect the best log](failures.md#elections-by-the-logs)."},
-		{Key: "yakt.unclean.recovery.timeout.ms", Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
+		{Key: "yakt.unclean.recovery.timeout.ms", Common: true, Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
 			Meaning: "The longest time that such an election waits for the other replicas."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
 			Meaning: "For tests: register this many brokers without a process, for which this node answers."},
-		{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
+		{Key: "num.partitions", Common: true, Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "Partitions of a new topic whose request names no number."},
-		{Key: "default.replication.factor", Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
+		{Key: "default.replication.factor", Common: true, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
 			Default: "1", Meaning: "Replicas of a new topic whose request names no number."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
 			Meaning: "Elect a replica outside the ISR if no other is alive."},
-		{Key: configs.PropertyDeleteTopics, Value: boolean(new(bool)), Default: "true",
+		{Key: configs.PropertyDeleteTopics, Common: true, Value: boolean(new(bool)), Default: "true",
 			Meaning: "Whether topics can be deleted."},
-		{Key: configs.PropertyRemoteStorage, Value: boolean(new(bool)), Default: "false",
+		{Key: configs.PropertyRemoteStorage, Common: true, Value: boolean(new(bool)), Default: "false",
 			Meaning: "Whether topics can use tiered storage."},
-		{Key: configs.PropertyExtraTopicConfigs, Value: extraConfigs,
+		{Key: configs.PropertyExtraTopicConfigs, Common: true, Value: extraConfigs,
 			Meaning: "[Topic configs of newer brokers](configuration.md#configs-of-newer-brokers) to accept."},
-		{Key: configs.PropertyExtraGroupConfigs, Value: extraConfigs, Meaning: "The same for group configs."},
-		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.inputs.autoLeaderRebalance), Default: "true",
+		{Key: configs.PropertyExtraGroupConfigs, Common: true, Value: extraConfigs, Meaning: "The same for group configs."},
+		{Key: "auto.leader.rebalance.enable", Common: true, Value: boolean(&s.inputs.autoLeaderRebalance), Default: "true",
 			Meaning: "Move leadership back to preferred leaders."},
-		{Key: "leader.imbalance.check.interval.seconds",
+		{Key: "leader.imbalance.check.interval.seconds", Common: true,
 			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
 			Meaning: "How often leadership moves back, for at most 1000 partitions at a time."},
-		{Key: "controller.quota.window.num", Value: number(&s.inputs.quotaWindowCount, 1, 1000), Default: "11",
+		{Key: "controller.quota.window.num", Common: true, Value: number(&s.inputs.quotaWindowCount, 1, 1000), Default: "11",
 			Meaning: "Number of windows over which the controller mutation quota is measured."},
-		{Key: "controller.quota.window.size.seconds", Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
+		{Key: "controller.quota.window.size.seconds", Common: true, Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of such a window."},
-		{Key: "replica.lag.time.max.ms", Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
+		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
-		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
+		{Key: SizesListenerKey, Common: true, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
 			Meaning: "The listener at which the balancer [asks brokers for sizes](../security.md#sizes-for-the-balancer)."},
 		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
 			Meaning: "TLS and SASL for that listener, as for `--command-config` of Kafka's tools."},
-		{Key: SizesUnverifiedKey, Value: boolean(&s.SizesUnverified), Default: "false",
+		{Key: SizesUnverifiedKey, Common: true, Value: boolean(&s.SizesUnverified), Default: "false",
 			Meaning: "Send the credentials in that file without TLS, a trust store or a check of the host name."},
 	}}
 }
@@ -288,10 +291,10 @@ func metadataLogSection(s *Settings) section {
 // securitySection has the settings of authorization, of connections without TLS, and of delegation tokens.
 func securitySection(s *Settings) section {
 	return section{title: "Security", guarded: true, rows: []row{
-		{Key: authorizerKey, Value: passedThrough("class"),
+		{Key: authorizerKey, Common: true, Value: passedThrough("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
-		{Key: superUsersKey, Value: passedThrough("principals, separated by `;`"), Meaning: "Principals that need no ACL."},
-		{Key: allowEveryoneKey, Value: passedThrough(booleanKind), DefaultNote: "false",
+		{Key: superUsersKey, Common: true, Value: passedThrough("principals, separated by `;`"), Meaning: "Principals that need no ACL."},
+		{Key: allowEveryoneKey, Common: true, Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
@@ -305,9 +308,9 @@ func securitySection(s *Settings) section {
 		{Flag: LessSecurityFlag, Value: boolean(&s.AllowLessSecurity),
 			Meaning: "Start although this turns off TLS, authentication or the authorizer of the cluster."},
 		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Turns on delegation tokens."},
-		{Key: "delegation.token.max.lifetime.ms", Value: duration(&s.TokenMaxLifetime, ms, 1, maxLong),
+		{Key: "delegation.token.max.lifetime.ms", Common: true, Value: duration(&s.TokenMaxLifetime, ms, 1, maxLong),
 			Default: "604800000", Meaning: "A token cannot be renewed beyond this age."},
-		{Key: "delegation.token.expiry.time.ms", Value: duration(&s.TokenExpiry, ms, 1, maxLong),
+		{Key: "delegation.token.expiry.time.ms", Common: true, Value: duration(&s.TokenExpiry, ms, 1, maxLong),
 			Default: "86400000", Meaning: "How long a token works without renewal."},
 		{Key: "delegation.token.expiry.check.interval.ms", Value: duration(&s.TokenCheckInterval, ms, 1, maxLong),
 			Default: "3600000", Meaning: "How often expired tokens are removed."},
@@ -330,10 +333,10 @@ var tlsSection = section{
 		{Key: "ssl.truststore.location", Value: passedThrough("file"), Meaning: "The CAs of clients and controllers."},
 		{Key: "ssl.truststore.password", Value: passedThrough(secretKind)},
 		{Key: "ssl.truststore.certificates", Value: passedThrough(pemKind), Meaning: "The CAs, instead of a file."},
-		{Key: "ssl.client.auth", Value: passedThrough("none, requested or required"), DefaultNote: "none",
+		{Key: "ssl.client.auth", Common: true, Value: passedThrough("none, requested or required"), DefaultNote: "none",
 			Meaning: "Whether clients need a certificate. " +
 				"On a listener with SASL, set it as `listener.name.NAME.ssl.client.auth`."},
-		{Key: "ssl.principal.mapping.rules", Value: passedThrough("rules"), DefaultNote: "DEFAULT",
+		{Key: "ssl.principal.mapping.rules", Common: true, Value: passedThrough("rules"), DefaultNote: "DEFAULT",
 			Meaning: "From the subject of a certificate to a principal."},
 		{Key: "ssl.enabled.protocols", Value: passedThrough("list"), DefaultNote: "TLSv1.2,TLSv1.3"},
 		{Key: "ssl.cipher.suites", Value: passedThrough("list"), DefaultNote: "Go's"},
@@ -352,7 +355,7 @@ var saslSection = section{
 	guarded: true,
 	intro:   "These keys take the same prefix, or that of one mechanism: `listener.name.NAME.MECHANISM.`",
 	rows: []row{
-		{Key: "sasl.enabled.mechanisms", Value: passedThrough("list"),
+		{Key: "sasl.enabled.mechanisms", Common: true, Value: passedThrough("list"),
 			Meaning: "Any of SCRAM-SHA-512, SCRAM-SHA-256, PLAIN and OAUTHBEARER."},
 		{Key: "sasl.jaas.config", Value: passedThrough(secretKind), Meaning: "The login module of a mechanism."},
 		{Key: "sasl.mechanism.controller.protocol", Value: passedThrough("mechanism"),
@@ -361,14 +364,14 @@ var saslSection = section{
 			Meaning: "Clients authenticate again after this time. 0: never."},
 		{Key: "sasl.oauthbearer.jwks.endpoint.url", Value: passedThrough("URL"),
 			Meaning: "The public keys (JWKS) of the issuer of tokens: a URL, or a file."},
-		{Key: "sasl.oauthbearer.expected.issuer", Value: passedThrough("text"), Meaning: "The claim `iss` of each token."},
-		{Key: "sasl.oauthbearer.expected.audience", Value: passedThrough("list"),
+		{Key: "sasl.oauthbearer.expected.issuer", Common: true, Value: passedThrough("text"), Meaning: "The claim `iss` of each token."},
+		{Key: "sasl.oauthbearer.expected.audience", Common: true, Value: passedThrough("list"),
 			Meaning: "One of these must be in the claim `aud`."},
 		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept any issuer."},
 		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept tokens for other services too."},
-		{Key: "sasl.oauthbearer.sub.claim.name", Value: passedThrough("text"), DefaultNote: "sub",
+		{Key: "sasl.oauthbearer.sub.claim.name", Common: true, Value: passedThrough("text"), DefaultNote: "sub",
 			Meaning: "The claim that names the user."},
 		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passedThrough("0 or more"), DefaultNote: "30",
 			Meaning: "How long a token still works after it has expired."},

@@ -47,7 +47,7 @@ func (n *Node) describeQuorum(
 		}
 
 		if wantsFacts {
-			text, _ := json.Marshal(n.ownFacts()) // Plain data cannot fail to encode.
+			text, _ := json.Marshal(n.visibleFacts(from)) // Plain data cannot fail to encode.
 			described.UnknownTags.Set(factsTag, text)
 		}
 		if wantsStops {
@@ -98,6 +98,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	}
 	n.addImpairments(&facts)
 	n.addRefusals(&facts)
+	n.addSettings(&facts)
 
 	facts.Active = n.controller.Active()
 	if facts.Active {
@@ -138,6 +139,7 @@ func (n *Node) addRefusals(facts *httpapi.NodeFacts) {
 	refusedRequests := n.refusals.RefusedBrokers(n.controller.WaitingBrokers())
 	facts.Refused = append(n.controller.RefusedBrokers(), refusedRequests...)
 	facts.RefusedTopics = n.refusals.RefusedTopics()
+	facts.UnplacedTopics = n.refusals.UnplacedTopics()
 	facts.FailedLogins = n.refusals.FailedLogins()
 	facts.BrokerLogins = n.refusals.BrokerLogins(context.Background()) // The lookups of users do not wait.
 }
@@ -175,6 +177,9 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	maps.DeleteFunc(facts.SilentBrokers, func(_ int32, silent bool) bool { return !silent })
 	facts.WaitingBrokers = n.controller.WaitingBrokers()
 	facts.Brokers = n.controller.BrokerAccounts()
+	facts.OnlyFetching = n.onlyFetching()
+	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)
+	facts.BrokerOverrides = n.brokerFiles.overrides(n.controller.Image())
 	facts.Goals = n.controller.GoalProgress()
 	facts.Watch = n.controller.Watched()
 	facts.Recoveries = n.controller.Recoveries()

@@ -21,6 +21,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/controller/access"
 	"yakt/controller/query"
 	"yakt/httpapi"
@@ -334,6 +335,7 @@ func (n *Node) explainSilence(ctx context.Context, member *httpapi.MemberFacts, 
 	member.Silence = silenceReason(err)
 	var invalid x509.CertificateInvalidError
 	member.Expired = errors.As(err, &invalid) && invalid.Reason == x509.Expired
+	member.LoginFails = security.AuthenticationFailed(err)
 
 	// A node that starts, or waits for its quorum, answers no Kafka request. Only its /readyz tells it from one
 	// that is down.

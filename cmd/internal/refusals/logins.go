@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller/access"
 	"yakt/httpapi"
 	"yakt/wire"
 	"yakt/wire/sasl"
@@ -154,4 +155,26 @@ func (r *Recorder) BrokerLogins(ctx context.Context) map[int32]httpapi.BrokerLog
 		all[b.ID] = facts
 	}
 	return all
+}
+
+// BrokersWithoutACL returns the principals of the brokers that are only admitted because the cluster resource has no ACL.
+func (r *Recorder) BrokersWithoutACL(authorizer *access.Authorizer) map[int32]string {
+	img := r.image()
+	for range img.MatchingACLs(int8(access.Cluster.Type), access.Cluster.Name) {
+		return nil
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	principals := map[int32]string{}
+	for id, login := range r.brokerLogins {
+		_, registered := img.Broker(id)
+		caller := access.Caller{Principal: login.caller.Principal, Host: login.caller.Host, Internal: login.caller.Controller}
+		byDefault := !authorizer.Trusts(caller) && authorizer.Allowed(img, caller, access.ClusterAction, access.Cluster)
+		if registered && byDefault {
+			principals[id] = caller.Principal
+		}
+	}
+	return principals
 }

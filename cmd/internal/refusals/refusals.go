@@ -4,6 +4,7 @@
 //	refusals.go  the Recorder, and its bounded lists of repeated refusals
 //	logins.go    failed logins, and the logins with which brokers are connected
 //	requests.go  refused requests of brokers, such as heartbeats and the creation of internal topics
+//	fetchers.go  brokers from which nothing but fetches arrives
 //
 // The controller itself lists the brokers whose registration it refuses. A single refusal means nothing here: it is
 // usual after a restart, or when somebody mistypes a password.
@@ -44,6 +45,10 @@ type Recorder struct {
 	failedLogins repeats[loginKey]
 	requests     repeats[requestKey]
 	topics       repeats[string]
+	// unplacedTopics has the topics of clients, apart so that they cannot displace the internal ones.
+	unplacedTopics repeats[string]
+	// fetchers has the nodes of Kafka that follow this node's log, by id.
+	fetchers map[int32]*Fetcher
 	// brokerLogins has the connection of each broker's latest accepted heartbeat.
 	brokerLogins map[int32]brokerLogin
 }
@@ -51,12 +56,14 @@ type Recorder struct {
 // New returns a Recorder that knows no refusal.
 func New(img func() *image.Image, logger *slog.Logger) *Recorder {
 	return &Recorder{
-		image:        img,
-		logger:       logger,
-		failedLogins: newRepeats[loginKey](retryWindow),
-		requests:     newRepeats[requestKey](retryWindow),
-		topics:       newRepeats[string](topicWindow),
-		brokerLogins: map[int32]brokerLogin{},
+		image:          img,
+		logger:         logger,
+		failedLogins:   newRepeats[loginKey](retryWindow),
+		requests:       newRepeats[requestKey](retryWindow),
+		topics:         newRepeats[string](topicWindow),
+		unplacedTopics: newRepeats[string](topicWindow),
+		fetchers:       map[int32]*Fetcher{},
+		brokerLogins:   map[int32]brokerLogin{},
 	}
 }
 

@@ -44,6 +44,17 @@ func (w watcher) Begin(
 	ctx context.Context, from wire.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
 	nextFinish, ready := w.Handler.Begin(ctx, from, req)
+	switch req := req.(type) {
+	case *kmsg.FetchRequest:
+		return w.recorder.watchFetch(from, nextFinish), ready
+	case *kmsg.BrokerRegistrationRequest:
+		w.recorder.noteArrival(req.BrokerID)
+	case *kmsg.BrokerHeartbeatRequest:
+		w.recorder.noteArrival(req.BrokerID)
+	case *kmsg.ControllerRegistrationRequest:
+		w.recorder.noteArrival(req.ControllerID)
+	}
+
 	id, epoch := w.recorder.senderOf(from, req)
 	if id < 0 {
 		return nextFinish, ready
@@ -100,7 +111,7 @@ func (r *Recorder) noteResponse(from wire.Caller, key requestKey, resp kmsg.Resp
 	case *kmsg.EnvelopeResponse:
 		r.noteErrorCode(from, key, resp.ErrorCode)
 	case *kmsg.CreateTopicsResponse:
-		for _, topic := range resp.Topics {
+		for _, topic := range firstTopics(resp) {
 			r.noteTopic(key.broker, topic)
 		}
 	case forwardedResponse:
@@ -180,23 +191,30 @@ func (r *Recorder) RefusedBrokers(waiting []int32) []query.RefusedBroker {
 	return all
 }
 
-// noteForwarded looks for internal topics in the response to a forwarded request. Tiered storage creates its topic
-// in that way. A permission that the broker's client lacks is no fault of the cluster.
+// noteForwarded looks for refused topics in the response to a forwarded request. Automatic topics and that of tiered
+// storage are created in that way. A permission that the broker's client lacks is no fault of the cluster.
 func (r *Recorder) noteForwarded(broker int32, resp kmsg.Response) {
 	created, ok := resp.(*kmsg.CreateTopicsResponse)
 	if !ok {
 		return
 	}
-	for _, topic := range created.Topics {
+	for _, topic := range firstTopics(created) {
 		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code {
 			r.noteTopic(broker, topic)
 		}
 	}
 }
 
-// noteTopic counts the refusal of an internal topic.
+// firstTopics returns as many topics of a response as a list can hold. Each new entry searches its list for room, so a huge
+// request would keep taking the lock that heartbeats need.
+func firstTopics(resp *kmsg.CreateTopicsResponse) []kmsg.CreateTopicsResponseTopic {
+	return resp.Topics[:min(len(resp.Topics), maxEntries)]
+}
+
+// noteTopic counts the refusal of an internal topic, and that of any other for its replication factor.
 func (r *Recorder) noteTopic(broker int32, topic kmsg.CreateTopicsResponseTopic) {
-	if !slices.Contains(internalTopics, topic.Topic) {
+	isInternal := slices.Contains(internalTopics, topic.Topic)
+	if !isInternal && topic.ErrorCode != kerr.InvalidReplicationFactor.Code {
 		return
 	}
 	err := kerr.TypedErrorForCode(topic.ErrorCode)
@@ -211,22 +229,33 @@ func (r *Recorder) noteTopic(broker int32, topic kmsg.CreateTopicsResponseTopic)
 	}
 	reason := fmt.Sprintf("%s: %.400s", err.Message, message)
 
+	list := r.unplacedTopics
+	if isInternal {
+		list = r.topics
+	}
 	r.mu.Lock()
-	shouldLog := r.topics.add(topic.Topic, refusal{reason: reason, broker: broker, offset: r.image().EndOffset()})
+	shouldLog := list.add(topic.Topic, refusal{reason: reason, broker: broker, offset: r.image().EndOffset()})
 	r.mu.Unlock()
 
-	if shouldLog {
+	if shouldLog && isInternal {
 		r.logger.Warn("internal topic refused", "topic", topic.Topic, "broker", broker, "err", reason)
 	}
 }
 
 // RefusedTopics returns the internal topics that this node keeps refusing to create.
-func (r *Recorder) RefusedTopics() []httpapi.RefusedTopicFacts {
+func (r *Recorder) RefusedTopics() []httpapi.RefusedTopicFacts { return r.describeTopics(r.topics) }
+
+// UnplacedTopics returns the other topics that this node keeps refusing because of their replication factor.
+func (r *Recorder) UnplacedTopics() []httpapi.RefusedTopicFacts {
+	return r.describeTopics(r.unplacedTopics)
+}
+
+func (r *Recorder) describeTopics(list repeats[string]) []httpapi.RefusedTopicFacts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	var all []httpapi.RefusedTopicFacts
-	for _, s := range r.topics.current() {
+	for _, s := range list.current() {
 		all = append(all, httpapi.RefusedTopicFacts{
 			Topic:  s.key,
 			Broker: s.latest.broker,

@@ -6,6 +6,7 @@ package security
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net"
 	"os"
@@ -141,6 +142,27 @@ func (l *Listener) checkServerCertificate(conn *ssl.Conn) error {
 		return nil
 	}
 	return l.notControllerError(principal)
+}
+
+// AuthenticationFailed reports whether a request to a controller has failed because one side has refused the password or
+// the certificate of the other. That controller runs, so a start would not help.
+func AuthenticationFailed(err error) bool {
+	refusedLogin := errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	refusedServer := errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.HostnameError)) ||
+		errors.As(err, new(x509.CertificateInvalidError))
+	if refusedLogin || refusedServer {
+		return true
+	}
+
+	// In this form crypto/tls returns the alert with which the other side has ended the handshake.
+	var failed *net.OpError
+	for errors.As(err, &failed) {
+		if failed.Op == "remote error" {
+			return true
+		}
+		err = failed.Err
+	}
+	return false
 }
 
 // rejectedLoginError is another controller's refusal of this node's password. Another attempt cannot mend it.

@@ -86,6 +86,14 @@ func identify(released, archived string, info *debug.BuildInfo) Build {
 	return build
 }
 
+// Short returns the version with the beginning of the commit, such as 0.1.0+039352a4.
+func (b Build) Short() string {
+	if b.Commit == "" {
+		return b.Version
+	}
+	return fmt.Sprintf("%s+%.8s", b.Version, b.Commit)
+}
+
 // String returns the line that `yakt --version` prints.
 func (b Build) String() string {
 	source := cmp.Or(b.Commit, "unknown (build with -buildvcs=true in a clone to record it)")

@@ -24,6 +24,7 @@ const (
 // These are the conditions of a controller. The table controllerMeanings explains them.
 const (
 	unreachable  query.Condition = "unreachable"
+	loginFails   query.Condition = "login-fails"
 	otherCluster query.Condition = "other-cluster"
 	joining      query.Condition = "joining"
 	behind       query.Condition = "behind"
@@ -67,6 +68,7 @@ var brokerMeanings = map[query.Condition]meaning{
 var controllerMeanings = map[query.Condition]meaning{
 	query.Serving:  {"serves", noAction},
 	unreachable:    {"does not answer", Start},
+	loginFails:     {"runs, but the authentication between the controllers fails", MatchCredentials},
 	query.Starting: {"is starting, or waits for its quorum", AskReadiness},
 	otherCluster:   {"belongs to another cluster", Rejoin},
 	joining:        {"does not vote yet", Wait},
@@ -266,6 +268,8 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 		return joining
 	case c.hasExpiredCertificate(m):
 		return expired
+	case m.LoginFails:
+		return loginFails
 	case m.OtherCluster:
 		return otherCluster
 	case m.Starting:

@@ -36,7 +36,9 @@
 //	brokers.go         brokers
 //	logins.go          whether brokers can log in
 //	registrations.go   their listeners, addresses, cordons and features
-//	internaltopics.go  the topics that they create for themselves
+//	fetchers.go        whether they reach the address that the active controller advertises
+//	internaltopics.go  the topics that they create for themselves, or for clients
+//	settings.go        whether settings agree with each other, and with what the cluster stores
 //	partitions.go      partitions
 //	goals.go           the balancer
 //	policies.go        the brokers' disks, and what policies are about to do
@@ -145,8 +147,8 @@ type Broker struct {
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature" doc:"This says what kind of thing the name stands for."`
-	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic or a feature."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting" doc:"This says what kind of thing the name stands for."`
+	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature or a setting."`
 	Detail string `json:"detail" doc:"This says what the check has found about it."`
 }
 
@@ -155,6 +157,7 @@ type Controller struct {
 	ID        int32  `json:"id" doc:"This is the controller's node.id."`
 	Address   string `json:"address" doc:"This is the controller's HOST:PORT."`
 	Role      string `json:"role" enum:"leader,voter,observer" doc:"An observer copies the log, but does not vote yet."`
+	Version   string `json:"version" doc:"This names the controller's release and commit. It is empty if the controller has not told them."`
 	Lag       int64  `json:"lag" doc:"The controller is this many records behind. It is -1 if that is unknown."`
 	Reachable bool   `json:"reachable" doc:"If true, the controller has just answered."`
 	CaughtUp  bool   `json:"caughtUp" doc:"If true, the controller had the whole log within the last few seconds."`

@@ -38,6 +38,9 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	if starting == found.total {
 		summary = found.subjectWith("is starting, or waits", "are starting, or wait") + " for the quorum."
 	}
+	if c.countVoters(func(m Member) bool { return c.controllerCondition(m) == loginFails }) == found.total {
+		summary = found.subjectWith("runs", "run") + ", but the authentication between the controllers fails."
+	}
 	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix.withHint(removeControllerHint))
 }
 

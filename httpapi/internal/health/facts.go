@@ -47,6 +47,8 @@ type Member struct {
 	Silence string
 	// Expired says that the reason for the silence is the member's expired certificate.
 	Expired bool
+	// LoginFails says that the member runs, but that one side refuses the password or the certificate of the other.
+	LoginFails bool
 	// Starting says that the member accepts connections, but no requests yet.
 	Starting bool
 	// EmptyDirectory says that the member's node runs, but on an empty data directory.
@@ -115,6 +117,14 @@ type Node struct {
 	Refused []query.RefusedBroker `json:"refused"`
 	// RefusedTopics has the internal topics that the node keeps refusing to create.
 	RefusedTopics []RefusedTopic `json:"refusedTopics"`
+	// UnplacedTopics has the other topics that the node keeps refusing, because too few brokers can take their replicas.
+	UnplacedTopics []RefusedTopic `json:"unplacedTopics"`
+	// Version names the node's build.
+	Version string `json:"version"`
+	// Settings has the values in effect that all controllers should have in common, by key. An empty one is not set.
+	Settings map[string]string `json:"settings"`
+	// Overridden has the node's settings for which the cluster stores something else.
+	Overridden []Override `json:"overridden"`
 	// FailedLogins has the logins that keep failing at the node.
 	FailedLogins []FailedLogin `json:"failedLogins"`
 	// BrokerLogins has the latest login of each broker whose heartbeats the node has accepted, in whichever term.
@@ -124,6 +134,12 @@ type Node struct {
 
 	// Active says that the node is the active controller. A leader is not yet active just after its election.
 	Active bool `json:"active"`
+	// OnlyFetching has the brokers from which nothing but fetches arrives.
+	OnlyFetching []Fetcher `json:"onlyFetching"`
+	// BrokersWithoutACL has the principals of the brokers that only allow.everyone.if.no.acl.found admits.
+	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
+	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
+	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// Learners has the members that do not vote yet.
 	Learners []int32 `json:"learners"`
 	// SilentBrokers has the brokers that do not serve, although the image takes them for active. It is there for
@@ -154,7 +170,7 @@ type Stranger struct {
 	Edit string `json:"edit"`
 }
 
-// RefusedTopic is the latest of a series of refusals to create an internal topic.
+// RefusedTopic is the latest of a series of refusals to create a topic.
 type RefusedTopic struct {
 	Topic string `json:"topic"`
 	// Broker has asked for the topic.
@@ -202,18 +218,22 @@ type History interface {
 	UncleanElections(since time.Time) []events.Event
 }
 
-// Sight says what a caller may see of a topic.
+// Sight says what a caller may see of topics and configs.
 type Sight struct {
 	// Topic reports whether the caller may describe a topic. An answer counts the others, but does not name them.
 	Topic func(topic string) bool
 	// Configs reports whether the caller may describe the configs of a topic.
 	Configs func(topic string) bool
+	// ClusterConfigs says that the caller may describe the configs of brokers and controllers.
+	ClusterConfigs bool
 }
 
 // seesAll is the Sight of a caller with all permissions.
 var seesAll = Sight{
 	Topic:   func(string) bool { return true },
 	Configs: func(string) bool { return true },
+
+	ClusterConfigs: true,
 }
 
 // Status is the function Status for a caller that may see everything.

@@ -287,7 +287,7 @@ func TestListsAreBoundedAndShowOnlyPermittedTopics(t *testing.T) {
 	for range 128 {
 		w.add(allThree[:1], allThree[:1])
 	}
-	blind := Sight{func(string) bool { return false }, func(string) bool { return false }}
+	blind := Sight{Topic: func(string) bool { return false }, Configs: func(string) bool { return false }}
 	stop, _ := CanStop(w.img, w.Facts, blind, []int32{101})
 	if c := stop.Checks[0]; stop.Answer != No || c.Total != 128 || len(c.Objects) != 0 {
 		t.Errorf("can-stop without permissions: %+v", stop)

@@ -1,7 +1,8 @@
 package health
 
 // This file checks the topics that brokers create for themselves when a client first needs one. If the controller
-// refuses such a topic, the client only hears that its coordinator is not available, and waits for ever.
+// refuses such a topic, the client only hears that its coordinator is not available, and waits for ever. A producer
+// whose topic is to be created automatically fares no better.
 
 import (
 	"fmt"
@@ -32,11 +33,13 @@ var internalTopics = map[string]internalTopic{
 func (c *cluster) checkRefusedTopics(checks *checkList) {
 	var found finding
 	var users, factorKeys []string
-	refusals := c.refusedTopics()
+	refusals := c.stillRefused(func(node *Node) []RefusedTopic { return node.RefusedTopics })
 	for _, name := range slices.Sorted(maps.Keys(refusals)) {
+		if _, known := internalTopics[name]; !known {
+			continue
+		}
 		refusal := refusals[name]
-		found.add("topic", name, fmt.Sprintf("broker %d was last refused at %s with %s",
-			refusal.Broker, timeText(refusal.Time), refusal.Reason))
+		found.add("topic", name, refusal.describe())
 
 		users = append(users, internalTopics[name].users)
 		if strings.HasPrefix(refusal.Reason, "INVALID_REPLICATION_FACTOR") {
@@ -54,9 +57,31 @@ func (c *cluster) checkRefusedTopics(checks *checkList) {
 	checks.add("INTERNAL_TOPIC_REFUSED", Failure, found, summary, fix)
 }
 
-// refusedTopics returns the latest refusal of each internal topic that is still missing. A refusal no longer counts
+// checkUnplacedTopics notes the topics that brokers keep asking for with more replicas than the cluster can place. The
+// request for an automatic topic looks like that of a client, whose mistake must not change the verdict.
+func (c *cluster) checkUnplacedTopics(checks *checkList) {
+	var found finding
+	refusals := c.stillRefused(func(node *Node) []RefusedTopic { return node.UnplacedTopics })
+	for _, name := range slices.Sorted(maps.Keys(refusals)) {
+		if c.sight.Topic(name) {
+			found.add("topic", name, refusals[name].describe())
+		} else {
+			found.total++
+		}
+	}
+
+	summary := "Clients keep asking for " + counted(found.total, "topic") + " whose replication factor the brokers cannot meet."
+	checks.add("TOPIC_NEEDS_BROKERS", Note, found, summary, newRemedy(FitReplicas, noNode))
+}
+
+// describe says who was refused, when and why.
+func (r RefusedTopic) describe() string {
+	return fmt.Sprintf("broker %d was last refused at %s with %s", r.Broker, timeText(r.Time), r.Reason)
+}
+
+// stillRefused returns the latest refusal of each listed topic that is still missing. A refusal no longer counts
 // once a broker has registered, since that is how the usual causes end. If this one has not, the next refusal says so.
-func (c *cluster) refusedTopics() map[string]RefusedTopic {
+func (c *cluster) stillRefused(listOf func(*Node) []RefusedTopic) map[string]RefusedTopic {
 	var newestEpoch int64
 	for b := range c.img.Brokers() {
 		newestEpoch = max(newestEpoch, b.Epoch) // A broker's epoch is the offset of its registration.
@@ -64,10 +89,9 @@ func (c *cluster) refusedTopics() map[string]RefusedTopic {
 
 	latest := map[string]RefusedTopic{}
 	for _, node := range c.reports() {
-		for _, refusal := range node.RefusedTopics {
-			_, known := internalTopics[refusal.Topic]
+		for _, refusal := range listOf(node) {
 			_, exists := c.img.TopicByName(refusal.Topic)
-			stillCounts := known && !exists && newestEpoch < refusal.Offset
+			stillCounts := !exists && newestEpoch < refusal.Offset
 			if stillCounts && refusal.Time.After(latest[refusal.Topic].Time) {
 				latest[refusal.Topic] = refusal
 			}

@@ -36,6 +36,12 @@ const (
 	FixLogin         Action = "fix-login"
 	FixLoginAtHost   Action = "fix-login-at-host"
 	AllowTopic       Action = "allow-topic"
+	MatchCredentials Action = "match-credentials"
+	FixAdvertised    Action = "fix-advertised"
+	FitReplicas      Action = "fit-replicas"
+	AlignSettings    Action = "align-settings"
+	StoreSetting     Action = "store-setting"
+	AuthorizeBrokers Action = "authorize-brokers"
 	AlignListeners   Action = "align-listeners"
 	RemoveBroker     Action = "remove-broker"
 	RemoveDummies    Action = "remove-dummies"
@@ -116,6 +122,8 @@ var sentences = []struct {
 	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},
 	{FixCredential, "Correct the credential of NODES. " +
 		"A controller's certificate must be valid for servers and for clients."},
+	{MatchCredentials, "Let NODES and the controller that has answered accept each other: compare sasl.jaas.config, or the " +
+		"key stores and trust stores, and correct the side that is wrong. A new password needs a restart."},
 	{RepairCalls, "Let NODES and the other controllers connect to each other in both directions: " +
 		"check credentials, DNS and firewalls. Stop no other controller until then."},
 	{CheckDisk, "Check the disk and the load of NODES."},
@@ -124,6 +132,16 @@ var sentences = []struct {
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
 	{FixBroker, "Correct what the reason names for NODES, or stop the process."},
 	{AllowTopic, "Remove the cause that the reason names. The brokers then create the topic by themselves."},
+	{FixAdvertised, "Give NODES an address that all brokers reach, in advertised.listeners and in its entry of " +
+		"controller.quorum.voters, or with --advertise, and restart it."},
+	{FitReplicas, "Start more brokers, or ask for fewer replicas. A topic that is created automatically gets " +
+		"default.replication.factor from the broker's file, or else from the active controller's."},
+	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart those that " +
+		"you change, one at a time. `yakt config` shows where a value comes from."},
+	{StoreSetting, "If the stored value is right, correct or remove the setting. Otherwise change what the cluster stores; " +
+		"see SETTING_OVERRIDDEN in docs/health.md."},
+	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Or let the first " +
+		"command for the cluster resource allow all brokers and administrators the operation All."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart what you change."},
 	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +

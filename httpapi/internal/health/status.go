@@ -87,6 +87,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// Do the controllers keep refusing something? That is the cause if the same broker does not serve, so it comes first.
 	c.checkBrokerLoginsFail(&checks)
 	c.checkRefusedBrokers(&checks)
+	c.checkOnlyFetching(&checks)
 	c.checkOutdatedLogins(&checks)
 	c.checkClientLoginsFail(&checks)
 
@@ -110,6 +111,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkPartitionStates(&checks, &partitions.groups)
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)
+	c.checkUnplacedTopics(&checks)
 	c.checkRacks(&checks)
 	c.checkUnevenBrokers(&checks, partitions)
 
@@ -120,6 +122,11 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkReusedAddresses(&checks)
 	c.checkCordons(&checks)
 	c.checkFeaturesBehind(&checks)
+
+	// Does the cluster do what the settings say?
+	c.checkSettingsDiffer(&checks)
+	c.checkSettingsOverridden(&checks)
+	c.checkBrokersWithoutACL(&checks)
 
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)
@@ -150,6 +157,9 @@ func (c *cluster) listControllers() []Controller {
 	for _, m := range c.facts.Members {
 		controller := m.Controller
 		controller.Account = c.controllerAccount(m)
+		if m.Node != nil {
+			controller.Version = m.Node.Version
+		}
 		if controller.Role == "leader" && !c.hasLeader() {
 			controller.Role = "voter" // It has lost its majority, and has not noticed yet.
 		}

@@ -5,10 +5,12 @@ package status
 // (--watch). ask.go chooses the node, and has the exit codes.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -272,12 +274,34 @@ func (r report) printControllers(w io.Writer) {
 			state = "empty directory"
 		case controller.Reason == "other-directory":
 			state = "other directory"
+		case controller.Reason == "login-fails":
+			state = "authentication fails"
 		case !controller.Reachable:
 			state = "no answer"
 		}
 		controllers = append(controllers, fmt.Sprintf("%d (%s)", controller.ID, state))
 	}
 	cli.Line(w, "controllers: %s", cli.List(controllers))
+	r.printVersions(w)
+}
+
+// printVersions prints one line with the versions of the controllers that have answered.
+func (r report) printVersions(w io.Writer) {
+	idsOf := map[string][]string{}
+	for _, controller := range r.Controllers {
+		if controller.Reachable {
+			version := cmp.Or(controller.Version, "not reported") // Earlier releases and new members tell none.
+			idsOf[version] = append(idsOf[version], fmt.Sprint(controller.ID))
+		}
+	}
+
+	var groups []string
+	for _, version := range slices.Sorted(maps.Keys(idsOf)) {
+		groups = append(groups, version+" on "+cli.List(idsOf[version]))
+	}
+	if len(groups) > 0 {
+		cli.Line(w, "versions:    %s", strings.Join(groups, "; "))
+	}
 }
 
 // printCounts prints how many brokers and partitions there are, and how many of them are well.

@@ -44,7 +44,8 @@ export function showControllers(report) {
   byId('controllers').hidden = all.length === 0;
   show(byId('controllers'), heading('Controllers'), h('ul.tiles', null, all.map((c) => h('li', { key: c.id },
     h('div', null, h('strong', null, `Controller ${c.id}`), controllerBadge(c)),
-    h('div.faint', null, plain(c.address), c.id === report.nodeId && ' · this node')))));
+    h('div.faint', null, plain(c.address), c.id === report.nodeId && ' · this node'),
+    c.version !== '' && h('div.faint', null, plain(c.version))))));
 }
 
 function controllerBadge(c) {

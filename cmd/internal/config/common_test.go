@@ -1,0 +1,99 @@
+package config_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// startedWith returns the image of a cluster of node 1 that stores some dynamic configs, each as "resource key value".
+func startedWith(dynamic ...string) *image.Image {
+	img := cmdtest.ImageWithConfigs(dynamic...)
+	edit := img.Edit()
+	edit.Replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(records.DefaultMetadataVersion)}, img.EndOffset())
+	edit.Replay(&records.KRaftVoters{Voters: []records.Voter{{ID: 1}}}, img.EndOffset()+1)
+	return edit.Image()
+}
+
+func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
+	acls := cmdtest.WithAuthorizer
+	img := startedWith(" min.insync.replicas 2")
+	for _, test := range []struct{ one, other, want string }{
+		{"", "unclean.leader.election.enable=true", "unclean.leader.election.enable"},
+		{"num.partitions=3", "default.replication.factor=3", "default.replication.factor num.partitions"},
+		{"", "log.retention.hours=1", "log.retention.ms"},
+		{"", "group.consumer.max.session.timeout.ms=90000", "group.consumer.max.session.timeout.ms"},
+		{"", "delegation.token.secret.key=a", "delegation.token.secret.key"},
+		{"", acls, "authorizer.class.name"},
+		{acls + "super.users=User:a", acls + "super.users=User:A", "super.users"},
+
+		{"", "unclean.leader.election.enable=FALSE\nnum.partitions=01\nlog.retention.hours=168", ""},
+		{"", "node.id=2\nlog.dirs=other\nsuper.users=User:a\nssl.client.auth=required", ""},
+		{"", "min.insync.replicas=3", ""}, // Both use the stored value.
+		{acls + "super.users=User:a;User:b", acls + "super.users=User:b; User:a;\nallow.everyone.if.no.acl.found=false", ""},
+		{"delegation.token.secret.key=a", "delegation.token.secret.key=b", ""},
+	} {
+		one := cmdtest.Settings(t, test.one)
+		other := cmdtest.Settings(t, test.other)
+		ofOther := other.Common(img)
+
+		var differing []string
+		for key, value := range one.Common(img) {
+			if otherValue, reported := ofOther[key]; reported && otherValue != value {
+				differing = append(differing, key)
+			}
+		}
+		slices.Sort(differing)
+		if got := strings.Join(differing, " "); got != test.want {
+			t.Errorf("%q and %q differ in %q, want %q", test.one, test.other, got, test.want)
+		}
+	}
+}
+
+func TestComparedSettingsHaveNoSecret(t *testing.T) {
+	const secret = "7654321"
+	t.Setenv("HIDDEN", secret)
+	s := cmdtest.Settings(t, cmdtest.WithAuthorizer+`config.providers=env
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+super.users=User:${env:HIDDEN}
+log.retention.ms=${env:HIDDEN}
+max.connections=${env:HIDDEN}
+group.consumer.max.session.timeout.ms=${env:HIDDEN}
+delegation.token.secret.key=`+secret, "--add-scram", "SCRAM-SHA-256=[name=alice,password="+secret+"]")
+
+	img := startedWith(" log.retention.ms 1", " max.connections 1")
+	if told := fmt.Sprint(s.Common(startedWith()), s.Common(img), s.Overridden(img)); strings.Contains(told, secret) {
+		t.Errorf("the node tells %s", told)
+	}
+}
+
+func TestEachOverriddenSettingIsNamed(t *testing.T) {
+	img := startedWith(" min.insync.replicas 1", " log.retention.ms 3600000", " log.cleanup.policy delete", "1 max.connections 9")
+	for _, test := range []struct{ file, flags, want string }{
+		{"", "", "[]"},
+		{"min.insync.replicas=1\nlog.retention.hours=1\nmax.connections=9\nunclean.leader.election.enable=true", "", "[]"},
+		{"controller.quorum.voters=1@127.0.0.1:5010", "--metadata-version " + records.DefaultMetadataVersion.String(), "[]"},
+
+		{"min.insync.replicas=2", "", "--entity-default --add-config min.insync.replicas=2}]"},
+		{"log.retention.hours=2", "", "log.retention.hours (as log.retention.ms) 7200000 3600000"},
+		{"log.cleanup.policy=delete, compact", "", "'log.cleanup.policy=[compact,delete]'"},
+		{"max.connections=10", "", "--entity-name 1 --delete-config max.connections"},
+		{"controller.quorum.voters=1@127.0.0.1:5010,2@127.0.0.1:5020", "", "the ids [1 2] the ids [1]"},
+		{"", "--metadata-version 3.9-IV0", "--metadata-version 3.9-IV0"},
+		{"", "--feature group.version=1", "upgrade --feature group.version=1"},
+		{"", "--add-scram SCRAM-SHA-256=[name=alice,password=x]", "alice"},
+	} {
+		s := cmdtest.Settings(t, test.file, strings.Fields(test.flags)...)
+		if got := s.Overridden(img); len(got) > 1 || !strings.Contains(fmt.Sprint(got), test.want) {
+			t.Errorf("%q %s: got %v, want %s", test.file, test.flags, got, test.want)
+		}
+		if got := s.Overridden(new(image.Image)); len(got) > 0 {
+			t.Errorf("%q %s before the first records: %v", test.file, test.flags, got)
+		}
+	}
+}

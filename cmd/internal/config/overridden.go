@@ -1,0 +1,153 @@
+package config
+
+// What the cluster stores wins over a node's settings: dynamic configs, the levels of features, users and the voters. An
+// operator who edits such a setting sees no error and no effect. This file finds them, for the health checks.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// An Override is a setting without effect, because the cluster stores something else.
+type Override struct {
+	// Setting is the key or the flag.
+	Setting string
+	// Given is the value in the node's settings, and Stored the one that applies.
+	Given, Stored string
+	// Command changes what the cluster stores. It lacks the arguments that connect to the cluster, and may be empty.
+	Command string
+}
+
+// Overridden returns the settings that the operator has given, and for which the metadata has another value. It compares
+// no secrets.
+func (s *Settings) Overridden(img *image.Image) []Override {
+	if img.MetadataVersion() == 0 {
+		return nil // The cluster has not stored its first records yet.
+	}
+
+	all := slices.Concat(s.storedDefaults(img), s.storedLimits(img), s.storedFirstStart(img), s.storedVoters(img))
+	return slices.DeleteFunc(all, func(o Override) bool { return o.Given == o.Stored || swallowedSecret.MatchString(o.Given) })
+}
+
+// storedDefaults compares the keys from which topics and groups inherit with the dynamic configs. These may use another
+// synonym than the file, as log.retention.ms for log.retention.hours.
+func (s *Settings) storedDefaults(img *image.Image) (all []Override) {
+	layers := s.layers(img)
+	onlyFile := configs.Layers{Static: layers.Static, Secret: layers.Secret}
+
+	for _, def := range inheritingConfigs {
+		inFile := slices.IndexFunc(def.Synonyms, func(synonym configs.Synonym) bool { return s.Properties[synonym.Name] != "" })
+		given := def.Effective(onlyFile).Value
+		stored := def.Effective(layers).Value
+		if inFile < 0 || given == nil || stored == nil {
+			continue
+		}
+
+		dynamicKey := def.Synonyms[0].Name
+		override := s.dynamicOverride(layers, dynamicKey, *given, *stored)
+		if inFile > 0 {
+			override.Setting = fmt.Sprintf("%s (as %s)", def.Synonyms[inFile].Name, dynamicKey)
+		}
+		all = append(all, override)
+	}
+	return all
+}
+
+// storedLimits compares the limits of connections with the dynamic configs.
+func (s *Settings) storedLimits(img *image.Image) (all []Override) {
+	layers := s.layers(img)
+	applied := DynamicOf(img, s.NodeID, nil, s.Properties).Applied
+	for _, key := range slices.Sorted(maps.Keys(applied)) {
+		_, isTopicDefault := configs.Topic(key)
+		if s.Properties[key] != "" && !s.SecretProperties[key] && !isTopicDefault {
+			all = append(all, s.dynamicOverride(layers, key, s.Properties[key], applied[key]))
+		}
+	}
+	return all
+}
+
+// dynamicOverride describes a key of the file that a dynamic config overrides.
+func (s *Settings) dynamicOverride(layers configs.Layers, key, given, stored string) Override {
+	override := DefaultOverride(key, given, stored)
+	if _, forThisNode := layers.Node[key]; forThisNode {
+		override.Command = fmt.Sprintf("kafka-configs.sh --alter --entity-type brokers --entity-name %d --delete-config %s",
+			s.NodeID, key)
+	}
+	return override
+}
+
+// DefaultOverride describes a key in the file of any node that the stored default for all brokers overrides.
+func DefaultOverride(key, given, stored string) Override {
+	given = canonical(key, given)
+	entry := key + "=" + given
+	if len(SplitList(given)) > 1 {
+		entry = key + "=[" + given + "]" // Without the brackets, Kafka's tool takes a comma for the end of the value.
+	}
+
+	return Override{
+		Setting: key,
+		Given:   given,
+		Stored:  canonical(key, stored),
+		Command: "kafka-configs.sh --alter --entity-type brokers --entity-default --add-config " + query.ShellWord(entry),
+	}
+}
+
+// storedFirstStart compares the flags that only count when a cluster starts for the first time.
+func (s *Settings) storedFirstStart(img *image.Image) (all []Override) {
+	// There the flags repeat how the directory was once formatted, and are nothing that the operator maintains.
+	if s.ByKafkaScripts {
+		return nil
+	}
+
+	if s.MetadataVersionSet {
+		override := Override{Setting: "--metadata-version", Given: s.MetadataVersion.String(), Stored: img.MetadataVersion().String()}
+		if s.MetadataVersion > img.MetadataVersion() { // After an upgrade it is the flag that should change.
+			override.Command = "kafka-features.sh upgrade --release-version " + override.Given
+		}
+		all = append(all, override)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(s.FirstFeatures)) {
+		given := s.FirstFeatures[name]
+		stored := img.FeatureLevel(name)
+		override := Override{Setting: "--feature " + name, Given: strconv.Itoa(int(given)), Stored: strconv.Itoa(int(stored))}
+		if given > stored {
+			override.Command = fmt.Sprintf("kafka-features.sh upgrade --feature %s=%d", name, given)
+		}
+		all = append(all, override)
+	}
+
+	for _, user := range s.inputs.firstUsers {
+		if _, exists := img.ScramCredential(user.name, user.mechanism.id); !exists {
+			all = append(all, Override{Setting: "--add-scram", Given: "a credential of " + user.name, Stored: "none"})
+		}
+	}
+	return all
+}
+
+// storedVoters compares the ids in controller.quorum.voters with those of the quorum. One address can have several names,
+// so addresses are not compared.
+func (s *Settings) storedVoters(img *image.Image) []Override {
+	const key = "controller.quorum.voters"
+	keyApplies := len(s.inputs.listedVoters) > 0 && s.inputs.peersFlag == nil
+	if !keyApplies || s.SecretProperties[key] || img.Voters() == nil {
+		return nil
+	}
+
+	var listed, stored []int32
+	for _, voter := range s.inputs.listedVoters {
+		listed = append(listed, voter.NodeID)
+	}
+	for _, voter := range img.Voters().Voters {
+		stored = append(stored, voter.ID)
+	}
+	slices.Sort(listed)
+	slices.Sort(stored)
+	return []Override{{Setting: key, Given: fmt.Sprint("the ids ", listed), Stored: fmt.Sprint("the ids ", stored)}}
+}

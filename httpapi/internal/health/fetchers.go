@@ -1,0 +1,48 @@
+package health
+
+// This file checks that brokers reach the address that the active controller advertises. A broker fetches the metadata log
+// from the addresses in its own file, but sends all other requests to the advertised one. If that leads nowhere, the
+// broker never registers, and no request shows the controller that anything has failed.
+
+import (
+	"fmt"
+	"slices"
+
+	"yakt/controller/query"
+)
+
+// Fetcher is a node of Kafka that has followed the metadata log for a while, without any registration or heartbeat.
+type Fetcher struct {
+	ID int32 `json:"id"`
+	// Host is the IP address from which it fetches.
+	Host string `json:"host"`
+	// AdvertisedHost and AdvertisedPort are where the controller tells it to send its other requests.
+	AdvertisedHost string `json:"advertisedHost"`
+	AdvertisedPort uint16 `json:"advertisedPort"`
+}
+
+// checkOnlyFetching warns of brokers from which only fetches arrive.
+func (c *cluster) checkOnlyFetching(checks *checkList) {
+	var found finding
+	for _, fetcher := range c.active.OnlyFetching {
+		// A controller sends no heartbeats, a broker that serves may send them rarely, and one that knows lost records
+		// needs another remedy.
+		_, isController := c.rolesOf(fetcher.ID)
+		if isController || c.brokerConditions[fetcher.ID].Serves() || slices.Contains(c.active.WaitingBrokers, fetcher.ID) {
+			continue
+		}
+
+		detail := fmt.Sprintf("it runs at %s, and controller %d advertises %s:%d",
+			fetcher.Host, c.active.ID, fetcher.AdvertisedHost, fetcher.AdvertisedPort)
+		if query.IsLoopback(fetcher.AdvertisedHost) && !query.IsLoopback(fetcher.Host) {
+			detail += ", which no other machine can reach"
+		}
+		found.addNode(kindBroker, fetcher.ID, detail)
+	}
+
+	summary := found.subjectWith("fetches", "fetch") +
+		" metadata, but no registration or heartbeat arrives at the address that the active controller advertises."
+	fix := newRemedy(FixAdvertised, kindController, c.active.ID)
+	fix.hint = "If the address is right, check DNS, firewalls and the log on the broker's machine."
+	checks.add("BROKER_ONLY_FETCHES", Warning, found, summary, fix)
+}

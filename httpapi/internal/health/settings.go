@@ -1,0 +1,149 @@
+package health
+
+// This file checks whether the nodes' settings agree with each other, and with what the cluster stores. All these checks
+// are notes. Each state can be intended, and a rolling change passes through it, so a warning would stop the very script
+// that is about to end it.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// kindSetting is the kind of an object whose name is a key or a flag.
+const kindSetting = "setting"
+
+// valuesHidden replaces the values of a setting for a caller that may not see them.
+const valuesHidden = "its values need the permission DescribeConfigs on the cluster"
+
+// Override is a setting of a node that has no effect, because the cluster stores something else.
+type Override struct {
+	// Setting is the key or the flag.
+	Setting string `json:"setting"`
+	// Given is the value in the node's settings, and Stored the one that applies.
+	Given  string `json:"given"`
+	Stored string `json:"stored"`
+	// Command would store the given value. It is empty if there is no such command, or if that would be a downgrade.
+	Command string `json:"command"`
+}
+
+// nodesBy groups nodes by something that they have in common, and keeps the order in which the groups have appeared.
+type nodesBy[K comparable] struct {
+	keys []K
+	ids  map[K][]int32
+}
+
+func (g *nodesBy[K]) add(key K, id int32) {
+	if g.ids == nil {
+		g.ids = map[K][]int32{}
+	}
+	if g.ids[key] == nil {
+		g.keys = append(g.keys, key)
+	}
+	g.ids[key] = append(g.ids[key], id)
+}
+
+// checkSettingsDiffer notes the settings that a failover would change. A controller that does not report a key takes no
+// part in its comparison: it runs another release, or has the value from a secret.
+func (c *cluster) checkSettingsDiffer(checks *checkList) {
+	valuesOf := map[string]*nodesBy[string]{}
+	for id, node := range c.reports() {
+		for key, value := range node.Settings {
+			if valuesOf[key] == nil {
+				valuesOf[key] = new(nodesBy[string])
+			}
+			valuesOf[key].add(value, id)
+		}
+	}
+
+	var found finding
+	for _, key := range slices.Sorted(maps.Keys(valuesOf)) {
+		if len(valuesOf[key].keys) > 1 {
+			found.add(kindSetting, key, c.ifValuesVisible(describeValues(valuesOf[key])))
+		}
+	}
+
+	summary := "The controllers differ in " + nameSettings(found) + ", so a failover can change how the cluster behaves."
+	checks.add("SETTINGS_DIFFER", Note, found, summary, newRemedy(AlignSettings, noNode))
+}
+
+// describeValues says which controllers have which value of a setting.
+func describeValues(values *nodesBy[string]) string {
+	var parts []string
+	for _, value := range values.keys {
+		controllers := nameAll(kindController, values.ids[value])
+		if value == "" {
+			value = "not set"
+		}
+		parts = append(parts, fmt.Sprintf("%.1000s on %s", value, controllers))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// checkSettingsOverridden notes the settings of controllers and brokers that have no effect.
+func (c *cluster) checkSettingsOverridden(checks *checkList) {
+	var controllers, brokers nodesBy[Override]
+	for id, node := range c.reports() {
+		for _, override := range node.Overridden {
+			controllers.add(override, id)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.active.BrokerOverrides)) {
+		brokers.add(c.active.BrokerOverrides[id], id)
+	}
+
+	var found finding
+	c.addOverrides(&found, kindController, controllers)
+	c.addOverrides(&found, kindBroker, brokers)
+
+	summary := "What the cluster stores overrides " + nameSettings(found) + " in the settings of some nodes."
+	checks.add("SETTING_OVERRIDDEN", Note, found, summary, newRemedy(StoreSetting, noNode))
+}
+
+// addOverrides adds each override to a finding once, with all nodes of a kind that have it.
+func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Override]) {
+	for _, override := range nodes.keys {
+		detail := fmt.Sprintf("%.1000s on %s, but the cluster stores %.1000s",
+			override.Given, nameAll(kind, nodes.ids[override]), override.Stored)
+		if override.Command != "" {
+			detail += "; `" + override.Command + "` changes that"
+		}
+		found.add(kindSetting, override.Setting, c.ifValuesVisible(detail))
+	}
+}
+
+// ifValuesVisible returns a text with the values of settings only if the caller may see those.
+func (c *cluster) ifValuesVisible(text string) string {
+	if !c.sight.ClusterConfigs {
+		return valuesHidden
+	}
+	return text
+}
+
+// nameSettings lists the settings of a finding for a summary, each once.
+func nameSettings(found finding) string {
+	var names []string
+	for _, object := range found.objects {
+		if !slices.Contains(names, object.Name) {
+			names = append(names, object.Name)
+		}
+	}
+	if more := len(names) - maxNamed; more > 0 {
+		names = append(names[:maxNamed], fmt.Sprintf("%d more", more))
+	}
+	return joined(names, "and")
+}
+
+// checkBrokersWithoutACL notes the brokers that the first ACL on the cluster would lock out. That ACL ends the default for
+// everybody, whomever it names, and a broker halts when its Fetch is denied.
+func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
+	var found finding
+	for id, principal := range byNode(c.active.BrokersWithoutACL) {
+		found.addNode(kindBroker, id, fmt.Sprintf("it connects as %.200s, which is no super user", principal))
+	}
+
+	summary := found.subjectWith("gets", "get") + " in only by allow.everyone.if.no.acl.found. " +
+		"The first ACL on the cluster resource halts each broker that it leaves out."
+	checks.add("BROKERS_WITHOUT_ACL", Note, found, summary, found.remedyForAll(AuthorizeBrokers))
+}
