@@ -7,11 +7,11 @@ package wire
 // goroutines sleep, and only a few compete for the processors.
 
 import (
-	"runtime"
 	"sync"
 	"time"
 
 	"yakt/wire/internal/frame"
+	"yakt/wire/shares"
 )
 
 // maxFetchTurn ends the turn of a response that is still being sent. It probably waits for its peer then, which takes
@@ -21,8 +21,9 @@ const maxFetchTurn = time.Millisecond
 // fetchTurns has an element for each response whose turn it is. Those that wait get their turns in order.
 type fetchTurns chan struct{}
 
-// newFetchTurns returns turns for half of the processors, but at least one.
-func newFetchTurns() fetchTurns { return make(fetchTurns, max(1, runtime.GOMAXPROCS(0)/2)) }
+// newFetchTurns returns turns for half of the processors, but at least one. They are no part of the budget of
+// shares.TakeProcessor, because a flood of clients must not keep the log from the brokers.
+func newFetchTurns() fetchTurns { return make(fetchTurns, shares.Processors().Limit()) }
 
 // sendInTurn sends a response. One that carries the log first waits for its turn. An empty response to a Fetch does
 // not, because it may name a new leader, or ask a broker to prove that it lives.

@@ -229,8 +229,8 @@ func HostOf(address string) string {
 	return network.String()
 }
 
-// processorBudget has the processors that TLS handshakes, password checks and large responses may use
-// together. The other half of the processors remains for the quorum and for brokers.
+// processorBudget has the processors that TLS handshakes, password checks, large responses and scans of the history
+// may use together. The other half of the processors remains for the quorum and for brokers.
 var processorBudget = semaphore.NewWeighted(halfOfProcessors())
 
 // halfOfProcessors returns half of the processors that Go uses, but at least one.

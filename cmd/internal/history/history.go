@@ -11,7 +11,7 @@
 //	thin.go        makes room by dropping old changes of ISRs and leaders
 //	load.go        reads the files of the segments, and save.go writes them
 //	segment.go     one segment, with its formats in frames.go, codec.go and filter.go
-//	read.go        answers queries, with scan.go and fold.go
+//	read.go        answers queries, with scan.go, fold.go and turns.go
 //	fill.go        fetches the events that this node lacks from other nodes, and export.go sends them
 //
 // A row is an event as it is stored, a frame holds some kilobytes of rows, and a segment is a file of frames.
@@ -25,7 +25,6 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -95,8 +94,8 @@ type History struct {
 	// stuckView is a view of the store beyond which a query has waited in vain. While it is the current
 	// view, the follower hangs, and further queries do not wait for it.
 	stuckView atomic.Pointer[view]
-	// scanSlots holds a token for each segment that a query is scanning. Its capacity limits those scans.
-	scanSlots chan struct{}
+	// turns limits the segments that queries scan at once.
+	turns scanTurns
 	// givenUpGaps has the gaps for which the other nodes were asked in vain. No query waits for these.
 	givenUpGaps atomic.Pointer[[]span]
 
@@ -138,8 +137,8 @@ func New(config Config) *History {
 		arrived:    make(chan struct{}, 1),
 		urgent:     make(chan struct{}, 1),
 		// Queries get half of the processors at most, so that they cannot starve the controller.
-		scanSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		image:     new(image.Image),
+		turns: newScanTurns(),
+		image: new(image.Image),
 	}
 	h.store.publish()
 	return h

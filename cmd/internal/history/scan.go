@@ -300,13 +300,11 @@ func (s *scan) scanSegment(seg *segment, from, to int64, order direction) (fullA
 		return nil, nil
 	}
 
-	// Scans take turns, so that queries leave processors to the controller.
-	select {
-	case s.history.scanSlots <- struct{}{}:
-		defer func() { <-s.history.scanSlots }()
-	case <-s.ctx.Done():
-		return nil, s.ctx.Err()
+	queue := s.history.turns.queueOf(&s.query)
+	if err := queue.Acquire(s.ctx, 1); err != nil {
+		return nil, err
 	}
+	defer queue.Release(1)
 
 	frames, err := s.framesToScan(seg)
 	if err != nil {
@@ -314,6 +312,15 @@ func (s *scan) scanSegment(seg *segment, from, to int64, order direction) (fullA
 	}
 	first := sort.Search(len(frames), func(i int) bool { return frames[i].to > from })
 	frames = frames[first:]
+	if len(frames) == 0 {
+		return nil, nil
+	}
+
+	release, err := takeProcessor(s.ctx, &s.query)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 
 	for i := range frames {
 		f := frames[i]
