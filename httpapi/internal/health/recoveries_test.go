@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/controller/events"
 	"yakt/controller/query"
 )
 
@@ -25,6 +26,18 @@ func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
 		}
 		if got := fmt.Sprint(why.WaitsFor, why.Steps); got != "[101] [{start broker [101]}]" {
 			t.Errorf("expected a wait for broker 101 and its start, got %s", got)
+		}
+	}
+}
+
+func TestUncleanElectionFromAnEmptyISRExplainsTheMissingReplicas(t *testing.T) {
+	for leader, counts := range map[int32]bool{101: false, 102: true} {
+		change := events.Partition{
+			Before: events.PartitionState{Leader: -1, ELR: []int32{101}},
+			After:  events.PartitionState{Leader: leader, ISR: []int32{leader}},
+		}
+		if leadsToState[BelowMinISR](change) != counts {
+			t.Errorf("the election of %d should be the cause: %t", leader, counts)
 		}
 	}
 }

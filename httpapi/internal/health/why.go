@@ -102,8 +102,8 @@ func worstSeverity(partitions []Partition) Severity {
 // which would hide the cause. For a state that is not listed, any change counts.
 var leadsToState = map[State]func(events.Partition) bool{
 	Offline:         losesLeader,
-	BelowMinISR:     shrinksISR,
-	UnderReplicated: shrinksISR,
+	BelowMinISR:     leavesReplicasBehind,
+	UnderReplicated: leavesReplicasBehind,
 	Stuck:           startsReassignment,
 	Reassigning:     startsReassignment,
 }
@@ -111,6 +111,15 @@ var leadsToState = map[State]func(events.Partition) bool{
 // losesLeader reports whether a change leaves a partition without the leader that it had, and without a new one.
 func losesLeader(change events.Partition) bool {
 	return change.Before.Leader >= 0 && change.After.Leader < 0
+}
+
+// leavesReplicasBehind reports whether a change shrinks the ISR, or begins a new one by an unclean election. With eligible
+// leader replicas, the ISR before such an election is empty.
+func leavesReplicasBehind(change events.Partition) bool {
+	leader := change.After.Leader
+	hadAllRecords := slices.Contains(change.Before.ISR, leader) || slices.Contains(change.Before.ELR, leader)
+	isUnclean := change.Before.Leader < 0 && leader >= 0 && !hadAllRecords
+	return isUnclean || shrinksISR(change)
 }
 
 // shrinksISR reports whether a change takes a broker out of the ISR, even if it also adds another.
