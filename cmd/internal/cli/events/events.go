@@ -51,6 +51,14 @@ const (
 	firstPosition = "0-0"
 )
 
+// Validate lets the parser refuse a bad flag, which gives the exit code of a mistake in the command line.
+func (c *Command) Validate() error {
+	if _, err := c.filters(); err != nil {
+		return err
+	}
+	return c.checkRange()
+}
+
 // Run implements cli.Command. It prints the events as they arrive, and has no result.
 func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error) {
 	filters, err := c.filters()
