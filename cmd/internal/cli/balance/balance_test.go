@@ -366,7 +366,8 @@ func TestRatesNeedAUnitOrAPlausibleSize(t *testing.T) {
 func TestBarStaysInOneLineAndKeepsTextHarmless(t *testing.T) {
 	var out strings.Builder
 	b := &progressBar{to: &out, terminal: true}
-	p := &progress{Progress: query.Progress{State: query.GoalsMoving, Moves: 4, MovesLeft: 4}}
+	p := new(progress)
+	p.Progress = query.Progress{State: query.GoalsMoving, Moves: 4, MovesLeft: 4}
 	b.show(p)
 	p.MovesLeft = 1
 	b.show(p)

@@ -17,7 +17,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 // policiesPath is the route of the HTTP API that shows the policies (GET), and changes them (POST).
@@ -170,11 +170,7 @@ func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Resul
 
 // policies is the response of /v1/policies, and the result of the commands in this file.
 type policies struct {
-	query.Policies
-	// Notes has the controller's remarks for the operator.
-	Notes []string `json:"notes"`
-	// Offset is the position in the metadata log that the response is about.
-	Offset int64 `json:"offset"`
+	httpapi.PoliciesResponse
 
 	// onlyTopics says that the command concerns only protected topics, so the text leaves out the other policies.
 	onlyTopics bool

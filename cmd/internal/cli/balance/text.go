@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/escape"
 	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 // preview is the result of a command that sets or removes a goal.
@@ -145,17 +145,7 @@ func (o *Options) connectionFlags() (flags []string) {
 
 // progress is the response of GET /v1/goals.
 type progress struct {
-	query.Progress
-	// PoliciesPaused says that no automatic move starts until the goals are resumed.
-	PoliciesPaused bool `json:"policiesPaused"`
-	// PoliciesHeldUntil is the time before which no automatic move starts. It is zero without a hold.
-	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero"`
-	// Brokers has what each broker holds now, and what it will hold once the goals are reached.
-	Brokers []query.BrokerLoad `json:"brokers"`
-	// Controllers has the addresses of the voters, which the command can ask after a failover.
-	Controllers []string `json:"controllers"`
-	// Offset is the position in the metadata log that the response is about.
-	Offset int64 `json:"offset"`
+	httpapi.GoalsResponse
 
 	// uneven says what a rebalance that has ended could not change. Only --wait sets it.
 	uneven string

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
+	"yakt/httpapi"
 )
 
 // maxAttempts limits how often the request is sent while some preferred leaders still lack records.
@@ -130,32 +131,10 @@ func sendChange(ctx context.Context, flags client.Flags, method, path string, bo
 
 // elections is the response of POST /v1/elections, and the result of Elect.
 type elections struct {
-	// DryRun says that nothing has changed. The other fields then say what would happen.
-	DryRun bool `json:"dryRun"`
-	// Elected counts the partitions that have got a new leader.
-	Elected int `json:"elected"`
-	// Failed counts the partitions that needed a new leader, and have not got one.
-	Failed int `json:"failed"`
-	// Partitions has the details of a limited number of partitions, in topics that the caller may see.
-	Partitions []partitionElection `json:"partitions"`
-	// Waiting counts the failed partitions whose preferred leader may soon have all records.
-	Waiting int `json:"waiting"`
-	// WaitMillis is the time after which the request should be repeated for the waiting partitions.
-	WaitMillis int64 `json:"waitMillis"`
-	// Offset is the position in the metadata log that the response is about.
-	Offset int64 `json:"offset"`
+	httpapi.ElectionsResponse
 
 	// unclean says that the operator has asked for unclean elections.
 	unclean bool
-}
-
-// partitionElection is the outcome for one partition.
-type partitionElection struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Elected   bool   `json:"elected"`
-	Leader    int32  `json:"leader"`
-	Detail    string `json:"detail"`
 }
 
 // addEarlier adds the elections that have succeeded in earlier attempts, which a later response no longer mentions.

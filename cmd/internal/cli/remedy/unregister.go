@@ -7,6 +7,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/httpapi"
 )
 
 // Unregister is `yakt unregister`, which removes the registration of a broker that will not return. The command only
@@ -34,11 +35,7 @@ func (c *Unregister) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 // unregistered is the controller's response, and the result of Unregister.
 type unregistered struct {
-	BrokerID int32 `json:"brokerId"`
-	// NumReplicas counts the replicas that stay assigned to the broker's id, in topics that the caller may describe.
-	NumReplicas int `json:"numReplicas"`
-	// Offset is the position in the metadata log that the response is about.
-	Offset int64 `json:"offset"`
+	httpapi.RetiredBrokerResponse
 }
 
 func (u unregistered) Text(w io.Writer) {
