@@ -16,7 +16,7 @@ func startedWith(dynamic ...string) *image.Image {
 	img := cmdtest.ImageWithConfigs(dynamic...)
 	edit := img.Edit()
 	edit.Replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(records.DefaultMetadataVersion)}, img.EndOffset())
-	edit.Replay(&records.KRaftVoters{Voters: []records.Voter{{ID: 1}}}, img.EndOffset()+1)
+	edit.ReplayControl(&records.KRaftVoters{Voters: []records.Voter{{ID: 1}}}, img.EndOffset()+1)
 	return edit.Image()
 }
 

@@ -85,7 +85,9 @@ func ask[Answer any](
 		// The loop also gets to the servers that are added here.
 		cluster.AddServers(otherControllers(got.health)...)
 
-		if client.Refused(got.err) {
+		// If another node has accepted the password, the controllers' own differ. The stale answer says so.
+		passwordsDiffer := bestStale != nil && isUnauthorized(got.err)
+		if client.Refused(got.err) && !passwordsDiffer {
 			return nil, got.err // The other nodes would refuse the request too.
 		}
 		if got.err != nil {
