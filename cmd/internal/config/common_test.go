@@ -29,7 +29,7 @@ func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
 		{"", "log.retention.hours=1", "log.retention.ms"},
 		{"", "group.consumer.max.session.timeout.ms=90000", "group.consumer.max.session.timeout.ms"},
 		{"", "delegation.token.secret.key=a", "delegation.token.secret.key"},
-		{"", acls, "authorizer.class.name"},
+		{"", acls, "authorizer.class.name super.users"},
 		{acls + "super.users=User:a", acls + "super.users=User:A", "super.users"},
 
 		{"", "unclean.leader.election.enable=FALSE\nnum.partitions=01\nlog.retention.hours=168", ""},

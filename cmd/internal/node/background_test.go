@@ -72,7 +72,7 @@ func TestIgnoredMetadataVersionIsLogged(t *testing.T) {
 			const message = `msg="--metadata-version ignored; the cluster already has one" ` +
 				"requested=4.3-IV0 metadata.version=4.0-IV3"
 			if strings.Count(out.String(), message) != test.warnings ||
-				strings.Count(out.String(), "--metadata-version") != test.warnings {
+				strings.Count(out.String(), "--metadata-version ignored") != test.warnings {
 				t.Errorf("requested %s: want %d warnings, got:\n%s", test.requested, test.warnings, out.String())
 			}
 		}

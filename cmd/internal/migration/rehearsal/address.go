@@ -18,14 +18,16 @@ import (
 	"yakt/controller/query"
 )
 
-// addressAdvice ends a problem with the advertised address of a dedicated controller.
+// addressAdvice ends a problem with the advertised address of a dedicated controller. A running broker keeps the address
+// that its leader has named, and tries it once that connection ends. So a corrected file alone is not enough.
 const addressAdvice = "put the address that the brokers use into controller.quorum.voters and advertised.listeners " +
-	"of the controller's file, and check that file with --config"
+	"of the controller's file, restart Apache's controller with it, and then each broker"
 
 // checkLoopback refuses an address that only the controller's own machine can reach, if a broker may run on another one.
 func (r *Report) checkLoopback() {
-	advertised := r.unprovenAddress()
-	if !config.OnLoopback(advertised) {
+	addresses := r.unprovenAddresses()
+	local := slices.IndexFunc(addresses, config.OnLoopback)
+	if local < 0 {
 		return
 	}
 
@@ -47,8 +49,11 @@ func (r *Report) checkLoopback() {
 	if r.combined {
 		advice = "correct -a or --advertise"
 	}
-	r.addProblem("YAKt would tell the brokers to connect to %s, but broker %d advertises another machine, and would be "+
-		"cut off; %s", advertised, brokers[remote].ID, advice)
+	if r.settings == nil {
+		advice += ". If the controller listens only on loopback, repeat the check with --config instead"
+	}
+	r.addProblem("the brokers would look for the controller at %s, but broker %d advertises another machine, and would be "+
+		"cut off; %s", addresses[local], brokers[remote].ID, advice)
 }
 
 // runsOnThisMachine reports whether a broker's listeners show that. One on loopback proves nothing beside others, because
@@ -66,8 +71,7 @@ func runsOnThisMachine(b *image.Broker) bool {
 // checkOnlyVoter connects to the address of a single controller. No other voter uses that, so it may have been wrong all along.
 func (r *Report) checkOnlyVoter(ctx context.Context) {
 	voters := r.quorum.Voters()
-	advertised := r.unprovenAddress()
-	if advertised == "" || len(voters) != 1 || r.combined {
+	if len(voters) != 1 || r.combined {
 		return
 	}
 
@@ -75,16 +79,19 @@ func (r *Report) checkOnlyVoter(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
 	defer cancel()
 
-	var err error
-	if config.SameAddr(advertised, voters[0].Address()) {
-		err = tryToConnect(ctx, advertised)
-	} else { // The file names a new address, at which nothing needs to listen yet.
-		host, _, _ := net.SplitHostPort(advertised)
-		_, err = net.DefaultResolver.LookupHost(ctx, host)
-	}
-	if err != nil {
-		r.addProblem("YAKt would tell the brokers to connect to %s, which this machine cannot reach: %v; %s",
-			advertised, err, addressAdvice)
+	for _, addr := range r.unprovenAddresses() {
+		var err error
+		if config.SameAddr(addr, voters[0].Address()) {
+			err = tryToConnect(ctx, addr)
+		} else { // The file names a new address, at which nothing needs to listen yet.
+			host, _, _ := net.SplitHostPort(addr)
+			_, err = net.DefaultResolver.LookupHost(ctx, host)
+		}
+		if err != nil {
+			r.addProblem("the brokers would look for the controller at %s, which this machine cannot reach: %v; %s",
+				addr, err, addressAdvice)
+			return
+		}
 	}
 }
 
@@ -96,41 +103,35 @@ func tryToConnect(ctx context.Context, addr string) error {
 	return conn.Close()
 }
 
-// unprovenAddress returns the address that YAKt would advertise. It returns "" if that is not chosen yet, or if the brokers
-// are known to reach it.
-func (r *Report) unprovenAddress() string {
+// unprovenAddresses returns the address that Apache's controller advertises and the one that YAKt would, unless the brokers
+// are known to reach them.
+func (r *Report) unprovenAddresses() (addresses []string) {
 	voters := r.quorum.Voters()
 	if r.image == nil || r.image.NumBrokers() == 0 || r.migrated || len(voters) == 0 {
-		return ""
+		return nil
+	}
+	if len(voters[0].Endpoints) > 0 && !r.combined {
+		addresses = append(addresses, voters[0].Address())
 	}
 
-	// A node beside combined nodes gets its address from its flags, which `yakt migrate check` does not have.
-	isRunningNode := r.hasUsableSettings() && r.settings.applied.TakeOver
-	if r.combined && !isRunningNode {
-		return ""
-	}
-
-	var advertised string
-	if len(voters[0].Endpoints) > 0 {
-		advertised = voters[0].Address()
-	}
 	if r.hasUsableSettings() {
 		s := &r.settings.applied
-		advertised = cmp.Or(s.Advertise, s.Addr)
 
 		// With this file, Apache's controller too is only reached over loopback.
-		if !r.combined && config.OnLoopback(s.Addr) && config.OnLoopback(advertised) {
-			return ""
+		if !r.combined && config.OnLoopback(s.Addr) {
+			return nil
+		}
+		// A node beside combined nodes gets its address from its flags, which `yakt migrate check` does not have.
+		if !r.combined || s.TakeOver {
+			addresses = append(addresses, cmp.Or(s.Advertise, s.Addr))
 		}
 	}
 
 	// The brokers of a dynamic quorum already take the addresses from the log.
 	if stored := r.image.Voters(); stored != nil && r.image.KRaftVersion() > 0 {
 		for _, voter := range stored.Voters {
-			if config.SameAddr(peers.AddrOf(voter), advertised) {
-				return ""
-			}
+			addresses = slices.DeleteFunc(addresses, func(addr string) bool { return config.SameAddr(addr, peers.AddrOf(voter)) })
 		}
 	}
-	return advertised
+	return slices.Compact(addresses)
 }

@@ -40,7 +40,7 @@ func TestLoopbackIsRefusedOnlyIfItCutsABrokerOff(t *testing.T) {
 		{":9093", "localhost:9093", []string{"127.0.0.1"}, true},
 		{":9093", "localhost:9093", []string{machine}, true},
 		{"127.0.0.1:9093", "", []string{elsewhere}, true}, // a public address in front of one machine
-		{":9093", "203.0.113.1:9093", []string{elsewhere}, true},
+		{":9093", "203.0.113.1:9093", []string{elsewhere}, false}, // Apache's controller still runs with the old file
 	} {
 		r := reportWith("localhost:9093", test.brokerHosts...)
 		if test.listen != "" {
@@ -50,6 +50,12 @@ func TestLoopbackIsRefusedOnlyIfItCutsABrokerOff(t *testing.T) {
 		if r.Ready() != test.ready {
 			t.Errorf("%+v: the problems are %q", test, r.Problems)
 		}
+	}
+
+	corrected := reportWith("203.0.113.1:9093", elsewhere)
+	corrected.checkLoopback()
+	if !corrected.Ready() {
+		t.Errorf("after the restart with a real address, the problems are %q", corrected.Problems)
 	}
 }
 
