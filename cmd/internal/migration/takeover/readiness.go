@@ -49,6 +49,11 @@ func (t *Takeover) Status() Status {
 	return status
 }
 
+// ordinaryStep is a reason to wait that each take-over passes through, and that needs no operator.
+type ordinaryStep string
+
+func (s ordinaryStep) Error() string { return string(s) }
+
 // whyNot returns why the operator must not replace the next controller yet, or nil.
 func (t *Takeover) whyNot(f facts) error {
 	if err := t.whyUnfit(f); err != nil {
@@ -112,7 +117,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
 			own.Vote.Node, f.describePeers())
 	case agreement.Agreeing:
-		return errors.New("the controllers are agreeing on one log")
+		return ordinaryStep("the controllers are agreeing on one log")
 	}
 	return nil
 }
@@ -124,14 +129,14 @@ func (f facts) whyNotRehearsed() error {
 	case f.rehearsed && f.state().Phase == agreement.Sealed:
 		return nil
 	case f.apacheHasLeader && f.rehearsalErr == nil:
-		return errors.New("this node is rehearsing the migration")
+		return ordinaryStep("this node is rehearsing the migration")
 	case !f.apacheHasLeader && f.peerHasRehearsed():
 		// Neither side has a majority, and only the next controller can change that.
 		return nil
 	case f.rehearsalErr != nil:
 		return fmt.Errorf("this node cannot rehearse: %w%s", f.rehearsalErr, f.describePeers())
 	}
-	return errors.New("this node is looking for the other controllers")
+	return ordinaryStep("this node is looking for the other controllers")
 }
 
 // peerHasRehearsed reports whether another waiting node of this cluster has passed a rehearsal.
@@ -204,8 +209,7 @@ func (t *Takeover) logReadiness(lastReason string) string {
 	case err == nil:
 		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
 			"advice", fmt.Sprintf("node %d leads; leave it until the end for the shortest pause", f.apacheLeader))
-	case strings.Contains(err.Error(), "; ") || !f.state().Fit:
-		// The ordinary steps have a single clause. More of them are a remedy, or describe the peers.
+	case !errors.As(err, new(ordinaryStep)) || !f.state().Fit:
 		t.logger.Warn("do not go on yet", "why", err)
 	default:
 		t.logger.Info("taking over", "step", err)
