@@ -6,7 +6,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 
 	"yakt/controller/query"
 )
@@ -28,7 +27,7 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 		// A controller sends no heartbeats, a broker that serves may send them rarely, and one that knows lost records
 		// needs another remedy.
 		_, isController := c.rolesOf(fetcher.ID)
-		if isController || c.brokerConditions[fetcher.ID].Serves() || slices.Contains(c.active.WaitingBrokers, fetcher.ID) {
+		if isController || c.brokerConditions[fetcher.ID].Serves() || c.knowsLostRecords(fetcher.ID) {
 			continue
 		}
 
@@ -43,6 +42,7 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 	summary := found.subjectWith("fetches", "fetch") +
 		" metadata, but no registration or heartbeat arrives at the address that the active controller advertises."
 	fix := newRemedy(FixAdvertised, kindController, c.active.ID)
+	fix.add(ForgetAddress, kindBroker, found.ids...)
 	fix.hint = "If the address is right, check DNS, firewalls and the log on the broker's machine."
 	checks.add("BROKER_ONLY_FETCHES", Warning, found, summary, fix)
 }

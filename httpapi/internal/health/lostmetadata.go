@@ -98,6 +98,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 // stoppingActions are the actions whose sentences ask to stop or restart a broker.
 var stoppingActions = []Action{
 	FixBroker, FixLogin, AlignListeners, Uncordon, ReturnDisk, RepairDisk, FixAddress, SetRack, EndGoals,
+	ForgetAddress, AuthorizeBrokers,
 }
 
 // endangersLastCopy reports whether an action would stop a broker that may have the last copy of some metadata. If the

@@ -38,6 +38,7 @@ const (
 	AllowTopic       Action = "allow-topic"
 	MatchCredentials Action = "match-credentials"
 	FixAdvertised    Action = "fix-advertised"
+	ForgetAddress    Action = "forget-address"
 	FitReplicas      Action = "fit-replicas"
 	AlignSettings    Action = "align-settings"
 	StoreSetting     Action = "store-setting"
@@ -133,7 +134,8 @@ var sentences = []struct {
 	{FixBroker, "Correct what the reason names for NODES, or stop the process."},
 	{AllowTopic, "Remove the cause that the reason names. The brokers then create the topic by themselves."},
 	{FixAdvertised, "Give NODES an address that all brokers reach, in advertised.listeners and in its entry of " +
-		"controller.quorum.voters, or with --advertise, and restart it. Then restart the brokers that still try the old address."},
+		"controller.quorum.voters, or with --advertise, and restart it."},
+	{ForgetAddress, "Then restart NODES, if the old address is still being tried."},
 	{FitReplicas, "Start more brokers, or ask for fewer replicas. A topic that is created automatically gets " +
 		"default.replication.factor from the broker's file, or else from the active controller's."},
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart those that " +
