@@ -42,13 +42,20 @@ const (
 // announceLoop tells the other members where this node runs, while no leader reaches it. While this node leads, it
 // corrects its configured address instead. The loop runs until the log ends.
 func (q *Quorum) announceLoop() {
-	// A failure is logged only once it has lasted for a while, and then at intervals.
+	// A failure is logged only once it has lasted for a while, and then at intervals. Only its first line is a warning.
 	quietSince := time.Now()
+	warned := map[string]bool{}
 	warn := func(msg string, err error) {
-		if err != nil && time.Since(quietSince) > waitLogInterval {
-			quietSince = time.Now()
-			q.logger.Warn(msg, "address", q.config.Advertise, "err", err)
+		if err == nil || time.Since(quietSince) <= waitLogInterval {
+			return
 		}
+		log := q.logger.Warn
+		if warned[msg] {
+			log = q.logger.Info
+		}
+		log(msg, "address", q.config.Advertise, "err", err)
+		quietSince = time.Now()
+		warned[msg] = true
 	}
 
 	for {
@@ -67,6 +74,7 @@ func (q *Quorum) announceLoop() {
 
 		default:
 			quietSince = time.Now()
+			clear(warned)
 		}
 
 		if !q.sleep(announceInterval) {
