@@ -77,12 +77,8 @@ type placedTopic struct {
 	cursor string
 }
 
-// insert adds a topic to a sorted list, and keeps only the first ones. So a page needs no sorted copy of all topics.
-func (o topicOrder) insert(first []placedTopic, t placedTopic, limit int) []placedTopic {
-	if len(first) == limit && o.compare(t.cursor, first[limit-1].cursor) > 0 {
-		return first
-	}
-	place, _ := slices.BinarySearchFunc(first, t, func(a, b placedTopic) int { return o.compare(a.cursor, b.cursor) })
-	first = slices.Insert(first, place, t)
-	return first[:min(len(first), limit)]
+// keepFirst sorts some topics in place, and returns at most the first n.
+func (o topicOrder) keepFirst(n int, topics []placedTopic) []placedTopic {
+	slices.SortFunc(topics, func(a, b placedTopic) int { return o.compare(a.cursor, b.cursor) })
+	return topics[:min(len(topics), n)]
 }

@@ -23,7 +23,7 @@ func TestTopicsAreSortedAcrossPages(t *testing.T) {
 	} {
 		got := ""
 		for after := new(""); after != nil && len(got) <= len(want); {
-			page := read[topicPageJSON](t, s, "/v1/topics?limit=2&sort="+order+"&after="+*after)
+			page := read[topicPageJSON](t, s, "/v1/topics?limit=1&sort="+order+"&after="+*after)
 			got += strings.Join(page.names(), "")
 			after = page.Next
 		}

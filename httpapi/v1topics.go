@@ -143,6 +143,7 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 // name of each topic. Unless the filter or the order needs more, it only looks at the partitions of the page.
 func (v viewer) topicPage(asked pageRequest, filter topicFilter, order topicOrder, stateOf partitionStateFunc) topicPageJSON {
 	page := topicPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset()}, Topics: []topicSummaryJSON{}}
+	wanted := asked.limit + 1 // One topic beyond the limit tells cutPage that there is another page.
 	var first []placedTopic
 	for t := range v.image.Topics() {
 		matches := asked.matches(t.Name) && v.seesTopic(t.Name) && filter.selects(t, stateOf)
@@ -152,13 +153,16 @@ func (v viewer) topicPage(asked pageRequest, filter topicFilter, order topicOrde
 		page.Total++
 		page.TotalPartitions += t.NumPartitions()
 
-		// One topic beyond the limit tells cutPage that there is another page.
 		cursor := order.cursorOf(t, stateOf)
 		if asked.after == "" || order.compare(cursor, asked.after) > 0 {
-			first = order.insert(first, placedTopic{Topic: t, cursor: cursor}, asked.limit+1)
+			first = append(first, placedTopic{Topic: t, cursor: cursor})
+		}
+		if len(first) == 2*wanted { // A page needs no sorted copy of all topics.
+			first = order.keepFirst(wanted, first)
 		}
 	}
 
+	first = order.keepFirst(wanted, first)
 	first, page.Next = cutPage(first, asked, func(t placedTopic) string { return t.cursor })
 	for _, t := range first {
 		page.Topics = append(page.Topics, toTopicSummary(t.Topic, stateOf))

@@ -36,7 +36,7 @@ func BenchmarkStatus(b *testing.B) {
 }
 
 // BenchmarkVerdict measures which share of a core the health checks take in the background, in the same cluster. Then a
-// rack and one more broker are fenced.
+// rack and one more broker are fenced. Use -benchtime 20x, since the node's own reports add to the figure.
 func BenchmarkVerdict(b *testing.B) {
 	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
 	c := &large{b: b, controller: n.Controller()}

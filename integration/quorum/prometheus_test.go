@@ -179,9 +179,20 @@ func TestPrometheusPagesWithoutAMajority(t *testing.T) {
 
 	lines := log.Since(before)
 	t.Log(lines)
-	if strings.Count(lines, `began" code=NO_QUORUM`) != 1 || strings.Count(lines, "level=WARN") > 15 {
+	if strings.Count(lines, `began" code=NO_QUORUM`) != 1 || strings.Count(lines, "level=WARN") > 10 {
 		t.Error("want one line for the lost majority, and few other warnings")
 	}
+}
+
+// The only node that runs has an empty volume. It waits for a quorum, so it has no report.
+func TestPrometheusPagesWhileAllNodesWait(t *testing.T) {
+	m := startMonitored(t)
+	for _, y := range m.Nodes {
+		y.Kill()
+	}
+	m.Nodes[0].Dir = harness.TempDir(t)
+	m.Nodes[0].Launch()
+	m.await(t, pages+` and on (job) yakt_ready == 0 unless on (job) yakt_health_verdict`)
 }
 
 // All controllers start on empty volumes, while a broker keeps fetching. Then they get their own volumes back.

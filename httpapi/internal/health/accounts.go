@@ -88,11 +88,13 @@ var controllerMeanings = map[query.Condition]meaning{
 func (c *cluster) classifyBrokers() {
 	c.lostMetadata = c.findLostMetadata()
 	c.sharedAddresses = c.findSharedAddresses()
+	c.registrations = map[int32]*image.Broker{}
 	c.brokerConditions = map[int32]query.Condition{}
 	c.usableBrokers = map[int32]*image.Broker{}
 	c.unusableBrokers = map[int32]bool{}
 
 	for b := range c.img.Brokers() {
+		c.registrations[b.ID] = b
 		condition := c.decideBrokerCondition(b)
 		c.brokerConditions[b.ID] = condition
 

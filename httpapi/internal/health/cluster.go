@@ -31,6 +31,8 @@ type cluster struct {
 
 	// lostMetadata has the brokers that know records which the controllers lack, with the evidence.
 	lostMetadata map[int32]string
+	// registrations has all brokers of the image. The scan needs it, because a lookup in the image is much slower.
+	registrations map[int32]*image.Broker
 	// brokerConditions says for each registered broker whether it serves, or why it does not.
 	brokerConditions map[int32]query.Condition
 	// usableBrokers has the brokers that serve, and those of which that is unknown.

@@ -13,7 +13,7 @@ import "fmt"
 // inMissingDirectory reports whether a replica is in a directory that its broker no longer has. It is false if the
 // broker is not registered.
 func (c *cluster) inMissingDirectory(p *partition, broker int32) bool {
-	b, registered := c.img.Broker(broker)
+	b, registered := c.registrations[broker]
 	if !registered {
 		return false
 	}

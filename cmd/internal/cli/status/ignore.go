@@ -40,15 +40,18 @@ func (r *report) ignore(codes []string) {
 			counting = append(counting, check)
 		}
 	}
-	if len(r.Ignored) == 0 || r.Verdict != "warning" {
+	worstIsIgnored := r.Verdict == "warning" && len(r.Ignored) > 0 && r.Ignored[0] == r.Checks[0].Code
+	if !worstIsIgnored {
 		return
 	}
 
+	// The lines that say what is down stay, below the new summary.
+	outage := slices.DeleteFunc(r.Overview.Headline, func(line string) bool { return line == r.Summary })
 	if len(counting) == 0 {
 		r.Verdict = "ok"
 		r.Summary = "The cluster has only warnings that you ignore."
 	} else {
 		r.Summary = counting[0].Summary
 	}
-	r.Overview.Headline = []string{r.Summary}
+	r.Overview.Headline = append([]string{r.Summary}, outage...)
 }

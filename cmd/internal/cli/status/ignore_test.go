@@ -22,8 +22,8 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 	known := []string{"DISK_LOW,broker_fenced", "PARTITIONS_OFFLINE"}
 
 	fence(t, n, true)
-	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101")
-	expect(t, &Status{Flags: flags, Ignore: known, Wait: true}, 0, "OK: ", "[warning] BROKER_FENCED", "ignored: ")
+	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101 is down.")
+	expect(t, &Status{Flags: flags, Ignore: known, Wait: true}, 0, "OK: ", "101 is down", "[warning] BROKER_FENCED", "ignored: ")
 	expect(t, &Status{Flags: flags, Ignore: known, Format: cli.Format{JSON: true}}, 0, `"ok"`, `"ignored"`)
 	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all" is not the code of a check`)
 
