@@ -39,11 +39,14 @@ func (a answer) String() string {
 
 // compareAnswers compares the responses subject by subject, since the order of their entries has no meaning.
 func (c *comparison) compareAnswers() []Difference {
-	if c.Apache.Response == nil || c.YAKt.Response == nil {
+	if c.YAKt.Response == nil {
 		return nil
 	}
-	apache := c.answers(c.Apache.Response)
 	yakt := c.answers(c.YAKt.Response)
+	apache := withoutRefusals(yakt)
+	if c.Apache.Response != nil {
+		apache = c.answers(c.Apache.Response)
+	}
 
 	subjects := slices.AppendSeq(slices.Collect(maps.Keys(apache)), maps.Keys(yakt))
 	slices.Sort(subjects)
@@ -64,6 +67,20 @@ func (c *comparison) compareAnswers() []Difference {
 		})
 	}
 	return differences
+}
+
+// withoutRefusals returns a copy of some answers with a success in the place of each refusal.
+func withoutRefusals(all map[string][]answer) map[string][]answer {
+	// NEW_LEADER_ELECTED tells a leader that its change was made, and has ended its leadership.
+	refuses := func(a answer) bool { return a.code != 0 && a.code != kerr.NewLeaderElected.Code }
+
+	accepted := maps.Clone(all)
+	for subject, list := range all {
+		if slices.ContainsFunc(list, refuses) {
+			accepted[subject] = []answer{{}}
+		}
+	}
+	return accepted
 }
 
 // settlement is a dispute with the rule that explains it.

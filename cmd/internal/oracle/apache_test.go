@@ -65,7 +65,8 @@ func must(t *testing.T, err error) {
 type apacheController struct {
 	*jvm
 	conn *harness.Conn
-	// image has the log as far as it was fetched.
+	// log has the batches that were fetched, and image their result.
+	log   []byte
 	image *image.Image
 }
 
@@ -176,6 +177,7 @@ func (a *apacheController) fetch(wait time.Duration) ([]records.Record, error) {
 		}
 		all = append(all, recs...)
 	}
+	a.log = append(a.log, log.RecordBatches...)
 	a.image = edit.Image()
 	return all, nil
 }

@@ -10,7 +10,8 @@
 //	configrules.go      the same for configs
 //	partitionrules.go   rules for partitions that they change differently
 //
-// The long test of this package gets its decisions by sending random requests to a real controller.
+// The long test of this package gets its decisions by sending random requests to a real controller. `yakt shadow`
+// finds them in a metadata log.
 package oracle
 
 import (
@@ -40,7 +41,8 @@ type Decision struct {
 type Outcome struct {
 	// Records must fit the state before the decision.
 	Records []records.Record
-	// Response is nil if it is unknown. Only the states are compared then.
+	// Response is nil if it is unknown. Without YAKt's, only the states are compared. Without Apache's, its records show
+	// that it has accepted the request, so each refusal by YAKt is a difference.
 	Response kmsg.Response
 }
 
@@ -67,6 +69,8 @@ func Compare(d Decision) []Difference {
 		yakt:     After(d.Before, d.YAKt.Records),
 		written:  slices.Concat(d.Apache.Records, d.YAKt.Records),
 		settled:  map[string]settlement{},
+
+		apacheClearsELR: slices.ContainsFunc(d.Apache.Records, is[*records.ClearELR]),
 	}
 	answers := c.compareAnswers()
 	return slices.Concat(answers, c.compareStates(), c.comparePartitions())
@@ -80,6 +84,8 @@ type comparison struct {
 	written []records.Record
 	// settled has the disputes that a rule explains, by subject.
 	settled map[string]settlement
+	// apacheClearsELR spares the rules a search of the records for each partition.
+	apacheClearsELR bool
 }
 
 // After returns the state that some records lead to. It panics if they contradict the image.

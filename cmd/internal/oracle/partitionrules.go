@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -159,7 +160,9 @@ func (p *partitionCase) replaceLostDirectories() {
 	successor := p.firstThatCanLead(p.want.ISR)
 	if !p.want.HasReplica(p.old.Leader) && lacksDirectory(p.Before, p.old, successor) {
 		p.want.Leader = successor
-		p.want.LastKnownELR = nil
+		if p.Before.ELREnabled() {
+			p.want.LastKnownELR = nil
+		}
 	}
 }
 
@@ -235,7 +238,7 @@ func (p *partitionCase) dropNewDiskFromELR() {
 
 // dropOutdatedELR: the ISR was large enough to acknowledge records that those replicas lack, so none of them has a claim.
 func (p *partitionCase) dropOutdatedELR() {
-	if len(p.old.ISR) < p.minISR() || slices.ContainsFunc(p.Apache.Records, is[*records.ClearELR]) {
+	if len(p.old.ISR) < p.minISR() || p.apacheClearsELR {
 		return
 	}
 	outdated := without(p.old.ELR, p.old.ISR...)
@@ -303,7 +306,7 @@ func (p *partitionCase) emptyELRAtMinimum() {
 
 // keepOfflineClaims: a partition without a leader has acknowledged nothing under the new value.
 func (p *partitionCase) keepOfflineClaims() {
-	if !p.old.HasLeader() && slices.ContainsFunc(p.Apache.Records, is[*records.ClearELR]) {
+	if !p.old.HasLeader() && p.apacheClearsELR {
 		p.want.ELR = p.old.ELR
 		p.want.LastKnownELR = p.old.LastKnownELR
 	}
@@ -323,22 +326,27 @@ func (p *partitionCase) rememberOnlyLeaders() {
 	}
 }
 
-// config returns a dynamic config of the topic, or else of the controller, or else of all brokers, or else "".
-func (p *partitionCase) config(key string) string {
-	ofTopic, _ := p.Before.Config(image.ConfigTopic, p.place.Topic, key)
-	ofController, _ := p.Before.Config(image.ConfigBroker, strconv.Itoa(int(p.Settings.Self.ControllerID)), key)
-	ofBrokers, _ := p.Before.Config(image.ConfigBroker, "", key)
+// topicConfig returns a dynamic config of the topic, or else of the controller, or else of all brokers, or else "".
+func topicConfig(img *image.Image, settings *plan.Settings, topic, key string) string {
+	ofTopic, _ := img.Config(image.ConfigTopic, topic, key)
+	ofController, _ := img.Config(image.ConfigBroker, strconv.Itoa(int(settings.Self.ControllerID)), key)
+	ofBrokers, _ := img.Config(image.ConfigBroker, "", key)
 	return strings.TrimSpace(cmp.Or(ofTopic, ofController, ofBrokers))
 }
 
+// AllowsUnclean reports whether Apache's controller holds unclean elections in a topic by itself.
+func AllowsUnclean(img *image.Image, settings *plan.Settings, topic string) bool {
+	value := topicConfig(img, settings, topic, "unclean.leader.election.enable")
+	return strings.EqualFold(value, "true") || value == "" && settings.UncleanElection
+}
+
 func (p *partitionCase) allowsUnclean() bool {
-	value := p.config("unclean.leader.election.enable")
-	return strings.EqualFold(value, "true") || value == "" && p.Settings.UncleanElection
+	return AllowsUnclean(p.Before, p.Settings, p.place.Topic)
 }
 
 // minISR returns the topic's min.insync.replicas, as Kafka's controller counts it.
 func (p *partitionCase) minISR() int {
-	minISR, err := strconv.Atoi(p.config(configs.MinISR))
+	minISR, err := strconv.Atoi(topicConfig(p.Before, p.Settings, p.place.Topic, configs.MinISR))
 	if err != nil {
 		minISR = int(p.Settings.MinISR)
 	}

@@ -74,7 +74,10 @@ func (c *comparison) touchedPartitions() []image.Place {
 		case *records.PartitionChange:
 			places = append(places, image.Place{Topic: c.topicName(r.TopicID), Partition: r.PartitionID})
 		case *records.ClearELR:
-			c.Before.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+			c.Before.EachPartitionFrom(image.Place{Topic: r.TopicName}, func(t *image.Topic, id int32, p *image.Partition) bool {
+				if r.TopicName != "" && t.Name != r.TopicName {
+					return false
+				}
 				if len(p.ELR) > 0 || len(p.LastKnownELR) > 0 {
 					places = append(places, image.Place{Topic: t.Name, Partition: id})
 				}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ import (
 var (
 	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster; 0: YAKT_SEED chooses it")
 	requestsFlag = flag.Int("requests", 3*requestsPerCluster, "how many requests to compare")
+	logsFlag     = flag.String("logs", "", "folder that gets the metadata log of each cluster")
 	allFlag      = flag.Bool("all", false, "go on after a difference that no rule explains")
 )
 
@@ -58,6 +60,9 @@ func TestPlansAgreeWithApache(t *testing.T) {
 		c.run(min(left, requestsPerCluster))
 		c.apache.stop(t)
 		left -= c.sent
+		if *logsFlag != "" {
+			must(t, os.WriteFile(filepath.Join(*logsFlag, fmt.Sprint(seed, ".log")), c.apache.log, 0o600))
+		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(counts)) {

@@ -67,7 +67,7 @@ func conceal(value, before string) string {
 }
 
 // itemOf returns what a record changes. It returns the zero item for partitions, for records without a state, and for
-// those of delegation tokens and controllers, which are not compared.
+// those of delegation tokens, which are not compared.
 func (c *comparison) itemOf(record records.Record) item {
 	switch r := record.(type) {
 	case *records.RegisterBroker:
@@ -80,6 +80,10 @@ func (c *comparison) itemOf(record records.Record) item {
 		return brokerItem(r.ID)
 	case *records.UnfenceBroker:
 		return brokerItem(r.ID)
+	case *records.RegisterController:
+		return controllerItem(r.ControllerID)
+	case *records.UnregisterController:
+		return controllerItem(r.ControllerID)
 	case *records.Topic:
 		return topicItem(r.Name)
 	case *records.RemoveTopic:
@@ -127,6 +131,17 @@ func brokerItem(id int32) item {
 			directorySet(b.LogDirs), directorySet(b.CordonedLogDirs), b.EndPoints, b.Features)
 	}
 	return item{subject: fmt.Sprint("broker ", id), describe: describe}
+}
+
+func controllerItem(id int32) item {
+	describe := func(img *image.Image) string {
+		c, ok := img.Controller(id)
+		if !ok {
+			return absent
+		}
+		return fmt.Sprintf("incarnation %v, listeners %v, features %v", c.IncarnationID, c.EndPoints, c.Features)
+	}
+	return item{subject: fmt.Sprint("controller ", id), describe: describe}
 }
 
 func directorySet(dirs []records.UUID) []records.UUID {
