@@ -100,6 +100,9 @@ type Observer struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Patience is a timeout: Follow fails once no leader has answered for this long.
 	Patience time.Duration
+	// ClusterID is the id that the controllers must have; an empty one accepts any. With nil, the observer asks for the id,
+	// which Apache's controllers tell only to a caller that may alter the cluster.
+	ClusterID *string
 }
 
 // Follow passes the metadata log to log, until log is done, ctx ends, or an error occurs. It finds
@@ -113,6 +116,12 @@ func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 		lastResponse: time.Now(),
 	}
 	_, _ = rand.Read(state.directoryID[:]) // This never fails.
+	if o.ClusterID != nil {
+		state.clusterID = *o.ClusterID
+		if err := log.Begin(state.clusterID); err != nil {
+			return err
+		}
+	}
 
 	for {
 		current, err := state.findLeader(ctx)
@@ -171,7 +180,7 @@ func (o *observation) followLeader(ctx context.Context, current leader) error {
 	}
 	defer conn.Close()
 
-	if o.clusterID == "" {
+	if o.clusterID == "" && o.observer.ClusterID == nil {
 		if err := o.learnCluster(ctx, conn); err != nil {
 			return err
 		}
@@ -365,10 +374,16 @@ func (o *observation) fetchRequest(replicaID, leaderEpoch int32, offset int64, l
 	req.MaxWaitMillis = int32(fetchWait.Milliseconds())
 	req.MaxBytes = fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{topic}
-	if o.clusterID != "" {
-		req.ClusterID = &o.clusterID
-	}
+	req.ClusterID = o.knownClusterID()
 	return req
+}
+
+// knownClusterID returns the cluster id for a request. It is nil, which any controller accepts, while the id is unknown.
+func (o *observation) knownClusterID() *string {
+	if o.clusterID == "" {
+		return nil
+	}
+	return &o.clusterID
 }
 
 // fetchedPartition returns the one partition of a response to Fetch. It checks the error code of the response,

@@ -49,7 +49,7 @@ func (o *observation) snapshotRequest(leaderEpoch int32, offset int64, epoch int
 
 	return &kmsg.FetchSnapshotRequest{
 		Version:   fetchSnapshotVersion,
-		ClusterID: &o.clusterID,
+		ClusterID: o.knownClusterID(),
 		ReplicaID: o.replicaID,
 		MaxBytes:  fetchBytes,
 		Topics:    []kmsg.FetchSnapshotRequestTopic{topic},
