@@ -118,6 +118,9 @@ func (s *Server) writeChanges(w http.ResponseWriter, r *http.Request, format cha
 
 // changesSince returns the changes after the timestamp in the path, up to about the limit in the query string.
 func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
+	if s.config.Shadow != nil {
+		return controller.Changes{}, refusedByShadow("keeps no records")
+	}
 	since, p := parseTimestamp(pathParameter(r, "timestamp"))
 	if p != nil {
 		return controller.Changes{}, p

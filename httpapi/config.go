@@ -80,6 +80,8 @@ type Config struct {
 	HostNames []string
 	// ReadOnly refuses all changes, but not their dry runs.
 	ReadOnly bool
+	// Shadow is nil unless the server is that of a shadow.
+	Shadow *Shadow
 	// History answers GET /v1/events. It is nil if the node keeps no history.
 	History events.History
 	// Metrics answers GET /metrics. If it is nil, that route does not exist.

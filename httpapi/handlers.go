@@ -164,6 +164,9 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 
 // checkChange returns a problem if this node refuses a change before it reads the body.
 func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []string) *problem {
+	if s.config.Shadow != nil {
+		return refusedByShadow("changes nothing")
+	}
 	if s.config.ReadOnly && change.isPreview == nil {
 		return s.readOnly(r)
 	}

@@ -29,6 +29,7 @@ func (s *Server) routeTable() []route {
 		s.classicRoutes(),
 		s.eventRoutes(),
 		s.statusRoutes(),
+		s.shadowRoutes(),
 		s.probeRoutes(),
 		s.profileRoutes(),
 		s.openAPIRoutes(),

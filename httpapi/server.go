@@ -33,6 +33,7 @@
 //	v1goals.go         /v1/goals: the balancer
 //	v1policies.go      /v1/policies
 //	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
+//	shadow.go          /v1/shadow, and what else differs in a shadow
 //	historylookup.go   finds the events that those answers quote
 //	addeddisks.go      leaves out the elections that only look unclean because of an added disk
 //	events.go eventstream.go    /v1/events, as pages and as server-sent events

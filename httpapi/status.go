@@ -110,12 +110,12 @@ type healthInput struct {
 }
 
 // gatherHealthInput asks the members of the quorum for their facts, and adds what this node knows.
-func (s *Server) gatherHealthInput(r *http.Request) (healthInput, error) {
-	if s.config.Facts == nil {
+func (s *Server) gatherHealthInput(r *http.Request, survey func(context.Context) (Facts, error)) (healthInput, error) {
+	if survey == nil {
 		return healthInput{}, newProblem(http.StatusServiceUnavailable,
 			"This node is not set up to ask the other controllers for their state, so it cannot judge the cluster.")
 	}
-	facts, err := s.config.Facts(r.Context())
+	facts, err := survey(r.Context())
 	if err != nil {
 		return healthInput{}, err
 	}
@@ -136,7 +136,7 @@ func (s *Server) gatherHealthInput(r *http.Request) (healthInput, error) {
 
 // getHealth answers with the results of all checks of the cluster.
 func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
-	input, err := s.gatherHealthInput(r)
+	input, err := s.gatherHealthInput(r, s.config.Facts)
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
 	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
 		return p
 	}
-	input, err := s.gatherHealthInput(r)
+	input, err := s.gatherHealthInput(r, s.config.Facts)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,11 @@ func (s *Server) getCanStop(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
-	input, err := s.gatherHealthInput(r)
+	survey := s.config.Facts
+	if s.config.Shadow != nil {
+		survey = s.config.Shadow.StopFacts
+	}
+	input, err := s.gatherHealthInput(r, survey)
 	if err != nil {
 		return err
 	}

@@ -72,6 +72,9 @@ const progressTimeout = 10 * time.Second
 
 // getGoals answers with the goals and their progress.
 func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
+	if s.config.Shadow != nil {
+		return refusedByShadow("has no balancer")
+	}
 	b, ok := s.config.Controller.(balancer)
 	if !ok {
 		return lacksMethod("GoalProgress")

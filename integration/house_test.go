@@ -280,10 +280,14 @@ var mayImport = map[string][]string{
 		"config", "config/source", "datadir", "security", "version", "migration/agreement", "migration/takeover",
 	},
 	"cmd/yakt": {
-		"cli/balance", "cli/events", "cli/remedy",
+		"cli/balance", "cli/events", "cli/remedy", "cli/shadow",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "config", "datadir", "node",
 		"cli/completion", "cli/probe", "cli/status", "javahome", "monitor", "version",
 	},
+
+	"cmd/internal/shadow/judge": {"datadir", "oracle"},
+	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "security", "shadow/judge"},
+	"cmd/internal/cli/shadow":   {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
 
 	"cmd/internal/migration/agreement": {},
 	"cmd/internal/migration/election":  {},

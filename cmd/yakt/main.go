@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"reflect"
 	"slices"
@@ -26,6 +27,7 @@ import (
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/cli/remedy"
 	"yakt/cmd/internal/cli/settings"
+	"yakt/cmd/internal/cli/shadow"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/escape"
@@ -73,6 +75,7 @@ type commandLine struct {
 	Dump    data.Dump    `cmd:"" group:"data" help:"Print a metadata log, snapshot or record as JSON."`
 	Export  data.Export  `cmd:"" group:"data" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 
+	Shadow   shadow.Commands    `cmd:"" group:"migrate" help:"Try YAKt beside Apache's controllers, and change nothing."`
 	Migrate  migration.Commands `cmd:"" group:"migrate" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
 	Signpost migration.Signpost `cmd:"" group:"migrate" help:"Redirect brokers from the address of an old controller to the new ones."`
 
@@ -190,32 +193,35 @@ func checkNoUndoCommand(parser *kong.Kong, word string) error {
 	return nil
 }
 
-// run runs the selected field of commandLine. The two servers have a log, and run until a signal stops them. All
+// run runs the selected field of commandLine. The servers have a log, and run until a signal stops them. All
 // other commands print a result.
 func run(field reflect.Value) error {
 	switch command := field.Addr().Interface().(type) {
 	case *server:
 		return command.run()
 	case *migration.Signpost:
-		return runSignpost(command)
+		return runService(command.LogFormat, command.Serve)
+	case *shadow.Follow:
+		keepHeapFloor()
+		return runService(command.LogFormat, command.Serve)
 	default:
 		return cli.Execute(context.Background(), command.(cli.Command), os.Stdout, os.Stderr)
 	}
 }
 
-// runSignpost runs `yakt signpost` with the log and the signals of a server.
-func runSignpost(command *migration.Signpost) error {
+// runService runs a signpost or a shadow with the log and the signals of a server.
+func runService(logFormat string, serve func(context.Context, *slog.Logger, io.Writer) error) error {
 	dumpThreadsOnSignal()
-	out := newOutput(os.Stdout, os.Stderr, "info", command.LogFormat)
-	if command.LogFormat == jsonFormat { // A collector must get nothing but JSON.
+	out := newOutput(os.Stdout, os.Stderr, "info", logFormat)
+	if logFormat == jsonFormat { // A collector must get nothing but JSON.
 		out.stdout = logWriter{logger: out.logger}
 		threadDumpLog.Store(out.logger)
 	}
 
 	ctx, stop := untilSignal(out)
 	defer stop()
-	err := command.Serve(ctx, out.logger, out.stdout)
-	return out.end(command.LogFormat, err)
+	err := serve(ctx, out.logger, out.stdout)
+	return out.end(logFormat, err)
 }
 
 // printError prints each line of an error after the name of the failed command. What follows an empty line is an
@@ -234,12 +240,12 @@ func printError(w io.Writer, name string, err error) {
 }
 
 // commandName turns kong's description of a command, such as "drain <broker>", into its name, such as "yakt drain".
-// The server is just "yakt".
+// A default command has no name of its own, so the server is just "yakt".
 func commandName(command string) string {
 	name := "yakt"
 	for _, word := range strings.Fields(command) {
 		isPlaceholder := strings.ContainsAny(word, "<[")
-		if word == "server" || isPlaceholder {
+		if word == "server" || word == "follow" || isPlaceholder {
 			break
 		}
 		name += " " + word

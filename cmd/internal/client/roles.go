@@ -75,6 +75,16 @@ func (c *Client) describeRoles(ctx context.Context, addr string, id int32) (*kms
 	return &resources[0], nil
 }
 
+// ClusterIDAt returns the cluster id of the controller at an address, or "" if that does not tell it. Apache's controller
+// tells it only to a caller that may alter the cluster, and only from metadata.version 3.7 on.
+func (c *Client) ClusterIDAt(ctx context.Context, addr string) (string, error) {
+	resp, err := c.Request(ctx, addr, &kmsg.DescribeClusterRequest{Version: 1, EndpointType: controllerEndpoints})
+	if err != nil {
+		return "", err
+	}
+	return resp.(*kmsg.DescribeClusterResponse).ClusterID, nil
+}
+
 // QuorumLedAt returns the quorum that the controller at an address leads itself. It returns nil if that controller does
 // not lead, or does not answer.
 func (c *Client) QuorumLedAt(ctx context.Context, addr string) *Quorum {

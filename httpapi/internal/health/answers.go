@@ -15,6 +15,7 @@
 //	remedies.go        what to do, as data and in words
 //	repairs.go         which remedy a partition needs
 //	racks.go           names brokers by their racks
+//	shadow.go          what differs beside Apache's controllers
 //	words.go           parts of sentences
 //
 // The three questions:
@@ -83,6 +84,7 @@ type Source struct {
 	Offset   int64     `json:"offset" doc:"The node's metadata ends at this offset. It is 0 if the node has none."`
 	Time     time.Time `json:"time" doc:"This is when the node has made the answer, by its own clock."`
 	Stale    bool      `json:"stale" doc:"If true, the node may lack the newest metadata."`
+	Shadow   bool      `json:"shadow,omitzero" doc:"If true, a shadow of Apache's controllers has answered. Its node id is -1."`
 }
 
 // Report is the health of a cluster, as Status returns it.

@@ -87,7 +87,7 @@ func (c *cluster) checkControllersUnchecked(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
 		works := m.votes() && m.Reachable && m.CaughtUp
-		if works && m.Node == nil {
+		if works && m.Node == nil && !c.facts.Shadow {
 			found.addNode(kindController, m.ID, m.Silence)
 		}
 	}

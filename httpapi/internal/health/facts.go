@@ -36,6 +36,8 @@ type Facts struct {
 	// Led says that this node works with its leader now, although it could not ask the leader or a majority for
 	// their facts. That happens if new connections fail, while the old ones still carry every change.
 	Led bool
+	// ShadowProblem says why a shadow is behind, if it knows.
+	ShadowProblem string
 }
 
 // Member is a controller with what it has said about itself.

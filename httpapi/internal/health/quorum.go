@@ -23,6 +23,10 @@ func (c *cluster) checkStaleAnswer(checks *checkList) {
 	if !c.hasLeader() || !c.facts.Stale {
 		return
 	}
+	if c.facts.Shadow {
+		c.checkShadowBehind(checks)
+		return
+	}
 
 	var found finding
 	found.addNode(kindController, c.facts.NodeID, fmt.Sprintf("its metadata ends at offset %d", c.facts.Offset))
@@ -55,8 +59,8 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		fix.hint = `Only if their data directories are lost, see "Restore a quorum" in docs/recovery.md.`
 	}
 
-	// If no voter is missing, the check names this node, because it would be dropped without an object.
-	if found.total == 0 {
+	// If no voter is missing, the check names this node.
+	if found.total == 0 && !c.facts.Shadow {
 		found.addNode(kindController, c.facts.NodeID, "it knows no leader")
 		fix = found.remedyForAll(Wait)
 	}
@@ -85,7 +89,7 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		verb := plural(answering, "answers", "answer")
 		reason = fmt.Sprintf("Only %d of %s %s", answering, counted(voters, "voter"), verb)
 	}
-	checks.add("NO_QUORUM", Failure, found, reason+", so no topic, leader or ISR can change. "+caveat, fix)
+	checks.addAlways("NO_QUORUM", Failure, found, reason+", so no topic, leader or ISR can change. "+caveat, fix)
 }
 
 // needsRecovery reports whether so many voters are set aside for their logs, or lack their directories, that the rest

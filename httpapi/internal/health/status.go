@@ -142,9 +142,10 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	if c.canJudgeMembers() {
 		c.checkNextControllerFailure(&checks)
 	}
+	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
-	return checks
+	return c.withKafkasTools(checks)
 }
 
 // canJudgeMembers reports whether it means something if a member is missing or behind. Without a leader, NO_QUORUM

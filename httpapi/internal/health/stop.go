@@ -95,7 +95,9 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 		c.checkStopDuringMove(&checks, brokers)
 	}
 
-	sorted, verdict := checks.sorted()
+	c.checkShadowBlind(&checks)
+
+	sorted, verdict := c.withKafkasTools(checks).sorted()
 	answers := map[Severity]Answer{OK: Yes, Warning: Unknown, Failure: No}
 	return sorted, answers[verdict]
 }

@@ -119,7 +119,7 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 		case !condition.Serves():
 			found.addNode(kindController, m.ID, "it leads, but "+controllerMeanings[condition].words)
 			c.addControllerStep(&fix, m)
-		case c.active.Brokers == nil:
+		case c.active.Brokers == nil && !c.facts.Shadow: // A shadow has waited for a new fetch of each broker instead.
 			found.addNode(kindController, m.ID, "it leads, but does not report whether brokers have crashed or lack metadata")
 			fix.add(Upgrade, kindController, m.ID)
 		}

@@ -44,6 +44,8 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	switch {
 	case !c.hasLeader():
 		why.Summary += " The controllers have no leader, so this may be out of date, and no election can happen."
+	case c.facts.Stale && c.facts.Shadow:
+		why.Summary += " This may be out of date, because the shadow is behind the leader."
 	case c.facts.Stale:
 		why.Summary += fmt.Sprintf(" This may be out of date; ask controller %d, the leader.", c.facts.LeaderID)
 	}
@@ -220,6 +222,7 @@ func (c *cluster) explain(p *partition) Partition {
 		fix.hint = c.cancelHint(p)
 	}
 	explained.Steps, explained.Remedy = fix.stepsAndText()
+	explained.Remedy = c.remedyText(explained.Steps, explained.Remedy, "")
 	return explained
 }
 
@@ -311,8 +314,12 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 		return "It would not help, because no replica is running."
 	}
 
+	how := howToElectUncleanly(p)
+	if c.facts.Shadow {
+		how = howToElectWithKafka(p)
+	}
 	return fmt.Sprintf("Broker %s would lead, although %s. Acknowledged records that only %s would be lost for good. %s",
-		listIDs(winners, "or"), flaw, holders, howToElectUncleanly(p))
+		listIDs(winners, "or"), flaw, holders, how)
 }
 
 // howToElectUncleanly returns the sentence with the commands for an unclean election.

@@ -155,7 +155,7 @@ func otherControllers(health *httpapi.Health) []string {
 	notAdmitted := slices.ContainsFunc(health.Checks, func(check httpapi.HealthCheck) bool {
 		return check.Code == "CONTROLLER_NOT_ADMITTED"
 	})
-	if notAdmitted {
+	if notAdmitted || health.Shadow { // The controllers of a shadow are Apache's, and serve no HTTP.
 		return nil
 	}
 

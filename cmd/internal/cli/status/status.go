@@ -233,6 +233,10 @@ func (r report) Text(w io.Writer) {
 		cli.Line(w, "metadata:    metadata.version %s", r.MetadataVersion)
 	}
 	printDisks(w, r.Disks)
+	if r.Shadow {
+		cli.Line(w, "source:      a shadow of cluster %s, at offset %d", cmp.Or(r.ClusterID, "(unknown)"), r.Offset)
+		return
+	}
 	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
 }
 

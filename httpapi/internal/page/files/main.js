@@ -9,6 +9,7 @@ import { nodeChanged } from './history.js';
 import { showTrouble } from './partitions.js';
 import { badge, button, number, onAction, time, visible } from './parts.js';
 import { policies } from './policies.js';
+import { showComparison } from './shadow.js';
 import { topic, topics } from './topics.js';
 
 // icons has the color and the strokes of each tone.
@@ -43,6 +44,7 @@ const health = new Poller({
     showTrouble(report);
     showControllers(report);
     showAccounts(report);
+    showComparison(report);
     // The state of a topic also changes without a record, when a broker falls silent.
     const content = JSON.stringify([report?.offset, report?.brokers.map((b) => b.reason)]);
     const now = { content, status: problem?.status, outdated };
@@ -62,7 +64,7 @@ function judge(report, problem) {
     case undefined:
       break;
     case 0:
-      return unknown('No answer', `${report ? `Controller ${report.nodeId}` : 'This node'} does not answer`,
+      return unknown('No answer', `${report && !report.shadow ? `Controller ${report.nodeId}` : 'This node'} does not answer`,
         'The node is down, or this browser cannot reach it. The state of the cluster is unknown.');
     case 401:
       return unknown('Not signed in', 'You are not signed in', 'The node has not accepted your user and password.');
@@ -94,7 +96,7 @@ function showVerdict({ tone, word, title, text }, report, problem) {
   set(byId('verdict'), 'class', tone);
   show(byId('state'), badge(tone, word));
   show(byId('source'), report?.clusterId && `Cluster ${visible(report.clusterId)} · `,
-    report && `controller ${report.nodeId}`);
+    report && (report.shadow ? 'shadow' : `controller ${report.nodeId}`));
   show(byId('verdict-words'), h('h1', null, title), [text].flat().map((line) => h('p', null, visible(line))));
   show(byId('verdict-more'), advice(report, problem), report?.offset > 0 && totals(report));
 }

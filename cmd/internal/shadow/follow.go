@@ -1,0 +1,96 @@
+package shadow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/cmd/internal/peers"
+	"yakt/wire"
+)
+
+const (
+	// patience is how long the follower looks for a leader without a pause. An election takes about that long.
+	patience = 3 * time.Second
+	// The pause before the next attempt doubles from minPause to maxPause, or to maxRefusedPause if only an operator can help.
+	minPause        = 500 * time.Millisecond
+	maxPause        = 5 * time.Second
+	maxRefusedPause = 30 * time.Second
+)
+
+// lastingError is a problem that does not end by itself.
+type lastingError struct{ error }
+
+func (e lastingError) Unwrap() error { return e.error }
+
+// follow fetches the log until ctx ends. It only fails before it has first caught up, while the operator is watching.
+func (s *shadow) follow(ctx context.Context) error {
+	log := newMirror(s, func(q wire.Quorum) (leader, error) { return s.askLeader(ctx, q) })
+	began := time.Now()
+	pause := minPause
+	for {
+		attempt := time.Now()
+		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, Patience: patience, ClusterID: &s.ClusterID}
+		err := s.explain(observer.Follow(ctx, log))
+		if ctx.Err() != nil {
+			return nil
+		}
+
+		lasting := errors.As(err, new(lastingError))
+		neverLed := s.leader.Leader == noNode && time.Since(began) > s.Cluster.Timeout
+		if s.caughtUp.IsZero() && (lasting || neverLed) {
+			return err
+		}
+		if s.caughtUp.After(attempt) {
+			pause = minPause
+		}
+		s.change(func() { s.problem = err })
+		s.Logger.Warn("cannot follow the metadata log", "err", err, "retry", pause)
+		if !peers.Pause(ctx, pause) {
+			return nil
+		}
+
+		limit := maxPause
+		if lasting {
+			limit = maxRefusedPause
+		}
+		pause = min(2*pause, limit)
+	}
+}
+
+// dial connects to a controller. It pauses after a refused login, because the observer would try again at once.
+func (s *shadow) dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := s.Cluster.Dial(ctx, addr)
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		peers.Pause(ctx, time.Second)
+	}
+	return conn, err
+}
+
+// servers returns the addresses of --server, and those of the voters.
+func (s *shadow) servers() []string {
+	all := slices.AppendSeq(slices.Clone(s.Cluster.Servers), maps.Values(s.leader.Voters))
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// explain names the cause of a refusal, and marks it as lasting.
+func (s *shadow) explain(err error) error {
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return lastingError{errors.New("the controllers answer CLUSTER_AUTHORIZATION_FAILED; " +
+			"allow the shadow's principal ClusterAction and Describe on the cluster")}
+	case errors.Is(err, kerr.InconsistentClusterID):
+		return lastingError{fmt.Errorf("a controller belongs to another cluster than %s; correct --server or --cluster-id, "+
+			"or use another --data-dir", s.ClusterID)}
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return lastingError{fmt.Errorf("%w; correct --command-config", err)}
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package judge
+
+// This file rebuilds the registrations and heartbeats of brokers.
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/oracle"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// registrations returns the registration after an unclean shutdown, and the one after a clean shutdown unless the records
+// rule that out.
+func (t *trial) registrations() []reading {
+	r := t.Records[len(t.Records)-1].(*records.RegisterBroker)
+	unclean := kmsg.BrokerRegistrationRequest{
+		BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, LogDirs: plainIDs(r.LogDirs),
+		IsMigratingZkBroker: r.IsMigratingZkBroker, PreviousBrokerEpoch: -1,
+	}
+	for _, e := range r.EndPoints {
+		unclean.Listeners = append(unclean.Listeners, kmsg.BrokerRegistrationRequestListener{
+			Name: e.Name, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol,
+		})
+	}
+	for _, f := range r.Features {
+		unclean.Features = append(unclean.Features, kmsg.BrokerRegistrationRequestFeature{
+			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,
+		})
+	}
+	readings := []reading{readingOf(plan.RegisterBroker, &unclean)}
+
+	if old, known := t.before.Broker(r.BrokerID); known && !t.leavesELR() {
+		clean := unclean
+		clean.PreviousBrokerEpoch = old.Epoch
+		readings = append(readings, readingOf(plan.RegisterBroker, &clean))
+	}
+	return readings
+}
+
+// leavesELR reports whether the operation takes its broker out of an ELR.
+func (t *trial) leavesELR() bool {
+	return slices.ContainsFunc(all[*records.PartitionChange](t.Records), func(r *records.PartitionChange) bool {
+		change := t.transitionOf(r)
+		return slices.Contains(change.old.ELR, t.Broker) && !slices.Contains(change.now.ELR, t.Broker)
+	})
+}
+
+// heartbeats returns the heartbeat that leads to a change of a registered broker.
+func (t *trial) heartbeats() []reading {
+	b, _ := t.before.Broker(t.Broker) // The replay of the record has found it.
+	req := &kmsg.BrokerHeartbeatRequest{
+		BrokerID: b.ID, BrokerEpoch: b.Epoch, CurrentMetadataOffset: t.before.EndOffset(), WantFence: b.Fenced,
+	}
+	r := readingOf(plan.Heartbeat, req)
+	last, _ := t.Records[len(t.Records)-1].(*records.BrokerRegistrationChange)
+
+	switch t.Kind {
+	case Fencing:
+		// The end of a session has the same effect as this heartbeat, but can also meet a broker that is fenced already.
+		req.WantFence = true
+		r.plan = func(v *plan.View) plan.Result { return plan.FenceBroker(v, b.ID) }
+	case Unfencing:
+		req.WantFence = false
+	case Shutdown:
+		req.WantShutdown = true
+	case DirectoryFailure:
+		req.OfflineLogDirs = plainIDs(without(b.LogDirs, last.LogDirs...))
+	case Cordon:
+		req.CordonedLogDirs = plainIDs(last.CordonedLogDirs)
+	}
+	return []reading{r}
+}
+
+// hasUnpermittedElection reports whether a replica without any claim wins an offline partition whose topic does not allow that.
+func (t *trial) hasUnpermittedElection(settings *plan.Settings) bool {
+	return slices.ContainsFunc(all[*records.PartitionChange](t.Records), func(r *records.PartitionChange) bool {
+		old := partitionOf(t.before, r)
+		claimants := slices.Concat(old.ISR, old.ELR)
+		if len(claimants) == 0 {
+			claimants = old.LastKnownELR
+		}
+		unclean := !old.HasLeader() && r.Leader >= 0 && !slices.Contains(claimants, r.Leader)
+		return unclean && !oracle.AllowsUnclean(t.before, settings, t.topicName(r.TopicID))
+	})
+}
+
+// plainIDs converts ids to their type in kmsg. The result is never nil.
+func plainIDs(ids []records.UUID) [][16]byte {
+	plain := make([][16]byte, len(ids))
+	for i, id := range ids {
+		plain[i] = id
+	}
+	return plain
+}

@@ -1,0 +1,144 @@
+package judge
+
+// This file rebuilds the requests that change single partitions. A request gets from Apache's result only what its sender
+// has chosen, such as the ISR. The leader, the ELR and the end of a reassignment are left to the plan.
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// These are the election types of ElectLeaders.
+const (
+	preferredElection = 0
+	uncleanElection   = 1
+)
+
+// transitionOf returns the partition of a record before and after the whole operation.
+func (t *trial) transitionOf(r *records.PartitionChange) *transition {
+	return &transition{old: partitionOf(t.before, r), now: partitionOf(t.after, r)}
+}
+
+// partitionRequests returns the requests that fit an operation of one PartitionChange.
+func (t *trial) partitionRequests() []reading {
+	r := t.Records[0].(*records.PartitionChange)
+	change := t.transitionOf(r)
+	old, now := &change.old, &change.now
+
+	var readings []reading
+	switch {
+	case t.Kind == Reassignment:
+		return t.reassignments(r)
+	case t.Kind == ISRChange:
+		readings = append(readings, t.isrChange(r))
+	case !old.HasLeader():
+		readings = append(readings, t.election(r, uncleanElection))
+	case change.followsDepartureOf(old.Leader):
+		return nil // A leader only leaves in an operation on its broker, whose record is missing.
+	}
+
+	keepsISR := slices.Equal(now.ISR, change.remainingISR())
+	if change.incidental() || keepsISR && now.Leader != old.Leader || t.Kind == Election {
+		readings = append(readings, t.election(r, preferredElection))
+	}
+	if change.incidental() || change.cancels() {
+		readings = append(readings, t.reassignments(r)...)
+	}
+	return readings
+}
+
+func (t *trial) isrChange(r *records.PartitionChange) reading {
+	change := t.transitionOf(r)
+	proposal := kmsg.AlterPartitionRequestTopicPartition{
+		Partition: r.PartitionID, LeaderEpoch: change.old.LeaderEpoch, PartitionEpoch: change.old.PartitionEpoch,
+		LeaderRecoveryState: change.now.RecoveryState,
+	}
+
+	// The leader has proposed itself too, even if the end of a reassignment has then removed it.
+	isr := change.now.ISR
+	if !change.now.HasReplica(t.Broker) {
+		isr = append(slices.Clone(isr), t.Broker)
+	}
+	for _, id := range isr {
+		member := kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: t.epochOf(id)}
+		proposal.NewEpochISR = append(proposal.NewEpochISR, member)
+	}
+
+	topic := kmsg.AlterPartitionRequestTopic{TopicID: r.TopicID, Partitions: list(proposal)}
+	req := &kmsg.AlterPartitionRequest{BrokerID: t.Broker, BrokerEpoch: t.epochOf(t.Broker), Topics: list(topic)}
+	return readingOf(plan.AlterPartition, req)
+}
+
+// election returns an operator's request. The periodic elections of a controller follow the same rules.
+func (t *trial) election(r *records.PartitionChange, electionType int8) reading {
+	topic := kmsg.ElectLeadersRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(r.PartitionID)}
+	return readingOf(plan.ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionType, Topics: list(topic)})
+}
+
+// reassignments returns the requests that begin, change or cancel a reassignment with this result.
+func (t *trial) reassignments(r *records.PartitionChange) []reading {
+	change := t.transitionOf(r)
+	old, now := &change.old, &change.now
+
+	var targets [][]int32
+	if change.cancels() {
+		targets = append(targets, nil)
+	}
+	targets = append(targets, without(now.Replicas, now.Removing...))
+	if len(old.Removing) > 0 {
+		// A target that removes no replica keeps the earlier list of those to remove.
+		targets = append(targets, slices.Concat(now.Replicas, without(old.Removing, now.Replicas...)))
+	}
+
+	var readings []reading
+	for _, target := range targets {
+		partition := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.PartitionID, Replicas: target}
+		topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(partition)}
+		req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: list(topic)}
+		readings = append(readings, readingOf(plan.AlterPartitionAssignments, req))
+	}
+	return readings
+}
+
+func (t *trial) directoryAssignment() reading {
+	req := &kmsg.AssignReplicasToDirsRequest{BrokerID: t.Broker, BrokerEpoch: t.epochOf(t.Broker)}
+	seen := map[partitionID]bool{}
+	for _, r := range all[*records.PartitionChange](t.Records) {
+		id := partitionID{r.TopicID, r.PartitionID}
+		if seen[id] {
+			break // The assignments are followed by their consequences.
+		}
+		seen[id] = true
+
+		replicas := r.Replicas
+		if replicas == nil {
+			replicas = partitionOf(t.before, r).Replicas
+		}
+		dir := r.Directories[slices.Index(replicas, t.Broker)]
+		partition := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: r.PartitionID}
+		topic := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: r.TopicID, Partitions: list(partition)}
+		req.Directories = append(req.Directories, kmsg.AssignReplicasToDirsRequestDirectory{ID: dir, Topics: list(topic)})
+	}
+	return readingOf(plan.AssignReplicasToDirs, req)
+}
+
+// epochOf returns the epoch of a broker, or -1 if it is not registered.
+func (t *trial) epochOf(broker int32) int64 {
+	if b, registered := t.before.Broker(broker); registered {
+		return b.Epoch
+	}
+	return -1
+}
+
+// topicName returns the name of a topic that the operation changes.
+func (t *trial) topicName(id records.UUID) string {
+	topic, _ := t.before.Topic(id)
+	return topic.Name
+}
+
+// list returns a list of one element, without the long name of its type.
+func list[T any](element T) []T { return []T{element} }

@@ -1,0 +1,151 @@
+package judge
+
+// A batch can hold many operations, and an operation usually ends within its batch. But Apache's controller appends
+// a larger one in parts of 10,000 records, without a transaction. So a batch of that size waits for the next one.
+
+import (
+	"fmt"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const (
+	// fullBatch is the number of records in such a part: QuorumController's MAX_RECORDS_PER_BATCH.
+	fullBatch = 10_000
+	// maxJoined limits the records that wait, and so the memory.
+	maxJoined = 500_000
+)
+
+// Stretch is one batch, or several that an operation may span.
+type Stretch struct {
+	Batches       []records.Batch
+	Before, After *image.Image
+	// Operations has all records of the batches, in their order. A control batch has none.
+	Operations []Operation
+}
+
+// AfterMigration reports whether YAKt has led the cluster before the stretch. The log does not show whether it still does.
+func (s *Stretch) AfterMigration() bool { return s.After.ContinuationAfter(0) != nil }
+
+// Cutter replays a committed log, and cuts it into stretches.
+type Cutter struct {
+	emit func(*Stretch)
+	// before is the state before the batches that wait, and head the one after them.
+	before, head *image.Image
+	batches      []records.Batch
+	entries      []entry
+}
+
+// NewCutter returns a cutter for the log that follows a state. It passes each stretch to emit.
+func NewCutter(base *image.Image, emit func(*Stretch)) *Cutter {
+	return &Cutter{emit: emit, before: base, head: base}
+}
+
+// Head returns the state after the last batch.
+func (c *Cutter) Head() *image.Image { return c.head }
+
+// Add takes the next batch. After an error the cutter is unchanged.
+func (c *Cutter) Add(b records.Batch) error {
+	after, entries, err := replay(c.head, b)
+	if err != nil {
+		return err
+	}
+	if b.LeaderEpoch() != c.head.Epoch() || b.Control() || len(c.entries) >= maxJoined {
+		c.Interrupt()
+	}
+
+	c.head = after
+	c.batches = append(c.batches, b)
+	c.entries = append(c.entries, entries...)
+	mayGoOn := len(entries) >= fullBatch && entries[len(entries)-1].shape != nil
+	if !mayGoOn {
+		c.Flush()
+	}
+	return nil
+}
+
+// Flush emits the batches that wait, on the assumption that their last operation is complete.
+func (c *Cutter) Flush() { c.emitWaiting(cut(c.before, c.entries)) }
+
+// Interrupt emits the batches that wait, although the rest of their last operation may be missing.
+func (c *Cutter) Interrupt() { c.emitWaiting(cutInterrupted(c.before, c.entries)) }
+
+func (c *Cutter) emitWaiting(operations []Operation) {
+	if len(c.batches) == 0 {
+		return
+	}
+	s := &Stretch{Batches: c.batches, Before: c.before, After: c.head, Operations: operations}
+	c.before = c.head
+	c.batches = nil
+	c.entries = nil
+	c.emit(s)
+}
+
+// entry is a record with what its replay has shown.
+type entry struct {
+	record records.Record
+	// shape is nil unless the record is a PartitionChange.
+	shape *shape
+	// failedDirectories has those that the record takes from a broker.
+	failedDirectories []records.UUID
+	// imported says that the record is part of a transaction. Apache's controllers use those only for metadata that they
+	// take over as it is: the first records of a cluster, and what comes from ZooKeeper.
+	imported bool
+}
+
+// replay returns the state after a batch, and the batch's metadata records.
+func replay(before *image.Image, b records.Batch) (after *image.Image, entries []entry, err error) {
+	if b.BaseOffset() != before.EndOffset() {
+		return nil, nil, fmt.Errorf("the log has a gap: offset %d comes where %d should", b.BaseOffset(), before.EndOffset())
+	}
+	defer func() {
+		switch failure := recover().(type) {
+		case nil:
+		case *image.ReplayError:
+			err = unreadable(b, failure)
+		default:
+			panic(failure)
+		}
+	}()
+
+	edit := before.Edit()
+	if b.Control() {
+		edit.ReplayBatch(b)
+		return edit.Image(), nil, nil
+	}
+	recs, err := b.Decode()
+	if err != nil {
+		return nil, nil, unreadable(b, err)
+	}
+
+	for i, r := range recs {
+		offset := b.BaseOffset() + int64(i)
+		entries = append(entries, replayRecord(edit, r, offset))
+		edit.Advance(offset+1, b.LeaderEpoch(), b.Timestamp())
+	}
+	return edit.Image(), entries, nil
+}
+
+func replayRecord(edit *image.Edit, record records.Record, offset int64) entry {
+	before := edit.View()
+	e := entry{record: record, imported: before.InTransaction() || before.MetadataVersion() == 0}
+
+	switch r := record.(type) {
+	case *records.PartitionChange:
+		old := partitionOf(before, r)
+		edit.Replay(r, offset)
+		e.shape = shapeOf(edit.View(), r, old)
+		return e
+	case *records.BrokerRegistrationChange:
+		if b, registered := before.Broker(r.BrokerID); registered && kindOfBrokerChange(r) == DirectoryFailure {
+			e.failedDirectories = without(b.LogDirs, r.LogDirs...)
+		}
+	}
+	edit.Replay(record, offset)
+	return e
+}
+
+func unreadable(b records.Batch, err error) error {
+	return fmt.Errorf("cannot apply the batch at offset %d: %w; if a newer Kafka has written it, upgrade YAKt", b.BaseOffset(), err)
+}

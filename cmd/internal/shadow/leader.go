@@ -1,0 +1,118 @@
+package shadow
+
+// This file asks the controllers for what their log does not say.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/security"
+	"yakt/wire"
+)
+
+const (
+	// noNode is the id of an unknown leader, and that of the shadow in its answers.
+	noNode = -1
+	// leaderTimeout limits the questions to a new leader.
+	leaderTimeout = 10 * time.Second
+)
+
+// leader is an active controller, with its quorum.
+type leader struct {
+	wire.Quorum
+	// isYAKt says that the cluster has migrated, so that there is nothing to compare.
+	isYAKt bool
+	// properties are those of its file, without secrets. They are nil if it does not tell them.
+	properties map[string]string
+	// warning says what limits the comparison under this leader, or is empty.
+	warning string
+}
+
+// identifyCluster checks that a controller answers, and sets ClusterID if that tells it.
+func (s *shadow) identifyCluster(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, s.Cluster.Timeout)
+	defer cancel()
+
+	var told string
+	err := s.Cluster.Ask(limited, func(ctx context.Context, addr string) (err error) {
+		if _, err := security.ProbeApache(ctx, addr, s.Cluster.TLS); errors.Is(err, security.ErrBroker) {
+			return client.Final{Err: fmt.Errorf("%s is a broker's listener; set --server to the listener of a controller", addr)}
+		}
+		told, err = s.Cluster.ClusterIDAt(ctx, addr)
+		return err
+	})
+
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		return s.explain(err)
+	case told == "" && s.ClusterID == "":
+		s.Logger.Warn("the controller does not tell its cluster id; add --cluster-id, so that no other cluster can be taken for it")
+	case told == "":
+	case s.ClusterID != "" && s.ClusterID != told:
+		return fmt.Errorf("the controllers belong to cluster %s, not to %s; correct --server or --cluster-id", told, s.ClusterID)
+	default:
+		s.ClusterID = told
+	}
+	return nil
+}
+
+// askLeader finds out which program leads a quorum, and with which settings.
+func (s *shadow) askLeader(ctx context.Context, q wire.Quorum) (leader, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+
+	addr, listed := q.Voters[q.Leader]
+	if !listed {
+		return leader{}, fmt.Errorf("controller %d leads, but is leaving the quorum", q.Leader)
+	}
+	isApache, err := security.ProbeApache(ctx, addr, s.Cluster.TLS)
+	if err != nil {
+		return leader{}, err
+	}
+	if !isApache {
+		warning := fmt.Sprintf("YAKt leads this cluster, so nothing is compared; use the controllers' own page, as at %s", addr)
+		return leader{Quorum: q, isYAKt: true, warning: warning}, nil
+	}
+
+	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(q.Leader))}
+	req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{resource}}
+	resp, err := s.Cluster.Request(ctx, addr, req)
+	if err != nil {
+		return leader{}, err
+	}
+	properties, err := staticProperties(resp.(*kmsg.DescribeConfigsResponse))
+	if err != nil {
+		warning := fmt.Sprintf("the active controller does not tell its settings (%v), so Kafka's defaults are assumed; "+
+			"allow the shadow's principal DescribeConfigs on the cluster", err)
+		return leader{Quorum: q, warning: warning}, nil
+	}
+	return leader{Quorum: q, properties: properties}, nil
+}
+
+// staticProperties returns the values from a node's file, even where a dynamic config hides them.
+func staticProperties(resp *kmsg.DescribeConfigsResponse) (map[string]string, error) {
+	if len(resp.Resources) != 1 {
+		return nil, errors.New("an empty response")
+	}
+	if refusal := kerr.TypedErrorForCode(resp.Resources[0].ErrorCode); refusal != nil {
+		return nil, errors.New(refusal.Message)
+	}
+
+	properties := map[string]string{}
+	for _, config := range resp.Resources[0].Configs {
+		for _, synonym := range config.ConfigSynonyms {
+			if synonym.Source == kmsg.ConfigSourceStaticBrokerConfig && synonym.Value != nil {
+				properties[synonym.Name] = *synonym.Value
+			}
+		}
+	}
+	return properties, nil
+}

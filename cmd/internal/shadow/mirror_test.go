@@ -1,0 +1,208 @@
+package shadow
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/shadow/judge"
+	"yakt/controller/image"
+	"yakt/httpapi"
+	"yakt/records"
+	"yakt/wire"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// follower is a shadow to which the test plays the leader.
+type follower struct {
+	*mirror
+	t    *testing.T
+	stop func()
+}
+
+func startFollower(t *testing.T, dir string) *follower {
+	s := newShadow(Config{ClusterID: "one", DataDir: dir, Logger: slog.New(slog.DiscardHandler), OnReady: func(string) {}})
+	must(t, s.open())
+	f := &follower{t: t, mirror: newMirror(s, nil)}
+	f.stop = sync.OnceFunc(func() {
+		s.history.Close()
+		must(t, s.save())
+	})
+	t.Cleanup(f.stop)
+	return f
+}
+
+var began = time.Now().UnixMilli()
+
+func batchAt(t *testing.T, offset int64, epoch int32, timestamp int64, recs ...records.Record) records.Batch {
+	b := records.NewBatchBuilder(offset, epoch, timestamp)
+	for _, r := range recs {
+		must(t, b.Add(r, records.VersionOf(r, records.LatestMetadataVersion)))
+	}
+	return b.Batch()
+}
+
+// send appends a batch that is not committed yet.
+func (f *follower) send(epoch int32, recs ...records.Record) {
+	end, _ := f.End()
+	must(f.t, f.Append(batchAt(f.t, end, epoch, began, recs...)))
+}
+
+func (f *follower) commitAll() {
+	end, _ := f.End()
+	_, err := f.Committed(end)
+	must(f.t, err)
+}
+
+var bootstrap = &records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)}
+
+func config(key, value string) records.Record {
+	return &records.Config{ResourceType: image.ConfigBroker, Name: key, Value: &value}
+}
+
+func (f *follower) expect(retention string, decisions int64) {
+	f.t.Helper()
+	got, _ := f.shadow.Image().Config(image.ConfigBroker, "", "log.retention.ms")
+	if total := f.shadow.report().Total; got != retention || total != (judge.Counts{Same: decisions}) {
+		f.t.Errorf("got the value %q and %+v; want %q and %d decisions", got, total, retention, decisions)
+	}
+}
+
+func TestOnlyCommittedRecordsCount(t *testing.T) {
+	f := startFollower(t, t.TempDir())
+	f.send(1, bootstrap)
+	f.send(1, config("log.retention.ms", "1000"))
+	_, err := f.Committed(1)
+	must(t, err)
+	f.expect("", 0)
+
+	must(t, f.Truncate(1, 1))
+	must(t, f.Append(batchAt(t, 1, 2, began, config("log.retention.ms", "3000"))[:40]))
+	f.send(2, config("log.retention.ms", "2000"))
+	f.commitAll()
+	f.expect("2000", 1)
+
+	if err := f.Truncate(1, 1); !errors.As(err, new(lastingError)) {
+		t.Errorf("the loss of committed records gives %v", err)
+	}
+}
+
+func TestRestartCountsNothingTwiceAndShowsTheGap(t *testing.T) {
+	dir := t.TempDir()
+	var f *follower
+	for range 2 {
+		f = startFollower(t, dir)
+		f.send(1, bootstrap, config("log.retention.ms", "1000"))
+		f.commitAll()
+		f.expect("1000", 1)
+		f.stop()
+	}
+
+	later := f.shadow.Image().Edit()
+	later.Advance(50, 2, began+1)
+	var checkpoint bytes.Buffer
+	must(t, later.Image().WriteCheckpoint(&checkpoint, began))
+
+	f = startFollower(t, dir)
+	broken := io.MultiReader(bytes.NewReader(checkpoint.Bytes()[:70]), iotest.ErrReader(io.ErrClosedPipe))
+	if err := f.Replace(50, 2, 0, broken); err != io.ErrClosedPipe {
+		t.Errorf("a broken download gives %v", err)
+	}
+	must(t, f.Replace(50, 2, 0, &checkpoint))
+	f.send(2, config("log.retention.ms", "2000"))
+	f.commitAll()
+	f.expect("2000", 2)
+	if gaps := f.shadow.report().Gaps; !slices.Equal(gaps, []judge.Gap{{From: 2, To: 50, Reason: judge.GapCheckpoint}}) {
+		t.Errorf("the gaps are %v", gaps)
+	}
+}
+
+func TestCountsOfAnotherLogAreNotContinued(t *testing.T) {
+	dir := t.TempDir()
+	f := startFollower(t, dir)
+	f.send(1, bootstrap, config("log.retention.ms", "1000"))
+	f.commitAll()
+	f.stop()
+
+	if err := newShadow(Config{ClusterID: "two", DataDir: dir}).open(); err == nil || !strings.Contains(err.Error(), "cluster one") {
+		t.Errorf("another cluster id gives %v", err)
+	}
+	f = startFollower(t, dir)
+	must(t, f.Append(batchAt(t, 0, 1, began+5000, bootstrap)))
+	if _, err := f.Committed(1); err == nil || !strings.Contains(err.Error(), "formatted again") {
+		t.Errorf("a new cluster with the same id gives %v", err)
+	}
+}
+
+func TestSecretsStayOffTheDisk(t *testing.T) {
+	dir := t.TempDir()
+	f := startFollower(t, dir)
+	secret := []byte("hunter2")
+	f.send(1, bootstrap, config("ssl.key.password", string(secret)),
+		&records.Config{ResourceType: image.ConfigBroker, ResourceName: "7", Name: "plugin.token", Value: new(string(secret))},
+		&records.UserScramCredential{Name: "alice", Mechanism: 1, Salt: secret, StoredKey: secret, ServerKey: secret})
+	f.commitAll()
+	f.stop()
+
+	var all []byte
+	must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		content, _ := os.ReadFile(path)
+		all = append(all, content...)
+		return err
+	}))
+	if bytes.Contains(all, secret) || !bytes.Contains(all, []byte("plugin.token")) {
+		t.Errorf("the files have %q", all)
+	}
+}
+
+func TestYAKtsOwnDecisionsAreNotCounted(t *testing.T) {
+	f := startFollower(t, t.TempDir())
+	f.askLeader = func(q wire.Quorum) (leader, error) { return leader{Quorum: q, isYAKt: true}, nil }
+	must(t, f.Leader(wire.Quorum{Leader: 1, Epoch: 1}))
+	f.send(1, bootstrap, config("log.retention.ms", "1000"))
+	f.commitAll()
+	f.expect("1000", 0)
+}
+
+func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
+	f := startFollower(t, t.TempDir())
+	f.send(1, bootstrap)
+	for id := range int32(2) {
+		f.send(1, &records.RegisterBroker{BrokerID: 101 + id, IncarnationID: records.UUID{1}})
+	}
+
+	canStop := func(lastFetchMillis int64, epoch int32) httpapi.CanStop {
+		f.commitAll()
+		q := &client.Quorum{Leader: 1, Epoch: epoch, End: 3, Members: []client.Member{
+			{ID: 1, Votes: true, Leads: true}, {ID: 101}, {ID: 102, HeardAgo: lastFetchMillis, CaughtAgo: lastFetchMillis},
+		}}
+		found := survey{began: time.Now(), quorum: q, voters: []voterReply{{id: 1}}}
+		return f.shadow.factsOf(t.Context(), found, found.began.Add(-time.Second)).CanStop(f.shadow.Image(), 101)
+	}
+	if got := canStop(100, 1); got.Answer != "yes" {
+		t.Errorf("with a new fetch: %+v", got)
+	}
+	if got := canStop(1500, 1); got.Answer != "unknown" {
+		t.Errorf("with a fetch from before the question: %+v", got)
+	}
+	if got := canStop(100, 2); got.Answer != "unknown" || !got.Stale {
+		t.Errorf("without the records of the new leader: %+v", got)
+	}
+}

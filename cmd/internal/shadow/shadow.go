@@ -1,0 +1,257 @@
+// Package shadow follows the metadata log of Apache's controllers, and changes nothing. It serves what a controller of YAKt
+// would show about the cluster, and lets package judge compare each decision with YAKt's plan.
+//
+//	shadow.go     starts and stops the parts, and stores the tally
+//	follow.go     fetches the log, and retries
+//	mirror.go     applies its committed part
+//	authors.go    tells the history which records belong together
+//	leader.go     asks the controllers for the cluster's id and for their settings
+//	survey.go     asks them for the facts of the health checks
+//	serve.go      HTTP and the metrics
+//
+// The log has passwords and keys. So the metadata stays in memory, and is fetched again after a restart. The disk gets
+// only the history and the tally, which have neither.
+package shadow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/shadow/judge"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/store"
+	"yakt/wire"
+	"yakt/wire/ssl"
+)
+
+const (
+	// tallyFile is the name of the stored tally in the data directory.
+	tallyFile = "shadow.json"
+	// saveInterval is how often it is stored. After a crash, the decisions since then are judged again.
+	saveInterval = 5 * time.Second
+
+	// historyAge and historyBytes limit the history. The disk may be that of a controller, so its size is modest.
+	historyAge   = 30 * 24 * time.Hour
+	historyBytes = 256 << 20
+)
+
+// Config has the settings of a shadow.
+type Config struct {
+	// Cluster connects to the controllers.
+	Cluster *client.Client
+	// ClusterID is the id that they must have. It may be empty.
+	ClusterID string
+	DataDir   string
+	// Listener gets the HTTP requests. With TLS, which may be nil, it accepts only encrypted connections.
+	Listener net.Listener
+	TLS      *ssl.TLS
+	// HostNames are those by which browsers may reach the listener.
+	HostNames []string
+	Logger    *slog.Logger
+	// OnReady is called once, when the shadow has first caught up.
+	OnReady func(clusterID string)
+}
+
+// shadow has the state that its goroutines share.
+type shadow struct {
+	Config
+	history *history.History
+	surveys singleflight.Group
+	// started is closed once the shadow has first caught up.
+	started chan struct{}
+
+	// mu guards the remaining fields. Only the follower changes them, so it reads them without the lock.
+	mu sync.Mutex
+	// image is the committed metadata. published is closed when it is replaced.
+	image     *image.Image
+	published chan struct{}
+	tally     judge.Tally
+	// leader is the one that the follower has connected to last.
+	leader leader
+	// caughtUp is when the image last had all records that the leader had committed. It is zero before the first time.
+	caughtUp time.Time
+	// problem is the reason why the follower waits to try again, or nil.
+	problem error
+}
+
+// Run runs a shadow until ctx ends. It fails if it cannot begin. Once it has caught up, it outlasts any problem, and shows it.
+func Run(ctx context.Context, config Config) error {
+	// Kafka takes each folder in a log directory for a partition, and does not start if the name is not one.
+	dir, err := filepath.Abs(config.DataDir)
+	if err != nil {
+		return err
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, store.MetaFile)); err == nil {
+			return fmt.Errorf("%s belongs to a broker or a controller; set --data-dir to a place outside it", dir)
+		}
+	}
+
+	s := newShadow(config)
+	if err := s.identifyCluster(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if err := os.MkdirAll(config.DataDir, 0o700); err != nil {
+		return fmt.Errorf("--data-dir: %w", err)
+	}
+	locked := false
+	err = migrate.Reserve(config.DataDir, func() error {
+		locked = true
+		return s.run(ctx)
+	})
+	if !locked {
+		return fmt.Errorf("--data-dir: %w, or give this shadow a directory of its own", err)
+	}
+	return err
+}
+
+func newShadow(config Config) *shadow {
+	s := &shadow{Config: config, started: make(chan struct{}), image: new(image.Image), published: make(chan struct{})}
+	s.leader.Quorum = wire.Quorum{Leader: noNode}
+	return s
+}
+
+func (s *shadow) run(ctx context.Context) error {
+	if err := s.open(); err != nil {
+		return err
+	}
+	defer s.history.Close()
+
+	ctx, cancel := context.WithCancel(ctx)
+	var parts sync.WaitGroup
+	parts.Go(func() { s.serve(ctx) })
+	parts.Go(func() {
+		for peers.Pause(ctx, saveInterval) {
+			if err := s.save(); err != nil {
+				s.Logger.Warn("cannot store the counts", "err", err)
+			}
+		}
+	})
+
+	err := s.follow(ctx)
+	cancel()
+	parts.Wait()
+	return errors.Join(err, s.save())
+}
+
+// open reads the tally of an earlier run, and starts the history.
+func (s *shadow) open() error {
+	err := migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &s.tally)
+	fresh := errors.Is(err, os.ErrNotExist)
+	if err != nil && !fresh {
+		return err
+	}
+
+	switch stored := s.tally.ClusterID; {
+	case s.ClusterID == "":
+		s.ClusterID = stored
+	case stored != "" && stored != s.ClusterID && s.tally.To > 0:
+		return fmt.Errorf("%s has the counts of cluster %s, not of %s; correct --server, or use another --data-dir",
+			s.DataDir, stored, s.ClusterID)
+	}
+	s.tally.ClusterID = s.ClusterID
+
+	// A history without a tally may be of another cluster, or no history at all, and must be neither shown nor deleted.
+	folder := filepath.Join(s.DataDir, history.Folder)
+	if _, err := os.Stat(folder); err == nil && fresh {
+		return fmt.Errorf("%s exists, but %s does not; move that folder away, or use another --data-dir", folder, tallyFile)
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
+
+	s.history = history.New(history.Config{
+		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: historyBytes, Image: s.Image, Logger: s.Logger,
+	})
+	s.history.Start(historyLog{}, history.Peers{Addresses: func() []string { return nil }})
+	return nil
+}
+
+func (s *shadow) save() error {
+	return migrate.WriteNote(filepath.Join(s.DataDir, tallyFile), s.report().Tally)
+}
+
+// historyLog implements history.Log. The tally binds the directory to a cluster, whose id may only become known later.
+type historyLog struct{}
+
+func (historyLog) ClusterID() string { return "shadow" }
+
+func (historyLog) FreeBytes() (uint64, bool) { return 0, false }
+
+// Image returns the committed metadata.
+func (s *shadow) Image() *image.Image {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.image
+}
+
+// WaitFor returns nil once the image has all records below an offset.
+func (s *shadow) WaitFor(ctx context.Context, end int64) error {
+	for {
+		s.mu.Lock()
+		reached, published := s.image.EndOffset() >= end, s.published
+		s.mu.Unlock()
+		if reached {
+			return nil
+		}
+
+		select {
+		case <-published:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// maxSilence is how long the metadata counts as current without a word from the leader, which answers twice a second.
+const maxSilence = 10 * time.Second
+
+// ready returns nil if the metadata is current, and otherwise the reason.
+func (s *shadow) ready() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch {
+	case s.problem != nil:
+		return fmt.Errorf("the shadow cannot follow the log: %w", s.problem)
+	case s.caughtUp.IsZero():
+		return errors.New("the shadow is still reading the log")
+	case time.Since(s.caughtUp) > maxSilence:
+		return fmt.Errorf("the shadow has been behind the leader since %s", s.caughtUp.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (s *shadow) report() judge.Report {
+	s.mu.Lock()
+	report, warning := s.tally.Report(), s.leader.warning
+	s.mu.Unlock()
+
+	if err := s.ready(); err != nil {
+		report.Warnings = append(report.Warnings, err.Error())
+	}
+	if warning != "" {
+		report.Warnings = append(report.Warnings, warning)
+	}
+	return report
+}
+
+// change changes the fields that mu guards.
+func (s *shadow) change(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}

@@ -1,0 +1,82 @@
+package health
+
+// This file has what differs in the answers of a shadow, which watches Apache's controllers. They do not report on
+// themselves, and none of YAKt's commands can change their cluster.
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// checkShadowBlind notes what a shadow cannot see, so that nobody takes its ok for more than it is.
+func (c *cluster) checkShadowBlind(checks *checkList) {
+	if c.facts.Shadow {
+		summary := "A shadow sees the metadata, and which nodes fetch it. Heartbeats, disks, certificates, logins, settings " +
+			"and the calls between controllers are unchecked."
+		checks.addAlways("SHADOW_UNCHECKED", Note, finding{}, summary, remedy{})
+	}
+}
+
+// checkShadowBehind is checkStaleAnswer for a shadow.
+func (c *cluster) checkShadowBehind(checks *checkList) {
+	summary := fmt.Sprintf("This answer is out of date, from metadata up to offset %d: %s.",
+		c.facts.Offset, cmp.Or(c.facts.ShadowProblem, "the shadow is behind the leader"))
+	fix := remedy{hint: "If that lasts, check the shadow's log."}
+	checks.addAlways("STALE_ANSWER", Warning, finding{}, summary, fix)
+}
+
+// kafkaSentences replaces the sentences that name YAKt's commands, or that rely on its rules.
+var kafkaSentences = map[Action]string{
+	RemoveBroker: "If NODES will not return, move the replicas with `kafka-reassign-partitions.sh`, and then run " +
+		"`kafka-cluster.sh unregister`. Otherwise change advertised.listeners before the next start.",
+	RemoveDummies: "Remove NODES with `kafka-cluster.sh unregister`.",
+	Reassign:      "Move the replicas of NODES, which the cluster no longer has, with `kafka-reassign-partitions.sh`.",
+	ElectUnclean:  "If you accept the loss of records, run `kafka-leader-election.sh --election-type unclean`.",
+	AddReplicas:   "Give each topic more replicas than its min.insync.replicas, with `kafka-reassign-partitions.sh`.",
+	Rebalance:     "Even them out with `kafka-reassign-partitions.sh`.",
+	RepairDisk: "Repair the failed disk of NODES, and restart the process. " +
+		"Replace it with an empty one only once each of its partitions has a leader on another broker.",
+}
+
+// kafkaHints does the same for the hints of checks.
+var kafkaHints = map[string]string{
+	"BROKER_FENCED": "If a broker is gone for good, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
+		"`kafka-cluster.sh unregister`.",
+	"BROKER_UNKNOWN":  "The active controller has had no recent fetch of the metadata from there. If that lasts, check the process.",
+	"CONTROLLER_DOWN": "If a controller of a dynamic quorum is gone for good, run `kafka-metadata-quorum.sh remove-controller`.",
+	"NO_QUORUM":       "If they run, check that the shadow can reach them, and may describe the cluster.",
+}
+
+// withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.
+func (c *cluster) withKafkasTools(checks checkList) checkList {
+	for i, check := range checks {
+		checks[i].Remedy = c.remedyText(check.Steps, check.Remedy, kafkaHints[check.Code])
+	}
+	return checks
+}
+
+// remedyText returns the text of a remedy as it is, or for a shadow with Kafka's tools. kafkaHint replaces its hint, if set.
+func (c *cluster) remedyText(steps []Step, text, kafkaHint string) string {
+	if !c.facts.Shadow {
+		return text
+	}
+
+	var parts []string
+	for _, step := range steps {
+		_, sentence := newRemedy(step.Action, step.Kind, step.IDs...).stepsAndText()
+		text = strings.TrimSpace(strings.TrimPrefix(text, sentence))
+		if replacement, ok := kafkaSentences[step.Action]; ok {
+			sentence = strings.Replace(replacement, "NODES", nameAll(step.Kind, step.IDs), 1)
+		}
+		parts = append(parts, sentence)
+	}
+	hint := cmp.Or(kafkaHint, text) // Only the hint is left of the text.
+	return strings.TrimSpace(strings.Join(append(parts, hint), " "))
+}
+
+// howToElectWithKafka is howToElectUncleanly for a shadow. No character of a topic's name means anything to a shell.
+func howToElectWithKafka(p *partition) string {
+	return fmt.Sprintf("To accept the loss, run `kafka-leader-election.sh --bootstrap-server BROKER --election-type unclean "+
+		"--topic=%s --partition=%d`.", p.topic.Name, p.id)
+}

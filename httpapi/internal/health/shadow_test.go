@@ -1,0 +1,58 @@
+package health
+
+import (
+	"encoding/json"
+	"regexp"
+	"testing"
+
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// newShadowWorld returns a healthy cluster as a shadow sees it.
+func newShadowWorld() *world {
+	w := newWorld(true)
+	w.Shadow = true
+	w.NodeID = -1
+	w.Fetches = map[int32]query.Condition{}
+	for b := range w.img.Brokers() {
+		w.Fetches[b.ID] = query.Serving
+	}
+	for i := range w.Members {
+		w.Members[i].Node = nil
+	}
+	w.add([]int32{101, 102, 103}, []int32{101, 102, 103})
+	return w
+}
+
+func TestShadowCallsAHealthyClusterOKAndSaysWhatIsUnchecked(t *testing.T) {
+	w := newShadowWorld()
+	if report := w.Status(w.img); report.Verdict != OK || codes(report.Checks) != "SHADOW_UNCHECKED" {
+		t.Errorf("got %s with %s", report.Verdict, codes(report.Checks))
+	}
+}
+
+func TestShadowAdvisesNothingThatNeedsYAKt(t *testing.T) {
+	needsYAKt := regexp.MustCompile(`yakt (drain|elect|unregister|replicas|rebalance|quorum|goals|policy)|recovery\.md|ontroller -1`)
+	for name, trouble := range map[string]func(*world){
+		"a fenced broker":   func(w *world) { w.fence(true, 101) },
+		"an offline topic":  func(w *world) { w.fence(true, 101, 102, 103); w.fence(false, 101) },
+		"a removed broker":  func(w *world) { w.fence(true, 102); w.replay(&records.UnregisterBroker{BrokerID: 102}) },
+		"a dead controller": func(w *world) { w.down(2) },
+		"no majority":       func(w *world) { w.down(2, 3) },
+		"an election":       func(w *world) { w.LeaderID = -1 },
+		"old metadata":      func(w *world) { w.Stale = true },
+	} {
+		w := newShadowWorld()
+		for range 20 {
+			w.add([]int32{104}, []int32{104})
+		}
+		trouble(w)
+
+		report := w.Status(w.img)
+		text, _ := json.Marshal([]any{report, w.Why(w.img, w.topic(), AllPartitions), w.CanStop(w.img, 1, 103, 104)})
+		if found := needsYAKt.Find(text); found != nil || report.Verdict == OK {
+			t.Errorf("%s: the verdict is %s, and the answers contain %q", name, report.Verdict, found)
+		}
+	}
+}

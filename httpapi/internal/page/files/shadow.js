@@ -1,0 +1,56 @@
+// Shows how YAKt's plans compare with the decisions of Apache's controllers. Only a shadow has this section.
+
+import { get, Poller } from './api.js';
+import { byId, h, show } from './dom.js';
+import { badge, capitalized, count, notice, number, plain, prose, table, time } from './parts.js';
+
+let isShadow = false;
+
+const comparison = new Poller({
+  every: 5000,
+  load: async (signal) => (isShadow ? get('v1/shadow', {}, signal) : null),
+  show({ value: r, problem }) {
+    byId('shadow').hidden = !isShadow;
+    show(byId('shadow-state'), r?.total.differs > 0 && badge('warning', count(r.total.differs, 'difference')));
+    show(byId('shadow-detail'), notice(problem, r), r && [summary(r), counts(r), details(r)]);
+  },
+});
+
+// showComparison begins to show the section once a health report says that a shadow has made it.
+export function showComparison(report) {
+  if (!report || Boolean(report.shadow) === isShadow) return;
+  isShadow = !isShadow;
+  comparison.now();
+}
+
+const name = (kind) => capitalized(kind.replaceAll('-', ' ').replace(/^(isr|acl|scram)\b/, (word) => word.toUpperCase()));
+
+const summary = (r) => [
+  r.warnings.map((warning) => h('p.notice', null, plain(`${capitalized(warning)}.`))),
+  h('div.goals', { key: 'summary' },
+    h('p', null, plain(r.summary), r.since && h('span.faint', null, ' Counted since ', time(r.since), '.')))];
+
+const counts = ({ kinds }) => Object.keys(kinds).length > 0 && table(
+  ['Kind', 'Same.number', 'By design.number', 'Differs.number', 'Not judged.number'],
+  Object.entries(kinds).map(([kind, c]) =>
+    [kind, name(kind), ...[c.same, c.differsByDesign, c.differs, c.notJudged].map(number)]));
+
+const details = (r) => h('div.goals', { key: 'details' },
+  list('Latest differences without a known reason', findings(r.latestDiffers), true),
+  list('Reasons for the differences by design', reasons(r.byDesignReasons)),
+  list('Latest differences by design', findings(r.latestDiffersByDesign)),
+  list('Why decisions were not judged', reasons(r.notJudgedReasons)),
+  list('Missed records', r.gaps.map((gap) => `Offsets ${number(gap.from)} to ${number(gap.to - 1)}: ${gap.reason}`), true),
+  list('Kinds never seen', r.neverSeen.map(name)),
+  list('What this cannot prove', r.limits));
+
+const list = (title, items, open = false) => items.length > 0 &&
+  h('details', { key: title, open }, h('summary', null, title), h('ul', null, items.map((item) => h('li', null, item))));
+
+const reasons = (all) => Object.entries(all).map(([reason, n]) => [`${number(n)} × `, prose(reason)]);
+
+const findings = (all) => [...all].reverse().map((f) => [
+  h('strong', null, name(f.kind)), ` at offset ${number(f.offset)}, `, time(f.time), f.rules && [': ', prose(f.rules.join('; '))],
+  f.differences.map((d) => h('div', null, plain(capitalized(d.subject)),
+    h('div.faint', null, 'Apache: ', plain(d.apache)), h('div.faint', null, 'YAKt: ', plain(d.yakt)))),
+  f.total > f.differences.length && h('div.faint', null, `And ${number(f.total - f.differences.length)} more.`)]);

@@ -1,0 +1,55 @@
+package browser
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/integration/apache"
+	"yakt/integration/harness"
+)
+
+func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+
+	dir, broker, controller := harness.TempDir(t), harness.FreeAddr(t), harness.FreeAddr(t)
+	file, data := filepath.Join(dir, "server.properties"), filepath.Join(dir, "data")
+	check(t, os.WriteFile(file, []byte(strings.Join([]string{
+		"process.roles=broker,controller",
+		"node.id=1",
+		"controller.quorum.voters=1@" + controller,
+		"controller.listener.names=CONTROLLER",
+		"listeners=PLAINTEXT://" + broker + ",CONTROLLER://" + controller,
+		"log.dirs=" + data,
+	}, "\n")), 0o600))
+	apache.Format(t, "MkU3OEVBNTcwNTJENDM2Qk", file)
+	kafka := harness.StartProcess(t, "Kafka", apache.ServerCommand(t, file))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	check(t, kafka.Output().WaitFor(ctx, func(log string) bool { return strings.Contains(log, "Kafka Server started") }))
+
+	shadow := harness.StartShadow(t, harness.TempDir(t), "--server", controller)
+	ask(t, &harness.Yakt{Addr: controller}, "test", topics(1, "orders"))
+	c.open(t, "http://"+shadow.Addr+"/")
+	c.waitVerdict(t, "Healthy")
+	c.waitText(t, "#topics", "orders")
+	c.waitText(t, "#events", "orders")
+	c.waitText(t, "#shadow", "YAKt plans the same result", "Topic creation", "Unfencing")
+
+	out, err := harness.RunYakt(t, "shadow", "report", data)
+	if err != nil || !strings.Contains(out, "\ntopic-creation") || strings.Contains(out, "without a known reason") {
+		t.Errorf("the report on the directory: %v\n%s", err, out)
+	}
+	out, _ = harness.RunYakt(t, "shadow", "--server", broker, "--addr", "127.0.0.1:0", "--data-dir", harness.TempDir(t))
+	if !strings.Contains(out, "is a broker's listener") {
+		t.Errorf("a broker's address gives: %s", out)
+	}
+
+	kafka.Kill()
+	c.waitVerdict(t, "No majority")
+}
