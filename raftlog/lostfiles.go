@@ -16,6 +16,10 @@ import (
 // diagnosisTimeout limits the search for lost files after a failure. A disk that has failed may hang too.
 const diagnosisTimeout = 10 * time.Second
 
+// snapshotAttempts is at how many checks in a row a node tries to replace a lost snapshot, before that counts as a loss.
+// One attempt can fail merely because a metadata transaction is open.
+const snapshotAttempts = 4
+
 // LostFile says which file this node has lost since its start, as in "PATH is missing", or returns nothing. Such a node
 // also has a Verdict, until its process ends.
 func (l *Log) LostFile() string {
@@ -31,6 +35,7 @@ func (l *Log) watchFiles() {
 	ticker := time.NewTicker(l.config.DiskInterval)
 	defer ticker.Stop()
 
+	failedAttempts := 0
 	for {
 		select {
 		case <-ticker.C:
@@ -38,7 +43,16 @@ func (l *Log) watchFiles() {
 			return
 		}
 
-		l.replaceLostSnapshot()
+		if err := l.replaceLostSnapshot(); err != nil {
+			l.logger.Warn("raftlog: snapshot failed", "due", "a lost file", "err", err)
+			failedAttempts++
+			if failedAttempts < snapshotAttempts {
+				continue
+			}
+		} else {
+			failedAttempts = 0
+		}
+
 		if _, err := l.store.CheckFiles(); err != nil {
 			l.logger.Warn("raftlog: cannot check the files of the data directory", "dir", l.config.Dir, "err", err)
 		}
@@ -47,23 +61,29 @@ func (l *Log) watchFiles() {
 
 // replaceLostSnapshot takes a snapshot if the file of the newest one is gone or empty. The state in memory has all that
 // the file had, so this loss need not stop the node.
-func (l *Log) replaceLostSnapshot() {
+func (l *Log) replaceLostSnapshot() error {
+	fs := l.config.FS
 	newest, found := l.snapshots.Newest()
-	if !found {
-		return
+
+	// A data directory that has been moved or emptied as a whole gets no new files.
+	hasIdentity, _ := store.Exists(fs, fs.PathJoin(l.config.Dir, store.MetaFile))
+	if !found || !hasIdentity {
+		return nil
 	}
 
-	path := l.config.FS.PathJoin(l.config.Dir, store.MetadataDir, newest.ID.FileName())
-	info, err := l.config.FS.Stat(path)
+	folder := fs.PathJoin(l.config.Dir, store.MetadataDir)
+	path := fs.PathJoin(folder, newest.ID.FileName())
+	info, err := fs.Stat(path)
 	isEmpty := err == nil && info.Size() == 0
 	if !isEmpty && !errors.Is(err, os.ErrNotExist) {
-		return
+		return nil
 	}
 
 	l.logger.Error("raftlog: a snapshot has been deleted or emptied; taking another one", "file", path)
-	if err := l.Snapshot(); err != nil {
-		l.logger.Warn("raftlog: snapshot failed", "due", "a lost file", "err", err)
+	if err := store.MakeDir(fs, folder); err != nil {
+		return err
 	}
+	return l.Snapshot()
 }
 
 // endUnlessFilesLost calls Config.Fatal for a log that has failed, unless it has lost files. Such a loss can show as any

@@ -121,3 +121,27 @@ func TestVoterWithoutItsFilesDoesNotCount(t *testing.T) {
 		}
 	})
 }
+
+// TestLostSnapshotsCountOnlyIfNoneCanBeTaken deletes their folder while an open transaction prevents a new one.
+func TestLostSnapshotsCountOnlyIfNoneCanBeTaken(t *testing.T) {
+	for _, transactionEnds := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := stoppedAfterSnapshots(t, 3)
+			n := openNode(t, fs, "d")
+			n.lead()
+			n.mustAppend(n.part("b", true, false))
+			must(fs.RemoveAll("d/" + store.MetadataDir))
+			time.Sleep(15 * time.Second) // virtual
+			n.mustAppend(n.part("b", false, transactionEnds))
+			time.Sleep(45 * time.Second) // virtual
+
+			if !transactionEnds {
+				checkStaysWithoutAcknowledging(t, n)
+				return
+			}
+			n.set("b", "2")
+			n.Close()
+			checkOpensWhole(t, fs)
+		})
+	}
+}

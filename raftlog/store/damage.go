@@ -29,6 +29,7 @@ type Damage struct {
 const (
 	fileMissing  = "is missing"
 	fileEmptied  = "has lost its content"
+	fileOutdated = "lacks writes that the node has acknowledged"
 	fileReplaced = "has been replaced by another file"
 )
 
@@ -59,24 +60,26 @@ func FindDamage(fs vfs.FS, dir string) (*Damage, error) {
 	})
 }
 
-// confirmDamage returns the damage that a check finds twice in a row. A running node deletes the files that it no longer
-// needs, perhaps during the first check. The second one begins after that, so it does not ask for such a file.
-func confirmDamage(check func() error) (*Damage, error) {
-	err := check()
-	first, found := errors.AsType[*Damage](err)
-	if !found {
-		return nil, err
-	}
+// maxChecks limits how often confirmDamage checks files that keep changing.
+const maxChecks = 100
 
-	err = check()
-	second, found := errors.AsType[*Damage](err)
-	if !found {
-		return nil, err
+// confirmDamage repeats a check until it finds no damage, or the same one twice in a row. A running node deletes the files
+// that it no longer needs, perhaps during one check. The next one begins after that, so it does not ask for such a file.
+// While a job deletes the directory, each check may find another file.
+func confirmDamage(check func() error) (*Damage, error) {
+	var previous Damage
+	for range maxChecks {
+		err := check()
+		damage, found := errors.AsType[*Damage](err)
+		if !found {
+			return nil, err
+		}
+		if *damage == previous {
+			return damage, nil
+		}
+		previous = *damage
 	}
-	if *first != *second {
-		return nil, nil
-	}
-	return second, nil
+	return nil, fmt.Errorf("raftlog: the files keep changing; at last, %s", previous.String())
 }
 
 // checkBeforeOpen is checkUnlistedFiles with the stored list of used write-ahead logs.
@@ -99,7 +102,7 @@ func checkUnlistedFiles(fs vfs.FS, dir string, used []fileNumber) (needed []file
 	}
 	database, err := pebble.Peek(dir, fs)
 	if err != nil {
-		return nil, err
+		return nil, missingOr(err, dir)
 	}
 
 	// Pebble writes its options as the last step of each start.
@@ -128,6 +131,9 @@ func checkUnlistedFiles(fs vfs.FS, dir string, used []fileNumber) (needed []file
 		}
 		needed = append(needed, number)
 	}
+	if err := checkLastWrite(fs, dir, names, firstNeeded); err != nil {
+		return nil, err
+	}
 	return needed, checkSomeWALIsLeft(fs, dir, database, firstNeeded)
 }
 
@@ -149,7 +155,7 @@ func checkSomeWALIsLeft(fs vfs.FS, dir string, database *pebble.DBDesc, firstNee
 
 	names, err := fs.List(dir)
 	if err != nil {
-		return err
+		return missingOr(err, dir)
 	}
 	for _, name := range names {
 		if number, isWAL := parseFileName(name, "", walSuffix); isWAL && number >= firstNeeded {

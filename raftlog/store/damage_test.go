@@ -297,12 +297,16 @@ func TestCopyInThePlaceOfAnOpenDirectoryIsNoticed(t *testing.T) {
 	fill(t, s, 1)
 	must(os.Rename(dir, dir+".old"))
 	must(os.CopyFS(dir, os.DirFS(dir+".old")))
+	must(s.StoreLog(entry(2)))
 
 	if damage, err := s.CheckFiles(); damage == nil || damage.Problem != fileReplaced {
 		t.Errorf("the check finds %v, %v", damage, err)
 	}
-	if s.StoreLog(entry(2)) == nil {
+	if s.StoreLog(entry(3)) == nil {
 		t.Error("a write to the old directory is acknowledged")
+	}
+	if damage, err := FindDamage(vfs.Default, dir); damage == nil {
+		t.Errorf("the copy lacks an entry, but passes: %v", err)
 	}
 }
 
@@ -345,6 +349,9 @@ func TestRemainsHaveTheNewestVersionOfEachEntry(t *testing.T) {
 		}
 	}
 	checkEpochs(records.SnapshotID{EndOffset: 2, Epoch: 2}, 7)
+	if remains, err := readRemains(fs, ""); err != nil || remains.Furthest() != (records.SnapshotID{EndOffset: 3, Epoch: 7}) {
+		t.Errorf("the furthest batch does not end at offset 3 of epoch 7: %v", err)
+	}
 
 	removeWALs(fs)
 	checkEpochs(records.SnapshotID{})
@@ -356,5 +363,42 @@ func TestNoWriteToALogThatWasDeletedUnusedIsAcknowledged(t *testing.T) {
 	removeWALs(fs)
 	if err := s.StoreLog(entry(1)); !errors.As(err, new(*Damage)) {
 		t.Errorf("the write returns %v, expected a missing file", err)
+	}
+}
+
+func TestOnlyTheOriginalOfALostLogCanBePutBack(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openInDataDir(t, fs, ".")
+	fill(t, s, 2)
+	path, _ := newestLog(t, fs)
+	must(vfs.Copy(fs, path, "copy"))
+	must(fs.Rename(path, "original"))
+	must(s.StoreLog(entry(3)))
+	if damage, err := s.CheckFiles(); damage == nil {
+		t.Fatalf("the loss is not noticed: %v", err)
+	}
+	must(s.Close())
+
+	must(fs.Rename("copy", path))
+	if refusal := checkHasEntries(t, fs, 3); !strings.Contains(refusal.Error(), path) {
+		t.Errorf("with the copy: %v", refusal)
+	}
+	must(fs.Rename("original", path))
+	for range 2 {
+		if refusal := checkHasEntries(t, fs, 3); refusal != nil {
+			t.Errorf("with the original: %v", refusal)
+		}
+	}
+}
+
+func TestDeletionThatIsUnderWayIsALoss(t *testing.T) {
+	gone := []string{"table", "marker", "log", "log"}
+	damage, err := confirmDamage(func() error {
+		next := &Damage{Path: gone[0], Problem: fileMissing}
+		gone = gone[1:]
+		return next
+	})
+	if damage == nil {
+		t.Errorf("no loss is found: %v", err)
 	}
 }

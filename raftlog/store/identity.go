@@ -123,6 +123,7 @@ func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
 	if err != nil {
 		return id, err
 	}
+	s.directoryID.Store(&valid.Directory)
 
 	if !inDatabase {
 		batch := s.db.NewBatch()

@@ -28,8 +28,12 @@ func (s *Store) CheckFiles() (*Damage, error) {
 
 // failForLoss fails the store because of a lost file.
 func (s *Store) failForLoss(damage *Damage) {
-	s.lostFile.CompareAndSwap(nil, damage)
+	isFirst := s.lostFile.CompareAndSwap(nil, damage)
 	s.fail(damage)
+	if isFirst {
+		s.lastWriteAtLoss.Store(s.lastWrite.Load())
+		s.leaveLastWrite()
+	}
 }
 
 // checkFilesOnce is one attempt of CheckFiles.
@@ -54,7 +58,8 @@ func (s *Store) checkFilesOnce() error {
 
 // openWAL is the write-ahead log to which Pebble writes.
 type openWAL struct {
-	path string
+	number fileNumber
+	path   string
 	// onDisk identifies the file, whatever its name. It is nil on a file system in memory.
 	onDisk os.FileInfo
 }
@@ -66,12 +71,12 @@ func (s *Store) noteWALCreated(info pebble.WALCreateInfo) {
 		s.failForLoss(damage)
 	}
 
-	current := &openWAL{path: info.Path}
+	current := &openWAL{number: fileNumber(info.FileNum), path: info.Path}
 	if s.fs == vfs.Default {
 		current.onDisk, _ = os.Stat(info.Path) // checkCurrentWAL reports a missing file.
 	}
 	s.currentWAL.Store(current)
-	s.wals.noteCreated(fileNumber(info.FileNum))
+	s.wals.noteCreated(current.number)
 }
 
 // checkCurrentWAL returns a Damage unless new writes reach the data directory. If a copy has been put in its place, all

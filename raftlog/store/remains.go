@@ -61,7 +61,9 @@ func readRemains(fs vfs.FS, dir string) (*Remains, error) {
 		}
 
 		if number, isWAL := parseFileName(name, "", walSuffix); isWAL {
-			r.addWAL(data, number)
+			for write := range intactWrites(data, number) {
+				r.addWrite(write)
+			}
 		} else {
 			r.addTable(data)
 		}
@@ -96,29 +98,6 @@ func (r *Remains) addTable(data []byte) {
 			return
 		}
 		r.add(row.K, value)
-	}
-}
-
-// addWAL adds the rows of the write-ahead log with a number.
-func (r *Remains) addWAL(data []byte, number fileNumber) {
-	var write []byte
-	for position := 0; position < len(data); {
-		block := restOfBlock(data, position)
-		if isPadding(block) {
-			position += len(block)
-			continue
-		}
-		chunk, intact := readChunk(block, uint32(number))
-		if !intact {
-			return
-		}
-
-		position += chunk.size
-		write = append(write, chunk.data...)
-		if chunk.endsWrite {
-			r.addWrite(write)
-			write = write[:0]
-		}
 	}
 }
 
@@ -197,4 +176,15 @@ func (r *Remains) BatchesAfter(base records.SnapshotID) iter.Seq2[records.Batch,
 			}
 		}
 	}
+}
+
+// Furthest returns the end of the last intact batch, even one behind a gap. It is zero if there is none.
+func (r *Remains) Furthest() (end records.SnapshotID) {
+	for entry := range r.entries() {
+		batch, _, err := records.ParseBatch(entry.Data)
+		if entry.Type == raft.LogCommand && err == nil && batch.LeaderEpoch() >= end.Epoch {
+			end = records.SnapshotID{EndOffset: batch.EndOffset(), Epoch: batch.LeaderEpoch()}
+		}
+	}
+	return end
 }

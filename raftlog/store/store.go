@@ -22,7 +22,7 @@
 //	waltail.go       works around Pebble 2.1.7, which can overlook damage
 //	usedwals.go      lists the write-ahead logs that must exist; manifest.go says until when
 //	pebblefs.go      guards the steps in which Pebble begins a new file
-//	lostfiles.go     notices files that vanish while the database is open
+//	lostfiles.go     notices files that vanish while the database is open; lastwrite.go tells the next start
 //
 // Other files are about the data directory:
 //
@@ -57,6 +57,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/records"
 )
 
 // A Store is raft's LogStore and StableStore in one Pebble database. A row is a key with its value, and the first
@@ -77,6 +79,10 @@ type Store struct {
 	wals walList
 	// currentWAL is the one that gets the next write. It is nil in a store that is open for reading.
 	currentWAL atomic.Pointer[openWAL]
+	// lastWrite is the latest synced write, or nil. lastWriteAtLoss is its value when a lost file failed the store.
+	lastWrite, lastWriteAtLoss atomic.Pointer[writePosition]
+	// directoryID is the id of the data directory, once Identity.Claim has confirmed it.
+	directoryID atomic.Pointer[records.UUID]
 	// onFail receives the first failure of the database, if that happens after ReportFailures.
 	onFail func(error)
 
@@ -297,6 +303,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
+	s.leaveLastWrite()
 	return errors.Join(s.db.Close(), s.wals.close())
 }
 

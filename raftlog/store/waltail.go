@@ -35,6 +35,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
@@ -149,6 +150,33 @@ func findDamage(data []byte, logNumber uint32) (badAt int, lastIntactOffset int6
 		}
 	}
 	return 0, 0, false
+}
+
+// intactWrites yields the writes in the WAL with a number, up to the first bad chunk. Each is valid until the next one.
+func intactWrites(data []byte, number fileNumber) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var write []byte
+		for position := 0; position < len(data); {
+			block := restOfBlock(data, position)
+			if isPadding(block) {
+				position += len(block)
+				continue
+			}
+			chunk, intact := readChunk(block, uint32(number))
+			if !intact {
+				return
+			}
+
+			position += chunk.size
+			write = append(write, chunk.data...)
+			if chunk.endsWrite {
+				if !yield(write) {
+					return
+				}
+				write = write[:0]
+			}
+		}
+	}
 }
 
 // restOfBlock returns the bytes of a WAL from a position to the end of its block, or of the file if that comes first.

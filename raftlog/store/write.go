@@ -29,19 +29,29 @@ func (s *Store) writeSynced(batch *pebble.Batch, operation string) error {
 		return errors.New("raftlog: an earlier write failed")
 	}
 
+	var wal fileNumber
+	if current := s.currentWAL.Load(); current != nil {
+		wal = current.number
+	}
+
 	s.counters.syncs.Add(1)
 	start := time.Now()
 	if err := s.db.Apply(batch, pebble.Sync); err != nil {
 		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
 	}
 	s.counters.times.ObserveTime(time.Since(start))
+	s.rememberWrite(wal, batch) // This precedes the next check, so that a loss knows each acknowledged write.
 
 	// Pebble can report a failed write to its logger, which fails the store, while Apply returns nil.
 	if s.Err() != nil {
 		return fmt.Errorf("raftlog: %s: the database failed", operation)
 	}
 
-	if err := s.wals.noteWrite(s.fs, s.dir); err != nil {
+	err := s.wals.noteWrite(s.fs, s.dir)
+	if damage, found := errors.AsType[*Damage](err); found {
+		s.failForLoss(damage)
+	}
+	if err != nil {
 		return s.fail(fmt.Errorf("raftlog: %s: list the write-ahead log: %w", operation, err))
 	}
 	return nil
