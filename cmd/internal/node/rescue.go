@@ -18,12 +18,16 @@ func (n *Node) ownMetadata() (rescue.Metadata, error) {
 	// If only the caller cannot reach the leader, its backups must fail, so that somebody repairs that.
 	leader, _ := n.controller.Leader()
 	if leader >= 0 && n.log.HasLeader() && n.log.Standing().Connected {
-		return rescue.Metadata{}, fmt.Errorf("controller %d leads its quorum; take the backup from that one", leader)
+		return rescue.Metadata{}, rescue.ErrHasLeader
 	}
 
 	self := fmt.Sprintf("controller %d, which knows no leader", n.controller.NodeID())
-	if verdict := n.log.Verdict(); verdict != "" {
-		self = fmt.Sprintf("controller %d, which takes no part in its quorum, because %s", n.controller.NodeID(), verdict)
+	switch {
+	case n.log.LostFile() != "":
+		self = fmt.Sprintf("controller %d, which has lost a file: %s", n.controller.NodeID(), n.log.LostFile())
+	case n.log.Verdict() != "":
+		// Its log may not be the cluster's, and never changes again.
+		return rescue.Metadata{}, errors.New("it is set aside; to save its log all the same, use --dir on its machine")
 	}
 	inMemory := rescue.Metadata{Cluster: n.log.ClusterID(), Image: n.controller.Image(), Source: "the memory of " + self}
 
@@ -31,11 +35,14 @@ func (n *Node) ownMetadata() (rescue.Metadata, error) {
 	// snapshot, and a follower may have stored an acknowledged change without hearing of its commit.
 	onDisk, err := rescue.FromDirectory(n.settings.DataDir)
 	if err == nil && onDisk.Cluster == inMemory.Cluster && onDisk.Image.EndOffset() > inMemory.Image.EndOffset() {
-		onDisk.Source = "the files of " + self
+		onDisk.Source = self + "; it has read " + onDisk.Source
 		return onDisk, nil
 	}
 	if inMemory.Image.EndOffset() == 0 {
 		return rescue.Metadata{}, errors.Join(errors.New("it has no metadata"), err)
+	}
+	if err != nil && n.log.LostFile() == "" {
+		inMemory.Source += fmt.Sprintf("; its files may have more, but cannot be read: %v", err)
 	}
 	return inMemory, nil
 }

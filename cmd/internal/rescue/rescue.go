@@ -8,6 +8,7 @@ package rescue
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -36,7 +37,7 @@ func FromDirectory(dir string) (Metadata, error) {
 	if err != nil {
 		return Metadata{}, err
 	}
-	base, err := newestIntactSnapshot(filepath.Join(dir, store.MetadataDir))
+	base, newestSnapshot, err := newestIntactSnapshot(filepath.Join(dir, store.MetadataDir))
 	if err != nil {
 		return Metadata{}, err
 	}
@@ -52,15 +53,23 @@ func FromDirectory(dir string) (Metadata, error) {
 	if remains.Cluster == "" {
 		return Metadata{}, fmt.Errorf("%s has lost its cluster id; copy the %s of a broker into it", dir, store.MetaFile)
 	}
-	return Metadata{Cluster: remains.Cluster, Image: img, Source: "the files in " + dir}, nil
+
+	source := "the files in " + dir
+	for _, known := range []records.SnapshotID{remains.Furthest(), newestSnapshot} {
+		if isNewer(known, endOf(img)) {
+			source += fmt.Sprintf(", whose later records up to offset %d are incomplete and left out", known.EndOffset)
+			break
+		}
+	}
+	return Metadata{Cluster: remains.Cluster, Image: img, Source: source}, nil
 }
 
 // newestIntactSnapshot returns the image in the newest complete checkpoint of a folder, or else the empty image. It does
-// not ask the database for the snapshots, which may have forgotten the latest ones.
-func newestIntactSnapshot(folder string) (*image.Image, error) {
+// not ask the database for the snapshots, which may have forgotten the latest ones. newest names the last file, intact or not.
+func newestIntactSnapshot(folder string) (_ *image.Image, newest records.SnapshotID, _ error) {
 	entries, err := os.ReadDir(folder) // The names sort by offset.
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+		return nil, newest, err
 	}
 
 	for _, entry := range slices.Backward(entries) {
@@ -68,15 +77,16 @@ func newestIntactSnapshot(folder string) (*image.Image, error) {
 		if !isSnapshot {
 			continue
 		}
+		newest = cmp.Or(newest, id)
 		content, err := os.ReadFile(filepath.Join(folder, entry.Name()))
 		if err != nil {
-			return nil, err // The file may be intact, so an older one must not take its place.
+			return nil, newest, err // The file may be intact, so an older one must not take its place.
 		}
 		if img, err := image.ReadCheckpoint(id, bytes.NewReader(content)); err == nil {
-			return img, nil
+			return img, newest, nil
 		}
 	}
-	return new(image.Image), nil
+	return new(image.Image), newest, nil
 }
 
 // endOf returns the position in the log at which an image ends.

@@ -28,9 +28,10 @@ const (
 	bufferBytes = 64 << 10
 )
 
-// offer is the first line of a response. It has a refusal, or all other fields.
+// offer is the first line of a response. It has a refusal, or describes a copy. HasLeader marks ErrHasLeader.
 type offer struct {
 	Refusal   string `json:"refusal,omitempty"`
+	HasLeader bool   `json:"hasLeader,omitempty"`
 	Cluster   string `json:"cluster"`
 	Source    string `json:"source"`
 	EndOffset int64  `json:"endOffset"`
@@ -70,7 +71,7 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 		_ = conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		metadata, err := own()
 		if err != nil {
-			send(offer{Refusal: err.Error()})
+			send(offer{Refusal: err.Error(), HasLeader: errors.Is(err, ErrHasLeader)})
 			return
 		}
 		end := endOf(metadata.Image)
@@ -80,6 +81,9 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 		}
 	}
 }
+
+// ErrHasLeader is the refusal of a node in a working quorum. The copy of any other node is then out of date.
+var ErrHasLeader = errors.New("its quorum has a leader; let the command reach that controller")
 
 // ErrNoAnswer means that no node has begun a response. They may be down, Apache's, or of an older release.
 var ErrNoAnswer = errors.New("no controller has answered")
@@ -111,8 +115,8 @@ func FromNodes(
 		switch {
 		case ctx.Err() != nil && answered:
 			return Metadata{}, nil, ctx.Err()
-		case errors.Is(err, errTwoClusters):
-			return Metadata{}, nil, err
+		case errors.Is(err, errTwoClusters), errors.Is(err, ErrHasLeader):
+			return Metadata{}, nil, fmt.Errorf("%s: %w", addr, err)
 		case err != nil:
 			skipped = append(skipped, fmt.Errorf("%s: %w", addr, err))
 		}
@@ -140,6 +144,8 @@ func (m *Metadata) readIfNewer(response *bufio.Reader) error {
 
 	end := records.SnapshotID{EndOffset: offered.EndOffset, Epoch: offered.Epoch}
 	switch {
+	case offered.HasLeader:
+		return ErrHasLeader
 	case offered.Refusal != "":
 		return errors.New(escape.Text(offered.Refusal))
 	case m.Cluster != "" && offered.Cluster != m.Cluster:

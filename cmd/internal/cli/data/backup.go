@@ -88,11 +88,7 @@ func (c *Backup) writeFile(ctx context.Context, file string, screen io.Writer) (
 		return backup, nil
 	}
 	err := backup.joinSeries(*c.Keep)
-	if err == nil && backup.Unconfirmed != "" {
-		// A series runs unattended, and only a failure tells anybody that it no longer follows the cluster.
-		err = errors.New("the backup is saved, but no leader has confirmed it; run `yakt status`")
-	}
-	return backup, err
+	return backup, errors.Join(err, c.failIfUnconfirmed(backup))
 }
 
 // stream writes the backup to standard output, and everything else to standard error. It prints nothing of the backup
@@ -124,11 +120,11 @@ func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
 
 	backup.File = standardStream
 	if c.JSON {
-		return cli.WriteJSON(os.Stderr, backup, "  ")
+		return errors.Join(cli.WriteJSON(os.Stderr, backup, "  "), c.failIfUnconfirmed(backup))
 	}
 	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", backup.backupSummary)
 	backup.warnIfUnconfirmed(os.Stderr)
-	return nil
+	return c.failIfUnconfirmed(backup)
 }
 
 // save copies the log of the cluster to copyDir, and writes the file from there.

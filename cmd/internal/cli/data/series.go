@@ -31,6 +31,9 @@ func (s *savedBackup) joinSeries(keep int) error {
 		return err
 	}
 	s.File = finalPath
+	if s.Unconfirmed != "" {
+		return nil // Even a longer log may lack what the confirmed backups have.
+	}
 
 	others, err := listSeries(dir, name)
 	if err != nil {

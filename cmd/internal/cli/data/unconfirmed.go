@@ -65,3 +65,12 @@ func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
 	fmt.Fprintln(w, "It may lack changes after the time above, or end with some that were never committed.\n"+
 		"Before you restore it, see docs/recovery.md: another controller or a broker may have a newer copy.")
 }
+
+// failIfUnconfirmed ends a backup to a series or a stream. Those run unattended, where only a failure tells anybody that
+// they no longer follow the cluster, and keeps a script from replacing a better backup.
+func (c *Backup) failIfUnconfirmed(backup savedBackup) error {
+	if backup.Unconfirmed == "" || c.Dir != "" {
+		return nil
+	}
+	return errors.New("the backup is written completely, but no leader has confirmed it; keep it beside the older ones")
+}
