@@ -45,9 +45,9 @@ func (s *Settings) useImageDefaults() {
 	if s.Properties["listeners"] == "" {
 		s.Addr = imageAddr
 	}
-	s.inputs.imageDir = s.defaultDataDirInImage()
+	s.inputs.inImage = true
 	if s.DataDir == "" {
-		s.DataDir = s.inputs.imageDir
+		s.DataDir = s.defaultDataDirInImage()
 	}
 }
 

@@ -14,23 +14,35 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// OtherLogs returns the directories that the settings name but do not use, and that have a log of this node.
-func (s *Settings) OtherLogs() (found []datadir.Directory) {
-	names := []string{s.listedDataDir(), s.inputs.imageDir}
-	names = append(names, SplitList(s.Properties["log.dirs"])...)
-	names = append(names, SplitList(s.Properties["log.dir"])...)
+// knownDirs returns the directories that the settings name, and the defaults that may have applied before an edit.
+func (s *Settings) knownDirs() []string {
+	dirs := slices.Concat(SplitList(s.Properties["log.dirs"]), SplitList(s.Properties["log.dir"]))
 
+	// A plain `yakt server` never uses Kafka's default, so a log there is not its own.
+	if s.inputs.inImage {
+		dirs = append(dirs, imageVolume, kafkaDataDir)
+	} else if len(dirs) == 0 && s.TakeOver {
+		dirs = append(dirs, kafkaDataDir)
+	}
+	if listed := s.listedDataDir(); listed != "" {
+		dirs = append(dirs, listed)
+	}
+	return dirs
+}
+
+// OtherLogs returns the known directories that the node does not use, and that have a log of it or cannot be read.
+func (s *Settings) OtherLogs() (found []datadir.Directory) {
 	seen := []string{s.DataDir}
 	if s.TakeOver || s.usesListedDir() {
 		seen = append(seen, s.ApacheDir)
 	}
-	for _, name := range names {
-		if name == "" {
-			continue
-		}
+	for _, name := range s.knownDirs() {
 		other := datadir.InspectLayout(name)
 		isOther := func(dir string) bool { return isSameDir(dir, other.Dir) || isSameDir(dir, other.Data) }
-		if !other.HasLog || slices.ContainsFunc(seen, isOther) {
+		// With -d, the file's directories are usually those of Kafka's user.
+		mayHideLog := other.Kind == datadir.Unreadable && s.usesListedDir()
+		mayHaveLog := other.HasLog || mayHideLog
+		if !mayHaveLog || slices.ContainsFunc(seen, isOther) {
 			continue
 		}
 		seen = append(seen, name)
@@ -51,7 +63,9 @@ func (s *Settings) CheckOtherDirs() (warnings []string, err error) {
 		if !s.findsLog() && !s.mayLeaveBehind(other) {
 			return nil, s.Mask(s.leftBehindError(other))
 		}
-		if other.Kind != datadir.Sealed {
+		if other.Kind == datadir.Unreadable {
+			warnings = append(warnings, s.Mask(other.Problem).Error())
+		} else if other.Kind != datadir.Sealed {
 			warning := fmt.Errorf("node %d uses %s, and not its log in %s; keep that one until `yakt status` shows "+
 				"a healthy cluster with all its topics", s.NodeID, s.DataDir, other.Data)
 			warnings = append(warnings, s.Mask(warning).Error())
@@ -69,10 +83,15 @@ func (s *Settings) findsLog() bool {
 // mayLeaveBehind reports whether a node without a log may start, although another directory has one of it.
 func (s *Settings) mayLeaveBehind(other datadir.Directory) bool {
 	hasPeers := len(s.ControllerAddrs()) > 0
+	// Listed voters would begin an empty cluster together, if one rollout has changed the settings of all.
+	onlyJoins := hasPeers && (s.TakeOver || len(s.Voters) == 0 && !s.Standalone)
+
 	switch {
 	case !s.usesListedDir():
 		// With -d the operator has asked for another directory: to replace a disk, or for a trial beside Apache's files.
-		return hasPeers || other.Kind == datadir.Apache || other.Kind == datadir.Sealed
+		return onlyJoins || s.Wait || other.Kind == datadir.Apache || other.Kind == datadir.Sealed
+	case other.Kind == datadir.Unreadable:
+		return onlyJoins
 	case other.Kind == datadir.Sealed:
 		return hasPeers // They continue that log.
 	case other.IsNested():
@@ -85,17 +104,22 @@ func (s *Settings) mayLeaveBehind(other datadir.Directory) bool {
 
 // leftBehindError names the directory with the node's log, and the ways to go on with that log.
 func (s *Settings) leftBehindError(other datadir.Directory) error {
-	if other.Kind == datadir.Sealed {
+	switch other.Kind {
+	case datadir.Unreadable:
+		return fmt.Errorf("%s has no log, and that of node %d may be in %s: %w; make it readable, or take it out of "+
+			"log.dirs if it has never had that log", s.DataDir, s.NodeID, other.Dir, other.Problem)
+	case datadir.Sealed:
 		return fmt.Errorf("%s has no log, and that of node %d in %s is sealed; name the directory that continues it, "+
 			"or join the other controllers with -e", s.DataDir, s.NodeID, other.Data)
 	}
 
-	dir, setting := s.DataDir, "-d"
-	if s.usesListedDir() {
-		dir, setting = s.ApacheDir, "metadata.log.dir"
+	if !s.usesListedDir() {
+		return fmt.Errorf("the metadata log of node %d is in %s, but -d names %s, which has none; correct -d, "+
+			"or join the running controllers with -e and without --standalone", s.NodeID, other.Dir, s.DataDir)
 	}
 	return fmt.Errorf("the metadata log of node %d is in %s, but the settings now name %s, which has none; "+
-		"set %s to %[2]s, or move all its files to %[3]s while the node is stopped", s.NodeID, other.Dir, dir, setting)
+		"set metadata.log.dir to %[2]s, or move all its files to %[3]s while the node is stopped",
+		s.NodeID, other.Dir, s.ApacheDir)
 }
 
 // usesListedDir reports whether the node's files are in the directory that the properties choose, and not one of -d.

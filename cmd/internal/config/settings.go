@@ -132,8 +132,8 @@ const MaxRequestBytes = 16<<20 - 1
 type inputs struct {
 	// givenFlags has the long name of each flag of the table that the command line has.
 	givenFlags map[string]bool
-	// imageDir is the data directory that a container has unless its settings name one. It is empty elsewhere.
-	imageDir string
+	// inImage says that the defaults of YAKt's container image apply.
+	inImage bool
 	// lenientProblems has the mistakes that stop a new node, but of which a node with data only warns.
 	lenientProblems []error
 	// badListeners says that the listeners could not be loaded. Their addresses are only defaults, so comparing them

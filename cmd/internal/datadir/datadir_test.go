@@ -130,6 +130,7 @@ func TestRootLeavesNewFilesToTheOwnerOfTheDirectory(t *testing.T) {
 		os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0o600),
 		os.Symlink(filepath.Join(volume, "other"), filepath.Join(dir, "soft")),
 		os.Link(filepath.Join(volume, "linked", "meta.properties"), filepath.Join(dir, "hard")),
+		os.Chown(filepath.Join(volume, "other"), 54321, 54321), // Its node runs as root.
 		owner.GiveFiles(),
 	)
 	if err != nil {

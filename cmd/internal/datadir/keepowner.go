@@ -41,12 +41,16 @@ func OwnerOf(dir string) Owner {
 		top = filepath.Dir(top)
 	}
 
-	// A mount point may belong to root although the files in it do not.
+	// The first file that exists decides. A mount point of root may have a user's node, and that of a user a node of root.
 	for _, name := range []string{store.SealedFile, store.MetaFile, "."} {
 		info, err := os.Stat(filepath.Join(existing, name))
-		if err == nil && ownershipOf(info).uid != rootUID {
-			return Owner{ownership: ownershipOf(info), top: top}
+		if err != nil {
+			continue
 		}
+		if ownershipOf(info).uid == rootUID {
+			break
+		}
+		return Owner{ownership: ownershipOf(info), top: top}
 	}
 	return Owner{}
 }

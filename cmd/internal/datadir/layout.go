@@ -5,7 +5,9 @@ package datadir
 // A command that overlooked this would take a healthy node for one without a log.
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"yakt/raftlog/migrate"
@@ -15,8 +17,9 @@ import (
 // locateData returns the data directory within a directory. If that cannot be read, it returns the directory itself.
 func locateData(dir string) string {
 	inner := filepath.Join(dir, migrate.InnerFolder)
-	listing, _ := listDataDir(inner) // The name may be that of an unrelated file.
-	hasData := HasIdentity(inner) || listing.hasLog()
+	listing, err := listDataDir(inner)
+	isHidden := errors.Is(err, fs.ErrPermission) && Exists(dir, store.SealedFile) // Without a seal it may be unrelated.
+	hasData := HasIdentity(inner) || listing.hasLog() || isHidden
 
 	var isNested bool
 	switch {

@@ -73,7 +73,8 @@ func (s *Server) Load(ctx context.Context) (config.Settings, error) {
 		return located, err
 	}
 
-	settings, err := s.loadForDirectory(ctx)
+	hasLogElsewhere := slices.ContainsFunc(located.OtherLogs(), func(d datadir.Directory) bool { return d.HasLog })
+	settings, err := s.loadForDirectory(ctx, hasLogElsewhere)
 	if err != nil {
 		return settings, err
 	}
@@ -111,7 +112,7 @@ func checkDirectory(dir string) error {
 }
 
 // loadForDirectory returns the settings for the kind of start that the directory calls for.
-func (s *Server) loadForDirectory(ctx context.Context) (config.Settings, error) {
+func (s *Server) loadForDirectory(ctx context.Context, hasLogElsewhere bool) (config.Settings, error) {
 	first, err := readFirstStart(s.dir)
 	if err != nil {
 		return config.Default(), err
@@ -123,7 +124,7 @@ func (s *Server) loadForDirectory(ctx context.Context) (config.Settings, error) 
 		if err != nil || !isEmpty {
 			return settings, err
 		}
-		if len(settings.OtherLogs()) == 0 && !othersAreMigrating(ctx, settings) {
+		if !hasLogElsewhere && !othersAreMigrating(ctx, settings) {
 			return settings, nil
 		}
 

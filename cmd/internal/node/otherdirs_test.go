@@ -24,22 +24,24 @@ func TestEditedSettingsDoNotLeaveTheLogBehind(t *testing.T) {
 		voters = "listeners=CONTROLLER://127.0.0.1:1\ncontroller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2\n"
 	)
 	for file, flags := range map[string][]string{
-		both:                          nil,
-		both + voters:                 nil,
-		voters + both:                 {"--take-over"},
-		"log.dirs=ADDED,OLD":          nil,
-		"log.dir=OLD\nlog.dirs=ADDED": nil,
-		"log.dirs=OLD":                {"-d", added},
+		both:                                 nil,
+		both + voters:                        nil,
+		voters + both:                        {"--take-over"},
+		voters + "log.dirs=OLD":              {"-d", added},
+		"log.dirs=ADDED,OLD/meta.properties": nil, // cannot be listed
+		"log.dirs=ADDED,OLD":                 nil,
+		"log.dir=OLD\nlog.dirs=ADDED":        nil,
+		"log.dirs=OLD":                       {"-d", added},
 	} {
 		_, err := node.Start(t.Context(), cmdtest.Settings(t, paths.Replace(file), flags...), node.Options{})
-		cmdtest.CheckRefused(t, err, paths.Replace("is in OLD"))
+		cmdtest.CheckRefused(t, err, paths.Replace(" in OLD"))
 	}
 
 	for file, flags := range map[string][]string{
 		"log.dirs=OLD,ADDED,OLD/":                  nil,
 		"log.dirs=ADDED,OLD\nmetadata.log.dir=OLD": nil,
 		both + "node.id=2":                         nil,
-		voters + "log.dirs=OLD":                    {"-d", added},
+		voters + "log.dirs=OLD":                    {"-d", added, "-e", "2/127.0.0.1:2"},
 	} {
 		s := cmdtest.Settings(t, paths.Replace(file), flags...)
 		if _, err := s.CheckOtherDirs(); err != nil {

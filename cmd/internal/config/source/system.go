@@ -17,6 +17,9 @@ import (
 // optsVariable holds the options that Kafka's scripts pass to Java.
 const optsVariable = "KAFKA_OPTS"
 
+// optionsPlaces tells an operator where a system property may come from.
+const optionsPlaces = optsVariable + ", or wherever it is set: JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS or _JAVA_OPTIONS"
+
 // These system properties affect Kafka's controller and tools.
 const (
 	// jaasFileProperty names a file with login modules.
@@ -119,10 +122,10 @@ func (l *List) checkModule(v Value) error {
 	disallowed := l.system[disallowedModulesProperty]
 	switch {
 	case hasAllowlist && !slices.Contains(splitList(allowed), class):
-		return fmt.Errorf("%v: %s is not allowed; add it to %s in %s", v.Origin, class, allowedModulesProperty, optsVariable)
+		return fmt.Errorf("%v: %s is not allowed; add it to %s in %s", v.Origin, class, allowedModulesProperty, optionsPlaces)
 	case !hasAllowlist && slices.Contains(splitList(disallowed), class):
 		return fmt.Errorf("%v: %s is not allowed; remove it from %s in %s",
-			v.Origin, class, disallowedModulesProperty, optsVariable)
+			v.Origin, class, disallowedModulesProperty, optionsPlaces)
 	}
 	return nil
 }
@@ -153,7 +156,7 @@ func (l *List) addAllowedURLs(in Input) error {
 		case !isListed && isHTTPS:
 			unlisted = append(unlisted, url)
 			problems = append(problems, fmt.Errorf("%v: %s: the URL is not allowed; add it to %s in %s",
-				v.Origin, v.Key, allowedURLsProperty, optsVariable))
+				v.Origin, v.Key, allowedURLsProperty, optionsPlaces))
 		}
 	}
 
