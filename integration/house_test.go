@@ -137,13 +137,14 @@ var mayImport = map[string][]string{
 
 	"raftlog": {
 		"records/histogram", "records", "raftlog/link", "raftlog/quorum", "raftlog/snapshot", "raftlog/store",
-		"raftlog/internal/contact", "raftlog/internal/rpckind",
+		"raftlog/internal/contact", "raftlog/internal/rpckind", "raftlog/internal/phrases",
 	},
-	"raftlog/internal/contact": {"records", "raftlog/link", "raftlog/quorum"},
+	"raftlog/internal/contact": {"records", "raftlog/link", "raftlog/quorum", "raftlog/internal/phrases"},
 	"raftlog/internal/rpckind": {},
+	"raftlog/internal/phrases": {},
 
-	"raftlog/link":       {"records/histogram"},
-	"raftlog/quorum":     {"records", "raftlog/internal/rpckind"},
+	"raftlog/link":       {"records/histogram", "raftlog/internal/phrases"},
+	"raftlog/quorum":     {"records", "raftlog/internal/rpckind", "raftlog/internal/phrases"},
 	"raftlog/migrate":    {"records", "raftlog/offline", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/offline":    {"records", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/snapshot":   {"records", "raftlog/store"},

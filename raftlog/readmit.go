@@ -49,7 +49,10 @@ func AskReadmit(c net.Conn, node int32) error {
 }
 
 // TakenForCopy reports whether this node has the one kind of Verdict that AskReadmit can end.
-func (l *Log) TakenForCopy() bool { return contact.IsCopyVerdict(l.Verdict()) }
+func (l *Log) TakenForCopy() bool { return IsCopyVerdict(l.Verdict()) }
+
+// IsCopyVerdict is TakenForCopy for the Verdict of another node, of any release.
+func IsCopyVerdict(verdict string) bool { return contact.IsCopyVerdict(verdict) }
 
 // answerReadmit answers the request of AskReadmit. If package contact agrees, it calls EndVerdict.
 func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {

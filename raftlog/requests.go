@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"yakt/raftlog/internal/phrases"
 	"yakt/raftlog/internal/rpckind"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
@@ -219,6 +220,9 @@ type Transfer struct {
 	// Why is the reason why the transfer was not done.
 	Why string
 }
+
+// KnowsNoLeader reports whether the node that was asked cannot name a leader. Another node may.
+func (t Transfer) KnowsNoLeader() bool { return t.Why == phrases.NoLeader }
 
 // AskTransfer asks the node at the other end of a new connection to let another voter lead. to is a
 // node id, or -1 for the voter with the most entries. No Kafka API does this. It fails if the

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/internal/phrases"
 )
 
 const (
@@ -50,7 +52,7 @@ type Doubt interface {
 
 // ErrUndecided begins the text of a Sender.Stranger if a later connection may be recognized. The caller then
 // tries again.
-var ErrUndecided = errors.New("not known yet")
+var ErrUndecided = errors.New(phrases.Undecided)
 
 // Anyone is the Sender of all connections to a node without authentication. It allows everything.
 func Anyone(net.Conn) Sender { return Sender{Operator: true, Trusted: true} }

@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/raftlog/internal/phrases"
 	"yakt/records"
 )
 
@@ -184,7 +185,7 @@ func (q *Quorum) acceptAddress(
 
 	q.network.Learn(server, address)
 	if !leads {
-		return notNow("no leader is known")
+		return notNow(phrases.NoLeader)
 	}
 	return Reply{Outcome: Done}
 }

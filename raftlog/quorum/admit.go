@@ -11,6 +11,7 @@ import (
 	"errors"
 	"time"
 
+	"yakt/raftlog/internal/phrases"
 	"yakt/records"
 )
 
@@ -104,7 +105,7 @@ func (q *Quorum) redirectToLeader() Reply {
 			return Reply{Outcome: AskLeader, Leader: member.ReplicaKey, Address: member.Address}
 		}
 	}
-	return notNow("no leader is known")
+	return notNow(phrases.NoLeader)
 }
 
 // answerAmIMember tells a server whether it is a member. An addition counts even before it is committed.
@@ -112,7 +113,7 @@ func (q *Quorum) answerAmIMember(server records.ReplicaKey) Reply {
 	if q.IsMember(server) {
 		return Reply{Outcome: Done}
 	}
-	return refuse("%s"+notAMember, server)
+	return refuse("%s"+phrases.NotAMember, server)
 }
 
 // answerJoin answers MayJoin, Join and Rejoin. After the checks, it admits the server as a member that does not vote

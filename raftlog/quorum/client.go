@@ -9,16 +9,13 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"yakt/raftlog/internal/phrases"
 )
 
-const (
-	// AskTimeout bounds one request. It is long, because the leader may first wait for another change of the members,
-	// and then for a sign of life from a member that the caller would replace.
-	AskTimeout = 30 * time.Second
-
-	// adviceToWait is in the reply to a node that only an operator can add. It names the flag behind Config.Wait.
-	adviceToWait = "--wait"
-)
+// AskTimeout bounds one request. It is long, because the leader may first wait for another change of the members,
+// and then for a sign of life from a member that the caller would replace.
+const AskTimeout = 30 * time.Second
 
 // A peerReply is a reply together with its sender.
 type peerReply struct {
@@ -37,7 +34,7 @@ func (q *Quorum) askForApproval(ctx context.Context, peer Peer, kind RequestKind
 	}
 
 	// A node that waits for an operator, as the reply advises, needs nothing but the cluster id.
-	followsAdvice := q.config.Wait && strings.Contains(got.reply.Why, adviceToWait)
+	followsAdvice := q.config.Wait && strings.Contains(got.reply.Why, phrases.AdviceToWait)
 	if followsAdvice && kind == MayJoin && got.cluster != "" {
 		return got.cluster, nil
 	}

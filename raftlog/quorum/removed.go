@@ -9,6 +9,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"yakt/raftlog/internal/phrases"
 )
 
 const (
@@ -18,11 +20,6 @@ const (
 	// member, and how often it asks.
 	leaderlessTimeout = 10 * time.Second
 )
-
-// notAMember ends the leader's reply to a node that was removed. The outcome alone does not tell:
-// any node refuses a caller whose principal is not a controller's. Nodes of all versions send this
-// text, so it must not change.
-const notAMember = " is not a member of the quorum"
 
 // watchRemoval keeps the result of Removed up to date, and logs once when this node is no longer a member. It runs
 // until the log ends.
@@ -72,7 +69,7 @@ func (q *Quorum) leaderSaysRemoved() bool {
 		case Done:
 			return false
 		case Refused:
-			if strings.HasSuffix(reply.Why, notAMember) {
+			if strings.HasSuffix(reply.Why, phrases.NotAMember) {
 				q.logger.Info("raftlog: no longer a member", "says", got.from.String(), "why", reply.Why)
 				return true
 			}

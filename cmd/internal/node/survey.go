@@ -25,6 +25,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/raftlog"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -385,6 +386,9 @@ func (n *Node) askFacts(ctx context.Context, id int32, addr string) (viewWithFac
 	resp, err := n.sendToController(ctx, id, addr, req)
 	view, err := client.ViewOf(resp, err)
 	facts := client.Field[*httpapi.NodeFacts](view, factsTag)
+	if facts != nil {
+		facts.TakenForCopy = raftlog.IsCopyVerdict(facts.SetAside)
+	}
 	return viewWithFacts{View: view, facts: facts}, err
 }
 

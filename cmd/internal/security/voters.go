@@ -272,6 +272,7 @@ func (r provisionalRefusal) Resolve() raftlog.Sender {
 		return raftlog.Sender{Operator: true, Trusted: true} // Without a Stranger, this is a controller.
 	}
 
+	// A joining node looks for the flag in this text; see raftlog/internal/phrases.
 	remedy := "start it with --wait and run `yakt quorum add`"
 	if r.sender.Unknown { // A caller without a principal cannot learn the cluster id, so that remedy would fail.
 		remedy = "list all controllers in " + config.ControllersKey

@@ -321,7 +321,7 @@ func (c *cluster) addControllerStep(fix *remedy, m Member) {
 	}
 
 	action := controllerMeanings[c.controllerCondition(m)].action
-	if m.Node != nil && takenForCopy(m.Node.SetAside) {
+	if m.Node != nil && m.Node.TakenForCopy {
 		action = Readmit
 	}
 	if m.hasLostFiles() && !c.hasLeader() {

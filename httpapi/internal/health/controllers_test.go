@@ -26,7 +26,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 	}{
 		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it differs", false },
 			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete that directory"},
-		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it is a copy: of 3", false },
+		{func(w *world, _, n *Node) { n.SetAside, n.TakenForCopy, w.Members[2].CaughtUp = "a copy", true, false },
 			Failure, "CONTROLLER_SET_ASIDE" + next, "`yakt quorum readmit 3/"},
 		{func(_ *world, _, n *Node) { n.Differing = map[int32]string{1: "offsets 3 to 9"} },
 			Failure, "LOGS_DIFFER", "controller 1, offsets 3 to 9"},

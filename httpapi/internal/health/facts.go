@@ -86,6 +86,9 @@ type Node struct {
 
 	// SetAside says why the node takes no part in the quorum.
 	SetAside string `json:"setAside"`
+	// TakenForCopy says that the node is set aside because it seems to be a copy, and not for its log. The node that asks
+	// derives this from the reason, which all releases send.
+	TakenForCopy bool `json:"-"`
 	// LostFile says which file has vanished while the node runs. The node is then set aside too.
 	LostFile string `json:"lostFile,omitempty"`
 	// Unadmitted is set if the node runs at a new address that no leader has admitted. It names that address, and

@@ -101,14 +101,10 @@ func (c *cluster) needsRecovery() bool {
 		return false
 	}
 
-	withOtherLog := c.countVoters(func(m Member) bool { return m.isSetAside() && !takenForCopy(m.Node.SetAside) })
+	withOtherLog := c.countVoters(func(m Member) bool { return m.isSetAside() && !m.Node.TakenForCopy })
 	withoutDirectory := c.countVoters(Member.lacksDirectory)
 	return voters-withOtherLog-withoutDirectory < majority(voters)
 }
-
-// takenForCopy reports whether the reason why a node is set aside is that it seems to be a copy, and not its log.
-// Each release begins that reason with the same words.
-func takenForCopy(reason string) bool { return strings.HasPrefix(reason, "it is a copy: ") }
 
 // checkSetAside fails if a controller is set aside. A member that was taken for a copy by mistake can return with
 // its data. Any other node has to join again with an empty directory.
@@ -128,7 +124,7 @@ func (c *cluster) checkSetAside(checks *checkList) {
 			continue
 		}
 		found.addNode(kindController, id, node.SetAside)
-		if takenForCopy(node.SetAside) {
+		if node.TakenForCopy {
 			fix.add(Readmit, kindController, id)
 			command := quorumCommand("quorum readmit", id, c.member(id).Address)
 			hints = append(hints, fmt.Sprintf("For controller %d, that is `%s`.", id, command))

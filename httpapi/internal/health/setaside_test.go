@@ -13,12 +13,13 @@ func TestRecoveryIsAdvisedOnlyIfNoMajorityIsLeft(t *testing.T) {
 	}{
 		{[]string{"it differs"}, false},
 		{[]string{"it differs", "it differs"}, true},
-		{[]string{"it differs", "it is a copy: of 2"}, false},
+		{[]string{"it differs", "a copy"}, false},
 	} {
 		w := newWorld(true)
 		w.LeaderID = -1
 		for i, why := range test.verdicts {
 			w.Members[i].Node.SetAside = why
+			w.Members[i].Node.TakenForCopy = why == "a copy"
 		}
 
 		text := fmt.Sprint(Status(w.img, w.Facts, seesAll).Checks)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/raftlog/internal/phrases"
 	"yakt/raftlog/link"
 )
 
@@ -30,14 +31,10 @@ const (
 	// proofInterval is the least time between two proofs of one voter. Refused calls follow each other within
 	// fractions of a second, so one stale answer of DNS would otherwise be enough for all proofs.
 	proofInterval = time.Second
-
-	// copyVerdictPrefix begins the verdict on a duplicate, and no other. All releases store it like this, and
-	// `yakt status` chooses its remedy by it.
-	copyVerdictPrefix = "it is a copy: "
 )
 
 // IsCopyVerdict reports whether a verdict sets a node aside as a copy, and not for its log.
-func IsCopyVerdict(why string) bool { return strings.HasPrefix(why, copyVerdictPrefix) }
+func IsCopyVerdict(why string) bool { return strings.HasPrefix(why, phrases.CopyVerdict) }
 
 // duplicateError refuses a caller because another process answers at its address.
 type duplicateError struct {
@@ -138,7 +135,7 @@ func (m *Monitor) setAsideIfProvenDuplicate() {
 		return
 	}
 
-	verdict := fmt.Sprintf(copyVerdictPrefix+"the controllers %v reach another process with its ids at %s. "+
+	verdict := fmt.Sprintf(phrases.CopyVerdict+"the controllers %v reach another process with its ids at %s. "+
 		"A copy needs addresses of its own", witnesses, m.config.Address)
 	m.node.SetAside(verdict)
 }

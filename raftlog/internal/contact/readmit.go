@@ -8,11 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"yakt/raftlog/internal/phrases"
 )
 
-// errCalleeSetAside is the failure of a call to a node that is set aside. Readmit finds its text in the responses of
-// all releases, so that must not change.
-var errCalleeSetAside = errors.New("its directory is set aside")
+// errCalleeSetAside is the failure of a call to a node that is set aside.
+var errCalleeSetAside = errors.New(phrases.CalleeSetAside)
 
 // Readmit ends the verdict that this node is a copy, for an operator. This node and the voters that reach this very
 // process at its address must be a majority, and no member may object. Readmit ends no other verdict, and does
@@ -72,7 +73,7 @@ func (m *Monitor) checkIsTheMember(ctx context.Context) error {
 		}
 
 		// The member has not refused this process, and its own call has reached a node that is set aside.
-		reachesThisProcess := resp.CallbackErr == errCalleeSetAside.Error()
+		reachesThisProcess := resp.CallbackErr == phrases.CalleeSetAside
 		if member.Voter && reachesThisProcess {
 			confirming++
 		}

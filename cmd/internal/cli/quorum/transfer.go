@@ -13,9 +13,6 @@ import (
 	"yakt/raftlog"
 )
 
-// noLeaderReply is the reason with which a node replies if it knows no leader. A raftlog.Transfer has no other sign of that.
-const noLeaderReply = "no leader is known"
-
 // Transfer is `yakt quorum transfer`, which makes another voter the leader, and so the active controller. It uses
 // YAKt's own protocol between controllers.
 type Transfer struct {
@@ -52,7 +49,7 @@ func (c *Transfer) transfer(ctx context.Context, cluster *client.Client) (int32,
 		if err := askAt(ctx, addr); err != nil {
 			return err
 		}
-		if answer.Why == noLeaderReply {
+		if answer.KnowsNoLeader() {
 			return fmt.Errorf("%s: %s", addr, answer.Why)
 		}
 		return nil
