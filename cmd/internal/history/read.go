@@ -47,6 +47,7 @@ func (h *History) readPage(ctx context.Context, q events.Query, from int64) (eve
 		timeout = followTimeout
 	}
 	timedOut := time.After(timeout)
+	reportsGaps := q.Hurry
 
 	for {
 		v := h.store.view.Load()
@@ -55,6 +56,7 @@ func (h *History) readPage(ctx context.Context, q events.Query, from int64) (eve
 		}
 
 		s := newScan(ctx, h, v, q)
+		s.reportsGaps = reportsGaps
 		err := s.run(from)
 		if isDamage(err) {
 			h.store.repair(s.current)
@@ -74,7 +76,7 @@ func (h *History) readPage(ctx context.Context, q events.Query, from int64) (eve
 				s.page.Next = "" // The caller asks again from the same position.
 				return s.page, nil
 			}
-			q.Hurry = true // The next scan reports the gap instead of waiting for it.
+			reportsGaps = true
 		case <-ctx.Done():
 			return events.Page{}, ctx.Err()
 		}

@@ -44,6 +44,8 @@ type scan struct {
 	history *History
 	view    *view
 	query   events.Query
+	// reportsGaps says that the scan does not wait until another node has filled a gap.
+	reportsGaps bool
 	// since is the timestamp before which no event is wanted, in milliseconds.
 	since int64
 	// keys lets the scan skip segments: one can only match if its filter has a key of each of these lists.
@@ -70,7 +72,7 @@ func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 		q.ByTopic = true
 	}
 
-	s := &scan{ctx: ctx, history: h, view: v, query: q, since: q.Since.UnixMilli(), bytesLeft: pageBytes}
+	s := &scan{ctx: ctx, history: h, view: v, query: q, reportsGaps: q.Hurry, since: q.Since.UnixMilli(), bytesLeft: pageBytes}
 	if q.Follow {
 		s.bytesLeft = streamBytes
 	}
@@ -289,7 +291,7 @@ func (s *scan) gapBefore(i int) (gap span, matters bool) {
 
 // waitsFor reports whether the query should wait until another node has filled a gap.
 func (s *scan) waitsFor(gap span) bool {
-	return !s.query.Hurry && s.history.mayBeFilledSoon(s.view, gap)
+	return !s.reportsGaps && s.history.mayBeFilledSoon(s.view, gap)
 }
 
 // scanSegment adds the matching events of a segment between two offsets. If one of them fills the page, it
