@@ -25,8 +25,8 @@ import (
 	"yakt/raftlog"
 )
 
-// lookupTimeout limits the queries to DNS. In Kubernetes, the names of pods may not exist yet.
-const lookupTimeout = 2 * time.Second
+// LookupTimeout limits the queries to DNS. In Kubernetes, the names of pods may not exist yet.
+const LookupTimeout = 2 * time.Second
 
 // statedAddr is a listener's address as the settings state it: the advertised one, or else the one to listen on.
 type statedAddr struct {
@@ -203,7 +203,7 @@ func IsThisMachine(host string) bool {
 // resolvesToListener asks DNS whether a host name leads to a listener of this machine, and to no other machine.
 // A failed lookup counts as no.
 func resolvesToListener(name, listenerHost string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), LookupTimeout)
 	defer cancel()
 	ownIPs := listenerIPs(ctx, listenerHost)
 	resolvedIPs, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
@@ -247,7 +247,7 @@ func machineName() string {
 		return "localhost"
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), LookupTimeout)
 	defer cancel()
 	ips, _ := net.DefaultResolver.LookupHost(ctx, name)
 	if len(ips) == 0 {

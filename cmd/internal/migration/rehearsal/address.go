@@ -39,33 +39,53 @@ func (r *Report) checkLoopback() {
 			brokers = append(brokers, b)
 		}
 	}
-	isLocal := peers.All(brokers, runsOnThisMachine)
-	remote := slices.Index(isLocal, false)
+	if len(brokers) == 0 {
+		return
+	}
+	remote := slices.Index(peers.All(brokers, r.countsAsRemote), true)
 	if remote < 0 {
+		r.addNote("The brokers will look for the controller at %s. That fails for any on another machine, or in a container "+
+			"with a network of its own.", addresses[local])
 		return
 	}
 
-	advice := addressAdvice
+	advice := addressAdvice + ". If all brokers do reach it over loopback, it is enough to put localhost into listeners " +
+		"of that file, and to pass it with --config"
 	if r.combined {
 		advice = "correct -a or --advertise"
-	}
-	if r.settings == nil {
-		advice += ". If the controller listens only on loopback, repeat the check with --config instead"
 	}
 	r.addProblem("the brokers would look for the controller at %s, but broker %d advertises another machine, and would be "+
 		"cut off; %s", addresses[local], brokers[remote].ID, advice)
 }
 
-// runsOnThisMachine reports whether a broker's listeners show that. One on loopback proves nothing beside others, because
-// a container advertises such a listener for the clients on its host.
-func runsOnThisMachine(b *image.Broker) bool {
+// countsAsRemote reports whether a broker's listeners lead to another machine. One on loopback proves nothing beside
+// others, because a container advertises such a listener for the clients on its host.
+func (r *Report) countsAsRemote(b *image.Broker) bool {
 	var hosts []string
 	for _, endpoint := range b.EndPoints {
 		if !query.IsLoopback(endpoint.Host) {
 			hosts = append(hosts, endpoint.Host)
 		}
 	}
-	return len(hosts) == 0 || slices.ContainsFunc(hosts, config.IsThisMachine)
+	if len(hosts) == 0 || slices.ContainsFunc(hosts, config.IsThisMachine) {
+		return false
+	}
+
+	// A check beforehand refuses in doubt. But while a node refuses, the cluster may have no controller, so that must
+	// not rest on a broker that may be long gone, or on a failure of DNS.
+	isTakingOver := r.hasUsableSettings() && r.settings.applied.TakeOver
+	if !isTakingOver {
+		return true
+	}
+	return !b.Fenced && slices.ContainsFunc(hosts, resolves)
+}
+
+// resolves reports whether a host is an IP address, or DNS has one for it.
+func resolves(host string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), config.LookupTimeout)
+	defer cancel()
+	_, err := net.DefaultResolver.LookupHost(ctx, host)
+	return err == nil
 }
 
 // checkOnlyVoter connects to the address of a single controller. No other voter uses that, so it may have been wrong all along.

@@ -39,7 +39,7 @@ func TestLoopbackIsRefusedOnlyIfItCutsABrokerOff(t *testing.T) {
 		{"", "", []string{"localhost"}, true},
 		{":9093", "localhost:9093", []string{"127.0.0.1"}, true},
 		{":9093", "localhost:9093", []string{machine}, true},
-		{"127.0.0.1:9093", "", []string{elsewhere}, true}, // a public address in front of one machine
+		{"127.0.0.1:9093", "", []string{elsewhere}, true},         // a public address in front of one machine
 		{":9093", "203.0.113.1:9093", []string{elsewhere}, false}, // Apache's controller still runs with the old file
 	} {
 		r := reportWith("localhost:9093", test.brokerHosts...)
@@ -71,6 +71,21 @@ func TestAddressOfTheOnlyVoterMustAnswer(t *testing.T) {
 		r.checkOnlyVoter(t.Context())
 		if r.Ready() != ready {
 			t.Errorf("%s: want ready: %t, got the problems %q", addr, ready, r.Problems)
+		}
+	}
+}
+
+func TestFencedBrokerStopsTheCheckButNoTakeOver(t *testing.T) {
+	for _, takeOver := range []bool{false, true} {
+		r := reportWith("localhost:9093", "203.0.113.77")
+		edit := r.image.Edit()
+		edit.Replay(&records.BrokerRegistrationChange{BrokerID: 101, Fenced: 1}, 1)
+		r.image = edit.Image()
+		r.settings = Accepted(config.Settings{TakeOver: takeOver, Listener: config.Listener{Addr: ":9093", Advertise: "localhost:9093"}})
+
+		r.checkLoopback()
+		if r.Ready() != takeOver || len(r.Problems)+len(r.Notes) != 1 {
+			t.Errorf("in a take-over (%t), the problems are %q, and the notes %q", takeOver, r.Problems, r.Notes)
 		}
 	}
 }
