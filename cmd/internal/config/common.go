@@ -58,17 +58,25 @@ func (s *Settings) commonRows() map[string]string {
 			continue
 		}
 
-		// Brokers use the first listener, so its own keys for TLS and SASL win.
-		key := PrefixOf(s.ListenerName) + row.Key
-		if s.Properties[key] == "" || slices.Contains(s.Ignored, key) {
-			key = row.Key
-		}
+		key := s.keyInEffect(row.Key)
 		if s.SecretProperties[key] || slices.Contains(s.Ignored, key) {
 			continue
 		}
 		values[row.Key] = cmp.Or(s.Properties[key], row.Default, row.DefaultNote)
 	}
 	return values
+}
+
+// keyInEffect returns the form of a key that decides for the first listener, which is the one that brokers use. Of the
+// mechanisms, only OAUTHBEARER has keys that are compared.
+func (s *Settings) keyInEffect(general string) string {
+	prefix := PrefixOf(s.ListenerName)
+	for _, key := range []string{prefix + "oauthbearer." + general, prefix + general} {
+		if s.Properties[key] != "" && !slices.Contains(s.Ignored, key) {
+			return key
+		}
+	}
+	return general
 }
 
 // inheritingConfigs has the configs of topics and groups that take their default from a key of the node.

@@ -22,6 +22,9 @@ func startedWith(dynamic ...string) *image.Image {
 
 func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
 	acls := cmdtest.WithAuthorizer
+	const oauth = "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms=OAUTHBEARER\n" +
+		"sasl.oauthbearer.expected.audience=kafka\nsasl.oauthbearer.jwks.endpoint.url=https://127.0.0.1/keys\n" // It is never fetched.
+	const issuer, prefix = "sasl.oauthbearer.expected.issuer", "listener.name.controller.oauthbearer."
 	img := startedWith(" min.insync.replicas 2")
 	for _, test := range []struct{ one, other, want string }{
 		{"", "unclean.leader.election.enable=true", "unclean.leader.election.enable"},
@@ -31,7 +34,9 @@ func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
 		{"", "delegation.token.secret.key=a", "delegation.token.secret.key"},
 		{"", acls, "authorizer.class.name super.users"},
 		{acls + "super.users=User:a", acls + "super.users=User:A", "super.users"},
+		{oauth + prefix + issuer + "=a", oauth + prefix + issuer + "=b", issuer},
 
+		{oauth + issuer + "=a", oauth + prefix + issuer + "=a", ""},
 		{"", "unclean.leader.election.enable=FALSE\nnum.partitions=01\nlog.retention.hours=168", ""},
 		{"", "node.id=2\nlog.dirs=other\nsuper.users=User:a\nssl.client.auth=required", ""},
 		{"", "min.insync.replicas=3", ""}, // Both use the stored value.
@@ -80,9 +85,9 @@ func TestEachOverriddenSettingIsNamed(t *testing.T) {
 		{"controller.quorum.voters=1@127.0.0.1:5010", "--metadata-version " + records.DefaultMetadataVersion.String(), "[]"},
 
 		{"min.insync.replicas=2", "", "--entity-default --add-config min.insync.replicas=2}]"},
-		{"log.retention.hours=2", "", "log.retention.hours (as log.retention.ms) 7200000 3600000"},
-		{"log.cleanup.policy=delete, compact", "", "'log.cleanup.policy=[compact,delete]'"},
-		{"max.connections=10", "", "--entity-name 1 --delete-config max.connections"},
+		{"log.retention.hours=2", "", "log.retention.hours (as log.retention.ms) 7200000 3600000 }"},
+		{"log.cleanup.policy=delete, compact", "", "compact,delete delete }"},
+		{"max.connections=10", "", "max.connections 10 9"},
 		{"controller.quorum.voters=1@127.0.0.1:5010,2@127.0.0.1:5020", "", "the ids [1 2] the ids [1]"},
 		{"", "--metadata-version 3.9-IV0", "--metadata-version 3.9-IV0"},
 		{"", "--feature group.version=1", "upgrade --feature group.version=1"},
@@ -95,5 +100,13 @@ func TestEachOverriddenSettingIsNamed(t *testing.T) {
 		if got := s.Overridden(new(image.Image)); len(got) > 0 {
 			t.Errorf("%q %s before the first records: %v", test.file, test.flags, got)
 		}
+	}
+}
+
+func TestNoCommandMakesRecordsLessSafe(t *testing.T) {
+	img := startedWith(" min.insync.replicas 2", " log.retention.ms -1", " log.cleanup.policy compact", " unclean.leader.election.enable false")
+	s := cmdtest.Settings(t, "min.insync.replicas=1\nlog.retention.hours=168\nlog.cleanup.policy=delete\nunclean.leader.election.enable=true")
+	if got := s.Overridden(img); len(got) != 4 || strings.Contains(fmt.Sprint(got), "kafka-configs") {
+		t.Errorf("want four settings without a command, got %v", got)
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
 )
 
 // An Override is a setting without effect, because the cluster stores something else.
@@ -50,7 +49,7 @@ func (s *Settings) storedDefaults(img *image.Image) (all []Override) {
 		}
 
 		dynamicKey := def.Synonyms[0].Name
-		override := s.dynamicOverride(layers, dynamicKey, *given, *stored)
+		override := dynamicOverride(layers, dynamicKey, *given, *stored)
 		if inFile > 0 {
 			override.Setting = fmt.Sprintf("%s (as %s)", def.Synonyms[inFile].Name, dynamicKey)
 		}
@@ -66,36 +65,42 @@ func (s *Settings) storedLimits(img *image.Image) (all []Override) {
 	for _, key := range slices.Sorted(maps.Keys(applied)) {
 		_, isTopicDefault := configs.Topic(key)
 		if s.Properties[key] != "" && !s.SecretProperties[key] && !isTopicDefault {
-			all = append(all, s.dynamicOverride(layers, key, s.Properties[key], applied[key]))
+			all = append(all, dynamicOverride(layers, key, s.Properties[key], applied[key]))
 		}
 	}
 	return all
 }
 
 // dynamicOverride describes a key of the file that a dynamic config overrides.
-func (s *Settings) dynamicOverride(layers configs.Layers, key, given, stored string) Override {
+func dynamicOverride(layers configs.Layers, key, given, stored string) Override {
 	override := DefaultOverride(key, given, stored)
 	if _, forThisNode := layers.Node[key]; forThisNode {
-		override.Command = fmt.Sprintf("kafka-configs.sh --alter --entity-type brokers --entity-name %d --delete-config %s",
-			s.NodeID, key)
+		override.Command = "" // A new default would not apply to this node.
 	}
 	return override
 }
 
 // DefaultOverride describes a key in the file of any node that the stored default for all brokers overrides.
 func DefaultOverride(key, given, stored string) Override {
-	given = canonical(key, given)
-	entry := key + "=" + given
-	if len(SplitList(given)) > 1 {
-		entry = key + "=[" + given + "]" // Without the brackets, Kafka's tool takes a comma for the end of the value.
+	override := Override{Setting: key, Given: canonical(key, given), Stored: canonical(key, stored)}
+	if override.givenIsSafer() {
+		override.Command = "kafka-configs.sh --alter --entity-type brokers --entity-default --add-config " + key + "=" + override.Given
 	}
+	return override
+}
 
-	return Override{
-		Setting: key,
-		Given:   given,
-		Stored:  canonical(key, stored),
-		Command: "kafka-configs.sh --alter --entity-type brokers --entity-default --add-config " + query.ShellWord(entry),
+// givenIsSafer reports whether the file's value protects records better than the stored one. Only then is a command
+// offered. A file often has leftovers, and storing its shorter retention would delete records of all topics.
+func (o Override) givenIsSafer() bool {
+	switch o.Setting {
+	case configs.MinISR:
+		given, _ := strconv.Atoi(o.Given)
+		stored, _ := strconv.Atoi(o.Stored)
+		return given > stored
+	case "unclean.leader.election.enable":
+		return o.Given == "false"
 	}
+	return false
 }
 
 // storedFirstStart compares the flags that only count when a cluster starts for the first time.

@@ -31,9 +31,15 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 			continue
 		}
 
+		// A broker that shuts down ends its heartbeats long before its fetches, so a new leader may have seen none.
+		cannotReach := query.IsLoopback(fetcher.AdvertisedHost) && !query.IsLoopback(fetcher.Host)
+		if b, registered := c.img.Broker(fetcher.ID); registered && b.InControlledShutdown && !cannotReach {
+			continue
+		}
+
 		detail := fmt.Sprintf("it runs at %s, and controller %d advertises %s:%d",
 			fetcher.Host, c.active.ID, fetcher.AdvertisedHost, fetcher.AdvertisedPort)
-		if query.IsLoopback(fetcher.AdvertisedHost) && !query.IsLoopback(fetcher.Host) {
+		if cannotReach {
 			detail += ", which no other machine can reach"
 		}
 		found.addNode(kindBroker, fetcher.ID, detail)

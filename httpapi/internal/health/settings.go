@@ -24,7 +24,7 @@ type Override struct {
 	// Given is the value in the node's settings, and Stored the one that applies.
 	Given  string `json:"given"`
 	Stored string `json:"stored"`
-	// Command would store the given value. It is empty if there is no such command, or if that would be a downgrade.
+	// Command would store the given value. It is empty if there is no such command, or if it could lose data.
 	Command string `json:"command"`
 }
 

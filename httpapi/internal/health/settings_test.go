@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"yakt/records"
 )
 
 func TestDisagreeingSettingsAreNamedAndBlockNoRestart(t *testing.T) {
@@ -50,5 +52,14 @@ func TestBrokerThatOnlyFetchesLeadsToTheAdvertisedAddress(t *testing.T) {
 		if strings.Contains(fmt.Sprint(checks), "localhost:9093, which no other machine can reach") != wanted {
 			t.Errorf("node %d: want the address: %t, got %v", id, wanted, checks)
 		}
+	}
+}
+
+func TestShutdownAcrossAFailoverBlamesNoAddress(t *testing.T) {
+	w := newWorld(true)
+	w.replay(&records.BrokerRegistrationChange{BrokerID: 101, InControlledShutdown: 1})
+	w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 101, Host: "192.0.2.2", AdvertisedHost: "192.0.2.1"}}
+	if got := codes(w.Status(w.img).Checks); got != "BROKER_STOPPING" {
+		t.Errorf("want only BROKER_STOPPING, got %s", got)
 	}
 }
