@@ -133,6 +133,8 @@ type Log struct {
 	lostFile atomic.Pointer[store.Damage]
 	// endingVerdict lets one EndVerdict run at a time.
 	endingVerdict sync.Mutex
+	// recordedVoters is the latest KRaftVoters record that this node knows, or nil.
+	recordedVoters atomic.Pointer[records.KRaftVoters]
 	// superseded has the directories that this quorum has replaced.
 	superseded supersededDirectories
 	// usedByBroker is set once MarkInUse has noted that a broker has used this directory, also before a restart.

@@ -188,3 +188,59 @@ func TestSeatOutlastsALeaderThatHasOnlyRemovedTheOldDirectory(t *testing.T) {
 		l.mustHaveSeats(2)
 	})
 }
+
+// TestNextLeaderFinishesARejoin has a leader that has only removed the newer directory. If that was an operator's
+// removal, the record of the voters says so, and the older directory stays out.
+func TestNextLeaderFinishesARejoin(t *testing.T) {
+	for _, byOperator := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := threeVoters(t)
+			old := c.swapDisk(2, vfs.NewMem())
+			c.awaitVote(2)
+			c.awaitAddresses(originalAddrs...)
+			c.removeAndStop(2)
+			if byOperator {
+				c.awaitAddresses(originalAddrs[:2]...)
+			}
+			l := c.letLead(1, 0, 1)
+
+			c.disks[2] = old
+			c.join(2, 0, 1)
+			time.Sleep(30 * time.Second) // virtual
+			if voters := memberIDs(l, raft.Voter); slices.Contains(voters, 3) == byOperator {
+				t.Errorf("removed by an operator: %v, but the voters are %v", byOperator, voters)
+			}
+		})
+	}
+}
+
+// TestDirectoryThatHasServedAgainIsNotAdded puts the other two volumes back to the time when it was superseded.
+func TestDirectoryThatHasServedAgainIsNotAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := copiedCluster(t)
+		first := c.swapDisk(2, vfs.NewMem())
+		c.awaitVote(2)
+		earlier := []*vfs.MemFS{c.disks[0].CrashClone(vfs.CrashCloneCfg{}), c.disks[1].CrashClone(vfs.CrashCloneCfg{})}
+		c.swapDisk(2, first)
+		c.awaitVote(2)
+		c.mustWrite("only here")
+		c.converge()
+		for i := 2; i >= 0; i-- {
+			c.stop(i)
+		}
+
+		for i, disk := range earlier {
+			c.disks[i] = disk
+			c.join(i)
+		}
+		l := c.leader(0, 1)
+		for i := range 20 {
+			l.set("a", fmt.Sprint(i))
+		}
+		n := c.join(2)
+		time.Sleep(30 * time.Second) // virtual
+		if l.quorum.IsMember(n.self) {
+			t.Error("the directory was added")
+		}
+	})
+}

@@ -67,13 +67,37 @@ func (l *Log) endVacantSeat(id int32) (ended bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	holder, exists := l.seats[id]
-	isHolder := func(server raft.Server) bool { return server.ID == holder.ID }
-	if !exists || slices.ContainsFunc(l.members.Servers, isHolder) {
+	if _, vacant := l.lastHolderOf(id); !vacant {
 		return false
 	}
 
 	delete(l.seats, id)
 	l.wakeNotifier()
 	return true
+}
+
+// lastHolderOf returns the server that has last had the seat of a node id, and whether that seat exists but is vacant.
+// The caller holds mu.
+func (l *Log) lastHolderOf(id int32) (holder raft.Server, vacant bool) {
+	holder, exists := l.seats[id]
+	isHolder := func(server raft.Server) bool { return server.ID == holder.ID }
+	return holder, exists && !slices.ContainsFunc(l.members.Servers, isHolder)
+}
+
+// VacantSeats implements contact.Node. It goes by the KRaftVoters record, which lacks what an operator has removed.
+func (n contactNode) VacantSeats() []contact.Member {
+	l := n.log
+	if _, leads := l.Leading(); !leads {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	var former []contact.Member
+	for _, voter := range votersIn(l.recordedVoters.Load()) {
+		if holder, vacant := l.lastHolderOf(voter.ID); vacant {
+			former = append(former, contact.Member{ID: holder.ID, Address: addressOf(voter)})
+		}
+	}
+	return former
 }

@@ -46,6 +46,7 @@ func (m *Monitor) callLoop(ctx context.Context, start func(func())) {
 		for _, id := range m.takeDueCalls() {
 			start(func() { m.callAndRecord(ctx, id, periodicCall) })
 		}
+		m.callVacantSeats(ctx, start)
 
 		successor, found := m.betterLeader()
 		if !found {
@@ -73,18 +74,25 @@ func (m *Monitor) takeDueCalls() []raft.ServerID {
 	}
 
 	others, _ := m.otherMembers()
-	now := time.Now()
 	var due []raft.ServerID
 	for _, member := range others {
-		m.updateRecord(member.ID, func(r *memberRecord) {
-			if now.Before(r.nextCall) {
-				return
-			}
-			// This is longer than any call takes, so no second one starts. The end of the call sets the real time.
-			r.nextCall = now.Add(olderReleaseCallInterval)
+		// This is longer than any call takes, so no second one starts. The end of the call sets the real time.
+		if m.takeDueCall(member.ID, olderReleaseCallInterval) {
 			due = append(due, member.ID)
-		})
+		}
 	}
+	return due
+}
+
+// takeDueCall reports whether a call to a server is due. If so, the next one is due after a pause.
+func (m *Monitor) takeDueCall(id raft.ServerID, pause time.Duration) (due bool) {
+	now := time.Now()
+	m.updateRecord(id, func(r *memberRecord) {
+		due = !now.Before(r.nextCall)
+		if due {
+			r.nextCall = now.Add(pause)
+		}
+	})
 	return due
 }
 
@@ -149,7 +157,7 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 		m.node.LearnSuperseded(resp.Superseded)
 	}
 	if other, ok := errors.AsType[otherServerError](err); ok && kind == periodicCall {
-		m.rejoinIfSuperseded(ctx, id, other.answering)
+		m.rejoinIfSuperseded(ctx, Member{ID: id, Address: m.transport.Address(id)}, other.answering)
 	}
 	return after, true
 }

@@ -76,6 +76,8 @@ type Node interface {
 	MarkInUse()
 	// Transfer hands the leadership of this node to another voter.
 	Transfer(to raft.ServerID) error
+	// VacantSeats returns the removed members whose node ids are still listed as voters, while this node leads.
+	VacantSeats() []Member
 	// LearnSuperseded adds to NodeState.Superseded what another member knows.
 	LearnSuperseded(Superseded)
 	// Add makes a server a non-voter, in the place of a silent member with its node id. This node must lead.

@@ -1,7 +1,7 @@
 package contact
 
 // A directory is "superseded" once its node has joined again with another one. If the node later returns to it, as when
-// a volume is mounted again, its log still says that it is a member, so it never asks to join. The leader notices it at
+// a volume is mounted again, it has been admitted before, so it never asks to join. The leader notices it at
 // the member's address, and lets it replace the member. Like an empty directory, it votes only once it has caught up.
 //
 // A copy at another address is never called, and neither is a node that an operator has removed. So both stay out.
@@ -29,36 +29,46 @@ type otherServerError struct{ answering raft.ServerID }
 
 func (e otherServerError) Error() string { return fmt.Sprintf("node %s answers there", e.answering) }
 
+// callVacantSeats starts the due calls to the addresses of removed members whose successors have not been added. The
+// previous leader may have stopped between those two changes.
+func (m *Monitor) callVacantSeats(ctx context.Context, start func(func())) {
+	for _, former := range m.node.VacantSeats() {
+		if m.takeDueCall(former.ID, callInterval) {
+			start(func() { m.rejoinIfSuperseded(ctx, former, m.identify(ctx, former.Address).From) })
+		}
+	}
+}
+
 // rejoinIfSuperseded lets the server that has answered in a member's place replace that member, if this node leads and
 // that server is a superseded directory of the same node.
-func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member, answering raft.ServerID) {
-	if nodeID(answering) != nodeID(member) || m.node.State().Leader != m.self {
+func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answering raft.ServerID) {
+	isOtherDirectory := answering != member.ID && nodeID(answering) == nodeID(member.ID)
+	if !isOtherDirectory || m.node.State().Leader != m.self {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
 
-	address := m.transport.Address(member)
 	req := m.comparingRequest(callback)
-	_, resp, err := m.callServer(ctx, answering, address, req)
+	_, resp, err := m.callServer(ctx, answering, member.Address, req)
 	if err != nil || resp == nil {
 		return
 	}
 
-	// Any other directory asks for itself, or waits for an operator. One that has a leader has just joined, or
+	// A directory without a log asks for itself, or waits for an operator. One that has a leader has just joined, or
 	// belongs to another quorum.
-	awaitsLeader := resp.addressOf(answering) != "" && resp.Leader == ""
-	if !awaitsLeader || !m.takeRejoinAttempt(member) {
+	awaitsLeader := resp.LastIndex > 0 && resp.Leader == ""
+	if !awaitsLeader || !m.takeRejoinAttempt(member.ID) {
 		return
 	}
 
 	err = m.checkOnlyBehind(answering, req, resp)
 	if err == nil {
-		err = m.node.Add(ctx, answering, address)
+		err = m.node.Add(ctx, answering, member.Address)
 	}
 	if err != nil {
 		m.config.Logger.Warn("raftlog: a member runs on another directory, which cannot rejoin",
-			"member", string(member), "node", string(answering), "err", err)
+			"member", string(member.ID), "node", string(answering), "err", err)
 	}
 }
 
@@ -84,6 +94,9 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 	own := m.node.State()
 	if own.Superseded[id] == 0 {
 		return errors.New("it is not known to have been a member of this quorum")
+	}
+	if resp.CommitIndex >= own.Superseded[id] {
+		return errors.New("it has committed changes since the quorum replaced it")
 	}
 	if resp.Term > own.Term || resp.CommitIndex > own.LastIndex || !own.hasLogAsNewAs(resp.NodeState) {
 		return errors.New("its log is ahead of the leader's")
