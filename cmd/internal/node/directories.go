@@ -34,6 +34,18 @@ func (n *Node) hasEmptyDirectory(ctx context.Context, id int32, addr string) boo
 	return err == nil && identity.ID == id && identity.ClusterID == ""
 }
 
+// expectOwnVoters compares the directories with those in this node's log, for a survey without a leader. It leaves out
+// the nodes with longer logs. This node may be the one on an old volume, and must not advise giving up the present ones.
+func (n *Node) expectOwnVoters(replies map[int32]*voterReply) {
+	ownEnd := n.log.Metrics().EndOffset
+	for _, voter := range n.log.LatestVoters() {
+		reply := replies[voter.ID]
+		if reply != nil && reply.member.Node != nil && reply.member.Node.EndOffset <= ownEnd {
+			reply.expectDirectory(voter.DirectoryID)
+		}
+	}
+}
+
 // expectDirectory takes back the answer of a node that runs on another directory than the voter's. Its report is that
 // of a node outside the quorum, which would blame the members for refusing it.
 func (r *voterReply) expectDirectory(expected records.UUID) {

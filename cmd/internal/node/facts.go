@@ -84,13 +84,15 @@ func (n *Node) addStops(ctx context.Context, resp *kmsg.DescribeQuorumResponse) 
 
 // ownFacts returns this node's report on itself.
 func (n *Node) ownFacts() httpapi.NodeFacts {
+	log := n.log.Metrics()
 	facts := httpapi.NodeFacts{
 		ID:             n.controller.NodeID(),
 		ClusterID:      n.log.ClusterID(),
 		Directory:      n.log.DirectoryID().String(),
 		BrokersAhead:   n.controller.BrokersAhead(),
 		NamedVoters:    n.settings.NamedVoters(),
-		FreeBytes:      n.log.Metrics().FreeBytes,
+		FreeBytes:      log.FreeBytes,
+		EndOffset:      log.EndOffset,
 		DiskFull:       n.log.Full(),
 		Certificates:   n.security.Expiries(),
 		OldControllers: n.oldControllers.Found(),

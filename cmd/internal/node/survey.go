@@ -112,11 +112,7 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 
 	if quorum == nil {
 		facts.LeaderID = noLeader
-		for _, voter := range n.log.LatestVoters() {
-			if reply := replies[voter.ID]; reply != nil {
-				reply.expectDirectory(voter.DirectoryID)
-			}
-		}
+		n.expectOwnVoters(replies)
 		for _, reply := range replies {
 			facts.Members = append(facts.Members, reply.member)
 		}

@@ -312,7 +312,8 @@ func (c *cluster) controllerAccount(m Member) Account {
 
 // addControllerStep adds to a remedy what a member needs in order to serve. It adds nothing if the member serves.
 func (c *cluster) addControllerStep(fix *remedy, m Member) {
-	if c.needsRecovery() {
+	// A recovery stops all controllers, so it must wait while the memory of one may have the last copy.
+	if c.needsRecovery() && c.countVoters(Member.hasLostFiles) == 0 {
 		fix.add(c.recoveryAction(), noNode)
 		return
 	}

@@ -116,6 +116,8 @@ type Node struct {
 	Strangers []Stranger `json:"strangers"`
 	// Directory is the id of the node's data directory.
 	Directory string `json:"directory"`
+	// EndOffset is where the log in that directory ends, committed or not.
+	EndOffset int64 `json:"endOffset"`
 	// BrokersAhead has the brokers whose metadata logs have records that the node lacks.
 	BrokersAhead []query.BrokerAhead `json:"brokersAhead"`
 	// Refused has the brokers that the node has lately refused.

@@ -106,3 +106,14 @@ func TestRemedyFitsTheDirectories(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptiedMajorityStopsNoControllerThatHasLostItsFiles(t *testing.T) {
+	w := newWorld(true)
+	w.empty(0, 2)
+	w.Members[1].Node.LostFile = "raft/000002.log"
+
+	advice := fmt.Sprint(w.Status(w.img).Checks)
+	if strings.Contains(advice, "yakt quorum recover") || !strings.Contains(advice, "yakt backup") {
+		t.Errorf("the advice is %s", advice)
+	}
+}
