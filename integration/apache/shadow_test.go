@@ -1,6 +1,7 @@
 package apache
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -80,14 +81,22 @@ func startShadowedCluster(t *testing.T) *shadowedCluster {
 
 	c.Controllers = Apache{
 		Version: Current, Dynamic: true, JVM: []string{shortLivedFlags}, Login: c.secured.Login(t, "admin"),
-		Properties: []string{read("controller"), "metadata.log.max.snapshot.interval.ms=5000", "leader.imbalance.check.interval.seconds=10"},
+		Properties: []string{
+			read("controller"), "controller.quorum.fetch.timeout.ms=8000",
+			"metadata.log.max.snapshot.interval.ms=5000", "leader.imbalance.check.interval.seconds=10",
+		},
 	}.Start(t)
 	c.WaitInSync(t)
 	for id := range int32(3) {
 		c.brokers = append(c.brokers, c.StartBroker(t, 101+id, read("broker")))
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // Seven JVMs share the machine.
+	defer cancel()
 	for _, b := range c.brokers {
-		waitStarted(t, b.Process())
+		started := func(log string) bool { return strings.Contains(log, "Kafka Server started") }
+		if err := b.Process().Output().WaitFor(ctx, started); err != nil {
+			t.Fatalf("broker %d does not start: %v", b.ID, err)
+		}
 	}
 	return c
 }
@@ -215,8 +224,9 @@ func TestMigrationSucceedsBesideAShadow(t *testing.T) {
 		t.Skip("runs on demand; set YAKT_SHADOW=20m")
 	}
 	needJava(t)
-	c := rollingMigrations[0].start(t)
-	shadow := harness.StartShadow(t, harness.TempDir(t), append([]string{"--server", c.Addrs[0]}, c.asAdmin...)...)
+	c := migration{version: "4.0.2", brokers: 1, patient: true}.start(t)
+	shadow := harness.StartShadow(t, harness.TempDir(t), "--server", c.Addrs[0])
+	t.Log(harness.RunYakt(t, "shadow", "report", "--server", shadow.Addr))
 	c.rollIn(t, len(c.Addrs)-1)
 
 	harness.Eventually(t, 2*time.Minute, "the shadow follows YAKt", func() error {

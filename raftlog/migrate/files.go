@@ -162,3 +162,9 @@ func resolved(path string) string {
 	}
 	return filepath.Join(resolved(parent), filepath.Base(path))
 }
+
+// FreeBytes returns the space that is left on the disk of a directory, if the system tells it.
+func FreeBytes(dir string) (free uint64, known bool) {
+	usage, err := vfs.Default.GetDiskUsage(dir)
+	return usage.AvailBytes, err == nil
+}

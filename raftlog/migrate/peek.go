@@ -11,7 +11,7 @@ import (
 )
 
 // PeekApache opens a directory of Apache Kafka to read as much of its past as it has. It takes no lock and writes nothing,
-// so the process may run. Of the fields it sets only the identity, and Checkpoint, which is the oldest one that the segments
+// so the process may run. Of the fields it sets only the identity, Sealed and Checkpoint, which is the oldest one that the segments
 // continue. The log is not checked, and must not be migrated.
 func PeekApache(dir string) (*Apache, error) {
 	fs := vfs.Default
@@ -21,12 +21,12 @@ func PeekApache(dir string) (*Apache, error) {
 	if err := checkLayout(fs, dir); err != nil {
 		return nil, err
 	}
-	id, _, err := readIdentity(fs, dir)
+	id, isSealed, err := readIdentity(fs, dir)
 	if err != nil {
 		return nil, err
 	}
 
-	a := &Apache{Identity: id, fs: fs, root: dir, logDir: fs.PathJoin(dir, store.MetadataDir)}
+	a := &Apache{Identity: id, Sealed: isSealed, fs: fs, root: dir, logDir: fs.PathJoin(dir, store.MetadataDir)}
 	names, err := fs.List(a.logDir)
 	if err != nil {
 		return nil, err

@@ -173,7 +173,7 @@ func (bc *BrokerClient) noListenerError() error {
 // listenerError adds the name of a listener, and the settings to check, to the failure of a connection. It marks
 // rejected credentials as a refusal.
 func listenerError(listener string, err error) error {
-	if rejectsCredentials(err) {
+	if RejectsCredentials(err) {
 		err = refusalError{err}
 	}
 	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)

@@ -19,9 +19,9 @@ func (refusalError) Refused() bool { return true }
 
 func (e refusalError) Unwrap() error { return e.error }
 
-// rejectsCredentials reports whether a connection has failed because one end does not accept the other one's
+// RejectsCredentials reports whether a connection has failed because one end does not accept the other one's
 // certificate or login.
-func rejectsCredentials(err error) bool {
+func RejectsCredentials(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	loginFailed := errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 	return untrusted || loginFailed || isTLSAlert(err)

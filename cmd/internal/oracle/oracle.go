@@ -41,9 +41,18 @@ type Decision struct {
 type Outcome struct {
 	// Records must fit the state before the decision.
 	Records []records.Record
+	// State is the one after the records, or nil. It saves a copy of each partition that they change.
+	State *image.Image
 	// Response is nil if it is unknown. Without YAKt's, only the states are compared. Without Apache's, its records show
 	// that it has accepted the request, so each refusal by YAKt is a difference.
 	Response kmsg.Response
+}
+
+func (o Outcome) stateAfter(before *image.Image) *image.Image {
+	if o.State != nil {
+		return o.State
+	}
+	return After(before, o.Records)
 }
 
 // Difference is one thing on which the controllers disagree. It never has the value of a config or a credential.
@@ -65,8 +74,8 @@ func (d Difference) String() string {
 func Compare(d Decision) []Difference {
 	c := &comparison{
 		Decision: d,
-		apache:   After(d.Before, d.Apache.Records),
-		yakt:     After(d.Before, d.YAKt.Records),
+		apache:   d.Apache.stateAfter(d.Before),
+		yakt:     d.YAKt.stateAfter(d.Before),
 		written:  slices.Concat(d.Apache.Records, d.YAKt.Records),
 		settled:  map[string]settlement{},
 

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -98,7 +99,10 @@ func partitionAt(img *image.Image, place image.Place) image.Partition {
 	return p
 }
 
-func (p *partitionCase) same(a, b image.Partition) bool { return p.describe(a) == p.describe(b) }
+// same reports whether two results mean the same. Most are identical, which is quicker to see.
+func (p *partitionCase) same(a, b image.Partition) bool {
+	return reflect.DeepEqual(&a, &b) || p.describe(a) == p.describe(b)
+}
 
 // describe returns all of a result that has a meaning. The order of the ELR has none. The epochs count records, so it
 // only matters whether the leader epoch rises; the partition epoch does so with any change.

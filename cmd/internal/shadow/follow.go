@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
 	"yakt/wire"
 )
@@ -67,7 +68,7 @@ func (s *shadow) follow(ctx context.Context) error {
 // dial connects to a controller. It pauses after a refused login, because the observer would try again at once.
 func (s *shadow) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := s.Cluster.Dial(ctx, addr)
-	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if client.RejectsCredentials(err) {
 		peers.Pause(ctx, time.Second)
 	}
 	return conn, err
@@ -89,7 +90,7 @@ func (s *shadow) explain(err error) error {
 	case errors.Is(err, kerr.InconsistentClusterID):
 		return lastingError{fmt.Errorf("a controller belongs to another cluster than %s; correct --server or --cluster-id, "+
 			"or use another --data-dir", s.ClusterID)}
-	case errors.Is(err, kerr.SaslAuthenticationFailed):
+	case client.RejectsCredentials(err):
 		return lastingError{fmt.Errorf("%w; correct --command-config", err)}
 	}
 	return err

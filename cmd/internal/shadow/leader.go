@@ -91,7 +91,7 @@ func (s *shadow) askLeader(ctx context.Context, q wire.Quorum) (leader, error) {
 	properties, err := staticProperties(resp.(*kmsg.DescribeConfigsResponse))
 	if err != nil {
 		warning := fmt.Sprintf("the active controller does not tell its settings (%v), so Kafka's defaults are assumed; "+
-			"allow the shadow's principal DescribeConfigs on the cluster", err)
+			"allow the shadow's principal DescribeConfigs on the cluster, and restart the shadow", err)
 		return leader{Quorum: q, warning: warning}, nil
 	}
 	return leader{Quorum: q, properties: properties}, nil

@@ -42,6 +42,9 @@ func (m *mirror) Begin(string) error { return nil }
 
 func (m *mirror) Leader(q wire.Quorum) error {
 	s := m.shadow
+	if s.tally.LogLost {
+		return s.logLostError()
+	}
 	current, err := m.askLeader(q)
 	if err != nil {
 		return err
@@ -126,9 +129,17 @@ func (m *mirror) Truncate(offset int64, epoch int32) error {
 	return nil
 }
 
+// otherLog ends the tally for good. The new log may soon grow past the same offset in the same epoch, and nothing would then
+// tell its records from those that continue the old one.
 func (m *mirror) otherLog() error {
+	s := m.shadow
+	s.change(func() { s.tally.LogLost = true })
+	return s.logLostError()
+}
+
+func (s *shadow) logLostError() error {
 	return lastingError{fmt.Errorf("the controllers no longer have the log that was followed up to offset %d; "+
-		"if the cluster was formatted again or restored, start the shadow with another --data-dir", m.shadow.tally.To)}
+		"if the cluster was formatted again or restored, start the shadow with another --data-dir", s.tally.To)}
 }
 
 func (m *mirror) Committed(highWatermark int64) (done bool, err error) {

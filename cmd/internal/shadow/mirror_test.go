@@ -15,6 +15,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/image"
@@ -23,7 +25,7 @@ import (
 	"yakt/wire"
 )
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -33,11 +35,11 @@ func must(t *testing.T, err error) {
 // follower is a shadow to which the test plays the leader.
 type follower struct {
 	*mirror
-	t    *testing.T
+	t    testing.TB
 	stop func()
 }
 
-func startFollower(t *testing.T, dir string) *follower {
+func startFollower(t testing.TB, dir string) *follower {
 	s := newShadow(Config{ClusterID: "one", DataDir: dir, Logger: slog.New(slog.DiscardHandler), OnReady: func(string) {}})
 	must(t, s.open())
 	f := &follower{t: t, mirror: newMirror(s, nil)}
@@ -51,7 +53,7 @@ func startFollower(t *testing.T, dir string) *follower {
 
 var began = time.Now().UnixMilli()
 
-func batchAt(t *testing.T, offset int64, epoch int32, timestamp int64, recs ...records.Record) records.Batch {
+func batchAt(t testing.TB, offset int64, epoch int32, timestamp int64, recs ...records.Record) records.Batch {
 	b := records.NewBatchBuilder(offset, epoch, timestamp)
 	for _, r := range recs {
 		must(t, b.Add(r, records.VersionOf(r, records.LatestMetadataVersion)))
@@ -101,6 +103,12 @@ func TestOnlyCommittedRecordsCount(t *testing.T) {
 
 	if err := f.Truncate(1, 1); !errors.As(err, new(lastingError)) {
 		t.Errorf("the loss of committed records gives %v", err)
+	}
+	f.stop()
+	for _, later := range []*follower{f, startFollower(t, f.shadow.DataDir)} {
+		if err := later.Leader(wire.Quorum{Epoch: 2}); err == nil {
+			t.Error("the shadow goes on with another log")
+		}
 	}
 }
 
@@ -204,5 +212,20 @@ func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
 	}
 	if got := canStop(100, 2); got.Answer != "unknown" || !got.Stale {
 		t.Errorf("without the records of the new leader: %+v", got)
+	}
+}
+
+func TestRefusedShadowDoesNotBlameTheQuorum(t *testing.T) {
+	f := startFollower(t, t.TempDir())
+	f.shadow.leader.Leader = 1
+	f.send(1, bootstrap, &records.RegisterBroker{BrokerID: 101, IncarnationID: records.UUID{1}})
+	f.commitAll()
+
+	for _, refusal := range []error{kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed} {
+		facts := f.shadow.factsOf(t.Context(), survey{voters: []voterReply{{id: 1, err: refusal}}}, time.Time{})
+		report := facts.Status(f.shadow.Image())
+		if report.Verdict != "warning" || !strings.Contains(report.Summary, "_FAILED") || facts.CanStop(f.shadow.Image(), 101).Answer == "yes" {
+			t.Errorf("%v: got %+v", refusal, report)
+		}
 	}
 }

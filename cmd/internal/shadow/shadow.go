@@ -176,7 +176,7 @@ func (s *shadow) open() error {
 	s.history = history.New(history.Config{
 		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: historyBytes, Image: s.Image, Logger: s.Logger,
 	})
-	s.history.Start(historyLog{}, history.Peers{Addresses: func() []string { return nil }})
+	s.history.Start(historyLog{dir: s.DataDir}, history.Peers{Addresses: func() []string { return nil }})
 	return nil
 }
 
@@ -185,11 +185,11 @@ func (s *shadow) save() error {
 }
 
 // historyLog implements history.Log. The tally binds the directory to a cluster, whose id may only become known later.
-type historyLog struct{}
+type historyLog struct{ dir string }
 
 func (historyLog) ClusterID() string { return "shadow" }
 
-func (historyLog) FreeBytes() (uint64, bool) { return 0, false }
+func (l historyLog) FreeBytes() (uint64, bool) { return migrate.FreeBytes(l.dir) }
 
 // Image returns the committed metadata.
 func (s *shadow) Image() *image.Image {

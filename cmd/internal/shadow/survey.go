@@ -6,6 +6,7 @@ package shadow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -175,8 +176,27 @@ func (s *shadow) factsOf(ctx context.Context, found survey, since time.Time) htt
 		facts.Stale = true
 		facts.ShadowProblem = err.Error()
 	}
+	if refusal := s.refusalIn(found); refusal != nil {
+		// A controller that refuses the shadow runs, so this says nothing against the quorum. The last known leader stands.
+		s.mu.Lock()
+		facts.LeaderID = s.leader.Leader
+		s.mu.Unlock()
+		facts.Led = true
+		facts.Stale = true
+		facts.ShadowProblem = refusal.Error()
+	}
 	facts.Time = time.Now().UTC().Truncate(time.Millisecond)
 	return facts
+}
+
+// refusalIn returns the reason why a voter has refused the shadow, or nil if none has.
+func (s *shadow) refusalIn(found survey) error {
+	for _, voter := range found.voters {
+		if err := s.explain(voter.err); errors.As(err, new(lastingError)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // catchUp reports whether the image gets all that a leader has committed, in time.

@@ -89,7 +89,11 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		verb := plural(answering, "answers", "answer")
 		reason = fmt.Sprintf("Only %d of %s %s", answering, counted(voters, "voter"), verb)
 	}
-	checks.addAlways("NO_QUORUM", Failure, found, reason+", so no topic, leader or ISR can change. "+caveat, fix)
+	summary := reason + ", so no topic, leader or ISR can change. "
+	if c.facts.Shadow && answering == 0 {
+		summary = "The shadow reaches no controller, so either they are down or it is cut off. "
+	}
+	checks.addAlways("NO_QUORUM", Failure, found, summary+caveat, fix)
 }
 
 // needsRecovery reports whether so many voters are set aside for their logs, or lack their directories, that the rest

@@ -20,7 +20,7 @@ func (c *cluster) checkShadowBlind(checks *checkList) {
 
 // checkShadowBehind is checkStaleAnswer for a shadow.
 func (c *cluster) checkShadowBehind(checks *checkList) {
-	summary := fmt.Sprintf("This answer is out of date, from metadata up to offset %d: %s.",
+	summary := fmt.Sprintf("This answer has the metadata up to offset %d, and may be out of date: %s.",
 		c.facts.Offset, cmp.Or(c.facts.ShadowProblem, "the shadow is behind the leader"))
 	fix := remedy{hint: "If that lasts, check the shadow's log."}
 	checks.addAlways("STALE_ANSWER", Warning, finding{}, summary, fix)
@@ -45,7 +45,7 @@ var kafkaHints = map[string]string{
 		"`kafka-cluster.sh unregister`.",
 	"BROKER_UNKNOWN":  "The active controller has had no recent fetch of the metadata from there. If that lasts, check the process.",
 	"CONTROLLER_DOWN": "If a controller of a dynamic quorum is gone for good, run `kafka-metadata-quorum.sh remove-controller`.",
-	"NO_QUORUM":       "If they run, check that the shadow can reach them, and may describe the cluster.",
+	"NO_QUORUM":       "If they run, check that the shadow can reach them.",
 }
 
 // withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.

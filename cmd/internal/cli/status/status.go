@@ -286,7 +286,9 @@ func (r report) printControllers(w io.Writer) {
 		controllers = append(controllers, fmt.Sprintf("%d (%s)", controller.ID, state))
 	}
 	cli.Line(w, "controllers: %s", cli.List(controllers))
-	r.printVersions(w)
+	if !r.Shadow {
+		r.printVersions(w)
+	}
 }
 
 // printVersions prints one line with the versions of the controllers that have answered.

@@ -43,5 +43,10 @@ func Directory(ctx context.Context, dir string, properties map[string]string) (R
 		}
 	}
 	cutter.Interrupt()
-	return tally.Report(), nil
+
+	report := tally.Report()
+	if log.Sealed {
+		report.Warnings = append(report.Warnings, "this directory was sealed in a migration to YAKt, so its log ends there")
+	}
+	return report, nil
 }

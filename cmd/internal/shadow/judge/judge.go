@@ -83,8 +83,11 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 	var decisions []Decision
 	random := rand.New(rand.NewPCG(uint64(s.Before.EndOffset()), 0))
 	before := s.Before
-	for _, op := range s.Operations {
-		after := oracle.After(before, op.Records)
+	for i, op := range s.Operations {
+		after := s.After
+		if i < len(s.Operations)-1 {
+			after = oracle.After(before, op.Records)
+		}
 		if op.Kind != NoDecision {
 			t := trial{Operation: op, before: before, after: after, random: random}
 			d := t.decide(settings)
@@ -178,7 +181,7 @@ func (t *trial) closest(settings *plan.Settings) Decision {
 	for _, r := range t.readings() {
 		d := verdictOf(oracle.Compare(oracle.Decision{
 			Before: t.before, Settings: settings, Request: r.request,
-			Apache: oracle.Outcome{Records: t.Records}, YAKt: t.planAll(r, settings),
+			Apache: oracle.Outcome{Records: t.Records, State: t.after}, YAKt: t.planAll(r, settings),
 		}))
 		switch {
 		case d.Verdict == Same:
@@ -223,7 +226,7 @@ func (t *trial) planAll(r reading, settings *plan.Settings) oracle.Outcome {
 		result = result.Rest(t.view(img, settings))
 		recs = append(recs, result.Records...)
 	}
-	return oracle.Outcome{Records: recs, Response: result.Response}
+	return oracle.Outcome{Records: recs, State: oracle.After(img, result.Records), Response: result.Response}
 }
 
 // view returns the input of a plan. Apache's controller has accepted the request, so it assumes what that has needed: the

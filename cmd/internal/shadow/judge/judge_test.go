@@ -3,7 +3,6 @@ package judge
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,8 +14,6 @@ import (
 	"yakt/raftlog/store"
 	"yakt/records"
 )
-
-var partitionsFlag = flag.Int("partitions", 1_000_000, "size of the cluster in the benchmark")
 
 var topicID = records.UUID{7}
 
@@ -216,16 +213,4 @@ func TestDirectoryIsJudgedFromItsOldestCheckpoint(t *testing.T) {
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
 		t.Errorf("the directory now has %v", files)
 	}
-}
-
-// BenchmarkISRChanges judges the most frequent decision.
-func BenchmarkISRChanges(b *testing.B) {
-	c := newCluster(b, *partitionsFlag, 1, 2, 3)
-	for i := 0; b.Loop(); i++ {
-		r := records.NewPartitionChange(topicID, int32(i%*partitionsFlag))
-		r.ISR = []int32{1, 2 + int32(i / *partitionsFlag % 2)}
-		must(b, c.cutter.Add(c.batch(r)))
-	}
-	c.expect(ISRChange, Counts{Same: int64(b.N)})
-	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "decisions/s")
 }

@@ -108,6 +108,8 @@ type Tally struct {
 	// Gaps has the latest gaps, and Missed counts the records in all.
 	Gaps   []Gap `json:"gaps"`
 	Missed int64 `json:"missedRecords"`
+	// LogLost says that the controllers have been seen with another log, so that the tally cannot go on.
+	LogLost bool `json:"logLost,omitzero"`
 }
 
 // Add counts the decisions that have led to a state, except those that it has counted before.

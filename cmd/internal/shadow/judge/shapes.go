@@ -68,6 +68,7 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 		s.kind = DirectoryAssignment
 		s.sender = id
 		s.toFailedDirectory = registered && !b.HasOnlineDir(dir)
+		s.incidental = slices.Equal(r.Replicas, old.Replicas) // An assignment names the replicas only if they change.
 		return s
 	}
 	if t.reassigns() {
