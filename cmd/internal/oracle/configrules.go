@@ -73,7 +73,24 @@ func needsCheckByBroker(d dispute) bool {
 		limitsLocalRetention := c.Name == "log.retention.ms" || c.Name == "log.retention.bytes"
 		return c.ResourceType == image.ConfigBroker && (invalid || limitsLocalRetention || configs.NeedsBroker(c.Name))
 	}
-	return d.onlyYAKtRefuses(kerr.InvalidConfig) && slices.ContainsFunc(d.requestedConfigs(), doubtful)
+	return d.onlyYAKtRefuses(kerr.InvalidConfig) && (slices.ContainsFunc(d.requestedConfigs(), doubtful) || appendsEmptyElement(d))
+}
+
+// appendsEmptyElement reports whether the request appends nothing to a list of a broker. That value is valid by itself, but
+// the list then has an empty element.
+func appendsEmptyElement(d dispute) bool {
+	req, isIncremental := d.Request.(*kmsg.IncrementalAlterConfigsRequest)
+	if !isIncremental {
+		return false
+	}
+
+	appendsEmpty := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+		return c.Op == kmsg.IncrementalAlterConfigOpAppend && c.Value != nil && strings.TrimSpace(*c.Value) == ""
+	}
+	return slices.ContainsFunc(req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+		isSubject := r.ResourceType == kmsg.ConfigResourceTypeBroker && configsSubject(image.ConfigBroker, r.ResourceName) == d.subject
+		return isSubject && slices.ContainsFunc(r.Configs, appendsEmpty)
+	})
 }
 
 func cordonsNothing(d dispute) bool {
