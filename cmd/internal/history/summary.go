@@ -23,6 +23,7 @@ const (
 var brokerCauses = map[string]events.Cause{
 	"BrokerSessionExpiry": events.SessionExpired,
 	"BrokerCrash":         events.Crashed,
+	"BrokerFencing":       events.Fenced, // A shadow cannot tell the end of a session from a heartbeat.
 	"BrokerHeartbeat":     events.Fenced,
 	"ChangeRegistration":  events.Fenced,
 	"BrokerRegistration":  events.Registered,

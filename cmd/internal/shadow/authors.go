@@ -15,10 +15,11 @@ type author struct {
 	API     string `json:"api,omitempty"`
 }
 
-// requests has the API behind a kind of operation, if the records prove it. A controller also fences and elects by itself.
+// requests has the name by which the history knows the cause of a kind of operation, if the records prove that cause.
 var requests = map[judge.Kind]string{
 	judge.Registration:        "BrokerRegistration",
 	judge.Unregistration:      "UnregisterBroker",
+	judge.Fencing:             "BrokerFencing",
 	judge.Shutdown:            "BrokerHeartbeat",
 	judge.ISRChange:           "AlterPartition",
 	judge.Reassignment:        "AlterPartitionAssignments",

@@ -46,6 +46,9 @@ func (s *shadow) identifyCluster(ctx context.Context) error {
 			return client.Final{Err: fmt.Errorf("%s is a broker's listener; set --server to the listener of a controller", addr)}
 		}
 		told, err = s.Cluster.ClusterIDAt(ctx, addr)
+		if client.RejectsCredentials(err) {
+			return client.Final{Err: err}
+		}
 		return err
 	})
 
