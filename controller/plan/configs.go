@@ -330,7 +330,14 @@ func (v *View) listConfigDefault(kind int8, key string) (string, bool) {
 // have commas between their elements. Empty elements of the current list are dropped.
 func alteredList(current, elements string, add bool) string {
 	list := strings.FieldsFunc(current, func(r rune) bool { return r == ',' })
-	for _, element := range strings.Split(elements, ",") {
+
+	// Like Java's String.split, ignore commas at the end.
+	requested := strings.Split(elements, ",")
+	for elements != "" && len(requested) > 0 && requested[len(requested)-1] == "" {
+		requested = requested[:len(requested)-1]
+	}
+
+	for _, element := range requested {
 		i := slices.Index(list, element)
 		switch {
 		case add && i < 0:
