@@ -99,7 +99,7 @@ func listen(addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("the address %s %w", addr, errPortInUse)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; choose another address with -a", err)
+		return nil, fmt.Errorf("%w; choose an address of this machine, with -a or in listeners", err)
 	}
 	return port, nil
 }

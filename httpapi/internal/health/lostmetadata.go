@@ -90,6 +90,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 	if !c.hasRealBrokers() {
 		summary += " The controllers know no broker, so they may have started on empty directories."
 		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on those. " +
+			`If not, see "Start again without controllers" in docs/recovery.md. ` +
 			"If this is meant to be a new cluster, connect such a broker to its own controllers."
 	}
 	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, fix)

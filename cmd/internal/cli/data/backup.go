@@ -197,7 +197,7 @@ func (s savedBackup) Text(w io.Writer) {
 		fmt.Fprintln(w, "Deleted", file)
 	}
 	for _, file := range s.Spared {
-		fmt.Fprintf(w, "Kept %s, because it is unreadable or may have records that the cluster lacks.\n", file)
+		fmt.Fprintf(w, "Kept %s, because it is unreadable, is of another cluster, or may have records that the cluster lacks.\n", file)
 	}
 }
 

@@ -280,6 +280,8 @@ func (r report) printControllers(w io.Writer) {
 			state = "other directory"
 		case controller.Reason == "login-fails":
 			state = "authentication fails"
+		case controller.Reason == "set-aside":
+			state = "set aside"
 		case !controller.Reachable:
 			state = "no answer"
 		}
