@@ -64,6 +64,7 @@ func must(t *testing.T, err error) {
 // apacheController is the only controller of a cluster.
 type apacheController struct {
 	*jvm
+	addr string
 	conn *harness.Conn
 	// log has the batches that were fetched, and image their result.
 	log   []byte
@@ -103,7 +104,7 @@ func (j *jvm) startController(t *testing.T, settings *plan.Settings, elrLevel ui
 
 	conn, err := harness.DialKafka(t.Context(), addr, "oracle")
 	must(t, err)
-	a := &apacheController{jvm: j, conn: conn, image: new(image.Image)}
+	a := &apacheController{jvm: j, addr: addr, conn: conn, image: new(image.Image)}
 	harness.Eventually(t, patience, "the controller registers itself", func() error {
 		if _, err := a.fetch(0); err != nil {
 			return err

@@ -29,6 +29,7 @@ var (
 	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster; 0: YAKT_SEED chooses it")
 	requestsFlag = flag.Int("requests", 3*requestsPerCluster, "how many requests to compare")
 	logsFlag     = flag.String("logs", "", "folder that gets the metadata log of each cluster")
+	clientsFlag  = flag.Int("clients", 1, "with -logs: send this many requests at once, and only record the logs")
 	allFlag      = flag.Bool("all", false, "go on after a difference that no rule explains")
 )
 
@@ -56,8 +57,13 @@ func TestPlansAgreeWithApache(t *testing.T) {
 			t.Fatal("too many clusters have ended early")
 		}
 		c := &cluster{t: t, seed: seed, yakt: newPlanner(seed), counts: counts}
+		c.random = rand.New(rand.NewPCG(seed, 0))
 		c.apache = jvm.startController(t, c.yakt.settings, seed%2)
-		c.run(min(left, requestsPerCluster))
+		if total := min(left, requestsPerCluster); *clientsFlag > 1 && *logsFlag != "" {
+			c.runConcurrently(total, *clientsFlag)
+		} else {
+			c.run(total)
+		}
 		c.apache.stop(t)
 		left -= c.sent
 		if *logsFlag != "" {
@@ -74,6 +80,7 @@ func TestPlansAgreeWithApache(t *testing.T) {
 type cluster struct {
 	t      *testing.T
 	seed   uint64
+	random *rand.Rand
 	apache *apacheController
 	yakt   *planner
 	// sent counts the requests that were compared.
@@ -84,7 +91,8 @@ type cluster struct {
 	counts map[string]int
 }
 
-func (c *cluster) run(total int) {
+// requests returns the function that makes the next request for the present state.
+func (c *cluster) requests() func() kmsg.Request {
 	described := generator.Cluster{ID: clusterID, Image: func() *image.Image { return c.apache.image }}
 	for _, v := range controller.Versions() {
 		if plans[kmsg.Key(v.Key)] != nil {
@@ -93,24 +101,31 @@ func (c *cluster) run(total int) {
 	}
 	requests := generator.New(c.seed, described)
 
-	random := rand.New(rand.NewPCG(c.seed, 0))
-	for c.sent < total && !c.ended {
-		next := requests.Routine
-		if random.IntN(3) == 0 {
-			next = requests.Request
+	return func() kmsg.Request {
+		for {
+			next := requests.Routine
+			if c.random.IntN(3) == 0 {
+				next = requests.Request
+			}
+			if req := c.asReceived(next()); inScope(c.apache.image, req) {
+				makeRepeatable(req)
+				return req
+			}
 		}
-		req := c.asReceived(next())
-		if !inScope(c.apache.image, req) {
-			continue
-		}
-		makeRepeatable(req)
+	}
+}
 
+// run compares requests one after the other.
+func (c *cluster) run(total int) {
+	next := c.requests()
+	for c.sent < total && !c.ended {
+		req := next()
 		before := c.apache.image
 		c.send(req)
 		if deletion := deletePlacedTopics(req, before, c.apache.image); deletion != nil {
 			c.send(deletion)
 		}
-		if random.IntN(requestsPerSkip) == 0 && !c.ended {
+		if c.random.IntN(requestsPerSkip) == 0 && !c.ended {
 			c.skipTime()
 		}
 	}
