@@ -36,7 +36,7 @@ func BenchmarkStatus(b *testing.B) {
 }
 
 // BenchmarkVerdict measures which share of a core the health checks take in the background, in the same cluster. Then a
-// rack and one more broker are fenced. Use -benchtime 20x, since the node's own reports add to the figure.
+// rack and one more broker are fenced, and at last all. Use -benchtime 20x, since the node's own reports add to the figure.
 func BenchmarkVerdict(b *testing.B) {
 	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
 	c := &large{b: b, controller: n.Controller()}
@@ -68,4 +68,8 @@ func BenchmarkVerdict(b *testing.B) {
 	}
 	c.setFenced(101, true)
 	b.Run("outage", measure)
+	for id := range int32(largeBrokers) {
+		c.setFenced(100+id, true)
+	}
+	b.Run("offline", measure)
 }

@@ -15,7 +15,7 @@ import (
 // The pause between two reports grows with the cluster, because each report reads all partitions.
 const (
 	minPause = 5 * time.Second
-	// pausePerPartition is about 200 times what a report spends on one partition.
+	// pausePerPartition is over 100 times what a report spends on a healthy partition that is like no other.
 	pausePerPartition = 30 * time.Microsecond
 	// maxPause is half of the time for which a failure must last before its alert fires. So a single report that has
 	// met an election pages nobody.

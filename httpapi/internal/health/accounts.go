@@ -88,13 +88,10 @@ var controllerMeanings = map[query.Condition]meaning{
 func (c *cluster) classifyBrokers() {
 	c.lostMetadata = c.findLostMetadata()
 	c.sharedAddresses = c.findSharedAddresses()
-	c.registrations = map[int32]*image.Broker{}
 	c.brokerConditions = map[int32]query.Condition{}
-	c.usableBrokers = map[int32]*image.Broker{}
 	c.unusableBrokers = map[int32]bool{}
 
 	for b := range c.img.Brokers() {
-		c.registrations[b.ID] = b
 		condition := c.decideBrokerCondition(b)
 		c.brokerConditions[b.ID] = condition
 
@@ -104,10 +101,17 @@ func (c *cluster) classifyBrokers() {
 		if condition == query.Lagging && !b.Fenced {
 			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
-		if condition.Serves() || !condition.Known() {
-			c.usableBrokers[b.ID] = b
-		} else {
+		usable := condition.Serves() || !condition.Known()
+		if !usable {
 			c.unusableBrokers[b.ID] = true
+		}
+		*c.hosts.at(b.ID) = replicaHost{
+			registration:    b,
+			serves:          condition.Serves(),
+			usable:          usable,
+			lifeless:        condition == query.Fenced || condition == query.Crashed || condition == query.Silent,
+			hasNewDirectory: c.active.Brokers[b.ID].NewDirectory,
+			action:          brokerMeanings[condition].action,
 		}
 	}
 }
@@ -219,12 +223,11 @@ func normalizeAddress(address string) string {
 
 // isRegistered reports whether the image has a broker with this id. A partition may name one that it has not.
 func (c *cluster) isRegistered(broker int32) bool {
-	_, registered := c.brokerConditions[broker]
-	return registered
+	return c.hosts.at(broker).registration != nil
 }
 
 // notKnownToServe reports whether a broker does not serve, or there is no evidence that it does.
-func (c *cluster) notKnownToServe(broker int32) bool { return !c.brokerConditions[broker].Serves() }
+func (c *cluster) notKnownToServe(broker int32) bool { return !c.hosts.at(broker).serves }
 
 // isCrashedLeader reports whether a broker has crashed and still leads partitions, so that requests to them fail.
 func (c *cluster) isCrashedLeader(broker int32) bool {
@@ -333,6 +336,15 @@ func (c *cluster) addControllerStep(fix *remedy, m Member) {
 
 // addBrokerStep adds an action for a broker to a remedy, with whatever else has to happen for that action to help.
 func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
+	if fix.lastAsked == nil {
+		fix.lastAsked = new(brokerTable[Action])
+	}
+	last := fix.lastAsked.at(broker)
+	if action == *last {
+		return
+	}
+	*last = action
+
 	// No ISR can change without a leader, so waiting for the broker would not help. The controllers come first.
 	quorumIsDown := !c.hasLeader() && len(c.facts.Members) > 0
 	if action == Wait && quorumIsDown {

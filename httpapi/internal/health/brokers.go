@@ -122,7 +122,7 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 // The partitions of a crashed leader serve nobody. A silent broker counts if all others are out of service too. Then
 // either all are dead, or none can pass a change to the controllers.
 func (c *cluster) makesRequestsFail(broker int32) bool {
-	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.usableBrokers) == 0
+	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
 	return noneIsLeft || c.isCrashedLeader(broker)
 }
 

@@ -31,12 +31,10 @@ type cluster struct {
 
 	// lostMetadata has the brokers that know records which the controllers lack, with the evidence.
 	lostMetadata map[int32]string
-	// registrations has all brokers of the image. The scan needs it, because a lookup in the image is much slower.
-	registrations map[int32]*image.Broker
+	// hosts has what the scan asks about the broker of each replica.
+	hosts brokerTable[replicaHost]
 	// brokerConditions says for each registered broker whether it serves, or why it does not.
 	brokerConditions map[int32]query.Condition
-	// usableBrokers has the brokers that serve, and those of which that is unknown.
-	usableBrokers map[int32]*image.Broker
 	// unusableBrokers has the brokers that are known not to serve.
 	unusableBrokers map[int32]bool
 	// laggingBrokers has the unfenced brokers that lack current metadata.
@@ -53,6 +51,8 @@ type cluster struct {
 
 	// scanned iterates over the partitions that the answer is about. Without a scan, those are all partitions.
 	scanned partitionIterator
+	// scansAll says that the scan is that of scanAll.
+	scansAll bool
 	// hasLostReplica has the brokers with a replica in a failed log directory.
 	hasLostReplica map[int32]bool
 
@@ -67,6 +67,21 @@ type cluster struct {
 	leadersWithFollowers map[int32]bool
 	// outOfSyncPairs has the result of outOfSyncFollowers. It is nil until that is called.
 	outOfSyncPairs map[followerOfLeader]bool
+}
+
+// replicaHost is a broker as the scan sees it. The zero value stands for one that is not registered.
+type replicaHost struct {
+	registration *image.Broker
+	// serves says that there is evidence of its work. usable is also set if there is none either way.
+	serves, usable bool
+	// lifeless says that it is fenced, silent or has crashed.
+	lifeless bool
+	// hasNewDirectory says that it has started replicas again in another log directory.
+	hasNewDirectory bool
+	// action is what it needs in order to serve.
+	action Action
+	// hasFollower says that the scan has met a partition which it leads, and whose ISR has a follower.
+	hasFollower bool
 }
 
 // partitionIterator calls a function for some partitions, as image.Image.EachPartition does for all of them.

@@ -201,16 +201,19 @@ func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) 
 		return
 	}
 
-	replicas := &partitions.replicas
-	byReplicas := func(a, b int32) int { return replicas.of(a) - replicas.of(b) }
+	replicasOf := func(broker int32) int {
+		replicas, _ := c.img.NumReplicas(broker)
+		return replicas
+	}
+	byReplicas := func(a, b int32) int { return replicasOf(a) - replicasOf(b) }
 
 	var found finding
 	racks := c.undrainedBrokersByRack()
 	for _, rack := range slices.Sorted(maps.Keys(racks)) {
 		fullest := slices.MaxFunc(racks[rack], byReplicas)
-		most := replicas.of(fullest)
+		most := replicasOf(fullest)
 		for _, id := range racks[rack] {
-			own := replicas.of(id)
+			own := replicasOf(id)
 			difference := most - own
 			if difference >= minImbalance && difference >= most/imbalanceDivisor {
 				detail := fmt.Sprintf("it has %s, and broker %d has %d", counted(own, "replica"), fullest, most)

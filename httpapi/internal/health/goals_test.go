@@ -95,16 +95,6 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 	}
 }
 
-func TestTallyCountsBrokersWithTheSameLowestByte(t *testing.T) {
-	held := replicaCounter{older: map[int32]int{}}
-	for _, id := range []int32{0, 256, 256, 0, 0, 7} {
-		held.add(id)
-	}
-	if got := fmt.Sprint(held.of(0), held.of(256), held.of(7), held.of(512)); got != "3 2 1 0" {
-		t.Error(got)
-	}
-}
-
 // TestYesDuringAMoveHoldsAfterItsEnd asks for each broker, lets the move end, and asks again.
 func TestYesDuringAMoveHoldsAfterItsEnd(t *testing.T) {
 	for minISR := 1; minISR <= 3; minISR++ {

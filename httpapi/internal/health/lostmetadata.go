@@ -100,7 +100,6 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 var stoppingActions = []Action{
 	FixBroker, FixLogin, AlignListeners, Uncordon, ReturnDisk, RepairDisk, FixAddress, SetRack, EndGoals,
 	ForgetAddress, AuthorizeBrokers,
-	ForgetAddress, AuthorizeBrokers,
 }
 
 // endangersLastCopy reports whether an action would stop a broker that may have the last copy of some metadata. If the

@@ -5,7 +5,6 @@ package health
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 )
 
@@ -19,8 +18,9 @@ type need struct {
 
 // brokerNeeds collects the needs of the partitions that are offline or below their minimum. The zero value is empty.
 type brokerNeeds struct {
-	// distinct has each need once, by its encoded count and brokers. Many partitions share one.
-	distinct map[string]*need
+	all []need
+	// positions finds a need in all by a hash of its count and brokers, because many partitions share one.
+	positions map[uint64]int
 	// helped counts the partitions that have a need, and beyondHelp those for which no return is enough.
 	helped, beyondHelp int
 	// mayCompareLogs says that an election would go by the replicas' logs if a needed broker has crashed.
@@ -30,8 +30,8 @@ type brokerNeeds struct {
 // usualReplicas is the capacity of lists that are to stay on the stack for most partitions.
 const usualReplicas = 8
 
-// addNeeds notes which brokers have to return for a failing partition.
-func (c *cluster) addNeeds(needs *brokerNeeds, p *partition) {
+// addNeeds notes which brokers have to return for count failing partitions like p.
+func (c *cluster) addNeeds(needs *brokerNeeds, p *partition, count int) {
 	// A replica that runs catches up by itself once there is a leader.
 	missing := p.replicasNeeded()
 	returning := make([]int32, 0, usualReplicas)
@@ -46,17 +46,19 @@ func (c *cluster) addNeeds(needs *brokerNeeds, p *partition) {
 	waitsForReturn := missing > 0
 	var electable []int32
 	if p.state == Offline {
-		electable = c.neededForElection(p, returning)
+		electable = c.neededForElection(p, returning, make([]int32, 0, usualReplicas))
 		waitsForReturn = len(electable) > 0
 	}
 	if !waitsForReturn || missing > len(returning) {
-		needs.beyondHelp++
+		needs.beyondHelp += count
 		return
 	}
 
-	needs.helped++
-	needs.add(missing, returning)
-	needs.add(len(electable), electable)
+	needs.helped += count
+	if missing > len(electable) { // Otherwise those that the election needs are enough for the minimum too.
+		needs.add(missing, returning, count)
+	}
+	needs.add(len(electable), electable, count)
 	if len(p.ISR) == 0 && len(electable) < len(returning) && c.active.Recoveries != nil {
 		needs.mayCompareLogs = true
 	}
@@ -64,63 +66,74 @@ func (c *cluster) addNeeds(needs *brokerNeeds, p *partition) {
 
 // neededForElection returns those of the returning replicas without which an offline partition may get no leader, or
 // none if no return gives it one. addStepsToElect says why a single candidate is not enough.
-func (c *cluster) neededForElection(p *partition, returning []int32) []int32 {
-	awaited := c.waitsFor(p, nil)
-	if !slices.ContainsFunc(awaited, func(broker int32) bool { return slices.Contains(returning, broker) }) {
-		return nil
+// The result uses the memory of scratch.
+func (c *cluster) neededForElection(p *partition, returning, scratch []int32) []int32 {
+	needed := slices.DeleteFunc(c.waitsFor(p, scratch), func(broker int32) bool { return !slices.Contains(returning, broker) })
+	if len(needed) > 0 && len(p.ISR) == 0 && len(p.LastKnownELR) == 1 {
+		if last := p.LastKnownELR[0]; slices.Contains(returning, last) && !slices.Contains(needed, last) {
+			needed = append(needed, last)
+		}
 	}
-	if len(p.ISR) == 0 && len(p.LastKnownELR) == 1 {
-		awaited = append(awaited, p.LastKnownELR[0])
-	}
-	return filter(returning, func(broker int32) bool { return slices.Contains(awaited, broker) })
+	return needed
 }
 
-// add notes that a partition needs a number of brokers from a list. It sorts the list.
-func (n *brokerNeeds) add(count int, among []int32) {
+// add notes that some partitions need a number of brokers from a list. It sorts the list.
+func (n *brokerNeeds) add(count int, among []int32, partitions int) {
 	if count <= 0 {
 		return
 	}
-	slices.Sort(among)
-	key := make([]byte, 0, usualReplicas*binary.MaxVarintLen32)
-	key = binary.AppendVarint(key, int64(count))
-	for _, broker := range among {
-		key = binary.AppendVarint(key, int64(broker))
-	}
-
-	if known := n.distinct[string(key)]; known != nil {
-		known.partitions++
+	// To need all of several brokers is to need each of them, and there are far fewer brokers than lists.
+	if count > 1 && count == len(among) {
+		for i := range among {
+			n.add(1, among[i:i+1], partitions)
+		}
 		return
 	}
-	if n.distinct == nil {
-		n.distinct = map[string]*need{}
+
+	slices.Sort(among)
+	const hashFactor = 1_000_003 // A prime. After a collision a need is merely listed twice.
+	hash := uint64(count)
+	for _, broker := range among {
+		hash = hash*hashFactor + uint64(broker)
 	}
-	n.distinct[string(key)] = &need{count: count, among: append([]int32{}, among...), partitions: 1}
+	if i, found := n.positions[hash]; found && n.all[i].count == count && slices.Equal(n.all[i].among, among) {
+		n.all[i].partitions += partitions
+		return
+	}
+
+	if n.positions == nil {
+		n.positions = map[uint64]int{}
+	}
+	n.positions[hash] = len(n.all)
+	n.all = append(n.all, need{count: count, among: append([]int32{}, among...), partitions: partitions})
 }
 
 // enough returns brokers that meet all needs, and of which none can be left out. Finding the very smallest such set is
 // NP-hard. So it begins with all that are down, and tries to do without each, the least wanted first. Equally wanted ones
 // are tried in the given order.
 func (n *brokerNeeds) enough(down []int32) []int32 {
-	needsOf := map[int32][]*need{}
-	wantedBy := map[int32]int{}
-	spare := map[*need]int{}
-	for _, one := range n.distinct {
-		spare[one] = len(one.among) - one.count
+	var needsOf brokerTable[[]int]
+	var wantedBy brokerTable[int]
+	spare := make([]int, len(n.all))
+	for i, one := range n.all {
+		spare[i] = len(one.among) - one.count
 		for _, broker := range one.among {
-			needsOf[broker] = append(needsOf[broker], one)
-			wantedBy[broker] += one.partitions
+			positions := needsOf.at(broker)
+			*positions = append(*positions, i)
+			*wantedBy.at(broker) += one.partitions
 		}
 	}
 
 	var kept []int32
-	leastWanted := func(a, b int32) int { return cmp.Compare(wantedBy[a], wantedBy[b]) }
+	leastWanted := func(a, b int32) int { return cmp.Compare(*wantedBy.at(a), *wantedBy.at(b)) }
 	for _, broker := range slices.SortedStableFunc(slices.Values(down), leastWanted) {
-		if slices.ContainsFunc(needsOf[broker], func(one *need) bool { return spare[one] == 0 }) {
+		positions := *needsOf.at(broker)
+		if slices.ContainsFunc(positions, func(i int) bool { return spare[i] == 0 }) {
 			kept = append(kept, broker)
 			continue
 		}
-		for _, one := range needsOf[broker] {
-			spare[one]--
+		for _, i := range positions {
+			spare[i]--
 		}
 	}
 	slices.Sort(kept)

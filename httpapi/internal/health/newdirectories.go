@@ -13,8 +13,8 @@ import "fmt"
 // inMissingDirectory reports whether a replica is in a directory that its broker no longer has. It is false if the
 // broker is not registered.
 func (c *cluster) inMissingDirectory(p *partition, broker int32) bool {
-	b, registered := c.registrations[broker]
-	if !registered {
+	b := c.hosts.at(broker).registration
+	if b == nil {
 		return false
 	}
 
@@ -25,7 +25,7 @@ func (c *cluster) inMissingDirectory(p *partition, broker int32) bool {
 // isNewReplica reports whether a broker has started its replica again in another log directory. The partition still
 // names the old directory then. The active controller tells this from a failed disk, which only heartbeats report.
 func (c *cluster) isNewReplica(p *partition, broker int32) bool {
-	return c.active.Brokers[broker].NewDirectory && c.inMissingDirectory(p, broker)
+	return c.hosts.at(broker).hasNewDirectory && c.inMissingDirectory(p, broker)
 }
 
 // newReplicas returns the brokers that have started their replica of a partition again in another log directory.

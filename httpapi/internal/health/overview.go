@@ -9,8 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"yakt/controller/query"
 )
 
 // Overview is a report as `yakt status` and the web page show it.
@@ -110,12 +108,8 @@ func (c *cluster) downBrokers() []int32 {
 
 // isDown reports whether a broker shows no sign of life. Without a leader, nobody would see one.
 func (c *cluster) isDown(broker int32) bool {
-	switch c.brokerConditions[broker] {
-	case query.Fenced, query.Crashed, query.Silent:
-		_, triesToLogIn := c.logins.lockedOut[broker]
-		return c.hasLeader() && !triesToLogIn
-	}
-	return false
+	_, triesToLogIn := c.logins.lockedOut[broker]
+	return c.hosts.at(broker).lifeless && c.hasLeader() && !triesToLogIn
 }
 
 // describeDown returns a line that names all nodes that are down, or no line if there are none.

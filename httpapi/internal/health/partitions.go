@@ -5,7 +5,6 @@ package health
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -57,8 +56,8 @@ func partitionObject(topic string, id int32, detail string) Object {
 // that is because replicas are missing. If the topics have too few replicas by design, it is only a note.
 func checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 	var found finding
-	for _, id := range slices.Sorted(maps.Keys(next.risks)) {
-		found.addNode(kindBroker, id, "without it, "+describeRisk(*next.risks[id]))
+	for _, id := range next.risks.ids() {
+		found.addNode(kindBroker, id, "without it, "+describeRisk(*next.risks.at(id)))
 	}
 
 	severity := Note

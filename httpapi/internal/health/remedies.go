@@ -220,6 +220,8 @@ type task struct {
 type remedy struct {
 	// tasks is a set, so a node that many partitions need is named once.
 	tasks map[task]bool
+	// lastAsked has the latest action that addBrokerStep has got for each broker. A scan repeats it for many partitions.
+	lastAsked *brokerTable[Action]
 	// hint is a last sentence, for the case that the steps are impossible or do not help.
 	hint string
 }
@@ -257,9 +259,17 @@ func (r remedy) withHint(hint string) remedy {
 // stepsAndText returns the steps of the remedy in the order in which to do them. The text has a sentence for each
 // step, and then the hint.
 func (r remedy) stepsAndText() (steps []Step, text string) {
+	actions := map[Action]bool{}
+	for t := range r.tasks {
+		actions[t.action] = true
+	}
+
 	steps = []Step{}
 	var parts []string
 	for _, sentence := range sentences {
+		if !actions[sentence.action] {
+			continue
+		}
 		for _, kind := range []string{kindController, kindBroker, noNode} {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {

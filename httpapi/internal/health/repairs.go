@@ -7,6 +7,7 @@ package health
 // acknowledged records, and LastKnownELR has its last leader (KIP-966).
 
 import (
+	"maps"
 	"slices"
 
 	"yakt/controller/image"
@@ -42,8 +43,7 @@ func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
 	// The follower serves. If its leader seems to serve too, but no follower at all is in sync with that leader, the
 	// fault is likely there. A replica that a reassignment adds is expected to be behind, so it shows nothing.
 	isBeingAdded := slices.Contains(p.Adding, follower)
-	leaderServes := c.brokerConditions[p.Leader].Serves()
-	if !isBeingAdded && leaderServes && !c.hasInSyncFollower(p.Leader) {
+	if !isBeingAdded && c.hosts.at(p.Leader).serves && !c.hasInSyncFollower(p.Leader) {
 		fix.add(CheckLeader, kindBroker, p.Leader)
 	}
 
@@ -89,7 +89,7 @@ func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32)
 		// A broker with a new disk may still have its old one, as after a mount that failed. The election would give up
 		// the records on it for good.
 		fix.add(ReturnDisk, kindBroker, c.newReplicas(p)...)
-	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
+	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1 && !slices.Contains(candidates, p.LastKnownELR[0]):
 		// If all candidates turn out to have crashed, the last leader is elected.
 		needed = slices.Concat(candidates, p.LastKnownELR)
 	}
@@ -123,18 +123,23 @@ func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
 // actionForReplica returns what the broker of a replica needs. That is noAction if the broker serves, and the
 // replica's disk has not failed.
 func (c *cluster) actionForReplica(p *partition, broker int32) Action {
-	condition, registered := c.brokerConditions[broker]
 	switch {
-	case !registered:
+	case !c.isRegistered(broker):
 		return Reassign
 	case c.onFailedDisk(p, broker):
 		return RepairDisk
 	}
-	return brokerMeanings[condition].action
+	return c.hosts.at(broker).action
 }
 
 // hasInSyncFollower reports whether any partition that a broker leads has a follower in its ISR. It caches the answer.
+//
+// In a large outage, a search for each leader would cost more than the scan. So during scanAll this goes by the partitions
+// so far, and clearLeaders corrects the remedies afterwards.
 func (c *cluster) hasInSyncFollower(leader int32) bool {
+	if c.scansAll {
+		return c.hosts.at(leader).hasFollower
+	}
 	if cached, ok := c.leadersWithFollowers[leader]; ok {
 		return cached
 	}
@@ -146,6 +151,11 @@ func (c *cluster) hasInSyncFollower(leader int32) bool {
 	})
 	c.leadersWithFollowers[leader] = hasFollower
 	return hasFollower
+}
+
+// clearLeaders removes from a remedy the suspicion of each leader that has turned out to have a follower.
+func (c *cluster) clearLeaders(fix *remedy) {
+	maps.DeleteFunc(fix.tasks, func(t task, _ bool) bool { return t.action == CheckLeader && c.hasInSyncFollower(t.id) })
 }
 
 // filter returns a new list with the brokers that meet a condition.

@@ -28,6 +28,9 @@ const (
 // AllStates has the states of a partition, the worst first.
 var AllStates = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Uncertain, Reassigning, Well}
 
+// rank returns the place of a state in AllStates.
+func (s State) rank() int { return slices.Index(AllStates[:], s) }
+
 // severity says how bad it is if a partition is in this state.
 func (s State) severity() Severity {
 	switch s {
@@ -147,7 +150,7 @@ func (p *partition) reassignmentWaitsFor(broker int32) bool {
 
 // canServe reports whether both the broker and the log directory of a replica are online.
 func (c *cluster) canServe(p *partition, broker int32) bool {
-	return c.usableBrokers[broker] != nil && !c.inMissingDirectory(p, broker)
+	return c.hosts.at(broker).usable && !c.inMissingDirectory(p, broker)
 }
 
 // isOverdue reports whether a reassignment has taken too long. Without a history, none has. The first call looks up

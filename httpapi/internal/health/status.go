@@ -15,7 +15,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	c := newCluster(img, f, sight)
 
 	// The scan comes first, because it also finds the brokers with a failed disk.
-	partitions := c.scan(img.EachPartition)
+	partitions := c.scanAll(maxCohorts)
 
 	report := Report{
 		ClusterID:   f.ClusterID,

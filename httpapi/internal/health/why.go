@@ -306,7 +306,7 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 	// The election takes a replica in a new log directory only if no other one is online.
 	if len(winners) == 0 {
 		winners = filter(p.Replicas, func(broker int32) bool {
-			return c.usableBrokers[broker] != nil && c.isNewReplica(p, broker)
+			return c.hosts.at(broker).usable && c.isNewReplica(p, broker)
 		})
 		flaw = "its replica may be empty"
 	}
