@@ -10,6 +10,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"yakt/controller/events"
 )
@@ -18,17 +19,46 @@ import (
 // process to the registration of the previous one.
 const lifeEvents = 16
 
+// addedDisks remembers the answers of followsAddedDisk for the elections of the latest report, by their ids. After a crash of
+// all brokers, each report would otherwise search the history a thousand times, for hours.
+type addedDisks struct {
+	answers atomic.Pointer[map[string]bool]
+}
+
+// withoutHarmless removes the elections that follow an added disk. Any goroutine may call it.
+func (a *addedDisks) withoutHarmless(ctx context.Context, history events.History, elections []events.Event) []events.Event {
+	if len(elections) == 0 {
+		return elections // Their search may have timed out, so the answers stay.
+	}
+	var known map[string]bool
+	if latest := a.answers.Load(); latest != nil {
+		known = *latest
+	}
+
+	answers := map[string]bool{}
+	for _, election := range elections {
+		if harmless, isKnown := known[election.ID]; isKnown {
+			answers[election.ID] = harmless
+		} else if harmless, certain := followsAddedDisk(ctx, history, election); certain {
+			answers[election.ID] = harmless
+		}
+	}
+	a.answers.Store(&answers)
+	return slices.DeleteFunc(elections, func(e events.Event) bool { return answers[e.ID] })
+}
+
 // followsAddedDisk reports whether an unclean election is only the return of a broker that has stopped in order, and
-// has started with more log directories. It is false whenever the history does not show that.
-func followsAddedDisk(ctx context.Context, history events.History, election events.Event) bool {
+// has started with more log directories. It is false whenever the history does not show that. certain is false if
+// a later call may know more.
+func followsAddedDisk(ctx context.Context, history events.History, election events.Event) (follows, certain bool) {
 	lastLeaderReturns := election.Cause == events.LastKnownLeader || election.Cause == events.UncleanShutdown
 	if !lastLeaderReturns || election.Broker == nil {
-		return false
+		return false, true
 	}
 
 	position, err := events.ParsePosition(election.ID)
 	if err != nil {
-		return false
+		return false, true
 	}
 	page, err := history.Read(ctx, events.Query{
 		Broker: election.Broker,
@@ -38,7 +68,7 @@ func followsAddedDisk(ctx context.Context, history events.History, election even
 		Hurry:  true,
 	})
 	if err != nil {
-		return false
+		return false, false
 	}
 
 	// The query also finds the events of other brokers that have changed a role of this one.
@@ -46,7 +76,9 @@ func followsAddedDisk(ctx context.Context, history events.History, election even
 		return e.Broker != nil && *e.Broker != *election.Broker
 	})
 	slices.Reverse(life)
-	return restartedWithAddedDisk(life)
+	follows = restartedWithAddedDisk(life)
+	hasGap := slices.ContainsFunc(life, func(e events.Event) bool { return e.Type == events.Gap })
+	return follows, follows || !hasGap
 }
 
 // restartedWithAddedDisk takes the events of one broker, the newest first. It reports whether the latest registration

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http/httptest"
 	"testing"
 	"time"
@@ -44,5 +45,29 @@ func TestOnlyAnAddedDiskAfterAControlledShutdownIsNoLoss(t *testing.T) {
 		if reported := len(found) > 0; reported != test.reported {
 			t.Errorf("%s: reported is %t, want %t", name, reported, test.reported)
 		}
+	}
+}
+
+// countedHistory has no events, and counts its searches.
+type countedHistory struct {
+	reads int
+	err   error
+}
+
+func (h *countedHistory) Read(context.Context, events.Query) (events.Page, error) {
+	h.reads++
+	return events.Page{}, h.err
+}
+
+func TestElectionIsLookedUpUntilTheHistoryHasAnswered(t *testing.T) {
+	election := events.Event{ID: events.Position{Epoch: 1, Offset: 9}.String(), Cause: events.LastKnownLeader, Broker: new(int32(1))}
+	history := &countedHistory{err: context.DeadlineExceeded}
+	var disks addedDisks
+	for _, wantReads := range []int{1, 2, 2, 2} {
+		left := disks.withoutHarmless(t.Context(), history, []events.Event{election})
+		if len(left) != 1 || history.reads != wantReads {
+			t.Fatalf("%d elections are left after %d searches, want 1 after %d", len(left), history.reads, wantReads)
+		}
+		history.err = nil
 	}
 }

@@ -7,7 +7,6 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"yakt/controller/events"
@@ -22,6 +21,8 @@ type historyLookup struct {
 	// ctx is the context of the request.
 	ctx     context.Context
 	history events.History
+	// addedDisks is shared by all requests.
+	addedDisks *addedDisks
 	// viewer decides what the caller may see of an event.
 	viewer *eventViewer
 	// deadline is the time at which all lookups for this request give up.
@@ -35,7 +36,9 @@ func (s *Server) historyLookupFor(r *http.Request) historyLookup {
 
 // newHistoryLookup returns the lookups for one answer. Their time starts now.
 func (s *Server) newHistoryLookup(ctx context.Context, viewer *eventViewer) historyLookup {
-	return historyLookup{ctx: ctx, history: s.config.History, viewer: viewer, deadline: time.Now().Add(lookupTimeout)}
+	return historyLookup{
+		ctx: ctx, history: s.config.History, addedDisks: &s.addedDisks, viewer: viewer, deadline: time.Now().Add(lookupTimeout),
+	}
 }
 
 // LastChanges returns the newest event of each of some partitions of a topic. It skips the changes for which counts
@@ -69,7 +72,7 @@ func (l historyLookup) UncleanElections(since time.Time) []events.Event {
 	defer cancel()
 
 	elections, _ := events.UncleanElections(ctx, l.history, since) // After an error it has merely found fewer.
-	elections = slices.DeleteFunc(elections, func(e events.Event) bool { return followsAddedDisk(ctx, l.history, e) })
+	elections = l.addedDisks.withoutHarmless(ctx, l.history, elections)
 	for i, event := range elections {
 		elections[i] = l.redacted(event)
 	}

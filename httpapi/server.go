@@ -91,6 +91,8 @@ type Server struct {
 	bodyBudget *semaphore.Weighted
 	// lastFacts caches the last result of Config.Facts for the routes of /v1/topics. It is nil before the first one.
 	lastFacts atomic.Pointer[cachedFacts]
+	// addedDisks caches which unclean elections are harmless.
+	addedDisks addedDisks
 
 	// ctx is the parent of each request's context. Shutdown ends it with cancel, when it stops waiting for requests.
 	ctx    context.Context
