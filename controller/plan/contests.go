@@ -26,10 +26,7 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 		return nil
 	}
 
-	evidence := inquiry.Evidence[goals.Partition{Topic: c.topic, ID: c.partition}]
-	if evidence == nil {
-		evidence = new(bestlog.Evidence)
-	}
+	evidence := inquiry.EvidenceFor(goals.Partition{Topic: c.topic, ID: c.partition}, c.old)
 
 	// Among replicas without a claim, one that has returned during the wait must not get the benefit of the doubt.
 	first := evidence.FirstFavorite
@@ -47,7 +44,7 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 
 	candidates := c.uncleanCandidates()
 	for i, id := range c.replicas {
-		r := c.contestant(id, evidence)
+		r := c.contestant(id, &evidence)
 		r.Copying = !slices.Contains(candidates, id)
 		r.HasClaim = slices.Contains(claimants, id)
 		contest.Replicas[i] = r

@@ -13,8 +13,17 @@ import (
 type Inquiry struct {
 	// Standing says what an election may expect of a broker.
 	Standing func(*image.Broker) Standing
-	// Evidence has what is known about the logs of some partitions. The election of any other has yet to begin its wait.
-	Evidence map[goals.Partition]*Evidence
+	// Evidence returns what is known about the logs of a partition in some state. Most plans have no such function, so their
+	// elections have yet to begin their wait.
+	Evidence func(goals.Partition, *image.Partition) Evidence
+}
+
+// EvidenceFor returns what is known about the logs of a partition, which may be nothing.
+func (q *Inquiry) EvidenceFor(at goals.Partition, p *image.Partition) Evidence {
+	if q.Evidence == nil {
+		return Evidence{}
+	}
+	return q.Evidence(at, p)
 }
 
 // Standing is what an election may expect of a broker.
@@ -56,8 +65,8 @@ type Answer struct {
 
 // Holds reports whether the answer counts for a process of a broker and a state of the partition. A later process may have
 // lost the end of the log, and in a later state the log may have been written or truncated.
-func (a Answer) Holds(b *image.Broker, p *image.Partition) bool {
-	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == p.PartitionEpoch
+func (a Answer) Holds(b *image.Broker, partitionEpoch int32) bool {
+	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == partitionEpoch
 }
 
 // PatienceIn returns the stage of the wait for a state of the partition. A change voids all answers, so the running brokers
@@ -73,7 +82,7 @@ func (e *Evidence) PatienceIn(p *image.Partition) Patience {
 // time for a better one.
 func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) Answer {
 	for _, a := range e.Answers {
-		if a.Holds(b, p) && (!a.Unfinished || e.Patience == ForNone) {
+		if a.Holds(b, p.PartitionEpoch) && (!a.Unfinished || e.Patience == ForNone) {
 			return a
 		}
 	}

@@ -41,30 +41,36 @@ type question struct {
 	failed bool
 }
 
+// subject is a partition about which a broker is asked.
+type subject struct {
+	wait *wait
+	// partitionEpoch is the state for which the answer counts.
+	partitionEpoch int32
+}
+
 // dueQuestions has the partitions about which a round asks each broker.
-type dueQuestions map[int32][]goals.Partition
+type dueQuestions map[int32][]subject
 
 // reply is the result of asking a broker.
 type reply struct {
-	// image has the states of the broker and of the partitions for which the answers count.
-	image  *image.Image
+	// broker is the process for which the answers count.
 	broker *image.Broker
-	// partitions has those that an election has asked about. It is nil if the question only checks the access.
-	partitions []goals.Partition
-	// answers is in the order of partitions. After an error it has only the first ones.
+	// subjects is nil if the question only checks the access.
+	subjects []subject
+	// answers is in the order of subjects. After an error it has only the first ones.
 	answers []brokerinfo.LogAnswer
 	err     error
 }
 
 // collectQuestions adds a partition to the questions for each unfenced broker whose log is unknown.
-func (r *Recovery) collectQuestions(v *plan.View, at goals.Partition, contest *bestlog.Contest, due dueQuestions) {
+func (r *Recovery) collectQuestions(v *plan.View, w *wait, p *image.Partition, contest *bestlog.Contest, due dueQuestions) {
 	for _, replica := range contest.Replicas {
 		if replica.Log != nil {
 			continue
 		}
 		b, registered := v.Image.Broker(replica.Broker)
-		if registered && r.mayAsk(b) && r.waits[at].noteQuestion(b, v.Now) {
-			due[b.ID] = append(due[b.ID], at)
+		if registered && r.mayAsk(b) && w.noteQuestion(b, v.Now) {
+			due[b.ID] = append(due[b.ID], subject{w, p.PartitionEpoch})
 		}
 	}
 }
@@ -140,14 +146,19 @@ func (r *Recovery) ask(v *plan.View, due dueQuestions) {
 }
 
 // askForLogs asks a broker, and waits for it.
-func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, partitions []goals.Partition) reply {
+func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, subjects []subject) reply {
+	partitions := make([]goals.Partition, len(subjects))
+	for i, s := range subjects {
+		partitions[i] = s.wait.outage.Partition
+	}
+
 	r.turns <- struct{}{}
 	endTurn := sync.OnceFunc(func() { <-r.turns })
 	timer := time.AfterFunc(time.Duration(len(partitions))*turnPerPartition, endTurn)
 	defer timer.Stop()
 	defer endTurn()
 
-	result := reply{image: img, broker: b, partitions: partitions}
+	result := reply{broker: b, subjects: subjects}
 	for some := range slices.Chunk(partitions, maxPartitionsPerRequest) {
 		answers, err := r.collector.Logs(img, b.ID, some)
 		if err != nil {
@@ -186,26 +197,21 @@ func (r *Recovery) readReplies(v *plan.View) {
 		delete(r.asking, result.broker.ID)
 		r.access.note(v, result)
 
-		for i, at := range result.partitions {
-			w := r.waits[at]
-			if w == nil {
-				continue
-			}
-			if q := w.questionTo(result.broker); q != nil {
+		for i, s := range result.subjects {
+			if q := s.wait.questionTo(result.broker); q != nil {
 				q.failed = true // An answer with the log removes the question.
 			}
 			if i < len(result.answers) {
-				_, p := at.Lookup(result.image)
-				w.addAnswer(result.broker, p, &result.answers[i])
+				s.wait.addAnswer(result.broker, s.partitionEpoch, &result.answers[i])
 			}
 		}
 	}
 }
 
-// addAnswer replaces the answer of a broker. b and p are the states for which it was asked.
-func (w *wait) addAnswer(b *image.Broker, p *image.Partition, told *brokerinfo.LogAnswer) {
+// addAnswer replaces the answer of a broker. b and partitionEpoch are the states for which it was asked.
+func (w *wait) addAnswer(b *image.Broker, partitionEpoch int32, told *brokerinfo.LogAnswer) {
 	answer := bestlog.Answer{
-		Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch,
+		Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: partitionEpoch,
 		TailStart: told.TailStart, Unfinished: told.Unfinished, Refused: told.Refused, NoLog: told.NoLog,
 	}
 	if told.Err == nil || told.Unfinished {
@@ -216,7 +222,7 @@ func (w *wait) addAnswer(b *image.Broker, p *image.Partition, told *brokerinfo.L
 	}
 
 	// A failed attempt to narrow the epochs must not cost the log, which an election at the end of the wait would use.
-	describesSameLog := func(a bestlog.Answer) bool { return a.Holds(b, p) && a.Log != nil }
+	describesSameLog := func(a bestlog.Answer) bool { return a.Holds(b, partitionEpoch) && a.Log != nil }
 	if answer.Log == nil && !answer.NoLog && slices.ContainsFunc(w.evidence.Answers, describesSameLog) {
 		return
 	}

@@ -48,9 +48,7 @@ type Recovery struct {
 	// Only Round uses the next fields.
 
 	// waits has the partitions that have had a contest since they lost their leader.
-	waits map[goals.Partition]*wait
-	// evidence points to that of each wait, in the form that plans take.
-	evidence map[goals.Partition]*bestlog.Evidence
+	waits    map[goals.Partition]*wait
 	cohorts  cohorts
 	absences absences
 	// asking has the brokers whose reply is outstanding.
@@ -73,8 +71,10 @@ type Recovery struct {
 
 // wait is the state of one partition's election.
 type wait struct {
-	// leaderEpoch tells this outage of the partition from the next.
-	leaderEpoch int32
+	// outage never changes, so any goroutine may read it.
+	outage outage
+	// seenInRound is the latest round that has found the outage to last.
+	seenInRound int
 	evidence    bestlog.Evidence
 	questions   []question
 	// cohort says when the wait began. It is nil until the metadata alone would have elected a leader.
@@ -102,7 +102,6 @@ func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collecto
 		access:    access,
 		turns:     make(chan struct{}, maxTurns),
 		waits:     map[goals.Partition]*wait{},
-		evidence:  map[goals.Partition]*bestlog.Evidence{},
 		cohorts:   readCohorts(img),
 		absences:  absences{},
 		asking:    map[int32]bool{},
@@ -119,16 +118,23 @@ func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collecto
 	return r
 }
 
-// waitOf returns the wait of a partition without a leader, and creates a missing one.
+// waitOf returns the wait of a partition without a leader. Each outage gets a new one, and so has its whole time.
 func (r *Recovery) waitOf(at goals.Partition, p *image.Partition) *wait {
+	present := outage{at, p.LeaderEpoch}
 	w := r.waits[at]
-	if w == nil {
-		w = &wait{leaderEpoch: p.LeaderEpoch}
-		w.evidence.LongGone = r.absences.before(outage{at, p.LeaderEpoch}, p.Replicas)
+	if w == nil || w.outage != present {
+		w = &wait{outage: present}
 		r.waits[at] = w
-		r.evidence[at] = &w.evidence
 	}
+	w.seenInRound = r.rounds
 	return w
+}
+
+// evidenceOf returns what is known about the logs of a partition without a leader.
+func (r *Recovery) evidenceOf(at goals.Partition, p *image.Partition) bestlog.Evidence {
+	w := r.waitOf(at, p)
+	w.evidence.LongGone = r.absences.before(w.outage, p.Replicas)
+	return w.evidence
 }
 
 // Round reads the brokers' replies and sends the questions that are due. It returns the plan that elects the winners and
@@ -136,14 +142,14 @@ func (r *Recovery) waitOf(at goals.Partition, p *image.Partition) *wait {
 func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
 	r.rounds++
 	r.absences.update(published.Image, published.Now)
-	r.updateWaits(published.Image)
 	r.readReplies(published)
 
-	v := withEvidence(published, r.evidence)
+	v := withEvidence(published, r.evidenceOf)
 	due := dueQuestions{}
 	winners := r.judge(v, due)
 	r.judgeRequests(v, due)
 	r.ask(v, due)
+	r.forgetEndedWaits(v.Image)
 
 	stored := r.cohorts.records(v.Image, v.Now)
 	if len(winners) == 0 && len(stored) == 0 {
@@ -158,16 +164,10 @@ func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
 	return informed(elections, r.copyEvidence(winners))
 }
 
-// updateWaits forgets the waits whose outage is over, and lets the others expect a broker again that has returned.
-func (r *Recovery) updateWaits(img *image.Image) {
-	maps.DeleteFunc(r.waits, func(at goals.Partition, w *wait) bool {
-		o := outage{at, w.leaderEpoch}
-		if !o.lasts(img) {
-			delete(r.evidence, at)
-			return true
-		}
-		w.evidence.LongGone = r.absences.before(o, w.evidence.LongGone)
-		return false
+// forgetEndedWaits drops the waits whose outage is over.
+func (r *Recovery) forgetEndedWaits(img *image.Image) {
+	maps.DeleteFunc(r.waits, func(_ goals.Partition, w *wait) bool {
+		return w.seenInRound != r.rounds && !w.outage.lasts(img)
 	})
 }
 
@@ -183,7 +183,7 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 			if w.evidence.FirstFavorite == nil {
 				w.evidence.FirstFavorite = new(contest.Favorite)
 			}
-			deadline = r.keepTime(at, p, w, v.Now)
+			deadline = r.keepTime(w, p, v.Now)
 
 			// A controller that is overloaded must not take its own delay for the silence of a broker.
 			if w.evidence.Patience == bestlog.ForNone && w.lastCalls < maxLastCalls && w.owesAttempt(v.Image, contest) {
@@ -197,7 +197,7 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 			return
 		}
 
-		r.collectQuestions(v, at, contest, due)
+		r.collectQuestions(v, w, p, contest, due)
 		total++
 		if len(listed) < maxListed {
 			listed = append(listed, undecided{at, contest, deadline})
@@ -213,10 +213,10 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 
 // keepTime notes that the metadata alone would elect a leader now. It sets the patience of the wait, and returns its end.
 // The wait begins once for each outage, so a favorite that keeps crashing does not prolong it.
-func (r *Recovery) keepTime(at goals.Partition, p *image.Partition, w *wait, now time.Time) (deadline time.Time) {
+func (r *Recovery) keepTime(w *wait, p *image.Partition, now time.Time) (deadline time.Time) {
 	// A time in the future comes from a clock that is or was wrong, and must not prolong the wait either.
 	if w.cohort == nil || w.cohort.began.After(now) {
-		w.cohort = r.cohorts.join(outage{at, p.LeaderEpoch}, now)
+		w.cohort = r.cohorts.join(w.outage, now)
 	}
 	deadline = w.cohort.began.Add(r.timeout)
 
@@ -243,20 +243,28 @@ func (r *Recovery) keepTime(at goals.Partition, p *image.Partition, w *wait, now
 	return deadline
 }
 
-// copyEvidence returns the evidence about some partitions for the writer. Later rounds replace its lists, and never
-// change them.
-func (r *Recovery) copyEvidence(partitions []goals.Partition) map[goals.Partition]*bestlog.Evidence {
-	copies := make(map[goals.Partition]*bestlog.Evidence, len(partitions))
+// evidenceCopy has the evidence about some partitions for the writer. Later rounds replace its lists, and never change them.
+type evidenceCopy map[goals.Partition]*bestlog.Evidence
+
+func (r *Recovery) copyEvidence(partitions []goals.Partition) evidenceCopy {
+	copies := make(evidenceCopy, len(partitions))
 	for _, at := range partitions {
 		copies[at] = new(r.waits[at].evidence)
 	}
 	return copies
 }
 
+func (copies evidenceCopy) of(at goals.Partition, _ *image.Partition) bestlog.Evidence {
+	if evidence := copies[at]; evidence != nil {
+		return *evidence
+	}
+	return bestlog.Evidence{}
+}
+
 // informed returns a plan of which each step has some evidence in its view.
-func informed(step func(*plan.View) plan.Result, evidence map[goals.Partition]*bestlog.Evidence) func(*plan.View) plan.Result {
+func informed(step func(*plan.View) plan.Result, evidence evidenceCopy) func(*plan.View) plan.Result {
 	return func(v *plan.View) plan.Result {
-		result := step(withEvidence(v, evidence))
+		result := step(withEvidence(v, evidence.of))
 		if result.Rest != nil {
 			result.Rest = informed(result.Rest, evidence)
 		}
@@ -265,7 +273,7 @@ func informed(step func(*plan.View) plan.Result, evidence map[goals.Partition]*b
 }
 
 // withEvidence returns a copy of a view, with evidence about the logs.
-func withEvidence(v *plan.View, evidence map[goals.Partition]*bestlog.Evidence) *plan.View {
+func withEvidence(v *plan.View, evidence func(goals.Partition, *image.Partition) bestlog.Evidence) *plan.View {
 	copied := *v
 	copied.Inquiry = &bestlog.Inquiry{Standing: v.Inquiry.Standing, Evidence: evidence}
 	return &copied

@@ -92,11 +92,11 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 		var contested []goals.Partition
 		waits := false
 		plan.EachContest(v, held.covers, func(at goals.Partition, p *image.Partition, contest *bestlog.Contest) {
-			r.waitOf(at, p)
+			w := r.waitOf(at, p)
 			contested = append(contested, at)
 			if awaitsAnswer(contest) {
 				waits = true
-				r.collectQuestions(v, at, contest, due)
+				r.collectQuestions(v, w, p, contest, due)
 			}
 		})
 
