@@ -77,8 +77,13 @@ func TestNonVoterConfirmsNoLeader(t *testing.T) {
 		c.converge()
 		others := c.others(l)
 		c.stop(others[0])
+
+		// A very quick response would commit the demotion, and the leader would then make the node a voter again.
+		resume := c.net.pause(address(others[1]))
 		l.raft.DemoteVoter(c.ids[others[1]].ID, 0, 0) // it takes effect before its commit
 		time.Sleep(time.Millisecond)                  // virtual
+		resume()
+
 		if err := (localNode{l.Log}).Confirm(); err == nil {
 			t.Error("a non-voter confirms the leader")
 		}
