@@ -93,9 +93,7 @@ func (c *partitionChange) canCompareLogs() bool {
 // EachContest calls yield for each partition without a leader whose election depends on the logs. With requested, it
 // covers only the partitions that this function accepts, and takes each for an operator's unclean election.
 // Only the controller calls it.
-func EachContest(
-	v *View, requested func(image.Place) bool, yield func(goals.Partition, *image.Partition, *bestlog.Contest),
-) {
+func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.Contested)) {
 	v.eachChange(noTransition, v.Image.EachLeaderless, func(t *image.Topic, c *partitionChange) bool {
 		if requested != nil {
 			if !requested(image.Place{Topic: t.Name, Partition: c.partition}) {
@@ -115,7 +113,8 @@ func EachContest(
 			return true
 		}
 		if contest := c.newContest(c.favorite()); contest != nil {
-			yield(goals.Partition{Topic: t.ID, ID: c.partition}, c.old, contest)
+			at := goals.Partition{Topic: t.ID, ID: c.partition}
+			yield(bestlog.Contested{At: at, Topic: t, State: c.old, Contest: contest})
 		}
 		return true
 	})

@@ -151,7 +151,7 @@ func askLogs(img *image.Image, collector *brokerinfo.Collector, logs []brokerinf
 	var adding sync.Mutex
 	for broker, partitions := range byBroker {
 		asking.Go(func() {
-			answers, err := collector.Logs(img, broker, partitions)
+			answers, err := collector.Logs(img, broker, brokerinfo.SubjectsIn(img, partitions...))
 			if err != nil {
 				answers = slices.Repeat([]brokerinfo.LogAnswer{{Err: err}}, len(partitions))
 			}

@@ -26,6 +26,15 @@ func (q *Inquiry) EvidenceFor(at goals.Partition, p *image.Partition) Evidence {
 	return q.Evidence(at, p)
 }
 
+// Contested is a partition whose election depends on the logs.
+type Contested struct {
+	At    goals.Partition
+	Topic *image.Topic
+	// State is reused for the next partition of an iteration.
+	State   *image.Partition
+	Contest *Contest
+}
+
 // Standing is what an election may expect of a broker.
 type Standing struct {
 	// Askable says that nothing is known to keep the controller from asking the broker, once that serves.

@@ -22,7 +22,7 @@ import (
 
 // epochSearch is the binary search in one log.
 type epochSearch struct {
-	subject
+	Subject
 	// answer has the range that is proved so far.
 	answer *LogAnswer
 	// probe is the epoch to ask for next.
@@ -43,7 +43,7 @@ func (q *inquiry) searchEpochs() {
 		if answer := &q.answers[i]; answer.loose() {
 			// The newest record is usually near the end, so its epoch is the best guess.
 			first := max(answer.Log.MinEpoch, 0)
-			searches = append(searches, &epochSearch{subject: s, answer: answer, probe: first, ceiling: answer.Log.MaxEpoch})
+			searches = append(searches, &epochSearch{Subject: s, answer: answer, probe: first, ceiling: answer.Log.MaxEpoch})
 		}
 	}
 
@@ -111,7 +111,7 @@ func (q *inquiry) askTailStarts() {
 		epoch := answer.Log.MinEpoch
 		isExact := answer.Err == nil && !answer.loose()
 		if isExact && answer.TailStart > 0 && epoch > 0 && epoch < s.lastLedEpoch {
-			searches = append(searches, &epochSearch{subject: s, answer: answer, probe: epoch - 1})
+			searches = append(searches, &epochSearch{Subject: s, answer: answer, probe: epoch - 1})
 		}
 	}
 	if len(searches) == 0 {
@@ -133,8 +133,8 @@ func (q *inquiry) askTailStarts() {
 }
 
 // refusesFetch reports whether the broker says that the controller may not read a partition.
-func (q *inquiry) refusesFetch(s subject) bool {
-	responses, _ := q.fetchEpochs([]*epochSearch{{subject: s}})
+func (q *inquiry) refusesFetch(s Subject) bool {
+	responses, _ := q.fetchEpochs([]*epochSearch{{Subject: s}})
 	return responses[s.at] != nil && responses[s.at].ErrorCode == kerr.TopicAuthorizationFailed.Code
 }
 

@@ -56,13 +56,13 @@ func IsRefusal(err error) bool {
 	return errors.Is(err, ErrNotAsked)
 }
 
-// Logs asks a broker about its logs of some partitions, and waits for it. The image must have the partitions. The
-// answers are in their order, and an error is about the whole broker.
+// Logs asks a broker about its logs of some partitions, and waits for it. The answers are in their order, and an
+// error is about the whole broker.
 //
 // It takes several requests. They describe the same log as long as the partition has no leader, since each one names
 // the leader epoch, and a broker that is in another one refuses it.
-func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Partition) ([]LogAnswer, error) {
-	q := c.newInquiry(img, broker, partitions...)
+func (c *Collector) Logs(img *image.Image, broker int32, subjects []Subject) ([]LogAnswer, error) {
+	q := &inquiry{collector: c, img: img, broker: broker, subjects: subjects}
 	if err := q.askEnds(); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (c *Collector) Logs(img *image.Image, broker int32, partitions []goals.Part
 
 // CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
 func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.Partition) (LogAnswer, error) {
-	q := c.newInquiry(img, broker, partition)
+	q := &inquiry{collector: c, img: img, broker: broker, subjects: SubjectsIn(img, partition)}
 	if err := q.askEnds(); err != nil {
 		return LogAnswer{}, err
 	}
@@ -93,17 +93,9 @@ type inquiry struct {
 	collector *Collector
 	img       *image.Image
 	broker    int32
-	subjects  []subject
+	subjects  []Subject
 	// answers has what is known so far, in the order of subjects.
 	answers []LogAnswer
-}
-
-func (c *Collector) newInquiry(img *image.Image, broker int32, partitions ...goals.Partition) *inquiry {
-	q := &inquiry{collector: c, img: img, broker: broker, subjects: make([]subject, len(partitions))}
-	for i, at := range partitions {
-		q.subjects[i] = subjectOf(img, at)
-	}
-	return q
 }
 
 // askEnds gives each log its first answer: its end, and the widest range of epochs.
@@ -133,7 +125,7 @@ func (q *inquiry) askEnds() error {
 // askNewestRecords narrows each range by the record with the highest timestamp. Producers choose the timestamps, so that
 // record can be anywhere in the log, and the rest can be from any later epoch.
 func (q *inquiry) askNewestRecords() {
-	var subjects []subject
+	var subjects []Subject
 	var loose []*LogAnswer
 	for i, s := range q.subjects {
 		if q.answers[i].loose() {
@@ -172,7 +164,7 @@ func (q *inquiry) askNewestRecords() {
 }
 
 // positions sends one ListOffsets, unless there are no subjects. The result is in their order.
-func (q *inquiry) positions(what int64, subjects []subject) ([]Position, error) {
+func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) {
 	if len(subjects) == 0 {
 		return nil, nil
 	}

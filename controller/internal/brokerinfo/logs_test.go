@@ -110,7 +110,7 @@ func (b *logBroker) describe(t *testing.T) []LogAnswer {
 	t.Helper()
 	img, partitions := b.metadata()
 	collector := Collector{Client: b, Runner: b}
-	answers, err := collector.Logs(img, 1, partitions)
+	answers, err := collector.Logs(img, 1, SubjectsIn(img, partitions...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,9 +65,9 @@ type offsetFailure struct {
 // Positions asks brokers about some of their logs, all at once, and waits for them. what is LogEnd, LogStart or
 // NewestRecord. The result has a position for each log. The image must have their partitions.
 func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
-	byBroker := map[int32][]subject{}
+	byBroker := map[int32][]Subject{}
 	for _, log := range logs {
-		byBroker[log.Broker] = append(byBroker[log.Broker], subjectOf(img, log.Partition))
+		byBroker[log.Broker] = append(byBroker[log.Broker], SubjectsIn(img, log.Partition)...)
 	}
 
 	all := make(map[Replica]Position, len(logs))
@@ -88,23 +88,33 @@ func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs 
 	return all
 }
 
-// subject is a partition about which a broker is asked. It has all that the requests need, because finding a topic in
+// Subject is a partition about which a broker is asked. It has all that the requests need, because finding a topic in
 // a large image costs more than the rest of a question.
-type subject struct {
+type Subject struct {
 	at           goals.Partition
 	topicName    string
 	leaderEpoch  int32
 	lastLedEpoch int32
 }
 
-func subjectOf(img *image.Image, at goals.Partition) subject {
-	t, _ := img.Topic(at.Topic)
-	p, _ := t.Partition(at.ID)
-	return subject{at: at, topicName: t.Name, leaderEpoch: p.LeaderEpoch, lastLedEpoch: bestlog.LastLedEpoch(&p)}
+// NewSubject returns the subject for a partition in some state.
+func NewSubject(t *image.Topic, id int32, p *image.Partition) Subject {
+	at := goals.Partition{Topic: t.ID, ID: id}
+	return Subject{at: at, topicName: t.Name, leaderEpoch: p.LeaderEpoch, lastLedEpoch: bestlog.LastLedEpoch(p)}
+}
+
+// SubjectsIn returns the subjects for some partitions, which the image must have.
+func SubjectsIn(img *image.Image, partitions ...goals.Partition) []Subject {
+	subjects := make([]Subject, len(partitions))
+	for i, at := range partitions {
+		t, p := at.Lookup(img)
+		subjects[i] = NewSubject(t, at.ID, p)
+	}
+	return subjects
 }
 
 // offsetsRequest returns the request for some logs of one broker.
-func offsetsRequest(what int64, subjects []subject) *kmsg.ListOffsetsRequest {
+func offsetsRequest(what int64, subjects []Subject) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = anyReplica
 	req.Topics = make([]kmsg.ListOffsetsRequestTopic, 0, len(subjects))
@@ -126,7 +136,7 @@ func offsetsRequest(what int64, subjects []subject) *kmsg.ListOffsetsRequest {
 }
 
 // readResponse returns the positions in a broker's response, in the order of the subjects.
-func readResponse(broker int32, what int64, subjects []subject, resp *kmsg.ListOffsetsResponse, ifMissing Position) []Position {
+func readResponse(broker int32, what int64, subjects []Subject, resp *kmsg.ListOffsetsResponse, ifMissing Position) []Position {
 	told := make(map[image.Place]*kmsg.ListOffsetsResponseTopicPartition, len(subjects))
 	for _, topic := range resp.Topics {
 		for i, p := range topic.Partitions {

@@ -43,6 +43,7 @@ type question struct {
 
 // subject is a partition about which a broker is asked.
 type subject struct {
+	brokerinfo.Subject
 	wait *wait
 	// partitionEpoch is the state for which the answer counts.
 	partitionEpoch int32
@@ -63,14 +64,14 @@ type reply struct {
 }
 
 // collectQuestions adds a partition to the questions for each unfenced broker whose log is unknown.
-func (r *Recovery) collectQuestions(v *plan.View, w *wait, p *image.Partition, contest *bestlog.Contest, due dueQuestions) {
-	for _, replica := range contest.Replicas {
+func (r *Recovery) collectQuestions(v *plan.View, w *wait, p bestlog.Contested, due dueQuestions) {
+	for _, replica := range p.Contest.Replicas {
 		if replica.Log != nil {
 			continue
 		}
 		b, registered := v.Image.Broker(replica.Broker)
 		if registered && r.mayAsk(b) && w.noteQuestion(b, v.Now) {
-			due[b.ID] = append(due[b.ID], subject{w, p.PartitionEpoch})
+			due[b.ID] = append(due[b.ID], subject{brokerinfo.NewSubject(p.Topic, p.At.ID, p.State), w, p.State.PartitionEpoch})
 		}
 	}
 }
@@ -147,9 +148,9 @@ func (r *Recovery) ask(v *plan.View, due dueQuestions) {
 
 // askForLogs asks a broker, and waits for it.
 func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, subjects []subject) reply {
-	partitions := make([]goals.Partition, len(subjects))
+	partitions := make([]brokerinfo.Subject, len(subjects))
 	for i, s := range subjects {
-		partitions[i] = s.wait.outage.Partition
+		partitions[i] = s.Subject
 	}
 
 	r.turns <- struct{}{}

@@ -71,7 +71,6 @@ type Recovery struct {
 
 // wait is the state of one partition's election.
 type wait struct {
-	// outage never changes, so any goroutine may read it.
 	outage outage
 	// seenInRound is the latest round that has found the outage to last.
 	seenInRound int
@@ -175,15 +174,16 @@ func (r *Recovery) forgetEndedWaits(img *image.Image) {
 func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partition) {
 	var listed []undecided
 	total := 0
-	plan.EachContest(v, nil, func(at goals.Partition, p *image.Partition, contest *bestlog.Contest) {
-		w := r.waitOf(at, p)
+	plan.EachContest(v, nil, func(p bestlog.Contested) {
+		w := r.waitOf(p.At, p.State)
+		contest := p.Contest
 
 		var deadline time.Time
 		if contest.Favorite != records.NoLeader {
 			if w.evidence.FirstFavorite == nil {
 				w.evidence.FirstFavorite = new(contest.Favorite)
 			}
-			deadline = r.keepTime(w, p, v.Now)
+			deadline = r.keepTime(w, p.State, v.Now)
 
 			// A controller that is overloaded must not take its own delay for the silence of a broker.
 			if w.evidence.Patience == bestlog.ForNone && w.lastCalls < maxLastCalls && w.owesAttempt(v.Image, contest) {
@@ -193,14 +193,14 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 			contest.Patience = w.evidence.Patience
 		}
 		if contest.Decide().Leader != records.NoLeader {
-			winners = append(winners, at)
+			winners = append(winners, p.At)
 			return
 		}
 
-		r.collectQuestions(v, w, p, contest, due)
+		r.collectQuestions(v, w, p, due)
 		total++
 		if len(listed) < maxListed {
-			listed = append(listed, undecided{at, contest, deadline})
+			listed = append(listed, undecided{p.At, contest, deadline})
 		}
 	})
 

@@ -45,8 +45,8 @@ func (r *Recovery) Hold(published *plan.View, req *kmsg.ElectLeadersRequest, rel
 
 	held := &request{ElectLeadersRequest: req, covers: coverageOf(req), arrived: published.Now, release: release}
 	waits := false
-	plan.EachContest(published, held.covers, func(_ goals.Partition, _ *image.Partition, contest *bestlog.Contest) {
-		waits = waits || awaitsAnswer(contest)
+	plan.EachContest(published, held.covers, func(p bestlog.Contested) {
+		waits = waits || awaitsAnswer(p.Contest)
 	})
 
 	r.mu.Lock()
@@ -91,12 +91,12 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 	for _, held := range requests {
 		var contested []goals.Partition
 		waits := false
-		plan.EachContest(v, held.covers, func(at goals.Partition, p *image.Partition, contest *bestlog.Contest) {
-			w := r.waitOf(at, p)
-			contested = append(contested, at)
-			if awaitsAnswer(contest) {
+		plan.EachContest(v, held.covers, func(p bestlog.Contested) {
+			w := r.waitOf(p.At, p.State)
+			contested = append(contested, p.At)
+			if awaitsAnswer(p.Contest) {
 				waits = true
-				r.collectQuestions(v, w, p, contest, due)
+				r.collectQuestions(v, w, p, due)
 			}
 		})
 
