@@ -33,9 +33,14 @@ type leaderSearch struct {
 	endedAt time.Time
 }
 
-// maxSearchYield is how long other operations come first after a search in vain. When a thousand brokers return from
-// an outage, each wants a search, but elects its own leaders. Searches in a row would take half of the writer's time.
-const maxSearchYield = time.Second
+// After a search in vain, other operations come first for a time that grows with the work of a search. When a thousand
+// brokers return from an outage, each wants a search, but elects its own leaders. Searches in a row would take half of the
+// writer's time.
+const (
+	minSearchYield          = time.Second
+	searchYieldPerPartition = 50 * time.Microsecond
+	maxSearchYield          = 5 * time.Second
+)
 
 // searchName names the operation of a search in logs, and as the author of its records.
 const searchName = "ElectLeaderless"
@@ -103,7 +108,8 @@ func (w *Writer) searchLeaders() {
 		return
 	}
 
-	wasJustInVain := !s.elected && w.cfg.Clock().Sub(s.endedAt).Abs() < maxSearchYield
+	yield := min(max(time.Duration(w.head.NumLeaderless())*searchYieldPerPartition, minSearchYield), maxSearchYield)
+	wasJustInVain := !s.elected && w.cfg.Clock().Sub(s.endedAt).Abs() < yield
 	if wasJustInVain && w.Waiting() > 0 {
 		return
 	}
