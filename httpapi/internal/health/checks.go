@@ -56,7 +56,13 @@ func (f *finding) remedyForAll(action Action) remedy {
 }
 
 // checkList has the checks that have found something, in the order in which they ran.
-type checkList []Check
+type checkList []checkResult
+
+// checkResult is a check whose remedy may still change. Its Steps and its Remedy stay empty; see checkList.render.
+type checkResult struct {
+	Check
+	fix remedy
+}
 
 // add adds the result of a check, unless its finding is empty.
 func (l *checkList) add(code string, severity Severity, found finding, summary string, fix remedy) {
@@ -67,24 +73,31 @@ func (l *checkList) add(code string, severity Severity, found finding, summary s
 
 // addAlways adds the result of a check even if its finding is empty, as for something that is missing.
 func (l *checkList) addAlways(code string, severity Severity, found finding, summary string, fix remedy) {
-	steps, text := fix.stepsAndText()
-	*l = append(*l, Check{
+	check := Check{
 		Code:     code,
 		Severity: severity,
 		Summary:  summary,
 		Objects:  append([]Object{}, found.objects...), // JSON is to show an empty list, and not null.
 		Total:    found.total,
-		Remedy:   text,
-		Steps:    steps,
-	})
+	}
+	*l = append(*l, checkResult{Check: check, fix: fix})
 }
 
-// sorted returns the checks with the worst first; equally bad ones keep their order. The verdict is the severity of
-// the worst check, but notes leave it OK.
-func (l checkList) sorted() (checks []Check, verdict Severity) {
+// sorted returns the checks with the worst first; equally bad ones keep their order.
+func (l checkList) sorted() checkList {
 	rank := map[Severity]int{Failure: 0, Warning: 1, Note: 2}
-	checks = append([]Check{}, l...)
-	slices.SortStableFunc(checks, func(a, b Check) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
+	worstFirst := func(a, b checkResult) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) }
+	return slices.SortedStableFunc(slices.Values(l), worstFirst)
+}
+
+// render returns sorted checks as an answer has them, with their remedies in steps and words. The verdict is the severity of
+// the worst check, but notes leave it OK.
+func (l checkList) render() (checks []Check, verdict Severity) {
+	checks = []Check{}
+	for _, result := range l {
+		result.Steps, result.Remedy = result.fix.stepsAndText()
+		checks = append(checks, result.Check)
+	}
 
 	if len(checks) == 0 || checks[0].Severity == Note {
 		return checks, OK

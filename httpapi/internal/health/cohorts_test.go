@@ -59,7 +59,8 @@ func TestCohortsGiveTheResultOfAScanOfEachPartition(t *testing.T) {
 		describe := func(c *cluster, result *scanResult) string {
 			listed, _ := worstPartitions(result.groups[:])
 			needs := &result.needs
-			return fmt.Sprint(c.statusChecks(result), listed, needs.helped, needs.beyondHelp, needs.enough(c.downBrokers()))
+			checks, _ := c.statusChecks(result).sorted().render()
+			return fmt.Sprint(checks, listed, needs.helped, needs.beyondHelp, needs.enough(c.downBrokers()))
 		}
 
 		c := newCluster(w.img, w.Facts, sight)

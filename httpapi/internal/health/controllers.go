@@ -18,6 +18,10 @@ const (
 // removeControllerHint ends the remedy for a controller that may never come back.
 const removeControllerHint = "If a controller is gone for good, run `yakt quorum remove ID`."
 
+// lostDiskHint is only for a quorum with a leader, from which an empty node gets all records.
+const lostDiskHint = "If a controller's disk is lost, start it on an empty directory, with its id and the list of the others; " +
+	`see "Replace a disk or a machine" in docs/quorum.md.`
+
 // checkControllersDown warns of voters that do not answer, while the others have a leader.
 func (c *cluster) checkControllersDown(checks *checkList) {
 	var found finding
@@ -41,7 +45,12 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	if c.countVoters(func(m Member) bool { return c.controllerCondition(m) == loginFails }) == found.total {
 		summary = found.subjectWith("runs", "run") + ", but the authentication between the controllers fails."
 	}
-	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix.withHint(removeControllerHint))
+
+	fix.hint = removeControllerHint
+	if fix.has(func(t task) bool { return t.action == Start }) {
+		fix.hint = lostDiskHint + " " + removeControllerHint
+	}
+	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix)
 }
 
 // checkControllersBehind warns of voters that answer, but have not caught up with the log. That includes a new leader

@@ -7,6 +7,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/query"
 )
@@ -114,24 +115,19 @@ func (c *cluster) endangersLastCopy(action Action, broker int32) bool {
 // protectLastCopies replaces each remedy that would stop such a broker. The usual one applies again once the
 // metadata is safe.
 func (c *cluster) protectLastCopies(checks checkList) {
-	endangers := func(step Step) bool {
-		isAtRisk := func(id int32) bool { return c.endangersLastCopy(step.Action, id) }
-		return step.Kind == kindBroker && slices.ContainsFunc(step.IDs, isAtRisk)
-	}
+	endangers := func(t task) bool { return t.kind == kindBroker && c.endangersLastCopy(t.action, t.id) }
+	stopsUnknownBroker := func(t task) bool { return t.action == FixBroker || t.action == FixLoginAtHost }
 
 	for i := range checks {
-		check := &checks[i]
-		if slices.ContainsFunc(check.Steps, endangers) {
-			check.Steps, check.Remedy = newRemedy(KeepBrokers, noNode).stepsAndText()
+		fix := &checks[i].fix
+		if fix.has(endangers) {
+			*fix = newRemedy(KeepBrokers, noNode)
 		}
 
 		// Brokers whose users are lost cannot log in, and so cannot show what they know.
-		stopsUnknownBroker := slices.ContainsFunc(check.Steps, func(step Step) bool {
-			return step.Action == FixBroker || step.Action == FixLoginAtHost
-		})
-		if stopsUnknownBroker && !c.hasRealBrokers() {
-			check.Remedy += " But if this cluster has had brokers, its controllers have lost their data: " +
-				`leave the brokers running, and see "Start again without controllers" in docs/recovery.md.`
+		if fix.has(stopsUnknownBroker) && !c.hasRealBrokers() {
+			fix.hint = strings.TrimSpace(fix.hint + " But if this cluster has had brokers, its controllers have lost their data: " +
+				`leave the brokers running, and see "Start again without controllers" in docs/recovery.md.`)
 		}
 	}
 }

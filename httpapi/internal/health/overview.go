@@ -28,10 +28,10 @@ type Section struct {
 }
 
 // overview arranges the checks of a report, which is otherwise complete.
-func (c *cluster) overview(report *Report, needs *brokerNeeds) Overview {
+func (c *cluster) overview(report *Report, checks checkList, needs *brokerNeeds) Overview {
 	o := Overview{DownControllers: c.downControllers(), DownBrokers: c.downBrokers()}
 	o.DownRacks, _ = c.splitByRack(o.DownBrokers)
-	o.Sections = sectionsOf(report.Checks)
+	o.Sections = sectionsOf(checks)
 
 	// A check may hold back the start of a broker, to save its metadata. The headline must not advise that start then.
 	needed := needs.enough(c.wholeRacksFirst(o.DownBrokers))
@@ -196,10 +196,10 @@ var brokerCauses = []string{
 
 // sectionsOf returns a section for each of some sorted checks. The worst stay first, except that the brokerCauses move
 // ahead of all checks of partitions.
-func sectionsOf(checks []Check) []Section {
+func sectionsOf(checks checkList) []Section {
 	var first, rest []int
 	for i, check := range checks {
-		beforePartitions := len(rest) == 0 && !isAboutPartitions(check)
+		beforePartitions := len(rest) == 0 && !isAboutPartitions(check.Check)
 		if beforePartitions || slices.Contains(brokerCauses, check.Code) {
 			first = append(first, i)
 		} else {
@@ -224,19 +224,19 @@ type givenAdvice struct {
 }
 
 // add notes that the reader has seen the remedy of a check.
-func (g givenAdvice) add(check Check) {
-	fix := remedyOf(check)
-	for t := range fix.tasks {
+func (g givenAdvice) add(check checkResult) {
+	for t := range check.fix.tasks {
 		if g.tasks[t] == "" {
 			g.tasks[t] = check.Code
 		}
 	}
-	g.hints[fix.hint] = true
+	g.hints[check.fix.hint] = true
 }
 
 // remainderOf returns what the remedy of a check adds to the given advice, or "" if that is nothing.
-func (g givenAdvice) remainderOf(check Check) string {
-	rest := remedyOf(check)
+func (g givenAdvice) remainderOf(check checkResult) string {
+	rest := check.fix
+	rest.tasks = maps.Clone(rest.tasks)
 	earlier := map[string]bool{}
 	for t := range rest.tasks {
 		if code := g.tasks[t]; code != "" {
@@ -254,20 +254,4 @@ func (g givenAdvice) remainderOf(check Check) string {
 		return "Follow the remedy of " + joined(slices.Sorted(maps.Keys(earlier)), "and") + ". " + text
 	}
 	return text
-}
-
-// remedyOf splits the remedy of a check into its tasks and its hint. One that has words of its own for its steps stays
-// in one piece, as a hint.
-func remedyOf(check Check) remedy {
-	var fix remedy
-	for _, step := range check.Steps {
-		fix.add(step.Action, step.Kind, step.IDs...)
-	}
-
-	_, usualWords := fix.stepsAndText()
-	hint, usual := strings.CutPrefix(check.Remedy, usualWords)
-	if !usual {
-		return remedy{hint: check.Remedy}
-	}
-	return fix.withHint(strings.TrimSpace(hint))
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -121,12 +122,24 @@ func TestSectionsPutCausesFirstAndGiveEachStepOnce(t *testing.T) {
 	checks.addAlways("CONTROLLER_DOWN", Warning, finding{}, "", newRemedy(Start, kindController, 1))
 	checks.addAlways("NEXT_BROKER_FAILURE", Warning, finding{}, "", newRemedy(Start, kindBroker, 2).withHint("Or drain."))
 
+	whole, _ := checks.render()
 	_, elect := newRemedy(ElectUnclean, noNode).stepsAndText()
 	want := []Section{
-		{0, checks[0].Remedy}, {2, checks[2].Remedy}, {1, "Follow the remedy of BROKER_FENCED. " + elect},
-		{3, checks[3].Remedy}, {4, ""},
+		{0, whole[0].Remedy}, {2, whole[2].Remedy}, {1, "Follow the remedy of BROKER_FENCED. " + elect},
+		{3, whole[3].Remedy}, {4, ""},
 	}
 	if got := sectionsOf(checks); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestEmptyDirectoryIsOnlyAdvisedWhileThereIsALeader(t *testing.T) {
+	w := newWorld(true)
+	for _, id := range []int32{3, 2} {
+		w.down(id)
+		report := w.Status(w.img)
+		if advice := fmt.Sprint(report.Checks); strings.Contains(advice, lostDiskHint) != (id == 3) {
+			t.Errorf("once controller %d is down too: %s", id, advice)
+		}
 	}
 }

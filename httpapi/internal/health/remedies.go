@@ -4,6 +4,7 @@ package health
 // nodes that they are for. Both the steps for scripts and the text for people are made from those, so the two agree.
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -224,6 +225,8 @@ type remedy struct {
 	lastAsked *brokerTable[Action]
 	// hint is a last sentence, for the case that the steps are impossible or do not help.
 	hint string
+	// ownSentences replaces the usual sentences of some actions.
+	ownSentences map[Action]string
 }
 
 // newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.
@@ -256,6 +259,16 @@ func (r remedy) withHint(hint string) remedy {
 	return r
 }
 
+// has reports whether any task of the remedy meets a condition.
+func (r remedy) has(condition func(task) bool) bool {
+	for t := range r.tasks {
+		if condition(t) {
+			return true
+		}
+	}
+	return false
+}
+
 // stepsAndText returns the steps of the remedy in the order in which to do them. The text has a sentence for each
 // step, and then the hint.
 func (r remedy) stepsAndText() (steps []Step, text string) {
@@ -270,13 +283,14 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 		if !actions[sentence.action] {
 			continue
 		}
+		words := cmp.Or(r.ownSentences[sentence.action], sentence.text)
 		for _, kind := range []string{kindController, kindBroker, noNode} {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {
 				continue
 			}
 			steps = append(steps, step)
-			parts = append(parts, strings.Replace(sentence.text, "NODES", nameAll(kind, step.IDs), 1))
+			parts = append(parts, strings.Replace(words, "NODES", nameAll(kind, step.IDs), 1))
 		}
 	}
 

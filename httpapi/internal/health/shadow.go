@@ -6,7 +6,6 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"strings"
 )
 
 // checkShadowBlind notes what a shadow cannot see, so that nobody takes its ok for more than it is.
@@ -51,28 +50,18 @@ var kafkaHints = map[string]string{
 // withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.
 func (c *cluster) withKafkasTools(checks checkList) checkList {
 	for i, check := range checks {
-		checks[i].Remedy = c.remedyText(check.Steps, check.Remedy, kafkaHints[check.Code])
+		checks[i].fix = c.forKafkasTools(check.fix, kafkaHints[check.Code])
 	}
 	return checks
 }
 
-// remedyText returns the text of a remedy as it is, or for a shadow with Kafka's tools. kafkaHint replaces its hint, if set.
-func (c *cluster) remedyText(steps []Step, text, kafkaHint string) string {
-	if !c.facts.Shadow {
-		return text
+// forKafkasTools does that for one remedy. kafkaHint replaces its hint, if set.
+func (c *cluster) forKafkasTools(fix remedy, kafkaHint string) remedy {
+	if c.facts.Shadow {
+		fix.ownSentences = kafkaSentences
+		fix.hint = cmp.Or(kafkaHint, fix.hint)
 	}
-
-	var parts []string
-	for _, step := range steps {
-		_, sentence := newRemedy(step.Action, step.Kind, step.IDs...).stepsAndText()
-		text = strings.TrimSpace(strings.TrimPrefix(text, sentence))
-		if replacement, ok := kafkaSentences[step.Action]; ok {
-			sentence = strings.Replace(replacement, "NODES", nameAll(step.Kind, step.IDs), 1)
-		}
-		parts = append(parts, sentence)
-	}
-	hint := cmp.Or(kafkaHint, text) // Only the hint is left of the text.
-	return strings.TrimSpace(strings.Join(append(parts, hint), " "))
+	return fix
 }
 
 // howToElectWithKafka is howToElectUncleanly for a shadow. No character of a topic's name means anything to a shell.

@@ -41,7 +41,8 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 		}
 	}
 
-	report.Checks, report.Verdict = c.statusChecks(partitions).sorted()
+	checks := c.statusChecks(partitions).sorted()
+	report.Checks, report.Verdict = checks.render()
 	if report.Verdict == OK {
 		report.Summary = fmt.Sprintf("The cluster is healthy, with %s, %s and %s.",
 			counted(len(f.Members), "controller"),
@@ -53,7 +54,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	} else {
 		report.Summary = report.Checks[0].Summary
 	}
-	report.Overview = c.overview(&report, &partitions.needs)
+	report.Overview = c.overview(&report, checks, &partitions.needs)
 	return report
 }
 

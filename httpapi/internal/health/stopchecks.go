@@ -88,8 +88,8 @@ func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 	checks.add("STOP_BELOW_MIN_ISR", Failure, harm.belowMinISR, summary, harm.remedy)
 }
 
-// checkMinISRUnknown warns of partitions whose min.insync.replicas is not in the metadata. Controllers cannot read the
-// brokers' files, which may demand more replicas than would remain.
+// checkMinISRUnknown warns of partitions whose min.insync.replicas is not in the metadata. The brokers' files may demand
+// more replicas than would remain, and the facts only have their values where a stored default overrides them.
 func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
 	summary := "Only the brokers' own files have the min.insync.replicas of " + counted(found.total, "partition") + "."

@@ -221,8 +221,7 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Stuck {
 		fix.hint = c.cancelHint(p)
 	}
-	explained.Steps, explained.Remedy = fix.stepsAndText()
-	explained.Remedy = c.remedyText(explained.Steps, explained.Remedy, "")
+	explained.Steps, explained.Remedy = c.forKafkasTools(fix, "").stepsAndText()
 	return explained
 }
 
