@@ -65,7 +65,7 @@ func newBodyFields(into any) *bodyFields {
 	target := reflect.ValueOf(into).Elem()
 	fields := &bodyFields{byName: map[string]reflect.Value{}, filled: map[string]bool{}}
 	for i := range target.NumField() {
-		name := target.Type().Field(i).Tag.Get("json")
+		name, _, _ := strings.Cut(target.Type().Field(i).Tag.Get("json"), ",")
 		fields.byName[name] = target.Field(i)
 		fields.names = append(fields.names, name)
 	}

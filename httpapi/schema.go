@@ -214,13 +214,12 @@ type schemaBuilder struct {
 	names map[reflect.Type]string
 }
 
-// ofBody returns the schema of a struct that parseBody reads. It allows no further fields. The json tags of
-// such a struct must have no options.
+// ofBody returns the schema of a struct that parseBody reads. It allows no further fields.
 func (b *schemaBuilder) ofBody(t reflect.Type) schema {
 	s := emptyObjectSchema()
 	s.AdditionalProperties = new(forbiddenSchema())
 	for field := range t.Fields() {
-		name := field.Tag.Get("json")
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		optional := isOptional(field.Type)
 		s.Properties[name] = b.ofField(field, optional)
 		if !optional {

@@ -40,11 +40,11 @@ func (s *Server) electionRoutes() []route {
 
 // electBody is the body of the request.
 type electBody struct {
-	Topic      *string `json:"topic" doc:"The topic whose leaders to elect. The default is all topics."`
-	Partition  *int32  `json:"partition" doc:"One partition of that topic. The default is all its partitions."`
-	Unclean    *bool   `json:"unclean" doc:"Let any running replica lead a partition without a leader. That can lose records."`
-	AcceptLoss *bool   `json:"acceptLoss" doc:"Unless this is true, unclean elections are only a dry run."`
-	Broker     *int32  `json:"broker" doc:"The winner of unclean elections. The default has the best log, by epoch and length."`
+	Topic      *string `json:"topic,omitempty" doc:"The topic whose leaders to elect. The default is all topics."`
+	Partition  *int32  `json:"partition,omitempty" doc:"One partition of that topic. The default is all its partitions."`
+	Unclean    *bool   `json:"unclean,omitempty" doc:"Let any running replica lead a partition without a leader. That can lose records."`
+	AcceptLoss *bool   `json:"acceptLoss,omitempty" doc:"Unless this is true, unclean elections are only a dry run."`
+	Broker     *int32  `json:"broker,omitempty" doc:"The winner of unclean elections. The default has the best log, by epoch and length."`
 }
 
 // isPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept

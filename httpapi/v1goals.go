@@ -128,15 +128,15 @@ func voterAddresses(img *image.Image) []string {
 
 // goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
-	Add          goalList `json:"add" doc:"Goals to set, beside those that are stored."`
-	Undo         goalList `json:"undo" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
-	Rate         *int64   `json:"rate" doc:"Bytes a second that each broker may receive."`
-	DiskLimit    *int32   `json:"diskLimit" doc:"The percentage of a log directory that moves may fill."`
-	AcceptStalls *bool    `json:"acceptStalls" doc:"Also move partitions that take no writes while they move."`
-	Partial      *bool    `json:"partial" doc:"Accept a drain although some of its partitions cannot move."`
-	Pause        *bool    `json:"pause" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
-	ListMoves    *bool    `json:"listMoves" doc:"List the new replicas of each partition in the response."`
-	Store        *bool    `json:"store" doc:"Unless this is true, the request is only a dry run."`
+	Add          goalList `json:"add,omitempty" doc:"Goals to set, beside those that are stored."`
+	Undo         goalList `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
+	Rate         *int64   `json:"rate,omitempty" doc:"Bytes a second that each broker may receive."`
+	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"The percentage of a log directory that moves may fill."`
+	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that take no writes while they move."`
+	Partial      *bool    `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
+	Pause        *bool    `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
+	ListMoves    *bool    `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`
+	Store        *bool    `json:"store,omitempty" doc:"Unless this is true, the request is only a dry run."`
 }
 
 // refine says in /openapi.json which numbers are too small.

@@ -83,12 +83,12 @@ func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
 
 // policiesBody is the body of POST /v1/policies.
 type policiesBody struct {
-	Set       configValues `json:"set" doc:"New values by policy name. The value off or null turns a policy off."`
-	Protect   patternList  `json:"protect" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
-	Unprotect patternList  `json:"unprotect" doc:"Names and patterns to remove, written exactly as they were protected."`
-	Exempt    patternList  `json:"exempt" doc:"Topics that no policy may move: names, or patterns with * and ?."`
-	Unexempt  patternList  `json:"unexempt" doc:"Names and patterns to remove, written exactly as they were exempted."`
-	Hold      *string      `json:"hold" doc:"A time such as 2h in which no automatic move starts, or off to end it."`
+	Set       configValues `json:"set,omitempty" doc:"New values by policy name. The value off or null turns a policy off."`
+	Protect   patternList  `json:"protect,omitempty" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
+	Unprotect patternList  `json:"unprotect,omitempty" doc:"Names and patterns to remove, written exactly as they were protected."`
+	Exempt    patternList  `json:"exempt,omitempty" doc:"Topics that no policy may move: names, or patterns with * and ?."`
+	Unexempt  patternList  `json:"unexempt,omitempty" doc:"Names and patterns to remove, written exactly as they were exempted."`
+	Hold      *string      `json:"hold,omitempty" doc:"A time such as 2h in which no automatic move starts, or off to end it."`
 }
 
 // toChange returns the change in the controller's terms.
@@ -191,8 +191,8 @@ func (v viewer) policyNotes(body policiesBody, before query.Policies) []string {
 
 // trialBody is the body of POST /v1/policies/try.
 type trialBody struct {
-	Set  configValues `json:"set" doc:"Other values to try, by policy name."`
-	Dead idList       `json:"dead" doc:"Brokers that count as dead."`
+	Set  configValues `json:"set,omitempty" doc:"Other values to try, by policy name."`
+	Dead idList       `json:"dead,omitempty" doc:"Brokers that count as dead."`
 }
 
 func (trialBody) isPreview() bool { return true }

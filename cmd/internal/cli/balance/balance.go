@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 // goalsPath is the route of the HTTP API that shows the goals (GET), and previews or stores a change of them (POST).
@@ -106,11 +107,11 @@ type Options struct {
 	partial bool
 }
 
-// Limits apply to all goals together, and end once the last one is reached. The fields are both flags and fields of the request.
+// Limits apply to all goals together, and end once the last one is reached.
 type Limits struct {
-	Rate         Rate   `json:"rate,omitempty" placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
-	DiskLimit    *int32 `json:"diskLimit" type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
-	AcceptStalls bool   `json:"acceptStalls" help:"Also move partitions that take no writes with acks=all while they move."`
+	Rate         Rate   `placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
+	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
+	AcceptStalls bool   `help:"Also move partitions that take no writes with acks=all while they move."`
 }
 
 // Help implements kong.HelpProvider.
@@ -122,21 +123,13 @@ func (*Options) Help() string {
 // waitHelp is a part of the help of each command that has --wait.
 const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, or stay blocked for --timeout."
 
-// goalsChange is the body of POST /v1/goals.
-type goalsChange struct {
-	Limits
-	// Add has the goals to set.
-	Add []query.Goal `json:"add,omitempty"`
-	// Undo has the goals to remove.
-	Undo []query.Goal `json:"undo,omitempty"`
-	// Pause pauses all goals if it is true, and resumes them if it is false. If it is nil, they stay as they are.
-	Pause *bool `json:"pause"`
-	// Partial accepts a drain although some of its partitions cannot move.
-	Partial bool `json:"partial,omitempty"`
-	// ListMoves asks for the new replicas of each partition that would change.
-	ListMoves bool `json:"listMoves"`
-	// Store makes the change take effect. Without it, the controller only answers with a preview.
-	Store bool `json:"store"`
+// request returns a request that sets the limits.
+func (l Limits) request() httpapi.GoalsRequest {
+	request := httpapi.GoalsRequest{DiskLimit: l.DiskLimit, AcceptStalls: &l.AcceptStalls}
+	if l.Rate != 0 {
+		request.Rate = new(int64(l.Rate))
+	}
+	return request
 }
 
 // runForBrokers is run with one goal of the same kind for each broker.
@@ -176,17 +169,22 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 }
 
 // newRequest returns the request for some goals. It refuses flags that contradict each other.
-func (o *Options) newRequest(goals []query.Goal) (goalsChange, error) {
+func (o *Options) newRequest(goals []query.Goal) (httpapi.GoalsRequest, error) {
 	wantsPlan := o.Plan != ""
 	stores := o.Yes || o.Undo // --yes consents to a new goal. An undo sets none, so it takes effect at once.
 	if wantsPlan && (stores || o.Wait) {
-		return goalsChange{}, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
+		return httpapi.GoalsRequest{}, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
 	}
 	if o.Wait && !stores {
-		return goalsChange{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
+		return httpapi.GoalsRequest{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
 	}
 
-	request := goalsChange{Limits: o.Limits, Partial: o.partial, ListMoves: wantsPlan, Store: stores}
+	request := o.Limits.request()
+	request.ListMoves = &wantsPlan
+	request.Store = &stores
+	if o.partial {
+		request.Partial = new(true)
+	}
 	if o.Undo {
 		request.Undo = goals
 	} else {
@@ -289,7 +287,8 @@ func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error 
 	}
 
 	// This request never has acceptStalls. That withdraws no earlier consent; only a new goal does.
-	request := goalsChange{Limits: c.Limits, Store: true}
+	request := c.Limits.request()
+	request.Store = new(true)
 	if changesPause {
 		request.Pause = &c.Pause // It is false with --resume.
 	}

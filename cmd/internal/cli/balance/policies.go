@@ -6,6 +6,7 @@ package balance
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -66,19 +67,19 @@ func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	if len(set) == 0 {
 		return nil, errors.New("no policy is named; add one such as repair.after=30m")
 	}
-	return c.send(ctx, &policyChange{Set: set})
+	return c.send(ctx, &httpapi.PoliciesRequest{Set: set})
 }
 
 // parseValues returns the values of arguments such as repair.after=30m, by the name of their policy.
-func parseValues(args []string) (map[string]string, error) {
-	set := map[string]string{}
+func parseValues(args []string) (map[string]json.RawMessage, error) {
+	set := map[string]json.RawMessage{}
 	for _, pair := range cli.Entries(args...) {
 		name, value, hasValue := strings.Cut(pair, "=")
 		_, repeated := set[name]
 		if !hasValue || repeated {
 			return nil, fmt.Errorf("%.60q: give each policy once, as NAME=VALUE without spaces, such as repair.after=30m", pair)
 		}
-		set[name] = value
+		set[name], _ = json.Marshal(value) // A string cannot fail to encode.
 	}
 	return set, nil
 }
@@ -97,9 +98,9 @@ func (c *ExemptTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, errors.New("no topic is named")
 	}
 	if c.Undo {
-		return c.send(ctx, &policyChange{Unexempt: topics})
+		return c.send(ctx, &httpapi.PoliciesRequest{Unexempt: topics})
 	}
-	return c.send(ctx, &policyChange{Exempt: topics})
+	return c.send(ctx, &httpapi.PoliciesRequest{Exempt: topics})
 }
 
 // HoldPolicies keeps the policies from starting moves for some time.
@@ -110,7 +111,7 @@ type HoldPolicies struct {
 
 // Run implements cli.Command.
 func (c *HoldPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return c.send(ctx, &policyChange{Hold: &c.Time})
+	return c.send(ctx, &httpapi.PoliciesRequest{Hold: &c.Time})
 }
 
 // Protect keeps topics from being deleted.
@@ -127,29 +128,13 @@ func (c *Protect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, errors.New("no topic is named")
 	}
 	if c.Undo {
-		return c.send(ctx, &policyChange{Unprotect: topics})
+		return c.send(ctx, &httpapi.PoliciesRequest{Unprotect: topics})
 	}
-	return c.send(ctx, &policyChange{Protect: topics})
-}
-
-// policyChange is the body of POST /v1/policies. What it does not mention stays as it is.
-type policyChange struct {
-	// Set has the new values of some policies, by name.
-	Set map[string]string `json:"set,omitempty"`
-	// Protect has names and patterns of topics that may no longer be deleted.
-	Protect []string `json:"protect,omitempty"`
-	// Unprotect has names and patterns whose protection ends.
-	Unprotect []string `json:"unprotect,omitempty"`
-	// Exempt has names and patterns of topics that no policy may move any more.
-	Exempt []string `json:"exempt,omitempty"`
-	// Unexempt has names and patterns whose exemption ends.
-	Unexempt []string `json:"unexempt,omitempty"`
-	// Hold is the time for which no automatic move starts, as the operator has typed it.
-	Hold *string `json:"hold,omitempty"`
+	return c.send(ctx, &httpapi.PoliciesRequest{Protect: topics})
 }
 
 // send makes a change, and returns the policies after it. If change is nil, it only reads them.
-func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Result, error) {
+func (f *PolicyFlags) send(ctx context.Context, change *httpapi.PoliciesRequest) (cli.Result, error) {
 	cluster, err := f.HTTPClient()
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 // trialPath is the route of the HTTP API that tries the policies (POST).
@@ -25,14 +26,6 @@ type TryPolicies struct {
 // Help implements kong.HelpProvider.
 func (*TryPolicies) Help() string {
 	return "A policy that is off counts as on, and the countdown of a dead broker as ended. Nothing changes."
-}
-
-// trialRequest is the body of POST /v1/policies/try.
-type trialRequest struct {
-	// Set has other values of some policies, by name.
-	Set map[string]string `json:"set,omitempty"`
-	// Dead has the brokers that count as dead.
-	Dead []int32 `json:"dead,omitempty"`
 }
 
 // Run implements cli.Command.
@@ -53,7 +46,7 @@ func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	}
 
 	result := new(trial)
-	if err := cluster.Change(ctx, "POST", trialPath, trialRequest{Set: set, Dead: c.Dead}, result); err != nil {
+	if err := cluster.Change(ctx, "POST", trialPath, httpapi.TrialRequest{Set: set, Dead: c.Dead}, result); err != nil {
 		return nil, err
 	}
 	return result, nil

@@ -22,6 +22,7 @@ import (
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
 	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 const (
@@ -151,7 +152,7 @@ func (p *progress) isStored(goal query.Goal) bool {
 // checkNoWorkLeft returns the preview of a goal that is no longer stored. It fails if the goal would still mean work.
 func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal query.Goal) (query.Preview, error) {
 	var remaining query.Preview
-	request := goalsChange{Add: []query.Goal{goal}} // Without Store, the request changes nothing.
+	request := httpapi.GoalsRequest{Add: []query.Goal{goal}} // Without Store, the request changes nothing.
 	err := cluster.Change(ctx, "POST", goalsPath, request, &remaining)
 
 	problem, _ := errors.AsType[*client.Problem](err)

@@ -42,15 +42,6 @@ func (*Elect) Help() string {
 		"The exit code is 0 only if each partition has such a leader afterwards, or any leader with --unclean."
 }
 
-// electionRequest is the body of POST /v1/elections. A nil Topic or Partition stands for all.
-type electionRequest struct {
-	Topic      *string `json:"topic"`
-	Partition  *int32  `json:"partition"`
-	Unclean    bool    `json:"unclean"`
-	AcceptLoss bool    `json:"acceptLoss"`
-	Broker     *int32  `json:"broker,omitempty"`
-}
-
 // Run implements cli.Command.
 func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	// An empty name is refused. It may come from an empty variable of a script, and must not stand for all topics.
@@ -78,11 +69,11 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // electWithRetries requests the elections, and repeats that while the controller expects more of them to succeed soon.
 // The result has the successes of all attempts, and the failures of the last one.
 func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*elections, error) {
-	request := electionRequest{
+	request := httpapi.ElectionsRequest{
 		Topic:      c.Topic,
 		Partition:  c.Partition,
-		Unclean:    c.Unclean,
-		AcceptLoss: c.Yes,
+		Unclean:    &c.Unclean,
+		AcceptLoss: &c.Yes,
 		Broker:     c.Broker,
 	}
 
