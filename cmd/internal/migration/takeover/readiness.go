@@ -54,6 +54,29 @@ type ordinaryStep string
 
 func (s ordinaryStep) Error() string { return string(s) }
 
+// reasonWithPeers is a reason to wait, followed by the state of the other controllers, which changes more often.
+type reasonWithPeers struct {
+	reason error
+	peers  string
+}
+
+func (r reasonWithPeers) Error() string { return r.reason.Error() + r.peers }
+
+func (r reasonWithPeers) Unwrap() error { return r.reason }
+
+// withPeers adds the state of the other controllers to a reason.
+func (f facts) withPeers(reason error) error {
+	return reasonWithPeers{reason: reason, peers: f.describePeers()}
+}
+
+// ownReason returns the text of a result of whyNot, without the state of the other controllers.
+func ownReason(err error) string {
+	if full, ok := errors.AsType[reasonWithPeers](err); ok {
+		err = full.reason
+	}
+	return fmt.Sprint(err)
+}
+
 // whyNot returns why the operator must not replace the next controller yet, or nil.
 func (t *Takeover) whyNot(f facts) error {
 	if err := t.whyUnfit(f); err != nil {
@@ -88,34 +111,33 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 
 	switch why {
 	case agreement.NoLog:
-		return fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
-			"once YAKt has taken over. If a volume is missing, stop this node and mount it%s", s.ApacheDir, f.describePeers())
+		return f.withPeers(fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
+			"once YAKt has taken over. If a volume is missing, stop this node and mount it", s.ApacheDir))
 	case agreement.Left:
-		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
-			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.describePeers())
+		return f.withPeers(fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
+			"volume is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
 	case agreement.OtherVoters:
-		return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
+		return f.withPeers(fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
 			"them was formatted again. If that quorum is the real one, move the files of that directory elsewhere; "+
-			"if not, stop the quorum%s", quorum, s.ApacheDir, f.describePeers())
+			"if not, stop the quorum", quorum, s.ApacheDir))
 	case agreement.LacksRecords:
-		return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
-			"take-over cannot finish\" in docs/recovery.md, or join it with --accept-loss%s",
-			f.describeEvidence(), quorum, f.describePeers())
+		return f.withPeers(fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
+			"take-over cannot finish\" in docs/recovery.md, or join it with --accept-loss",
+			f.describeEvidence(), quorum))
 	case agreement.NotAlone:
-		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
+		return f.withPeers(fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
 			"formatted with --standalone by mistake, move its files elsewhere. If it is the real log, stop the "+
-			"others, and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.describePeers())
+			"others, and remove them from the settings or add --accept-loss", s.ApacheDir))
 	case agreement.Superseded:
-		return fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
+		return f.withPeers(fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
 			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
-			"in docs/recovery.md%s", f.committed.Source, s.ApacheDir, f.describePeers())
+			"in docs/recovery.md", f.committed.Source, s.ApacheDir))
 	case agreement.Vetoed:
-		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
+		return f.withPeers(fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
 			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
-			"for good, start each waiting node with --accept-loss%s", f.describeEvidence(), f.describePeers())
+			"for good, start each waiting node with --accept-loss", f.describeEvidence()))
 	case agreement.Bound:
-		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
-			own.Vote.Node, f.describePeers())
+		return f.withPeers(fmt.Errorf("this node has agreed that node %d continues the log, and waits for it", own.Vote.Node))
 	case agreement.Agreeing:
 		return ordinaryStep("the controllers are agreeing on one log")
 	}
@@ -134,7 +156,7 @@ func (f facts) whyNotRehearsed() error {
 		// Neither side has a majority, and only the next controller can change that.
 		return nil
 	case f.rehearsalErr != nil:
-		return fmt.Errorf("this node cannot rehearse: %w%s", f.rehearsalErr, f.describePeers())
+		return f.withPeers(fmt.Errorf("this node cannot rehearse: %w", f.rehearsalErr))
 	}
 	return ordinaryStep("this node is looking for the other controllers")
 }
@@ -179,7 +201,8 @@ func (f facts) describePeer(addr string) string {
 			`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
 	case status.Role == Waiting && isUnfitWithLog:
 		// The peer's problem may be all that this node waits for, so the operator should see it here too.
-		cause := firstClause(strings.ReplaceAll(status.WhyNot, "\n", "; "))
+		// It is only quoted up to its remedy, which is for that host.
+		cause, _, _ := strings.Cut(strings.ReplaceAll(status.WhyNot, "\n", "; "), "; ")
 		return fmt.Sprintf("; %s: waiting, but cannot take part in the take-over: %s", addr, cause)
 	case status.Role != "":
 		return fmt.Sprintf("; %s: %s", addr, status.Role)
@@ -187,18 +210,12 @@ func (f facts) describePeer(addr string) string {
 	return ""
 }
 
-// firstClause returns the main reason in a text of whyNot, without the remedy and the peers after the first semicolon.
-func firstClause(text string) string {
-	clause, _, _ := strings.Cut(text, "; ")
-	return clause
-}
-
 // logReadiness logs whether to go on, unless the main reason is the one that was logged last. It returns that reason
 // for the next call.
 func (t *Takeover) logReadiness(lastReason string) string {
 	f := t.snapshot()
 	err := t.whyNot(f)
-	reason := firstClause(fmt.Sprint(err)) // A nil error prints as <nil>, so "go on" is logged once too.
+	reason := ownReason(err) // A nil error prints as <nil>, so "go on" is logged once too.
 	if reason == lastReason {
 		return reason
 	}
