@@ -174,11 +174,35 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 		// The server takes only flags, so this word must be a command. Without a default command, kong suggests
 		// the right spelling for a wrong one.
 		parser.Model.DefaultCmd = nil
+		if args[0] == "version" || args[0] == "help" {
+			return nil, fmt.Errorf("there is no command %s; run `yakt --%[1]s`", args[0])
+		}
 		if err := checkNoUndoCommand(parser, args[0]); err != nil {
 			return nil, err
 		}
 	}
-	return parser.Parse(args)
+	line, err := parser.Parse(args)
+	return line, suggestServerFlag(err, args)
+}
+
+// suggestServerFlag adds to an error of the parser what the command takes in place of the addresses of Kafka's tools.
+func suggestServerFlag(err error, args []string) error {
+	failure, ok := errors.AsType[*kong.ParseError](err)
+	if !ok || failure.Context == nil {
+		return err
+	}
+
+	flags := failure.Context.Flags()
+	if command := failure.Context.Selected(); command != nil && command.DefaultCmd != nil {
+		flags = command.DefaultCmd.Flags
+	}
+
+	isKafkasFlag := func(arg string) bool { return strings.HasPrefix(arg, "--bootstrap-") }
+	isServerFlag := func(flag *kong.Flag) bool { return flag.Name == "server" }
+	if slices.ContainsFunc(args, isKafkasFlag) && slices.ContainsFunc(flags, isServerFlag) {
+		return fmt.Errorf("%w; use --server with the address of a controller", err)
+	}
+	return err
 }
 
 // checkNoUndoCommand refuses a word such as undrain, and names the flag that the user wants. kong would suggest

@@ -55,6 +55,19 @@ func TestMisspeltCommandGetsASuggestion(t *testing.T) {
 	}
 }
 
+func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
+	for line, want := range map[string]string{
+		"version":                       "`yakt --version`",
+		"help":                          "`yakt --help`",
+		"shadow --bootstrap-server a:1": "use --server",
+		"quorum status --bootstrap-controller=a:1": "use --server",
+	} {
+		if _, err := parse(newParser(), strings.Fields(line)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", line, err, want)
+		}
+	}
+}
+
 func TestOppositeOfACommandLeadsToUndo(t *testing.T) {
 	for _, word := range []string{"unprotect", "undrain", "undemote"} {
 		if _, err := parse(newParser(), []string{word, "1"}); err == nil || !strings.Contains(err.Error(), "--undo") {
