@@ -35,6 +35,8 @@ type observer struct {
 	lastCaughtUp time.Time
 	// highWatermarkAtFetch is where this log ended at lastFetch.
 	highWatermarkAtFetch int64
+	// epoch is the leader's epoch at lastFetch.
+	epoch int32
 }
 
 // Count returns the number of observers that still fetch. It forgets the others.
@@ -53,6 +55,7 @@ func (s *Server) notePosition(id int32, directory records.UUID, offset int64) {
 	}
 	now := s.clock()
 	highWatermark := s.log.EndOffset()
+	_, epoch := s.log.Leader()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,6 +74,7 @@ func (s *Server) notePosition(id int32, directory records.UUID, offset int64) {
 	}
 	o.end = offset
 	o.lastFetch = now
+	o.epoch = epoch
 	o.highWatermarkAtFetch = highWatermark
 }
 
@@ -233,6 +237,9 @@ func (s *Server) addObservers(out *kmsg.DescribeQuorumResponseTopicPartition, no
 
 	s.expireObservers(now)
 	for key, o := range s.observers {
+		if o.epoch < out.LeaderEpoch {
+			continue // It may have followed another leader since, so its position is unknown.
+		}
 		state := stateOf(key.ID, key.DirectoryID, o.end, o.lastFetch, o.lastCaughtUp)
 		out.Observers = append(out.Observers, state)
 	}
