@@ -342,6 +342,24 @@ func TestNameOfACrashedBrokerIsNotResolvedAgain(t *testing.T) {
 	})
 }
 
+func TestSecondProcessWithAnIDIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	inSite(t, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }, func(s *site) {
+		doubled, reconnecting := s.startBroker(11, ""), s.startBroker(12, "")
+		for range 30 {
+			doubled.fetch(s.l.EndOffset())
+			doubled.fetchOn(s.t.Context(), s.l.EndOffset(), 0)
+
+			conn, end := context.WithCancel(s.t.Context())
+			reconnecting.fetchOn(conn, s.l.EndOffset(), 0)
+			end()
+		}
+	})
+	if strings.Count(log.String(), "two processes") != 1 || !strings.Contains(log.String(), `off for it" broker=11`) {
+		t.Errorf("want one warning, about broker 11:\n%s", &log)
+	}
+}
+
 func TestBrokerOutOfReachIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	inSite(t, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }, func(s *site) {

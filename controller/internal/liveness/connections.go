@@ -108,6 +108,7 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 
 	conn := t.noteRequest(ctx, p)
 	if conn != p.fetchConn {
+		t.warnOfSecondProcess(p, conn)
 		p.fetchConn = conn
 		p.heartbeatsWithFetchConn = 0
 	}
@@ -120,6 +121,26 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 	return wait, func() {
 		endWait()
 		t.noteResponse(conn)
+	}
+}
+
+// secondProcessTurns is how often the Fetches with one id must return to an earlier connection before they count as those of
+// two processes. A single broker may do that a few times while it looks for the leader.
+const secondProcessTurns = 10
+
+// warnOfSecondProcess is told that a broker's Fetches change to another connection. It warns once when connections keep taking
+// turns, because that of a second process would hide the crash of the first. The caller holds mu.
+func (t *Tracker) warnOfSecondProcess(p *process, next *connection) {
+	if p.heartbeatsWithFetchConn >= ownFetchHeartbeats {
+		p.fetchTurns = 0
+	}
+	if next.lastResponse == never {
+		return
+	}
+
+	p.fetchTurns++
+	if p.fetchTurns == secondProcessTurns {
+		t.cfg.Logger.Warn("two processes seem to fetch with the id of one broker, so early fencing is off for it", "broker", p.id)
 	}
 }
 

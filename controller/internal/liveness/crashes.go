@@ -60,6 +60,8 @@ type process struct {
 	fetchConn *connection
 	// heartbeatsWithFetchConn counts the heartbeats since fetchConn took over from another connection.
 	heartbeatsWithFetchConn int
+	// fetchTurns counts how often Fetches have returned to an earlier connection, since one last had them to itself.
+	fetchTurns int
 	// epochNamed says that a request has named this epoch, so this node has heard the process itself.
 	epochNamed bool
 
