@@ -16,7 +16,7 @@ groups:
         annotations:
           summary: The check {{ $labels.code }} reports a failure
           description: yakt status names the cause and the remedy.
-          runbook_url: docs/health.md#{{ $labels.code | toLower }}
+          runbook: docs/health.md#{{ $labels.code | toLower }}
       - alert: YaktCheckWarns
         expr: >
           max by (job, code) (
@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: The check {{ $labels.code }} reports a warning
           description: yakt status names the cause and the remedy.
-          runbook_url: docs/health.md#{{ $labels.code | toLower }}
+          runbook: docs/health.md#{{ $labels.code | toLower }}
       - alert: YaktHealthUnknown
         expr: >
           min by (job) (yakt_health_report_age_seconds) >= 120
@@ -38,7 +38,7 @@ groups:
         annotations:
           summary: No node has a recent report on the health of the cluster
           description: All nodes are down, unreachable or stuck, so a failure would go unnoticed. Run yakt status.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
       - alert: YaktHealthReportOld
         expr: yakt_health_report_age_seconds >= 120
         for: 1m
@@ -46,7 +46,7 @@ groups:
         annotations:
           summary: The health checks of {{ $labels.instance }} have stopped
           description: Read its log, and check its disk and its load.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
   - name: kafka-controllers # these work with Apache's controllers too, under the names of both schemes
     rules:
       - alert: KafkaNoActiveController
@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: No single controller is active
           description: Topics, leaders and ISRs cannot change. Running partitions continue.
-          runbook_url: docs/health.md#no_quorum
+          runbook: docs/health.md#no_quorum
       - alert: KafkaOfflinePartitions
         expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
@@ -66,7 +66,7 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader"
           description: Clients cannot read or write these partitions.
-          runbook_url: docs/health.md#partitions_offline
+          runbook: docs/health.md#partitions_offline
       - alert: KafkaControllerCutOff
         expr: max by (job, instance) (kafka_controller_kafkacontroller_lastappliedrecordlagms) > 10000
         for: 1m
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: Controller {{ $labels.instance }} is cut off from the quorum
           description: The process runs, but it has received no metadata for {{ $value }} ms.
-          runbook_url: docs/health.md#controller_cut_off
+          runbook: docs/health.md#controller_cut_off
       - alert: KafkaFencedBrokers
         expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
         for: 5m
@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: "{{ $value }} brokers are fenced"
           description: They send no heartbeats. The next failure can take partitions offline.
-          runbook_url: docs/health.md#broker_fenced
+          runbook: docs/health.md#broker_fenced
       - alert: KafkaMetadataErrors
         expr: >
           kafka_controller_kafkacontroller_metadataerrorcount > 0
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: Controller {{ $labels.instance }} has logged an error in the last hour
           description: Read its log before you restart anything.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
       - alert: KafkaUncleanElections
         expr: >
           max by (job) (
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: Partitions got leaders that were not in sync
           description: Records may be lost.
-          runbook_url: docs/health.md#records_may_be_lost
+          runbook: docs/health.md#records_may_be_lost
       - alert: KafkaRepeatedElections
         expr: >
           max by (job) (
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: The controllers elect leaders again and again
           description: The disk or the network of a controller is the usual cause.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
   - name: yakt
     rules:
       - alert: YaktNotReady
@@ -124,7 +124,7 @@ groups:
         annotations:
           summary: Controller {{ $labels.instance }} runs but is not ready
           description: Its /readyz has the reason, such as the peers that it waits for.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
       - alert: YaktSlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(yakt_log_sync_seconds_bucket[5m]))) > 0.5
         for: 5m
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: The disk of controller {{ $labels.instance }} is slow
           description: One in 100 synced writes takes {{ $value }} s or more. Each change waits for them.
-          runbook_url: docs/reference/metrics.md#alerts
+          runbook: docs/reference/metrics.md#alerts
       - alert: YaktBrokerDiskSoonFull
         expr: max by (job, broker, dir) (yakt_broker_disk_full_in_seconds < 3600 and yakt_broker_disk_filling == 1)
         for: 1m
@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} will be full within an hour
           description: Enlarge it, shorten the retention of large topics, or move replicas away.
-          runbook_url: docs/health.md#broker_disk_filling
+          runbook: docs/health.md#broker_disk_filling
   - name: yakt-details # optional: these repeat some checks under names of their own, most with the node or the disk
     rules:
       - alert: YaktNoSpareController
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: The next failure of a controller stops all changes
           description: A controller is down or missing from the quorum. See yakt quorum status.
-          runbook_url: docs/health.md#next_controller_failure
+          runbook: docs/health.md#next_controller_failure
       - alert: YaktDiskNearlyFull
         expr: yakt_log_free_bytes < 1073741824
         for: 5m
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: The disk of controller {{ $labels.instance }} is nearly full
           description: The node refuses changes when less than 64 MiB are free.
-          runbook_url: docs/health.md#disk_low
+          runbook: docs/health.md#disk_low
       - alert: YaktBrokerDiskFilling
         expr: max by (job, broker, dir) (yakt_broker_disk_filling) == 1
         for: 5m
@@ -168,7 +168,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} is filling up
           description: A broker stops when its last disk is full. yakt status says when that will be.
-          runbook_url: docs/health.md#broker_disk_filling
+          runbook: docs/health.md#broker_disk_filling
       - alert: YaktPolicyHeldBack
         expr: max by (job) (yakt_policy_held_back) > 0
         for: 5m
@@ -176,7 +176,7 @@ groups:
         annotations:
           summary: A policy should repair or relieve a broker, but holds back
           description: yakt status has the reason.
-          runbook_url: docs/health.md#policy_held_back
+          runbook: docs/health.md#policy_held_back
       - alert: YaktGoalsBlocked
         expr: >
           max by (job) (yakt_balancer_blocked_partitions) > 0
@@ -186,7 +186,7 @@ groups:
         annotations:
           summary: The balancer cannot reach its goals
           description: yakt goals names the partitions that cannot move, and says why.
-          runbook_url: docs/health.md#goals_blocked
+          runbook: docs/health.md#goals_blocked
       - alert: YaktCertificateExpires
         expr: yakt_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 5m
@@ -194,14 +194,14 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within a week
           description: Replace its key store. If you already have, the node's log says why it was refused.
-          runbook_url: docs/health.md#certificate_expiring
+          runbook: docs/health.md#certificate_expiring
       - alert: YaktRequestPanics
         expr: increase(yakt_request_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: A request has met a bug on {{ $labels.instance }} in the last hour
           description: Find "request panicked" in its log, stop the client that it names, and report the stack.
-          runbook_url: docs/health.md#request_panicked
+          runbook: docs/health.md#request_panicked
       - alert: YaktOldControllerRuns
         expr: yakt_old_controllers > 0
         for: 1m
@@ -209,4 +209,4 @@ groups:
         annotations:
           summary: One of Apache's controllers runs again after the migration
           description: The log of {{ $labels.instance }} has its address. Stop it and seal its directory.
-          runbook_url: docs/health.md#old_controller
+          runbook: docs/health.md#old_controller
