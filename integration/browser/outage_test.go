@@ -56,7 +56,7 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 	}
 	if *screenshot != "" {
 		var png struct{ Data []byte }
-		c.resize(t, 1280, 2700)
+		c.resize(t, 1360, 1200)
 		check(t, c.call("Page.captureScreenshot", nil, &png))
 		check(t, os.WriteFile(*screenshot, png.Data, 0o644))
 	}
