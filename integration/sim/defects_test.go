@@ -147,7 +147,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
 		File: "httpapi/internal/health/repairs.go",
-		Old:  "needed = slices.Concat(candidates, p.LastKnownELR)",
+		Old:  "needed = with(candidates, p.LastKnownELR[0])",
 		New:  "needed = candidates[:1]",
 	}, "remedies-end-their-checks"},
 	{harness.Defect{

@@ -70,8 +70,8 @@ func (c *cluster) addNeeds(needs *brokerNeeds, p *partition, count int) {
 func (c *cluster) neededForElection(p *partition, returning, scratch []int32) []int32 {
 	needed := slices.DeleteFunc(c.waitsFor(p, scratch), func(broker int32) bool { return !slices.Contains(returning, broker) })
 	if len(needed) > 0 && len(p.ISR) == 0 && len(p.LastKnownELR) == 1 {
-		if last := p.LastKnownELR[0]; slices.Contains(returning, last) && !slices.Contains(needed, last) {
-			needed = append(needed, last)
+		if last := p.LastKnownELR[0]; slices.Contains(returning, last) {
+			needed = with(needed, last)
 		}
 	}
 	return needed

@@ -89,9 +89,9 @@ func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32)
 		// A broker with a new disk may still have its old one, as after a mount that failed. The election would give up
 		// the records on it for good.
 		fix.add(ReturnDisk, kindBroker, c.newReplicas(p)...)
-	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1 && !slices.Contains(candidates, p.LastKnownELR[0]):
+	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
 		// If all candidates turn out to have crashed, the last leader is elected.
-		needed = slices.Concat(candidates, p.LastKnownELR)
+		needed = with(candidates, p.LastKnownELR[0])
 	}
 
 	// An unregistered broker only gets a step if no replica is on a registered one.
@@ -161,6 +161,14 @@ func (c *cluster) clearLeaders(fix *remedy) {
 // filter returns a new list with the brokers that meet a condition.
 func filter(brokers []int32, keep func(broker int32) bool) []int32 {
 	return slices.DeleteFunc(slices.Clone(brokers), func(broker int32) bool { return !keep(broker) })
+}
+
+// with returns a list that also has a broker. It is the same list if that has the broker already.
+func with(brokers []int32, broker int32) []int32 {
+	if slices.Contains(brokers, broker) {
+		return brokers
+	}
+	return append(slices.Clip(brokers), broker)
 }
 
 // without returns a new list that lacks some brokers.
