@@ -26,7 +26,7 @@ func (c *cluster) runConcurrently(total, clients int) {
 	for c.sent < total && !c.ended {
 		var wave []kmsg.Request
 		for range min(clients, total-c.sent) {
-			wave = append(wave, next())
+			wave = append(wave, c.withSecondEffect(next()))
 		}
 
 		// A deletion goes first and alone, while its topics are still unused; see sparesUsedTopics.
@@ -38,6 +38,20 @@ func (c *cluster) runConcurrently(total, clients int) {
 		}
 		c.sendAtOnce(conns, slices.DeleteFunc(wave, isDeletion)...)
 	}
+}
+
+// withSecondEffect lets some heartbeats that change a broker's state report a failed directory too. See isOneStep.
+func (c *cluster) withSecondEffect(request kmsg.Request) kmsg.Request {
+	const oneIn = 4
+	req, ok := request.(*kmsg.BrokerHeartbeatRequest)
+	if !ok || req.Version < 1 || c.random.IntN(oneIn) > 0 {
+		return request
+	}
+	b, registered := c.apache.image.Broker(req.BrokerID)
+	if registered && len(b.LogDirs) > 0 && (req.WantFence != b.Fenced || req.WantShutdown) {
+		req.OfflineLogDirs = [][16]byte{b.LogDirs[c.random.IntN(len(b.LogDirs))]}
+	}
+	return req
 }
 
 // sendAtOnce sends each request on a connection of its own, and then fetches their records.

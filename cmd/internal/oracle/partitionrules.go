@@ -25,9 +25,11 @@ const (
 	ruleRemovedReplica = "eligible leader replicas"
 	ruleNobodyElected  = "ElectLeaders that elects nobody"
 	ruleOnlyRemoved    = "an ELR with only removed replicas"
-	ruleTwoEffects     = "a request with two effects on a partition"
 	ruleELROff         = "turning ELR off"
 )
+
+// RuleTwoEffects also explains differences that only show across two decisions.
+const RuleTwoEffects = "a request with two effects on a partition"
 
 type partitionRule struct {
 	name string
@@ -38,21 +40,20 @@ type partitionRule struct {
 // partitionRules apply in this order.
 var partitionRules = []partitionRule{
 	{"placement of new replicas", (*partitionCase).takePlacement},
-	{"a change of a broker", (*partitionCase).leaveUnrelatedPartition},
+	{"partitions that a request does not name", (*partitionCase).leaveUnrelatedPartition},
 	{"controlled shutdown", (*partitionCase).continueShutdown},
 	{ruleLostDirectory, (*partitionCase).replaceLostDirectories},
 	{ruleLostDiskMove, (*partitionCase).continueReassignment},
-	{ruleTwoEffects, (*partitionCase).keepFailedDirectory},
-	{ruleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk},
+	{RuleTwoEffects, (*partitionCase).keepFailedDirectory},
+	{RuleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk},
 	{ruleNewDisk, (*partitionCase).dropNewDiskFromELR},
 	{"an ELR beside a full ISR", (*partitionCase).dropOutdatedELR},
 	{ruleRemovedReplica, (*partitionCase).dropRemovedFromELR},
 	{"a replica that a reassignment adds", (*partitionCase).dropClaimOfAddedReplica},
 	{ruleOnlyRemoved, (*partitionCase).electLastKnownLeader},
 	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
-	{"a change of `min.insync.replicas`", (*partitionCase).keepOfflineClaims},
 	{ruleELROff, (*partitionCase).clearClaims},
-	{"the last known leader", (*partitionCase).rememberOnlyLeaders},
+	{"the last known leader", (*partitionCase).keepLastKnownLeader},
 }
 
 // explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not.
@@ -99,26 +100,27 @@ func (p *partitionCase) takePlacement() {
 	}
 }
 
-// leaveUnrelatedPartition: when a broker changes, YAKt visits the partitions in which it has a claim, and those that it could lead.
+// leaveUnrelatedPartition ignores a partition that YAKt has no reason to visit, and has left as it was.
 func (p *partitionCase) leaveUnrelatedPartition() {
-	var broker int32
-	mayLead := false
-	switch req := p.Request.(type) {
-	case *kmsg.BrokerRegistrationRequest:
-		broker = req.BrokerID
-	case *kmsg.UnregisterBrokerRequest:
-		broker = req.BrokerID
-	case *kmsg.BrokerHeartbeatRequest:
-		broker = req.BrokerID
-		mayLead = p.want.Leader == broker
-	default:
-		return
-	}
-
-	hasClaim := p.old.InISR(broker) || slices.Contains(p.old.ELR, broker)
-	if !hasClaim && !mayLead && p.same(p.got, p.old) {
+	if !p.concernsPartition() && p.same(p.got, p.old) {
 		p.want = p.old
 	}
+}
+
+// concernsPartition reports whether YAKt may have to change the partition for the request.
+func (p *partitionCase) concernsPartition() bool {
+	hasClaim := func(broker int32) bool { return p.old.InISR(broker) || slices.Contains(p.old.ELR, broker) }
+	switch req := p.Request.(type) {
+	case *kmsg.BrokerRegistrationRequest:
+		return hasClaim(req.BrokerID)
+	case *kmsg.UnregisterBrokerRequest:
+		return hasClaim(req.BrokerID)
+	case *kmsg.BrokerHeartbeatRequest:
+		return hasClaim(req.BrokerID) || p.want.Leader == req.BrokerID
+	case *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
+		return p.old.HasLeader() || p.want.HasLeader()
+	}
+	return true
 }
 
 // continueShutdown: each heartbeat of a stopping broker visits the partitions that still have it as their last in-sync replica.
@@ -135,7 +137,7 @@ func (p *partitionCase) continueShutdown() {
 
 	if p.Before.ELREnabled() {
 		p.want.ISR = nil
-		p.want.ELR = append(without(p.old.ELR, b.ID), b.ID)
+		p.want.ELR = append(Without(p.old.ELR, b.ID), b.ID)
 	}
 	successor := p.firstThatCanLead(p.old.Replicas)
 	if successor != records.NoLeader && p.allowsUnclean() {
@@ -151,14 +153,14 @@ func (p *partitionCase) replaceLostDirectories() {
 	p.want.Directories = slices.Clone(p.want.Directories)
 	for i, id := range p.want.Replicas {
 		dir, _ := p.got.Directory(id)
-		if p.want.InISR(id) && lacksDirectory(p.Before, p.old, id) && !lacksDirectory(p.Before, p.got, id) {
+		if p.want.InISR(id) && LacksDirectory(p.Before, p.old, id) && !LacksDirectory(p.Before, p.got, id) {
 			p.want.Directories[i] = dir
 		}
 	}
 
 	// If the change also ends a reassignment that removes the leader, such a replica may be its successor.
 	successor := p.firstThatCanLead(p.want.ISR)
-	if !p.want.HasReplica(p.old.Leader) && lacksDirectory(p.Before, p.old, successor) {
+	if !p.want.HasReplica(p.old.Leader) && LacksDirectory(p.Before, p.old, successor) {
 		p.want.Leader = successor
 		if p.Before.ELREnabled() {
 			p.want.LastKnownELR = nil
@@ -168,20 +170,20 @@ func (p *partitionCase) replaceLostDirectories() {
 
 // continueReassignment: the replicas that Apache's controller removes may have the only copies. They stay, and so do their claims.
 func (p *partitionCase) continueReassignment() {
-	removed := without(p.old.Replicas, p.want.Replicas...)
-	hasDirectory := func(id int32) bool { return !lacksDirectory(p.Before, p.old, id) }
-	if len(removed) == 0 || len(p.want.ISR) == 0 || slices.ContainsFunc(without(p.got.ISR, removed...), hasDirectory) {
+	removed := Without(p.old.Replicas, p.want.Replicas...)
+	hasDirectory := func(id int32) bool { return !LacksDirectory(p.Before, p.old, id) }
+	if len(removed) == 0 || len(p.want.ISR) == 0 || slices.ContainsFunc(Without(p.got.ISR, removed...), hasDirectory) {
 		return
 	}
 
-	sameTarget := len(p.got.Removing) > 0 && slices.Equal(without(p.got.Replicas, p.got.Removing...), p.want.Replicas)
+	sameTarget := len(p.got.Removing) > 0 && slices.Equal(Without(p.got.Replicas, p.got.Removing...), p.want.Replicas)
 	keepsCopies := true
 	for i, id := range p.old.Replicas {
 		dir, stays := p.got.Directory(id)
 		keepsCopies = keepsCopies && stays && (dir == p.old.Directories[i] || p.assignsDirectoryOf(id))
 	}
 	named := slices.Concat(p.got.ISR, p.got.ELR, p.got.Adding, p.got.LastKnownELR)
-	strangers := without(named, slices.Concat(p.old.Replicas, p.old.LastKnownELR)...)
+	strangers := Without(named, slices.Concat(p.old.Replicas, p.old.LastKnownELR)...)
 	keepsLeader := p.got.Leader == p.old.Leader || !p.canLead(p.got, p.old.Leader)
 	if sameTarget && keepsCopies && len(strangers) == 0 && keepsLeader {
 		p.want = p.got
@@ -191,14 +193,14 @@ func (p *partitionCase) continueReassignment() {
 // assignsDirectoryOf reports whether the request may give the broker's replica another directory.
 func (p *partitionCase) assignsDirectoryOf(broker int32) bool {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
-	return ok && req.BrokerID == broker || lacksDirectory(p.Before, p.old, broker)
+	return ok && req.BrokerID == broker || LacksDirectory(p.Before, p.old, broker)
 }
 
 // keepFailedDirectory: an assignment to a failed directory holds even if the same request ends a reassignment.
 func (p *partitionCase) keepFailedDirectory() {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
 	endsReassignment := p.old.Reassigning() && !p.want.Reassigning()
-	if !ok || !endsReassignment || !lacksDirectory(p.Before, p.got, req.BrokerID) {
+	if !ok || !endsReassignment || !LacksDirectory(p.Before, p.got, req.BrokerID) {
 		return
 	}
 
@@ -213,14 +215,14 @@ func (p *partitionCase) keepFailedDirectory() {
 // dropLeaderOnFailedDisk: a replica that a request assigns to a failed directory does not lead afterwards.
 func (p *partitionCase) dropLeaderOnFailedDisk() {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
-	if !ok || p.old.HasLeader() || p.want.Leader != req.BrokerID || !lacksDirectory(p.Before, p.want, req.BrokerID) {
+	if !ok || p.old.HasLeader() || p.want.Leader != req.BrokerID || !LacksDirectory(p.Before, p.want, req.BrokerID) {
 		return
 	}
 
 	p.want.Leader = records.NoLeader
 	if p.Before.ELREnabled() {
 		p.want.ISR = nil
-		p.want.ELR = append(without(p.want.ELR, req.BrokerID), req.BrokerID)
+		p.want.ELR = append(Without(p.want.ELR, req.BrokerID), req.BrokerID)
 		p.want.LastKnownELR = []int32{req.BrokerID}
 	}
 }
@@ -230,8 +232,8 @@ func (p *partitionCase) dropNewDiskFromELR() {
 	for _, id := range p.want.ELR {
 		oldDir, _ := p.old.Directory(id)
 		newDir, _ := p.want.Directory(id)
-		if p.old.HasLeader() && newDir != oldDir && lacksDirectory(p.Before, p.old, id) {
-			p.want.ELR = without(p.want.ELR, id)
+		if p.old.HasLeader() && newDir != oldDir && LacksDirectory(p.Before, p.old, id) {
+			p.want.ELR = Without(p.want.ELR, id)
 		}
 	}
 }
@@ -241,8 +243,8 @@ func (p *partitionCase) dropOutdatedELR() {
 	if len(p.old.ISR) < p.minISR() || p.apacheClearsELR {
 		return
 	}
-	outdated := without(p.old.ELR, p.old.ISR...)
-	p.want.ELR = without(p.want.ELR, outdated...)
+	outdated := Without(p.old.ELR, p.old.ISR...)
+	p.want.ELR = Without(p.want.ELR, outdated...)
 
 	// The rest concerns a leader that has won by such a claim. In these requests it has another one.
 	switch p.Request.(type) {
@@ -268,14 +270,14 @@ func (p *partitionCase) dropOutdatedELR() {
 }
 
 func (p *partitionCase) dropRemovedFromELR() {
-	removed := without(p.want.ELR, p.want.Replicas...)
-	p.want.ELR = without(p.want.ELR, removed...)
+	removed := Without(p.want.ELR, p.want.Replicas...)
+	p.want.ELR = Without(p.want.ELR, removed...)
 }
 
 func (p *partitionCase) dropClaimOfAddedReplica() {
-	added := without(p.want.Replicas, p.old.Replicas...)
-	p.want.ELR = without(p.want.ELR, added...)
-	p.want.LastKnownELR = without(p.want.LastKnownELR, added...)
+	added := Without(p.want.Replicas, p.old.Replicas...)
+	p.want.ELR = Without(p.want.ELR, added...)
+	p.want.LastKnownELR = Without(p.want.LastKnownELR, added...)
 }
 
 // electLastKnownLeader: the earlier rules have emptied the ELR, so there is nobody to wait for.
@@ -304,14 +306,6 @@ func (p *partitionCase) emptyELRAtMinimum() {
 	}
 }
 
-// keepOfflineClaims: a partition without a leader has acknowledged nothing under the new value.
-func (p *partitionCase) keepOfflineClaims() {
-	if !p.old.HasLeader() && p.apacheClearsELR {
-		p.want.ELR = p.old.ELR
-		p.want.LastKnownELR = p.old.LastKnownELR
-	}
-}
-
 func (p *partitionCase) clearClaims() {
 	if _, ok := p.Request.(*kmsg.UpdateFeaturesRequest); ok && !p.apache.ELREnabled() {
 		p.want.ELR = nil
@@ -319,9 +313,9 @@ func (p *partitionCase) clearClaims() {
 	}
 }
 
-// rememberOnlyLeaders: the last known leader is always a broker.
-func (p *partitionCase) rememberOnlyLeaders() {
-	if !p.old.HasLeader() && slices.Contains(p.want.LastKnownELR, records.NoLeader) {
+// keepLastKnownLeader: YAKt records one only when a partition loses its leader, and ignores an entry that names no replica.
+func (p *partitionCase) keepLastKnownLeader() {
+	if !p.old.HasLeader() && len(Without(p.want.LastKnownELR, p.old.Replicas...)) > 0 {
 		p.want.LastKnownELR = p.old.LastKnownELR
 	}
 }
@@ -367,17 +361,17 @@ func (p *partitionCase) firstThatCanLead(candidates []int32) int32 {
 // canLead reports whether a replica's broker and directory are online after Apache's decision.
 func (p *partitionCase) canLead(state image.Partition, broker int32) bool {
 	b, registered := p.apache.Broker(broker)
-	return registered && b.Active() && state.HasReplica(broker) && !lacksDirectory(p.apache, state, broker)
+	return registered && b.Active() && state.HasReplica(broker) && !LacksDirectory(p.apache, state, broker)
 }
 
-// lacksDirectory reports whether a replica is in a directory that its broker does not register.
-func lacksDirectory(img *image.Image, p image.Partition, broker int32) bool {
+// LacksDirectory reports whether a replica is in a directory that its broker does not register.
+func LacksDirectory(img *image.Image, p image.Partition, broker int32) bool {
 	dir, isReplica := p.Directory(broker)
 	b, registered := img.Broker(broker)
 	return isReplica && registered && !b.HasOnlineDir(dir)
 }
 
-// without returns a copy of a list that lacks these ids.
-func without(list []int32, ids ...int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(ids, id) })
+// Without returns a copy of a list that lacks some elements.
+func Without[T comparable](list []T, unwanted ...T) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(element T) bool { return slices.Contains(unwanted, element) })
 }

@@ -101,7 +101,7 @@ func defersNewReplica(d dispute, req *kmsg.AssignReplicasToDirsRequest) bool {
 				place := image.Place{Topic: d.topicName(topic.TopicID), Partition: entry.Partition}
 				p := partitionAt(d.Before, place)
 				disputed := d.subject == wholeRequest || d.subject == placeSubject(place)
-				waits := !p.HasLeader() && len(p.Replicas) > 1 && lacksDirectory(d.Before, p, req.BrokerID)
+				waits := !p.HasLeader() && len(p.Replicas) > 1 && LacksDirectory(d.Before, p, req.BrokerID)
 				if disputed && !waits {
 					return false
 				}
@@ -113,9 +113,9 @@ func defersNewReplica(d dispute, req *kmsg.AssignReplicasToDirsRequest) bool {
 
 func addsReplicaOnFailedDisk(d dispute, _ *kmsg.AlterPartitionRequest) bool {
 	p := d.partition()
-	joinsWithoutDirectory := func(id int32) bool { return !p.old.InISR(id) && lacksDirectory(d.Before, p.old, id) }
+	joinsWithoutDirectory := func(id int32) bool { return !p.old.InISR(id) && LacksDirectory(d.Before, p.old, id) }
 	// The same change may have ended a reassignment, and removed the replica that has joined.
-	removed := without(p.old.Replicas, p.want.Replicas...)
+	removed := Without(p.old.Replicas, p.want.Replicas...)
 	return d.yaktError == kerr.IneligibleReplica && slices.ContainsFunc(slices.Concat(p.want.ISR, removed), joinsWithoutDirectory)
 }
 
@@ -123,8 +123,8 @@ func addsReplicaOnFailedDisk(d dispute, _ *kmsg.AlterPartitionRequest) bool {
 func cancelsTowardsLostDisk(d dispute, _ *kmsg.AlterPartitionAssignmentsRequest) bool {
 	p := d.partition()
 	cancelled := len(p.old.Adding) > 0 && !slices.ContainsFunc(p.old.Adding, p.want.HasReplica)
-	isr := without(p.old.ISR, p.old.Adding...)
-	waitsForDisk := !p.old.HasLeader() && len(isr) > 0 && lacksDirectory(d.Before, p.old, isr[0])
+	isr := Without(p.old.ISR, p.old.Adding...)
+	waitsForDisk := !p.old.HasLeader() && len(isr) > 0 && LacksDirectory(d.Before, p.old, isr[0])
 	return d.onlyYAKtRefuses(kerr.InvalidReplicaAssignment) && cancelled && waitsForDisk
 }
 
@@ -189,7 +189,7 @@ func finalFactor(img *image.Image, topic string) (factor int, uneven bool) {
 		return 0, false
 	}
 	first, _ := t.Partition(0)
-	factor = len(without(first.Replicas, first.Removing...))
+	factor = len(Without(first.Replicas, first.Removing...))
 	for _, p := range t.Partitions() {
 		uneven = uneven || len(p.Replicas) != factor
 	}
