@@ -67,7 +67,7 @@ func (t *trial) heartbeats() []reading {
 	case Shutdown:
 		req.WantShutdown = true
 	case DirectoryFailure:
-		req.OfflineLogDirs = plainIDs(without(b.LogDirs, last.LogDirs...))
+		req.OfflineLogDirs = plainIDs(oracle.Without(b.LogDirs, last.LogDirs...))
 	case Cordon:
 		req.CordonedLogDirs = plainIDs(last.CordonedLogDirs)
 	}
@@ -78,8 +78,12 @@ func (t *trial) heartbeats() []reading {
 func (t *trial) hasUnpermittedElection(settings *plan.Settings) bool {
 	return slices.ContainsFunc(all[*records.PartitionChange](t.Records), func(r *records.PartitionChange) bool {
 		old := partitionOf(t.before, r)
-		claimants := slices.Concat(old.ISR, old.ELR)
-		if len(claimants) == 0 {
+		claimants := old.ISR
+		lastMemberLeaves := t.Kind != Unfencing && slices.Equal(old.ISR, list(t.Broker))
+		if len(claimants) == 0 || lastMemberLeaves {
+			claimants = slices.Concat(old.ISR, old.ELR)
+		}
+		if len(claimants) == 0 && t.before.ELREnabled() {
 			claimants = old.LastKnownELR
 		}
 		unclean := !old.HasLeader() && r.Leader >= 0 && !slices.Contains(claimants, r.Leader)

@@ -50,6 +50,7 @@ const (
 const (
 	reasonInterrupted = "the log has only a part of the operation"
 	reasonNoRequest   = "the records do not show what was requested"
+	reasonUnclearCut  = "the records do not show which of them belong to one request"
 	reasonToken       = "delegation tokens depend on a secret key and on the caller"
 	reasonAmbiguous   = "an unclean election among the changes of a broker may be an operator's"
 	reasonSetting     = "the result depends on the controller's " + uncleanKey + ", which is unknown"
@@ -83,6 +84,7 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 	var decisions []Decision
 	random := rand.New(rand.NewPCG(uint64(s.Before.EndOffset()), 0))
 	before := s.Before
+	var beforePrevious *image.Image
 	for i, op := range s.Operations {
 		after := s.After
 		if i < len(s.Operations)-1 {
@@ -91,10 +93,14 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 		if op.Kind != NoDecision {
 			t := trial{Operation: op, before: before, after: after, random: random}
 			d := t.decide(settings)
+			if d.Verdict == Differs && i > 0 && mayShareHeartbeat(s.Operations[i-1], op) {
+				d = t.asSecondEffect(d, beforePrevious, settings)
+			}
 			d.Kind = op.Kind
 			d.Offset = before.EndOffset()
 			decisions = append(decisions, d)
 		}
+		beforePrevious = before
 		before = after
 	}
 	return decisions
@@ -103,6 +109,7 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 // trial is an operation between the two states of Apache's controller.
 type trial struct {
 	Operation
+	// If after is nil, decide computes it.
 	before, after *image.Image
 	// random gives the plans their ids, which are not compared.
 	random *rand.Rand
@@ -148,16 +155,36 @@ func (t *trial) decide(settings Settings) (d Decision) {
 		}
 	}()
 
+	if t.after == nil {
+		t.after = oracle.After(t.before, t.Records)
+	}
 	planSettings := t.planSettings(settings)
 	if len(t.Records) > 1 && t.hasUnpermittedElection(planSettings) {
 		return notJudged(reasonAmbiguous)
 	}
 	d = t.closest(planSettings)
+	if d.Verdict == Differs && t.unclearCut {
+		return notJudged(reasonUnclearCut)
+	}
 	if d.Verdict == Differs && !settings.Known {
 		planSettings.UncleanElection = !planSettings.UncleanElection
 		if t.closest(planSettings).Verdict != Differs {
 			return notJudged(reasonSetting)
 		}
+	}
+	return d
+}
+
+// asSecondEffect judges an operation that differs again, from the state at the start of the request that it may be a part of.
+// YAKt plans a second effect from the result of the first. That explains the difference only if the plans agree from this state.
+func (t *trial) asSecondEffect(d Decision, start *image.Image, settings Settings) Decision {
+	fromStart := trial{Operation: t.Operation, before: start, random: t.random}
+	switch again := fromStart.decide(settings); again.Verdict {
+	case NotJudged:
+		return again
+	case Same, ByDesign:
+		d.Verdict = ByDesign
+		d.Reasons = append(again.Reasons, oracle.RuleTwoEffects)
 	}
 	return d
 }

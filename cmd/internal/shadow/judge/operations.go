@@ -8,6 +8,7 @@ package judge
 //	unfencing                                    those after the record whose partitions had no leader
 //
 // Any other change of a partition is an operation by itself, since the entries of a request do not depend on each other.
+// One heartbeat can write up to three operations: a change of the broker's state, failed directories, and a cordon.
 
 import (
 	"slices"
@@ -66,6 +67,14 @@ type Operation struct {
 	Broker int32
 	// doubt is the reason why the operation cannot be judged, or "".
 	doubt string
+	// unclearCut says that the records would also fit other requests, which may be all that a difference shows.
+	unclearCut bool
+}
+
+// mayShareHeartbeat reports whether one heartbeat may have written two consecutive operations that both change partitions.
+func mayShareHeartbeat(first, second Operation) bool {
+	changesState := first.Kind == Fencing || first.Kind == Unfencing || first.Kind == Shutdown
+	return changesState && second.Kind == DirectoryFailure && first.Broker == second.Broker
 }
 
 // cut returns the operations in the records that follow a state.
@@ -125,7 +134,7 @@ type cutting struct {
 // operationAt returns the operation that begins at a position, without its records, and the position after it.
 func (c *cutting) operationAt(from int) (op Operation, end int) {
 	first := c.entries[from]
-	if first.imported {
+	if first.imported || first.cordonsNothing {
 		return Operation{Broker: noBroker}, from + 1
 	}
 	if first.shape != nil {
@@ -135,7 +144,9 @@ func (c *cutting) operationAt(from int) (op Operation, end int) {
 	op = operationOf(first.record)
 	switch op.Kind {
 	case Unfencing:
-		return op, c.endOfRun(from+1, func(s *shape) bool { return s.wasLeaderless && s.incidental })
+		end = c.endOfRun(from+1, func(s *shape) bool { return s.wasLeaderless && s.incidental })
+		op.unclearCut = end > c.claimed && is[*records.UnregisterBroker](c.entries[c.next].record)
+		return op, end
 	case Shutdown:
 		return op, c.endOfRun(from+1, leaves(op.Broker))
 	case TopicCreation, PartitionCreation:
@@ -212,10 +223,15 @@ func (c *cutting) partitionOperationAt(from int) (op Operation, end int) {
 
 	first := c.entries[from].shape
 	if first.stopping != noBroker {
-		// A new active controller finishes a shutdown without another record of the broker.
-		return Operation{Kind: Shutdown, Broker: first.stopping}, c.endOfRun(from, leaves(first.stopping))
+		// A new active controller finishes a shutdown without another record of the broker. But any other request for
+		// these partitions would replace their leader too.
+		op = Operation{Kind: Shutdown, Broker: first.stopping, unclearCut: true}
+		return op, c.endOfRun(from, leaves(first.stopping))
 	}
 	op = Operation{Kind: first.kind, Broker: first.sender}
+	if first.repeats {
+		op.doubt = reasonNoRequest
+	}
 	if !first.toFailedDirectory {
 		return op, from + 1
 	}
@@ -226,7 +242,12 @@ func (c *cutting) partitionOperationAt(from int) (op Operation, end int) {
 	for _, e := range c.entries[from:end] {
 		failed[e.shape.partition] = e.shape.toFailedDirectory
 	}
-	return op, c.endOfRun(end, func(s *shape) bool { return failed[s.partition] && (s.incidental || leaves(op.Broker)(s)) })
+	follows := func(s *shape) bool { return failed[s.partition] && (s.incidental || leaves(op.Broker)(s)) }
+	end = c.endOfRun(end, follows)
+
+	// An entry whose record shows no new directory looks like another request, and cuts off the rest of this one.
+	op.unclearCut = slices.ContainsFunc(c.entries[end:c.next], func(e entry) bool { return follows(e.shape) })
+	return op, end
 }
 
 // lookAhead sets next and claimed for the run of partition changes that goes on from a position.
@@ -258,7 +279,7 @@ func (c *cutting) lookAhead(from int) {
 		c.claimed = c.firstOfRun(c.next, func(s *shape) bool {
 			replicas := image.Partition{Replicas: s.replicas, Directories: s.directories}
 			dir, isReplica := replicas.Directory(op.Broker)
-			return isReplica && slices.Contains(failed, dir) && (s.incidental || leaves(op.Broker)(s))
+			return s.repeats || isReplica && slices.Contains(failed, dir) && (s.incidental || leaves(op.Broker)(s))
 		})
 	}
 }
@@ -273,11 +294,16 @@ func leaves(broker int32) func(*shape) bool {
 	return func(s *shape) bool { return slices.Contains(s.leavers, broker) }
 }
 
-// firstOfRun returns the beginning of the changes before a position that fit, and that change each partition once.
+// firstOfRun returns the beginning of the changes before a position that fit, and that change each partition once. Those that
+// only raise the epochs do not count.
 func (c *cutting) firstOfRun(end int, fits func(*shape) bool) int {
 	accepts := oncePerPartition(fits)
-	for end > 0 && accepts(c.entries[end-1].shape) {
-		end--
+	for ; end > 0; end-- {
+		s := c.entries[end-1].shape
+		belongs := s != nil && (s.repeats && fits(s) || accepts(s))
+		if !belongs {
+			break
+		}
 	}
 	return end
 }
@@ -300,12 +326,7 @@ func (c *cutting) endOfRun(from int, fits func(*shape) bool) int {
 func oncePerPartition(fits func(*shape) bool) func(*shape) bool {
 	seen := map[partitionID]bool{}
 	return func(s *shape) bool {
-		switch {
-		case s == nil:
-			return false
-		case s.repeats:
-			return fits(s)
-		case seen[s.partition]:
+		if seen[s.partition] {
 			return false
 		}
 		seen[s.partition] = true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/oracle"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -20,7 +21,7 @@ const (
 
 // transitionOf returns the partition of a record before and after the whole operation.
 func (t *trial) transitionOf(r *records.PartitionChange) *transition {
-	return &transition{old: partitionOf(t.before, r), now: partitionOf(t.after, r)}
+	return newTransition(partitionOf(t.before, r), t.after, r)
 }
 
 // partitionRequests returns the requests that fit an operation of one PartitionChange.
@@ -45,7 +46,7 @@ func (t *trial) partitionRequests() []reading {
 	if change.incidental() || keepsISR && now.Leader != old.Leader || t.Kind == Election {
 		readings = append(readings, t.election(r, preferredElection))
 	}
-	if change.incidental() || change.cancels() {
+	if change.incidental() {
 		readings = append(readings, t.reassignments(r)...)
 	}
 	return readings
@@ -88,10 +89,10 @@ func (t *trial) reassignments(r *records.PartitionChange) []reading {
 	if change.cancels() {
 		targets = append(targets, nil)
 	}
-	targets = append(targets, without(now.Replicas, now.Removing...))
+	targets = append(targets, oracle.Without(now.Replicas, now.Removing...))
 	if len(old.Removing) > 0 {
 		// A target that removes no replica keeps the earlier list of those to remove.
-		targets = append(targets, slices.Concat(now.Replicas, without(old.Removing, now.Replicas...)))
+		targets = append(targets, slices.Concat(now.Replicas, oracle.Without(old.Removing, now.Replicas...)))
 	}
 
 	var readings []reading

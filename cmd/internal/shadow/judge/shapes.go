@@ -6,6 +6,7 @@ package judge
 import (
 	"slices"
 
+	"yakt/cmd/internal/oracle"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -43,7 +44,18 @@ type shape struct {
 }
 
 // transition is a partition before and after a change.
-type transition struct{ old, now image.Partition }
+type transition struct {
+	old, now image.Partition
+	// unfitLeader says that the old leader is shutting down or has lost its directory, so that any change may elect another.
+	unfitLeader bool
+}
+
+// newTransition returns the transition to the state that an image has for the partition of a record.
+func newTransition(old image.Partition, after *image.Image, r *records.PartitionChange) *transition {
+	leader, registered := after.Broker(old.Leader)
+	unfit := registered && !leader.Active() || oracle.LacksDirectory(after, old, old.Leader)
+	return &transition{old: old, now: partitionOf(after, r), unfitLeader: unfit}
+}
 
 // partitionOf returns the partition that a record changes, or the zero value if the image lacks it.
 func partitionOf(img *image.Image, r *records.PartitionChange) image.Partition {
@@ -57,17 +69,16 @@ func partitionOf(img *image.Image, r *records.PartitionChange) image.Partition {
 
 // shapeOf describes a record that has just been replayed on an image.
 func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition) *shape {
-	t := transition{old: old, now: partitionOf(after, r)}
+	t := newTransition(old, after, r)
 	s := &shape{
 		partition: partitionID{r.TopicID, r.PartitionID}, sender: noBroker, stopping: noBroker,
 		wasLeaderless: !old.HasLeader(), replicas: old.Replicas, directories: old.Directories,
 	}
 
-	if id, dir := t.assigned(); id != noBroker {
-		b, registered := after.Broker(id)
+	if id := t.assigned(); id != noBroker {
 		s.kind = DirectoryAssignment
 		s.sender = id
-		s.toFailedDirectory = registered && !b.HasOnlineDir(dir)
+		s.toFailedDirectory = oracle.LacksDirectory(after, t.now, id)
 		s.incidental = slices.Equal(r.Replicas, old.Replicas) // An assignment names the replicas only if they change.
 		return s
 	}
@@ -89,7 +100,7 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 		}
 	}
 	s.kind = Election
-	if old.HasLeader() && (t.now.Leader == old.Leader || t.completes()) {
+	if old.HasLeader() && (t.now.Leader == old.Leader || t.completes() || t.unfitLeader && t.now.InISR(old.Leader)) {
 		s.kind = ISRChange
 		s.sender = old.Leader
 	}
@@ -97,24 +108,26 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 }
 
 // assigned returns the replica that gets another directory, or noBroker.
-func (t *transition) assigned() (broker int32, dir records.UUID) {
+func (t *transition) assigned() int32 {
 	for _, id := range t.old.Replicas {
 		oldDir, _ := t.old.Directory(id)
 		if dir, stays := t.now.Directory(id); stays && dir != oldDir {
-			return id, dir
+			return id
 		}
 	}
-	return noBroker, records.UUID{}
+	return noBroker
 }
 
-// completes reports whether a reassignment reaches its target.
+// completes reports whether a reassignment reaches its target. One that removes just the replicas that it adds never does:
+// they cannot be in the final ISR, so it takes a request to end it.
 func (t *transition) completes() bool {
-	return t.old.Reassigning() && !t.now.Reassigning() && slices.Equal(t.now.Replicas, without(t.old.Replicas, t.old.Removing...))
+	ends := t.old.Reassigning() && !t.now.Reassigning()
+	return ends && slices.Equal(t.now.Replicas, oracle.Without(t.old.Replicas, t.old.Removing...)) && !t.cancels()
 }
 
-// cancels reports whether a reassignment returns to the earlier replicas. Those may be its target too.
+// cancels reports whether a reassignment returns to the earlier replicas.
 func (t *transition) cancels() bool {
-	return t.old.Reassigning() && !t.now.Reassigning() && slices.Equal(t.now.Replicas, without(t.old.Replicas, t.old.Adding...))
+	return t.old.Reassigning() && !t.now.Reassigning() && slices.Equal(t.now.Replicas, oracle.Without(t.old.Replicas, t.old.Adding...))
 }
 
 // reassigns reports whether a reassignment begins, changes or is cancelled.
@@ -126,17 +139,18 @@ func (t *transition) reassigns() bool {
 
 // remainingISR returns the old ISR without the replicas that the partition loses.
 func (t *transition) remainingISR() []int32 {
-	removed := without(t.old.Replicas, t.now.Replicas...)
-	return without(t.old.ISR, removed...)
+	removed := oracle.Without(t.old.Replicas, t.now.Replicas...)
+	return oracle.Without(t.old.ISR, removed...)
 }
 
-// incidental reports whether the change only does what was due: it elects a leader where there was none, completes a
+// incidental reports whether the change only does what was due: it elects a leader where one was needed, completes a
 // reassignment, or brings the ELR up to date.
 func (t *transition) incidental() bool {
-	if !t.old.HasLeader() {
+	electsUncleanly := t.now.HasLeader() && !t.old.InISR(t.now.Leader) && t.now.RecoveryState == image.Recovering
+	if !t.old.HasLeader() || t.unfitLeader && electsUncleanly {
 		return true
 	}
-	keepsLeader := t.now.Leader == t.old.Leader || !t.now.HasReplica(t.old.Leader)
+	keepsLeader := t.now.Leader == t.old.Leader || !t.now.HasReplica(t.old.Leader) || t.unfitLeader
 	return keepsLeader && slices.Equal(t.now.ISR, t.remainingISR()) && t.now.RecoveryState == t.old.RecoveryState
 }
 
@@ -149,10 +163,5 @@ func (t *transition) followsDepartureOf(broker int32) bool {
 	if t.old.Leader == broker && !t.completes() {
 		return !t.now.InISR(broker)
 	}
-	return slices.Equal(t.now.ISR, without(t.remainingISR(), broker)) && t.now.RecoveryState == t.old.RecoveryState
-}
-
-// without returns a copy of a list that lacks some elements.
-func without[T comparable](list []T, unwanted ...T) []T {
-	return slices.DeleteFunc(slices.Clone(list), func(element T) bool { return slices.Contains(unwanted, element) })
+	return slices.Equal(t.now.ISR, oracle.Without(t.remainingISR(), broker)) && t.now.RecoveryState == t.old.RecoveryState
 }

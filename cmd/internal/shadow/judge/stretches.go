@@ -6,6 +6,7 @@ package judge
 import (
 	"fmt"
 
+	"yakt/cmd/internal/oracle"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -89,6 +90,8 @@ type entry struct {
 	shape *shape
 	// failedDirectories has those that the record takes from a broker.
 	failedDirectories []records.UUID
+	// cordonsNothing says that a broker without cordoned directories reports none, as each does after its start.
+	cordonsNothing bool
 	// imported says that the record is part of a transaction. Apache's controllers use those only for metadata that they
 	// take over as it is: the first records of a cluster, and what comes from ZooKeeper.
 	imported bool
@@ -138,8 +141,15 @@ func replayRecord(edit *image.Edit, record records.Record, offset int64) entry {
 		e.shape = shapeOf(edit.View(), r, old)
 		return e
 	case *records.BrokerRegistrationChange:
-		if b, registered := before.Broker(r.BrokerID); registered && kindOfBrokerChange(r) == DirectoryFailure {
-			e.failedDirectories = without(b.LogDirs, r.LogDirs...)
+		b, registered := before.Broker(r.BrokerID)
+		if !registered {
+			break // The replay reports that.
+		}
+		switch kindOfBrokerChange(r) {
+		case DirectoryFailure:
+			e.failedDirectories = oracle.Without(b.LogDirs, r.LogDirs...)
+		case Cordon:
+			e.cordonsNothing = len(b.CordonedLogDirs) == 0 && len(r.CordonedLogDirs) == 0
 		}
 	}
 	edit.Replay(record, offset)
