@@ -40,6 +40,7 @@ func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
 	c.waitText(t, "#topics", "orders")
 	c.waitText(t, "#events", "orders")
 	c.waitText(t, "#shadow", "YAKt plans the same result", "Topic creation", "Unfencing")
+	c.waitFor(t, `String(document.querySelector("[name=principal]").checkVisibility())`, "false")
 
 	out, err := harness.RunYakt(t, "shadow", "report", data)
 	if err != nil || !strings.Contains(out, "\ntopic-creation") || strings.Contains(out, "without a known reason") {

@@ -20,6 +20,7 @@ const comparison = new Poller({
 export function showComparison(report) {
   if (!report || Boolean(report.shadow) === isShadow) return;
   isShadow = !isShadow;
+  byId('filters').elements.principal.closest('label').hidden = isShadow; // Apache's log names no principals.
   comparison.now();
 }
 
