@@ -257,7 +257,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/node": {
 		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "rescue", "security",
 		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
-		"version",
+		"survey", "version",
 	},
 	"cmd/internal/client":     {"config", "config/source", "security"},
 	"cmd/internal/cli":        {},
@@ -286,8 +286,9 @@ var mayImport = map[string][]string{
 		"cli/completion", "cli/probe", "cli/status", "javahome", "monitor", "version",
 	},
 
+	"cmd/internal/survey":       {"client"},
 	"cmd/internal/shadow/judge": {"datadir", "oracle"},
-	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "security", "shadow/judge"},
+	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "security", "shadow/judge", "survey"},
 	"cmd/internal/cli/shadow":   {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
 
 	"cmd/internal/migration/agreement": {},

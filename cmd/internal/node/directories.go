@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"yakt/cmd/internal/survey"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -34,22 +35,35 @@ func (n *Node) hasEmptyDirectory(ctx context.Context, id int32, addr string) boo
 	return err == nil && identity.ID == id && identity.ClusterID == ""
 }
 
+// expectDirectories compares the directories of the nodes that have answered with those of the voters.
+func (n *Node) expectDirectories(found survey.Survey) {
+	if found.Quorum == nil {
+		n.expectOwnVoters(found.Replies)
+		return
+	}
+	for _, voter := range found.Quorum.Voters() {
+		if !voter.Leads {
+			expectDirectory(found.Replies[voter.ID], voter.DirectoryID)
+		}
+	}
+}
+
 // expectOwnVoters compares the directories with those in this node's log, for a survey without a leader. It leaves out
 // the nodes with longer logs. This node may be the one on an old volume, and must not advise giving up the present ones.
-func (n *Node) expectOwnVoters(replies map[int32]*voterReply) {
+func (n *Node) expectOwnVoters(replies map[int32]*survey.Reply) {
 	ownEnd := n.log.Metrics().EndOffset
 	for _, voter := range n.log.LatestVoters() {
 		reply := replies[voter.ID]
-		if reply != nil && reply.member.Node != nil && reply.member.Node.EndOffset <= ownEnd {
-			reply.expectDirectory(voter.DirectoryID)
+		if reply != nil && reply.Member.Node != nil && reply.Member.Node.EndOffset <= ownEnd {
+			expectDirectory(reply, voter.DirectoryID)
 		}
 	}
 }
 
 // expectDirectory takes back the answer of a node that runs on another directory than the voter's. Its report is that
 // of a node outside the quorum, which would blame the members for refusing it.
-func (r *voterReply) expectDirectory(expected records.UUID) {
-	facts := r.member.Node
+func expectDirectory(r *survey.Reply, expected records.UUID) {
+	facts := r.Member.Node
 	if facts == nil || facts.Directory == "" || facts.Directory == expected.String() {
 		return
 	}
@@ -57,8 +71,8 @@ func (r *voterReply) expectDirectory(expected records.UUID) {
 		return
 	}
 
-	r.member.OtherDirectory = true
-	r.member.Reachable = false
-	r.member.Node = nil
-	r.member.Silence = fmt.Sprintf("it runs on directory %.40s, and the voter is directory %s", facts.Directory, expected)
+	r.Member.OtherDirectory = true
+	r.Member.Reachable = false
+	r.Member.Node = nil
+	r.Member.Silence = fmt.Sprintf("it runs on directory %.40s, and the voter is directory %s", facts.Directory, expected)
 }

@@ -27,6 +27,7 @@ import (
 	"yakt/cmd/internal/monitor"
 	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/survey"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
@@ -103,7 +104,7 @@ type Node struct {
 	// oldControllers notices Apache's controllers that run again after a migration.
 	oldControllers oldcontrollers.Watcher
 	// surveys has what the voters have last said about their health.
-	surveys surveyCache
+	surveys survey.Shared[httpapi.Facts]
 	// monitor has the latest report of the health checks, for the metrics.
 	monitor *monitor.Monitor
 	// isolated is set while this node seems to be a cluster of its own by mistake; see watchOtherClusters.

@@ -2,6 +2,7 @@ package shadow
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/shadow/judge"
+	"yakt/cmd/internal/survey"
 	"yakt/controller/image"
 	"yakt/httpapi"
 	"yakt/records"
@@ -40,8 +42,12 @@ type follower struct {
 }
 
 func startFollower(t testing.TB, dir string) *follower {
+	return startFollowerWithin(t, dir, historyBytes)
+}
+
+func startFollowerWithin(t testing.TB, dir string, maxBytes int64) *follower {
 	s := newShadow(Config{ClusterID: "one", DataDir: dir, Logger: slog.New(slog.DiscardHandler), OnReady: func(string) {}})
-	must(t, s.open())
+	must(t, s.open(maxBytes))
 	f := &follower{t: t, mirror: newMirror(s, nil)}
 	f.stop = sync.OnceFunc(func() {
 		s.history.Close()
@@ -149,7 +155,7 @@ func TestCountsOfAnotherLogAreNotContinued(t *testing.T) {
 	f.commitAll()
 	f.stop()
 
-	if err := newShadow(Config{ClusterID: "two", DataDir: dir}).open(); err == nil || !strings.Contains(err.Error(), "cluster one") {
+	if err := newShadow(Config{ClusterID: "two", DataDir: dir}).open(historyBytes); err == nil || !strings.Contains(err.Error(), "cluster one") {
 		t.Errorf("another cluster id gives %v", err)
 	}
 	f = startFollower(t, dir)
@@ -189,6 +195,14 @@ func TestYAKtsOwnDecisionsAreNotCounted(t *testing.T) {
 	f.expect("1000", 0)
 }
 
+// surveyOfLeader returns a survey in which the only voter has answered, or has failed with an error.
+func surveyOfLeader(err error) survey.Survey {
+	return survey.Take(context.Background(), map[int32]string{1: ""}, func(_ context.Context, reply *survey.Reply) error {
+		reply.Member.Reachable = err == nil
+		return err
+	})
+}
+
 func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
 	f := startFollower(t, t.TempDir())
 	f.send(1, bootstrap)
@@ -201,8 +215,10 @@ func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
 		q := &client.Quorum{Leader: 1, Epoch: epoch, End: 3, Members: []client.Member{
 			{ID: 1, Votes: true, Leads: true}, {ID: 101}, {ID: 102, HeardAgo: lastFetchMillis, CaughtAgo: lastFetchMillis},
 		}}
-		found := survey{began: time.Now(), quorum: q, voters: []voterReply{{id: 1}}}
-		return f.shadow.factsOf(t.Context(), found, found.began.Add(-time.Second)).CanStop(f.shadow.Image(), 101)
+		found := surveyOfLeader(nil)
+		found.Quorum = q
+		found.Since = found.Began.Add(-time.Second)
+		return f.shadow.factsOf(t.Context(), found).CanStop(f.shadow.Image(), 101)
 	}
 	if got := canStop(100, 1); got.Answer != "yes" {
 		t.Errorf("with a new fetch: %+v", got)
@@ -222,7 +238,7 @@ func TestRefusedShadowDoesNotBlameTheQuorum(t *testing.T) {
 	f.commitAll()
 
 	for _, refusal := range []error{kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed} {
-		facts := f.shadow.factsOf(t.Context(), survey{voters: []voterReply{{id: 1, err: refusal}}}, time.Time{})
+		facts := f.shadow.factsOf(t.Context(), surveyOfLeader(refusal))
 		report := facts.Status(f.shadow.Image())
 		if report.Verdict != "warning" || !strings.Contains(report.Summary, "_FAILED") || facts.CanStop(f.shadow.Image(), 101).Answer == "yes" {
 			t.Errorf("%v: got %+v", refusal, report)

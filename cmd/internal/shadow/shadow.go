@@ -6,7 +6,7 @@
 //	mirror.go     applies its committed part
 //	authors.go    tells the history which records belong together
 //	leader.go     asks the controllers for the cluster's id and for their settings
-//	survey.go     asks them for the facts of the health checks
+//	facts.go      asks them for the facts of the health checks
 //	serve.go      HTTP and the metrics
 //
 // The log has passwords and keys. So the metadata stays in memory, and is fetched again after a restart. The disk gets
@@ -24,12 +24,11 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/singleflight"
-
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/shadow/judge"
+	"yakt/cmd/internal/survey"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -69,7 +68,7 @@ type Config struct {
 type shadow struct {
 	Config
 	history *history.History
-	surveys singleflight.Group
+	surveys survey.Shared[survey.Survey]
 	// started is closed once the shadow has first caught up.
 	started chan struct{}
 
@@ -125,7 +124,7 @@ func newShadow(config Config) *shadow {
 }
 
 func (s *shadow) run(ctx context.Context) error {
-	if err := s.open(); err != nil {
+	if err := s.open(historyBytes); err != nil {
 		return err
 	}
 	defer s.history.Close()
@@ -147,8 +146,8 @@ func (s *shadow) run(ctx context.Context) error {
 	return errors.Join(err, s.save())
 }
 
-// open reads the tally of an earlier run, and starts the history.
-func (s *shadow) open() error {
+// open reads the tally of an earlier run, and starts a history of at most maxBytes.
+func (s *shadow) open(maxBytes int64) error {
 	err := migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &s.tally)
 	fresh := errors.Is(err, os.ErrNotExist)
 	if err != nil && !fresh {
@@ -174,7 +173,7 @@ func (s *shadow) open() error {
 	}
 
 	s.history = history.New(history.Config{
-		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: historyBytes, Image: s.Image, Logger: s.Logger,
+		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: maxBytes, Image: s.Image, Logger: s.Logger,
 	})
 	s.history.Start(historyLog{dir: s.DataDir}, history.Peers{Addresses: func() []string { return nil }})
 	return nil

@@ -1,0 +1,109 @@
+package shadow
+
+// This file gathers the facts for the health checks. Apache's controllers tell only what DescribeQuorum has: when each
+// voter and broker has last fetched the log, and last had all of it.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/survey"
+	"yakt/httpapi"
+)
+
+const (
+	// fetchCycle is a little more than the time for which a leader holds a fetch. It counts a fetch again when it answers,
+	// so a node seems to live for that long after its death.
+	fetchCycle = 600 * time.Millisecond
+	// maxProofRounds limits the cycles that `yakt can-stop` waits for a sign of life.
+	maxProofRounds = 4
+)
+
+// facts returns the facts for `yakt status`, for which a fetch within the last seconds shows that a node serves.
+func (s *shadow) facts(ctx context.Context) (httpapi.Facts, error) {
+	found, err := s.surveys.Get(ctx, s.survey)
+	if err != nil {
+		return httpapi.Facts{}, err
+	}
+	return s.factsOf(ctx, found), ctx.Err()
+}
+
+// stopFacts returns the facts for `yakt can-stop`. A node counts only if it has fetched since the question was asked. Otherwise
+// a script that has just killed one broker would get a yes for the next.
+func (s *shadow) stopFacts(ctx context.Context) (httpapi.Facts, error) {
+	since := time.Now().Add(fetchCycle)
+	peers.Pause(ctx, fetchCycle)
+
+	for round := 1; ; round++ {
+		peers.Pause(ctx, fetchCycle)
+		found, err := s.surveys.Get(ctx, s.survey)
+		if err != nil {
+			return httpapi.Facts{}, err
+		}
+
+		found.Since = since
+		isAwaited := func(m client.Member) bool { return m.Lag >= 0 && found.IsOutdated(m) }
+		if round == maxProofRounds || found.Quorum == nil || !slices.ContainsFunc(found.Quorum.Members, isAwaited) {
+			return s.factsOf(ctx, found), ctx.Err()
+		}
+	}
+}
+
+func (s *shadow) survey(ctx context.Context) survey.Survey {
+	return survey.Take(ctx, s.lastLeader().Voters, s.askVoter)
+}
+
+func (s *shadow) lastLeader() leader {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leader
+}
+
+// askVoter is the shadow's survey.Ask.
+func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
+	view, err := client.ViewOf(s.Cluster.Request(ctx, reply.Member.Address, client.NewDescribeQuorum()))
+	if err := cmp.Or(err, view.Refusal); err != nil {
+		reply.Member.Silence = s.explain(err).Error()
+		return err
+	}
+	reply.Member.Reachable = true
+	reply.Quorum = view.Quorum
+	return nil
+}
+
+// factsOf returns the facts of a survey. It lets the shadow catch up with the leader.
+func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts {
+	facts := found.Facts()
+	facts.ClusterID = s.ClusterID
+	facts.Shadow = true
+	facts.NodeID = noNode
+	facts.Fetches = found.Fetches()
+	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
+
+	if err := s.ready(); err != nil {
+		facts.Stale = true
+		facts.ShadowProblem = err.Error()
+	}
+	for _, voter := range facts.Members {
+		// A controller that refuses the shadow runs, so this says nothing against the quorum. The last known leader stands.
+		if refusal := s.explain(found.Replies[voter.ID].Err); errors.As(refusal, new(lastingError)) {
+			facts.LeaderID = s.lastLeader().Leader
+			facts.Led = true
+			facts.Stale = true
+			facts.ShadowProblem = refusal.Error()
+		}
+	}
+	return facts
+}
+
+// catchUp reports whether the image gets all that a leader has committed, in time.
+func (s *shadow) catchUp(ctx context.Context, q *client.Quorum) bool {
+	ctx, cancel := context.WithTimeout(ctx, survey.CatchUpTimeout)
+	defer cancel()
+	return q.End > 0 && s.WaitFor(ctx, q.End) == nil && s.Image().Epoch() == q.Epoch
+}
