@@ -1,0 +1,219 @@
+package shadow
+
+// This file plays Apache's controllers. Only the shadow knows their addresses, so each request that they record is its own.
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const loopback = "127.0.0.1"
+
+// fakeQuorum has some voters and one broker, each with a listener.
+type fakeQuorum struct {
+	t      *testing.T
+	voters []int32
+	broker int32
+	ports  map[int32]uint16
+	// grown wakes a fetch that is held.
+	grown chan struct{}
+
+	// mu guards the remaining fields.
+	mu            sync.Mutex
+	leader, epoch int32
+	image         *image.Image
+	// batches has the log after the checkpoint, by base offset.
+	batches      map[int64]records.Batch
+	checkpoint   []byte
+	checkpointID records.SnapshotID
+	// refusal is the error code for Fetch and DescribeQuorum.
+	refusal  int16
+	requests []kmsg.Request
+}
+
+func startFakeQuorum(t *testing.T, broker int32, voters ...int32) *fakeQuorum {
+	q := &fakeQuorum{
+		t: t, voters: voters, broker: broker, ports: map[int32]uint16{}, grown: make(chan struct{}),
+		leader: voters[0], epoch: 1, image: new(image.Image), batches: map[int64]records.Batch{},
+	}
+	var serving sync.WaitGroup
+	t.Cleanup(serving.Wait)
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, id := range append([]int32{broker}, voters...) {
+		listener, err := net.Listen("tcp", loopback+":0")
+		must(t, err)
+		t.Cleanup(func() { listener.Close() })
+		q.ports[id] = listener.Addr().(*net.TCPAddr).AddrPort().Port()
+		serving.Go(func() {
+			for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+				serving.Go(func() { q.serve(id, conn) })
+			}
+		})
+	}
+	return q
+}
+
+// locked runs a function that uses the guarded fields.
+func (q *fakeQuorum) locked(f func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	f()
+}
+
+// commit appends a batch.
+func (q *fakeQuorum) commit(recs ...records.Record) {
+	b := batchAt(q.t, q.image.EndOffset(), q.epoch, began, recs...)
+	q.batches[b.BaseOffset()] = b
+	edit := q.image.Edit()
+	edit.ReplayBatch(b)
+	q.image = edit.Image()
+	select {
+	case q.grown <- struct{}{}:
+	default:
+	}
+}
+
+// compact replaces the log by a checkpoint.
+func (q *fakeQuorum) compact() {
+	var file bytes.Buffer
+	must(q.t, q.image.WriteCheckpoint(&file, began))
+	q.checkpoint = file.Bytes()
+	q.checkpointID = records.SnapshotID{EndOffset: q.image.EndOffset(), Epoch: q.epoch}
+	clear(q.batches)
+}
+
+func (q *fakeQuorum) serve(node int32, conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(q.t.Context(), func() { conn.Close() })()
+	for {
+		req, correlationID := q.readRequest(conn)
+		if req == nil {
+			return
+		}
+		if fetch, ok := req.(*kmsg.FetchRequest); ok {
+			q.hold(fetch)
+		}
+
+		body := kbin.AppendInt32(nil, correlationID)
+		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
+			body = append(body, 0) // The header has no tags.
+		}
+		q.locked(func() {
+			q.requests = append(q.requests, req)
+			body = q.answer(node, req).AppendTo(body)
+		})
+		_, _ = conn.Write(kbin.AppendBytes(nil, body)) // After a failure, the next read fails too.
+	}
+}
+
+// hold lets a fetch at the end of the log wait for a new batch, for as long as it allows.
+func (q *fakeQuorum) hold(req *kmsg.FetchRequest) {
+	var end int64
+	q.locked(func() { end = q.image.EndOffset() })
+	if req.Topics[0].Partitions[0].FetchOffset < end {
+		return
+	}
+	select {
+	case <-q.grown:
+	case <-time.After(time.Duration(req.MaxWaitMillis) * time.Millisecond):
+	}
+}
+
+// readRequest returns nil at the end of the connection. Any other protocol than Kafka's fails the test.
+func (q *fakeQuorum) readRequest(conn net.Conn) (req kmsg.Request, correlationID int32) {
+	var size uint32
+	if binary.Read(conn, binary.BigEndian, &size) != nil {
+		return nil, 0
+	}
+	if size > 1<<20 {
+		q.t.Errorf("a request begins with %x", size)
+		return nil, 0
+	}
+	frame := kbin.Reader{Src: make([]byte, size)}
+	if _, err := io.ReadFull(conn, frame.Src); err != nil {
+		return nil, 0
+	}
+
+	req = kmsg.RequestForKey(frame.Int16())
+	req.SetVersion(frame.Int16())
+	correlationID = frame.Int32()
+	frame.NullableString() // This is the client id.
+	if req.IsFlexible() {
+		kmsg.SkipTags(&frame)
+	}
+	if err := req.ReadFrom(frame.Src); err != nil {
+		q.t.Errorf("%T: %v", req, err)
+	}
+	return req, correlationID
+}
+
+func (q *fakeQuorum) answer(node int32, req kmsg.Request) kmsg.Response {
+	response := req.ResponseKind()
+	switch resp := response.(type) {
+	case *kmsg.ApiVersionsResponse:
+		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Vote.Int16()}}
+	case *kmsg.DescribeClusterResponse:
+		resp.ClusterID = "one"
+	case *kmsg.DescribeConfigsResponse:
+		resp.Resources = make([]kmsg.DescribeConfigsResponseResource, 1)
+	case *kmsg.DescribeQuorumResponse:
+		q.describe(node, resp)
+	case *kmsg.FetchResponse:
+		q.fetch(node, req.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset, resp)
+	case *kmsg.FetchSnapshotResponse:
+		parts := []kmsg.FetchSnapshotResponseTopicPartition{{Size: int64(len(q.checkpoint)), Bytes: q.checkpoint}}
+		resp.Topics = []kmsg.FetchSnapshotResponseTopic{{Partitions: parts}}
+	}
+	return response
+}
+
+func (q *fakeQuorum) describe(node int32, resp *kmsg.DescribeQuorumResponse) {
+	end := q.image.EndOffset()
+	log := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: q.leader, LeaderEpoch: q.epoch, HighWatermark: end}
+	if node != q.leader {
+		log.ErrorCode = kerr.NotLeaderForPartition.Code
+	}
+	type position = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+	log.Observers = []position{{ReplicaID: q.broker, LogEndOffset: end}}
+	for _, id := range q.voters {
+		log.CurrentVoters = append(log.CurrentVoters, position{ReplicaID: id, LogEndOffset: end})
+		listeners := []kmsg.DescribeQuorumResponseNodeListener{{Name: "CONTROLLER", Host: loopback, Port: q.ports[id]}}
+		resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: id, Listeners: listeners})
+	}
+	resp.ErrorCode = q.refusal
+	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{log}}}
+}
+
+func (q *fakeQuorum) fetch(node int32, offset int64, resp *kmsg.FetchResponse) {
+	log := kmsg.NewFetchResponseTopicPartition()
+	log.CurrentLeader.LeaderID = q.leader
+	log.CurrentLeader.LeaderEpoch = q.epoch
+	log.HighWatermark = q.image.EndOffset()
+	switch {
+	case node != q.leader:
+		log.ErrorCode = kerr.NotLeaderForPartition.Code
+	case offset < q.checkpointID.EndOffset:
+		log.SnapshotID.EndOffset = q.checkpointID.EndOffset
+		log.SnapshotID.Epoch = q.checkpointID.Epoch
+	default:
+		log.RecordBatches = q.batches[offset]
+	}
+	resp.ErrorCode = q.refusal
+	resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: q.leader, Host: loopback, Port: int32(q.ports[q.leader])}}
+	resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{log}}}
+}
