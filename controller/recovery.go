@@ -18,15 +18,11 @@ import (
 )
 
 const (
-	// calmRecoveryPause is the time between two rounds while all partitions have a leader, and the longest one while the
-	// writer has nothing to do.
+	// calmRecoveryPause is the time between two rounds while all partitions have a leader, and the longest one otherwise.
 	calmRecoveryPause = time.Second
-	// busyRecoveryPause is the longest one while it has. After a large outage it unfences the brokers for which the
-	// elections wait, and more rounds would only slow that down.
-	busyRecoveryPause = 5 * time.Second
 	// recoveryRestFactor is how many times its own duration passes after a round. Each looks at all partitions without a
 	// leader, and must leave the processors to the quorum if those are many.
-	recoveryRestFactor = 8
+	recoveryRestFactor = 4
 )
 
 // recovering has the controller's state for unclean recovery.
@@ -69,7 +65,11 @@ func (c *Controller) recoverPartitions(now time.Time) {
 		return
 	}
 
-	if now.Sub(r.lastEnded).Abs() < c.recoveryPause() {
+	pause := calmRecoveryPause
+	if c.Image().NumLeaderless() > 0 {
+		pause = min(recoveryRestFactor*r.lastTook, calmRecoveryPause)
+	}
+	if now.Sub(r.lastEnded).Abs() < pause {
 		return
 	}
 
@@ -93,18 +93,6 @@ func (c *Controller) recoverPartitions(now time.Time) {
 			})
 		})
 	})
-}
-
-// recoveryPause returns the time between the last round and the next.
-func (c *Controller) recoveryPause() time.Duration {
-	rest := recoveryRestFactor * c.recovering.lastTook
-	switch {
-	case c.Image().NumLeaderless() == 0:
-		return calmRecoveryPause
-	case c.writer.Waiting() > 0:
-		return min(rest, busyRecoveryPause)
-	}
-	return min(rest, calmRecoveryPause)
 }
 
 // publishedView returns a view of the published image, which shows what an election would do. Any goroutine may call it.
