@@ -152,9 +152,11 @@ func (o *blackout) beginWait() {
 }
 
 // electAsKafkasTool sends an unclean election for all partitions. The channel gets the error of the response.
-func (o *blackout) electAsKafkasTool() <-chan error {
+func (o *blackout) electAsKafkasTool() <-chan error { return o.electWithin(time.Minute) }
+
+func (o *blackout) electWithin(timeout time.Duration) <-chan error {
 	result := make(chan error, 1)
-	req := &kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 60_000}
+	req := &kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: int32(timeout.Milliseconds())}
 	err := o.c.Submit(access.Caller{Internal: true}, req, func(r kmsg.Response) {
 		resp := r.(*kmsg.ElectLeadersResponse)
 		code := resp.ErrorCode
@@ -304,18 +306,30 @@ func TestChangeAtTheEndOfTheWaitMakesNoElectionBlind(t *testing.T) {
 	})
 }
 
-func TestWaitOutlastsTheFirstQuestionToABroker(t *testing.T) {
-	slowly := func(cfg *Config) {
-		ask := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-			select {
-			case <-time.After(2 * time.Second):
-			case <-ctx.Done():
-			}
-			return ask(ctx, b, req)
+// answerSlowly lets each request to a broker take two seconds.
+func answerSlowly(cfg *Config) {
+	ask := cfg.AskOffsets
+	cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		select {
+		case <-time.After(2 * time.Second):
+		case <-ctx.Done():
 		}
+		return ask(ctx, b, req)
 	}
-	inBlackout(t, slowly, func(o *blackout) {
+}
+
+func TestRequestWithShortTimeoutOutlastsTheFirstQuestions(t *testing.T) {
+	inBlackout(t, answerSlowly, func(o *blackout) {
+		o.kill(11, 12, 13)
+		o.boot(11, 80)
+		o.boot(12, 90)
+		o.electWithin(time.Second)
+		o.wantLeaderAfter(10, 12)
+	})
+}
+
+func TestWaitOutlastsTheFirstQuestionToABroker(t *testing.T) {
+	inBlackout(t, answerSlowly, func(o *blackout) {
 		o.beginWait()
 		o.wait(59)
 		o.boot(13, 100)

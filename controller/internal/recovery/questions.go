@@ -44,6 +44,7 @@ type question struct {
 // subject is a partition about which a broker is asked.
 type subject struct {
 	brokerinfo.Subject
+	// wait may have ended when the reply comes. The answer then goes nowhere, and not to the next outage.
 	wait *wait
 	// partitionEpoch is the state for which the answer counts.
 	partitionEpoch int32

@@ -129,7 +129,7 @@ func (r *Recovery) waitOf(at goals.Partition, p *image.Partition) *wait {
 	return w
 }
 
-// evidenceOf returns what is known about the logs of a partition without a leader.
+// evidenceOf returns what is known about the logs of a partition with a contest, which has a wait from now on.
 func (r *Recovery) evidenceOf(at goals.Partition, p *image.Partition) bestlog.Evidence {
 	w := r.waitOf(at, p)
 	w.evidence.LongGone = r.absences.before(w.outage, p.Replicas)

@@ -90,19 +90,24 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 
 	for _, held := range requests {
 		var contested []goals.Partition
-		waits := false
+		waits, owesAttempt := false, false
 		plan.EachContest(v, held.covers, func(p bestlog.Contested) {
 			w := r.waitOf(p.At, p.State)
 			contested = append(contested, p.At)
 			if awaitsAnswer(p.Contest) {
 				waits = true
+				owesAttempt = owesAttempt || w.owesAttempt(v.Image, p.Contest)
 				r.collectQuestions(v, w, p, due)
 			}
 		})
 
-		// Half of the request's timeout is left for the commit and the response.
-		half := time.Duration(held.TimeoutMillis) * time.Millisecond / 2
-		limit := min(max(half, minHold), maxHold, r.timeout)
+		// Half of the request's timeout is left for the commit and the response. But a short timeout must not make the
+		// election a blind one, just because an overloaded controller has yet to finish its first questions.
+		limit := min(maxHold, r.timeout)
+		if !owesAttempt {
+			half := time.Duration(held.TimeoutMillis) * time.Millisecond / 2
+			limit = min(limit, max(half, minHold))
+		}
 		switch {
 		case !waits:
 			r.release(v.Image, held, contested, bestlog.ForRunning)
