@@ -94,17 +94,12 @@ func (c *partitionChange) canCompareLogs() bool {
 // covers only the partitions that this function accepts, and takes each for an operator's unclean election.
 // Only the controller calls it.
 func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.Contested)) {
-	v.eachChange(noTransition, v.Image.EachLeaderless, func(t *image.Topic, c *partitionChange) bool {
+	v.eachChange(noTransition, v.eachLeaderlessWithActiveReplica, func(t *image.Topic, c *partitionChange) bool {
 		if requested != nil {
 			if !requested(image.Place{Topic: t.Name, Partition: c.partition}) {
 				return true
 			}
 			c.requestUnclean()
-		}
-
-		// This check is quicker than an election, and an outage can leave a million such partitions.
-		if !slices.ContainsFunc(c.replicas, func(id int32) bool { return c.onlineBroker(id) != nil }) {
-			return true
 		}
 
 		c.completeReassignment()
@@ -117,6 +112,20 @@ func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.C
 			yield(bestlog.Contested{At: at, Topic: t, State: c.old, Contest: contest})
 		}
 		return true
+	})
+}
+
+// eachLeaderlessWithActiveReplica leaves out the partitions whose brokers are all down. That check is much quicker than an
+// election, and an outage can leave a million such partitions.
+func (v *View) eachLeaderlessWithActiveReplica(yield func(*image.Topic, int32, *image.Partition) bool) {
+	active := map[int32]bool{}
+	for b := range v.Image.Brokers() {
+		active[b.ID] = b.Active()
+	}
+	isActive := func(id int32) bool { return active[id] }
+
+	v.Image.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
+		return !slices.ContainsFunc(p.Replicas, isActive) || yield(t, id, p)
 	})
 }
 

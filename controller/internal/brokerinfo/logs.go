@@ -125,8 +125,8 @@ func (q *inquiry) askEnds() error {
 // askNewestRecords narrows each range by the record with the highest timestamp. Producers choose the timestamps, so that
 // record can be anywhere in the log, and the rest can be from any later epoch.
 func (q *inquiry) askNewestRecords() {
-	var subjects []Subject
-	var loose []*LogAnswer
+	subjects := make([]Subject, 0, len(q.subjects))
+	loose := make([]*LogAnswer, 0, len(q.subjects))
 	for i, s := range q.subjects {
 		if q.answers[i].loose() {
 			subjects = append(subjects, s)
