@@ -219,7 +219,7 @@ func newClusterSection(s *Settings) section {
 		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.inputs.addScramFlags),
 			Meaning: "User for a new cluster, as for Kafka's format tool, or a file with one on each line."},
 		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
-			Meaning: "A new cluster stores it as the default of all brokers, which overrides their files."},
+			Meaning: "A new cluster with ELR stores it as the default of all brokers, which overrides their files."},
 	}}
 }
 
