@@ -46,10 +46,11 @@ func (m decimalMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) err
 	return m.set(target, token.String())
 }
 
-// decodeList appends the numbers in all words up to the next flag to a slice.
+// decodeList appends the numbers in all words up to the next flag or NAME=VALUE to a slice.
 func (m decimalMapper) decodeList(ctx *kong.DecodeContext, list reflect.Value) error {
 	zero := reflect.Zero(list.Type().Elem())
-	for _, token := range ctx.Scan.PopWhile(kong.Token.IsValue) {
+	belongsToList := func(token kong.Token) bool { return token.IsValue() && !strings.Contains(token.String(), "=") }
+	for _, token := range ctx.Scan.PopWhile(belongsToList) {
 		for _, text := range cli.Entries(token.String()) {
 			list.Set(reflect.Append(list, zero))
 			last := list.Index(list.Len() - 1)

@@ -36,6 +36,7 @@ func TestNumbersMeanWhatPeopleType(t *testing.T) {
 		"drain 010 08": "broker [10 8]", "demote 3,4 5": "broker [3 4 5]", "why t 010": "partition 10",
 		"elect t 010": "partition 10", "drain 3 --disk-limit 070": "disk-limit 70", "goals --disk-limit=90%": "disk-limit 90",
 		"replicas t 03": "n 3", "events -n 010": "limit 10", "unregister 020": "broker 20", "quorum transfer 010": "id 10",
+		"policy try --dead 3 4 repair.after=1h": "name=value [repair.after=1h]", "drain 3 rate=5": "",
 		"drain 0x10": "", "drain ,": "", "why t -- -1": "", "drain 4294967299": "", "replicas t 3%": "",
 	} {
 		name, value, _ := strings.Cut(want, " ")
