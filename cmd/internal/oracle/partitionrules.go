@@ -116,7 +116,7 @@ func (p *partitionCase) concernsPartition() bool {
 	case *kmsg.UnregisterBrokerRequest:
 		return hasClaim(req.BrokerID)
 	case *kmsg.BrokerHeartbeatRequest:
-		return hasClaim(req.BrokerID) || p.want.Leader == req.BrokerID
+		return p.old.HasReplica(req.BrokerID) && hasClaim(req.BrokerID) || p.want.Leader == req.BrokerID
 	case *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
 		return p.old.HasLeader() || p.want.HasLeader()
 	}
