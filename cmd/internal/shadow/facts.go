@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -85,6 +86,11 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 	facts.Fetches = found.Fetches()
 	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
 
+	// The ages of all fetches count from the leader's own entry among the voters. Without it, a dead broker would look alive.
+	if q := found.Quorum; q != nil && !slices.ContainsFunc(q.Members, func(m client.Member) bool { return m.Leads }) {
+		facts.Stale = true
+		facts.ShadowProblem = fmt.Sprintf("the active controller, node %d, is leaving the quorum", q.Leader)
+	}
 	if err := s.ready(); err != nil {
 		facts.Stale = true
 		facts.ShadowProblem = err.Error()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -55,7 +56,7 @@ func startFakeQuorum(t *testing.T, broker int32, voters ...int32) *fakeQuorum {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, id := range append([]int32{broker}, voters...) {
-		listener, err := net.Listen("tcp", loopback+":0")
+		listener, err := net.Listen("tcp", harness.FreeAddr(t))
 		must(t, err)
 		t.Cleanup(func() { listener.Close() })
 		q.ports[id] = listener.Addr().(*net.TCPAddr).AddrPort().Port()
