@@ -61,10 +61,26 @@ func describeEarlyElection(p *partition, r query.Recovery) string {
 	return text + howToElectUncleanly(p)
 }
 
-// announceRecovery returns a sentence, after a space, if the return of the replicas that may lead can begin an election by
-// the logs. The controller learns only then whether they have stopped cleanly.
+// mayCompareLogs reports whether the return of the replicas that may lead can begin an election by the logs. The controller
+// learns only then whether they have stopped cleanly.
+func (c *cluster) mayCompareLogs(p *partition, candidates []int32) bool {
+	return c.active.Recoveries != nil && len(p.ISR) == 0 && len(candidates) > 0 && len(p.Replicas) > 1
+}
+
+// otherReplicasHint names the brokers for which such an election would wait, and which a remedy does not start yet.
+func (c *cluster) otherReplicasHint(p *partition, candidates []int32, fix remedy) string {
+	others := filter(p.Replicas, func(broker int32) bool {
+		return c.isDown(broker) && !fix.has(func(t task) bool { return t.kind == kindBroker && t.id == broker })
+	})
+	if len(others) == 0 || !c.mayCompareLogs(p, candidates) {
+		return ""
+	}
+	return "After a crash, start " + nameAll(kindBroker, others) + " too, so that all logs can be compared."
+}
+
+// announceRecovery returns a sentence about such an election, after a space, if one may follow.
 func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
-	if c.active.Recoveries == nil || len(p.ISR) > 0 || len(candidates) == 0 || len(p.Replicas) == 1 {
+	if !c.mayCompareLogs(p, candidates) {
 		return ""
 	}
 	return " A broker that has crashed may have lost records. The election then compares the logs of all replicas, so all should run."

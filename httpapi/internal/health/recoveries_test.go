@@ -41,3 +41,35 @@ func TestUncleanElectionFromAnEmptyISRExplainsTheMissingReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedyNamesAllBrokersThatAnElectionMayAwait(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, allThree...)
+	if remedy := w.why().Remedy; strings.Contains(remedy, "101") {
+		t.Errorf("broker 101 is out of sync, and no logs are compared: %s", remedy)
+	}
+
+	w.Members[0].Node.Recoveries = new(query.Recoveries)
+	if remedy := w.why().Remedy; !strings.Contains(remedy, "start broker 101 too") {
+		t.Errorf("the election would wait for broker 101: %s", remedy)
+	}
+}
+
+func TestRemedySavesTheLogThatAnUncleanElectionHasPassedOver(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, 101)
+
+	for unclean, cause := range map[bool]*events.Event{
+		true:  {Time: now, Type: events.PartitionsUnclean, Count: 1},
+		false: {Time: now, Type: events.PartitionsChanged},
+	} {
+		w.History = past{cause}
+		for _, remedy := range []string{w.why().Remedy, w.Status(w.img).Checks[0].Remedy} {
+			if !strings.Contains(remedy, "Start broker 101") || strings.Contains(remedy, "copy its log directories") != unclean {
+				t.Errorf("after %s: %s", cause.Type, remedy)
+			}
+		}
+	}
+}

@@ -146,7 +146,9 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
-	return c.withKafkasTools(checks)
+	checks = c.withKafkasTools(checks)
+	warnOfTruncation(checks)
+	return checks
 }
 
 // canJudgeMembers reports whether it means something if a member is missing or behind. Without a leader, NO_QUORUM

@@ -158,6 +158,7 @@ func (c *cluster) addLastChanges(why *Why) {
 			p := &why.Partitions[i]
 			if event, ok := changes.Events[p.Partition]; ok {
 				p.LastChange = changeOf(event)
+				p.warnOfTruncation(event)
 			} else if p.State == state {
 				why.HistoryBegins = changes.Since
 			}
@@ -220,6 +221,9 @@ func (c *cluster) explain(p *partition) Partition {
 	c.addStepsToHeal(&fix, p, awaited)
 	if p.state == Stuck {
 		fix.hint = c.cancelHint(p)
+	}
+	if p.state == Offline {
+		fix.hint = c.otherReplicasHint(p, awaited, fix)
 	}
 	explained.Steps, explained.Remedy = c.forKafkasTools(fix, "").stepsAndText()
 	return explained
