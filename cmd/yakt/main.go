@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -176,6 +177,9 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 		parser.Model.DefaultCmd = nil
 		if args[0] == "version" || args[0] == "help" {
 			return nil, fmt.Errorf("there is no command %s; run `yakt --%[1]s`", args[0])
+		}
+		if filepath.Ext(args[0]) != "" { // Kafka's script takes its file there.
+			return nil, fmt.Errorf("%.200q is no command; to start with a file of settings, put --config before it", args[0])
 		}
 		if err := checkNoUndoCommand(parser, args[0]); err != nil {
 			return nil, err

@@ -58,6 +58,7 @@ func TestMisspeltCommandGetsASuggestion(t *testing.T) {
 func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
 	for line, want := range map[string]string{
 		"version":                       "`yakt --version`",
+		"server.properties":             "--config",
 		"help":                          "`yakt --help`",
 		"shadow --bootstrap-server a:1": "use --server",
 		"quorum status --bootstrap-controller=a:1": "use --server",
