@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,8 +24,8 @@ func clients(t *testing.T, y *harness.Yakt, broker *Broker) {
 	})
 	t.Run("Librdkafka", func(t *testing.T) {
 		python := pythonWithLibrdkafka(t)
-		librdkafka(t, python, broker.Addr, "by-broker")
-		librdkafka(t, python, y.Addr, "by-yakt")
+		librdkafka(t, python, broker.Addr, "by-broker", 2)
+		librdkafka(t, python, y.Addr, "by-yakt", 2)
 	})
 }
 
@@ -82,11 +83,11 @@ const librdkafkaVersion = "2.16.1"
 
 // librdkafka runs testdata/librdkafka.py with a list of addresses and the properties of a secure
 // client. The script stops at the first error.
-func librdkafka(t *testing.T, python, bootstrap, name string, login ...string) {
+func librdkafka(t *testing.T, python, bootstrap, name string, brokers int, login ...string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var out strings.Builder
-	args := append([]string{filepath.Join("testdata", "librdkafka.py"), bootstrap, name}, login...)
+	args := append([]string{filepath.Join("testdata", "librdkafka.py"), bootstrap, name, strconv.Itoa(brokers)}, login...)
 	cmd := exec.Command(python, args...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := harness.RunProcess(ctx, cmd); err != nil {

@@ -43,7 +43,7 @@ func TestSecureClusterKeepsItsFiles(t *testing.T) {
 				for i := range login {
 					login[i] = strings.ReplaceAll(login[i], "{dir}", s.Dir)
 				}
-				librdkafka(t, pythonWithLibrdkafka(t), strings.Join(d.addrs(), ","), "secure", login...)
+				librdkafka(t, pythonWithLibrdkafka(t), strings.Join(d.addrs(), ","), "secure", 3, login...)
 			})
 			if method == "mtls" {
 				t.Run("NewCertificates", func(t *testing.T) { newCertificates(t, s, d, secure) })

@@ -1,7 +1,7 @@
 """Test topics, configs, records and groups with librdkafka.
 
-Usage: librdkafka.py HOST:PORT NAME [KEY=VALUE ...]. NAME is the prefix of all topics and groups.
-The keys are librdkafka's, for example security.protocol.
+Usage: librdkafka.py HOST:PORT NAME BROKERS [KEY=VALUE ...]. NAME is the prefix of all topics and groups.
+BROKERS is their number, with ids from 101 on. The keys are librdkafka's, for example security.protocol.
 """
 import sys
 
@@ -9,8 +9,9 @@ from confluent_kafka import Consumer, ConsumerGroupType, KafkaException, Produce
 from confluent_kafka import admin as adm
 from confluent_kafka.admin import AdminClient
 
-bootstrap, name, *login = sys.argv[1:]
+bootstrap, name, brokers, *login = sys.argv[1:]
 common = {"bootstrap.servers": bootstrap, **dict(pair.split("=", 1) for pair in login)}
+common["allow.auto.create.topics"] = False  # a refresh of the metadata would bring a deleted topic back
 records = 1000
 timeout = 60  # seconds for one step
 
@@ -39,7 +40,8 @@ def done(request, passing=None):
 admin = AdminClient(common)
 
 cluster = admin.describe_cluster(request_timeout=timeout).result(timeout)
-check({101, 102} == {node.id for node in cluster.nodes}, "nodes", [node.id for node in cluster.nodes])
+nodes = sorted(node.id for node in cluster.nodes)
+check(nodes == list(range(101, 101 + int(brokers))), "nodes", nodes)
 check(cluster.controller is not None, "the cluster has no controller")
 
 done(lambda: admin.create_topics([adm.NewTopic(name + "-records", 4, 1)]))
