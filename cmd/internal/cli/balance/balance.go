@@ -110,7 +110,7 @@ type Options struct {
 // Limits apply to all goals together, and end once the last one is reached.
 type Limits struct {
 	Rate         Rate   `placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
-	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
+	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: at most 80)."`
 	AcceptStalls bool   `help:"Also move partitions that take no writes with acks=all while they move."`
 }
 
