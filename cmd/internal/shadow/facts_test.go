@@ -1,17 +1,19 @@
 package shadow
 
 import (
+	"net/http"
 	"testing"
 
 	"yakt/cmd/internal/peers"
+	"yakt/integration/harness"
 )
 
 func TestLeaderThatIsNoVoterVouchesForNobody(t *testing.T) {
 	q := startFakeQuorum(t, 101, 1, 2, 3, 4)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, peers.Addr(loopback, q.ports[1]))
-	waitForAnswer(t, "GET", url+"/v1/can-stop?ids=2", `"yes"`)
+	harness.WaitForAnswer(t, http.DefaultClient, "GET", url+"/v1/can-stop?ids=2", `"yes"`)
 
 	q.locked(func() { q.voters = q.voters[1:] })
-	waitForAnswer(t, "GET", url+"/v1/can-stop?ids=2", `"unknown"`)
+	harness.WaitForAnswer(t, http.DefaultClient, "GET", url+"/v1/can-stop?ids=2", `"unknown"`)
 }

@@ -2,8 +2,6 @@ package shadow
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"math"
@@ -42,7 +40,7 @@ func TestShadowSendsOnlyReadsUnderItsOwnID(t *testing.T) {
 	})
 
 	url, stop := runShadow(t, peers.Addr(loopback, q.ports[2]))
-	expect := func(path, want string) { waitForAnswer(t, "GET", url+path, want) }
+	expect := func(path, want string) { harness.WaitForAnswer(t, http.DefaultClient, "GET", url+path, want) }
 	expect("/v1/health", "PARTITIONS_OFFLINE")
 	expect("/v1/why/0", "200 OK")
 	expect("/v1/can-stop?ids=2", `"answer"`)
@@ -50,7 +48,7 @@ func TestShadowSendsOnlyReadsUnderItsOwnID(t *testing.T) {
 	for _, route := range httpapi.New(httpapi.Config{}).Routes() {
 		method, path, _ := strings.Cut(route, " ")
 		if !strings.HasPrefix(path, "/debug/pprof/") { // A profile takes half a minute.
-			waitForAnswer(t, method, url+parameter.ReplaceAllString(path, "0"), "")
+			harness.WaitForAnswer(t, http.DefaultClient, method, url+parameter.ReplaceAllString(path, "0"), "")
 		}
 	}
 
@@ -120,22 +118,4 @@ func runShadow(t *testing.T, server string) (url string, stop func()) {
 	})
 	t.Cleanup(stop)
 	return "http://" + listener.Addr().String(), stop
-}
-
-// waitForAnswer repeats a request until the status and the body together contain a text.
-func waitForAnswer(t *testing.T, method, url, want string) {
-	t.Helper()
-	harness.Eventually(t, time.Minute, method+" "+url+" answers "+want, func() error {
-		req, _ := http.NewRequest(method, url, nil)
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		if answer := resp.Status + string(body); !strings.Contains(answer, want) {
-			return fmt.Errorf("got %.1000s", answer)
-		}
-		return err
-	})
 }

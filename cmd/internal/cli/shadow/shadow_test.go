@@ -2,7 +2,6 @@ package shadow
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -34,30 +33,12 @@ func start(t *testing.T, c Follow) {
 	})
 }
 
-// waitForAnswer repeats a request until the status and the body together contain a text.
-func waitForAnswer(t *testing.T, web *http.Client, method, url, want string) {
-	t.Helper()
-	harness.Eventually(t, time.Minute, method+" "+url+" answers "+want, func() error {
-		req, _ := http.NewRequest(method, url, nil)
-		resp, err := web.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		if answer := resp.Status + string(body); !strings.Contains(answer, want) {
-			return fmt.Errorf("got %.1000s", answer)
-		}
-		return err
-	})
-}
-
 func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	c := follow(t, addr)
 	start(t, c)
 	expect := func(method, path, want string) {
-		waitForAnswer(t, http.DefaultClient, method, "http://"+c.Addr+path, want)
+		harness.WaitForAnswer(t, http.DefaultClient, method, "http://"+c.Addr+path, want)
 	}
 
 	expect("GET", "/v1/health", "The cluster is healthy")
@@ -133,7 +114,7 @@ func TestClientsNeedACertificateIfTheFileSaysSo(t *testing.T) {
 	as := func(user string) *http.Client {
 		return &http.Client{Transport: &http.Transport{TLSClientConfig: secured.Client(t, user), DisableKeepAlives: true}}
 	}
-	waitForAnswer(t, as("alice"), "GET", "https://"+c.Addr+"/v1/shadow", "200 OK")
+	harness.WaitForAnswer(t, as("alice"), "GET", "https://"+c.Addr+"/v1/shadow", "200 OK")
 	for _, scheme := range []string{"https", "http"} {
 		if resp, err := as("").Get(scheme + "://" + c.Addr + "/v1/shadow"); err == nil && resp.StatusCode == http.StatusOK {
 			t.Errorf("%s works without a certificate", scheme)
