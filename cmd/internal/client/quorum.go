@@ -64,10 +64,10 @@ type Member struct {
 	// Lag is the number of committed records that the member lacks, or -1 if that is unknown.
 	Lag int64 `json:"lag"`
 	// HeardAgo is the time since the leader last heard from the member, in milliseconds by the leader's clock. It is
-	// -1 for never.
+	// -1 for never, and if that is unknown.
 	HeardAgo int64 `json:"heardAgoMs"`
 	// CaughtAgo is the time since the member last had the whole log, in milliseconds by the leader's clock. It is -1
-	// for never.
+	// for never, and if that is unknown.
 	CaughtAgo int64 `json:"caughtUpAgoMs"`
 	// Endpoints are the listeners of a voter, each as NAME://HOST:PORT.
 	Endpoints []string `json:"endpoints"`

@@ -149,8 +149,9 @@ func endpointsByNode(nodes []kmsg.DescribeQuorumResponseNode) map[int32][]string
 // fillMembers appends the voters and the observers to Members. Leader and End must be set already.
 func (q *Quorum) fillMembers(partition *kmsg.DescribeQuorumResponseTopicPartition, endpoints map[int32][]string) {
 	// All timestamps come from the leader's clock, which may differ from the one here. The leader reports the present
-	// as its own last fetch, so ages are measured from that.
-	var leaderNow int64
+	// as its own last fetch, so ages are measured from that. A leader that is leaving the quorum is no voter. All ages
+	// are then unknown, since a guess could make a dead node look alive.
+	var leaderNow int64 = unknown
 	for _, replica := range partition.CurrentVoters {
 		if replica.ReplicaID == q.Leader {
 			leaderNow = replica.LastFetchTimestamp
@@ -193,9 +194,9 @@ func (q *Quorum) newMember(replica kmsg.DescribeQuorumResponseTopicPartitionRepl
 	return m
 }
 
-// millisSince returns the milliseconds from a timestamp until now, or -1 for an unknown timestamp.
+// millisSince returns the milliseconds from a timestamp until now, or -1 if either is unknown.
 func millisSince(timestamp, now int64) int64 {
-	if timestamp < 0 {
+	if timestamp < 0 || now < 0 {
 		return unknown
 	}
 	return max(now-timestamp, 0)
