@@ -59,7 +59,7 @@ func (c *cluster) addNeeds(needs *brokerNeeds, p *partition, count int) {
 		needs.add(missing, returning, count)
 	}
 	needs.add(len(electable), electable, count)
-	if len(p.ISR) == 0 && len(electable) < len(returning) && c.active.Recoveries != nil {
+	if len(electable) < len(returning) && c.mayCompareLogs(p, electable) {
 		needs.mayCompareLogs = true
 	}
 }

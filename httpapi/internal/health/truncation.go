@@ -26,6 +26,7 @@ func warnOfTruncation(checks checkList) {
 }
 
 // warnOfTruncation adds the hint to the remedy for a partition, if the cause of its state is an unclean election.
+// The remedy is text already, because the history is searched only once it is known which partitions the answer lists.
 func (p *Partition) warnOfTruncation(cause events.Event) {
 	startsBroker := slices.ContainsFunc(p.Steps, func(step Step) bool { return step.Action == Start && step.Kind == kindBroker })
 	if cause.Type == events.PartitionsUnclean && startsBroker {
