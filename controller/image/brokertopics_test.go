@@ -35,6 +35,9 @@ func TestListsOfBrokersFindAllPartitionsAndStayShort(t *testing.T) {
 			change := records.NewPartitionChange(topic.ID, random.Int32N(2))
 			change.Leader = records.NoLeader
 			change.ISR = some()
+			if step%4 == 0 {
+				change.Leader = change.ISR[0]
+			}
 			if step%3 == 1 {
 				change.Replicas = some()
 			}
@@ -66,6 +69,23 @@ func TestUnregisteredBrokerKeepsItsListOnlyWhilePartitionsNameIt(t *testing.T) {
 	}
 }
 
+func TestNegativeIDInAListHidesNoPartitionWithoutALeader(t *testing.T) {
+	id, on := records.UUID{1}, []int32{1}
+	edit := new(Image).Edit()
+	edit.Replay(&records.Topic{Name: "t", TopicID: id}, 0)
+	edit.Replay(&records.Partition{TopicID: id, Replicas: on, ISR: []int32{1, -1}, Leader: 1}, 1)
+	edit.Replay(&records.Partition{TopicID: id, PartitionID: 1, Replicas: on, ISR: on, Leader: records.NoLeader}, 2)
+
+	var found []int32
+	edit.Image().EachLeaderless(func(_ *Topic, id int32, _ *Partition) bool {
+		found = append(found, id)
+		return true
+	})
+	if !slices.Equal(found, []int32{1}) {
+		t.Errorf("found the partitions %v, want only 1", found)
+	}
+}
+
 // checkScansOfBroker compares the scans for a broker with one of all partitions.
 func checkScansOfBroker(t *testing.T, i *Image, broker int32, from string) {
 	t.Helper()
@@ -94,6 +114,9 @@ func checkScansOfBroker(t *testing.T, i *Image, broker int32, from string) {
 
 	if want = append(want, before...); !slices.Equal(got, want) || !slices.Equal(gotLeaderless, wantLeaderless) {
 		t.Fatalf("broker %d has %v and %v, want %v and %v", broker, got, gotLeaderless, want, wantLeaderless)
+	}
+	if counted := int(i.topics.counts.loadOf(broker).leaderless); counted != len(wantLeaderless) {
+		t.Fatalf("broker %d counts %d partitions without a leader, want %d", broker, counted, len(wantLeaderless))
 	}
 	if listed := i.topics.counts.loadOf(broker).topics.len(); listed > 200 {
 		t.Fatalf("the list of broker %d has %d entries", broker, listed)

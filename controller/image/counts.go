@@ -46,6 +46,8 @@ type brokerLoad struct {
 	replicas int32
 	// preferred is the number of partitions whose first replica is on the broker.
 	preferred int32
+	// leaderless is the number of partitions without a leader that have a replica on the broker.
+	leaderless int32
 	// dependent is at least the number of partitions that EachPartitionOfBroker visits. It is
 	// larger only if a broker occurs more than once in the lists of a partition.
 	dependent int32
@@ -91,7 +93,7 @@ func (c *counts) add(o *owner, p *partition, delta int) {
 	c.partitions += delta
 	c.addLeadership(p, delta)
 	c.addLoad(o, p, int32(delta))
-	c.addReplicas(o, p.replicas, int32(delta))
+	c.addReplicas(o, p, int32(delta))
 }
 
 // change replaces the old state of a partition with the new one in the counts.
@@ -105,21 +107,23 @@ func (c *counts) change(o *owner, before, after *partition) {
 		c.addLoad(o, before, -1)
 		c.addLoad(o, after, 1)
 	}
-	if before.replicas != after.replicas {
-		c.addReplicas(o, before.replicas, -1)
-		c.addReplicas(o, after.replicas, 1)
+	if before.replicas != after.replicas || before.hasLeader() != after.hasLeader() {
+		c.addReplicas(o, before, -1)
+		c.addReplicas(o, after, 1)
 	}
 }
 
 // addLeadership counts the partition if it has no leader, or not the preferred one.
 func (c *counts) addLeadership(p *partition, delta int) {
-	if p.leader == records.NoLeader {
+	if !p.hasLeader() {
 		c.leaderless += delta
 	}
 	if p.unpreferred() {
 		c.unpreferred += delta
 	}
 }
+
+func (p *partition) hasLeader() bool { return p.leader != records.NoLeader }
 
 // unpreferred reports whether the preferred leader does not lead the partition.
 func (p *partition) unpreferred() bool {
@@ -141,7 +145,7 @@ func (c *counts) addElection(before *partition, leader int32, recoveryState int8
 // addLoad counts a partition for its leader, and for each broker on which it depends. These must be the brokers for which
 // partition.dependsOn is true.
 func (c *counts) addLoad(o *owner, p *partition, delta int32) {
-	if p.leader != records.NoLeader {
+	if p.hasLeader() {
 		load := c.writableLoad(o, p.leader)
 		load.leads += delta
 		// A leader that is in the ISR is counted with the ISR below.
@@ -157,13 +161,17 @@ func (c *counts) addLoad(o *owner, p *partition, delta int32) {
 	}
 }
 
-// addReplicas counts a partition for the broker of each replica. The first one is its preferred leader.
-func (c *counts) addReplicas(o *owner, replicas *idList, delta int32) {
-	for i, id := range replicas.all() {
+// addReplicas counts a partition for the broker of each replica, and whether it lacks a leader. The first replica is its
+// preferred leader.
+func (c *counts) addReplicas(o *owner, p *partition, delta int32) {
+	for i, id := range p.replicas.all() {
 		load := c.writableLoad(o, id)
 		load.replicas += delta
 		if i == 0 {
 			load.preferred += delta
+		}
+		if !p.hasLeader() {
+			load.leaderless += delta
 		}
 	}
 }

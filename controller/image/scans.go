@@ -98,6 +98,9 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 // dependsOn reports whether the broker is the leader, an in-sync replica, or an eligible or last known leader replica.
 // For records.NoLeader, it reports whether the partition has no leader. counts.addLoad must count the same brokers.
 func (p *partition) dependsOn(broker int32) bool {
+	if broker == records.NoLeader {
+		return !p.hasLeader()
+	}
 	if p.leader == broker || p.isr.has(broker) {
 		return true
 	}
@@ -110,15 +113,16 @@ func (i *Image) EachLeaderless(yield func(t *Topic, id int32, p *Partition) bool
 }
 
 // EachLeaderlessOfBroker is EachPartition for the partitions without a leader that have a replica on the broker.
+// It costs nothing if there are none.
 func (i *Image) EachLeaderlessOfBroker(broker int32, yield func(t *Topic, id int32, p *Partition) bool) {
-	if i.topics.counts.leaderless == 0 {
+	if i.topics.counts.loadOf(broker).leaderless == 0 {
 		return
 	}
 
 	var view Partition
 	i.topics.scanOfBroker(broker, "", func(_ string, t *Topic) bool {
 		return t.each(func(id int32, p *partition) bool {
-			if p.leader != records.NoLeader || !p.replicas.has(broker) {
+			if p.hasLeader() || !p.replicas.has(broker) {
 				return true
 			}
 			p.expandInto(&view)
