@@ -15,7 +15,7 @@ import (
 )
 
 // newContest describes the election of a partition that has no clean leader. favorite is the winner by the metadata
-// alone, or NoLeader. It returns nil if the logs have no say.
+// alone, or NoLeader. It returns nil if the logs have no say. The next call overwrites the result.
 func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 	inquiry := c.view.Inquiry
 	if inquiry == nil || c.operatorDecides || len(c.replicas) == 1 {
@@ -34,8 +34,12 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 		favorite = *first
 	}
 
-	contest := &bestlog.Contest{
-		Replicas:     make([]bestlog.Replica, len(c.replicas)),
+	if c.contestBuffer == nil {
+		c.contestBuffer = new(bestlog.Contest)
+	}
+	contest := c.contestBuffer
+	*contest = bestlog.Contest{
+		Replicas:     contest.Replicas[:0],
 		Favorite:     favorite,
 		Unclean:      c.election == electUnclean,
 		Patience:     evidence.PatienceIn(c.old),
@@ -43,11 +47,11 @@ func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
 	}
 
 	candidates := c.uncleanCandidates()
-	for i, id := range c.replicas {
+	for _, id := range c.replicas {
 		r := c.contestant(id, &evidence)
 		r.Copying = !slices.Contains(candidates, id)
 		r.HasClaim = slices.Contains(claimants, id)
-		contest.Replicas[i] = r
+		contest.Replicas = append(contest.Replicas, r)
 	}
 	return contest
 }
@@ -66,9 +70,9 @@ func (c *partitionChange) contestant(broker int32, evidence *bestlog.Evidence) b
 	longGone := slices.Contains(evidence.LongGone, broker)
 	return bestlog.Replica{
 		Broker:    broker,
-		Log:       answer.Log,
+		Log:       answer.Log(),
 		TailStart: answer.TailStart,
-		CanLead:   c.canLead(broker) || c.canLeadAsNew(broker),
+		CanLead:   c.canLead(broker) || (moved && c.canLeadAsNew(broker)),
 		Runs:      standing.Runs && broker != c.transition.leaving,
 		Expected:  standing.Askable && !answer.Refused && !diskFailed && !longGone,
 		Moved:     moved,
@@ -92,7 +96,7 @@ func (c *partitionChange) canCompareLogs() bool {
 
 // EachContest calls yield for each partition without a leader whose election depends on the logs. With requested, it
 // covers only the partitions that this function accepts, and takes each for an operator's unclean election.
-// Only the controller calls it.
+// yield must not keep the contest. Only the controller calls it.
 func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.Contested)) {
 	v.eachChange(noTransition, v.eachLeaderlessWithActiveReplica, func(t *image.Topic, c *partitionChange) bool {
 		if requested != nil {
@@ -116,14 +120,21 @@ func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.C
 }
 
 // eachLeaderlessWithActiveReplica leaves out the partitions whose brokers are all down. That check is much quicker than an
-// election, and an outage can leave a million such partitions.
+// election, and an outage can leave a million such partitions. If all are like that, it scans none.
 func (v *View) eachLeaderlessWithActiveReplica(yield func(*image.Topic, int32, *image.Partition) bool) {
 	active := map[int32]bool{}
+	hasCandidate := false
 	for b := range v.Image.Brokers() {
-		active[b.ID] = b.Active()
+		if b.Active() {
+			active[b.ID] = true
+			hasCandidate = hasCandidate || v.leaderlessOf(b.ID).moreThan(0)
+		}
 	}
-	isActive := func(id int32) bool { return active[id] }
+	if !hasCandidate {
+		return
+	}
 
+	isActive := func(id int32) bool { return active[id] }
 	v.Image.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
 		return !slices.ContainsFunc(p.Replicas, isActive) || yield(t, id, p)
 	})
@@ -131,12 +142,18 @@ func (v *View) eachLeaderlessWithActiveReplica(yield func(*image.Topic, int32, *
 
 // ElectByLogs holds the elections of some partitions, in steps, with the evidence in the view. Each is decided
 // anew, since brokers and partitions may have changed while the operation was in the queue. Only the controller calls it.
-func ElectByLogs(v *View, partitions []goals.Partition) Result {
+//
+// The topics go by name, because in a large image a lookup by id costs more than the election.
+func ElectByLogs(v *View, partitions []image.Place) Result {
 	stepSize := min(len(partitions), v.stepRecords())
 	step := func(yield func(*image.Topic, int32, *image.Partition) bool) {
-		for _, at := range partitions[:stepSize] {
-			t, p := at.Lookup(v.Image)
-			if p != nil && !p.HasLeader() && !yield(t, at.ID, p) {
+		for _, place := range partitions[:stepSize] {
+			t, hasTopic := v.Image.TopicByName(place.Topic)
+			if !hasTopic {
+				continue
+			}
+			p, hasPartition := t.Partition(place.Partition)
+			if hasPartition && !p.HasLeader() && !yield(t, place.Partition, &p) {
 				return
 			}
 		}

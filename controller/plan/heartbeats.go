@@ -299,12 +299,8 @@ func (v *View) leavePartitions(
 // It tries only the broker's own partitions. When all brokers return from an outage, each would otherwise try those
 // of all the others.
 func (v *View) unfence(b *image.Broker) []records.Record {
-	own := func(yield func(*image.Topic, int32, *image.Partition) bool) {
-		v.Image.EachLeaderlessOfBroker(b.ID, yield)
-	}
-
 	recs := []records.Record{unfenceRecord(b)}
-	recs, _ = v.appendElections(recs, brokerReturning(b.ID), own)
+	recs, _ = v.appendElections(recs, brokerReturning(b.ID), v.leaderlessOf(b.ID))
 	return recs
 }
 

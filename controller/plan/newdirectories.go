@@ -87,8 +87,11 @@ func (v *View) deferredAssignment(b *image.Broker, partition goals.Partition) (d
 
 // canLeadAsNew reports whether a replica is new, and its broker is online. No clean election asks.
 func (c *partitionChange) canLeadAsNew(broker int32) bool {
+	if c.onlineBroker(broker) == nil {
+		return false
+	}
 	_, isNew := c.newDirectory(broker)
-	return isNew && c.onlineBroker(broker) != nil
+	return isNew
 }
 
 // othersMayHaveRecords reports whether any replica besides the broker's is not known to be new.

@@ -60,6 +60,8 @@ type partitionChange struct {
 	elr []int32
 	// contest is set by buildRecord if the election depends on the replicas' logs.
 	contest *bestlog.Contest
+	// contestBuffer is where newContest writes. It outlasts reset, so that a million contests need one allocation.
+	contestBuffer *bestlog.Contest
 }
 
 // newPartitionChange returns a change that so far wants the present state of a partition. Its election is unclean if
@@ -82,6 +84,8 @@ func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partit
 		rules:      rules,
 		elrEnabled: c.elrEnabled,
 		level:      c.level,
+
+		contestBuffer: c.contestBuffer,
 
 		transition:   noTransition,
 		chosenLeader: records.NoLeader,
@@ -132,7 +136,7 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 	if changesNothing(r) {
 		return nil
 	}
-	return r
+	return new(*r) // The copy lets r stay on the stack, so a partition that does not change leaves no garbage.
 }
 
 // completeReassignment ends the partition's reassignment if that is safe: the removed replicas leave the wanted state.

@@ -84,6 +84,13 @@ func (v *View) partitionsFrom(from image.Place, broker int32, filter func(p *ima
 	}
 }
 
+// leaderlessOf iterates over the partitions without a leader that have a replica on the broker.
+func (v *View) leaderlessOf(broker int32) partitionIterator {
+	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		v.Image.EachLeaderlessOfBroker(broker, yield)
+	}
+}
+
 // inSync returns a filter for the partitions with the broker in their ISR.
 func inSync(broker int32) func(p *image.Partition) bool {
 	return func(p *image.Partition) bool { return p.InISR(broker) }

@@ -76,13 +76,16 @@ func (c *Contest) Decide() Verdict {
 	return c.confirmClaim()
 }
 
+// usualReplicas is the capacity of lists that are to stay on the stack for most partitions.
+const usualReplicas = 4
+
 // challenge elects the favorite, unless another replica is provably better.
 func (c *Contest) challenge(favorite Replica) Verdict {
 	if favorite.Log == nil && !favorite.Expected {
 		return Verdict{Leader: favorite.Broker} // Nothing can be proved better than a log that stays unknown.
 	}
 
-	var rivals []Replica
+	rivals := make([]Replica, 0, usualReplicas)
 	for _, r := range c.Replicas {
 		mayWin := r.Expected || (r.Log != nil && r.CanLead && r.Runs)
 		if mayWin && !r.Copying && r.Broker != favorite.Broker && !c.hasForked(r, favorite) {
@@ -93,7 +96,7 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 	// A moved replica may be a partial copy. Unless unclean elections are on, no timeout may let it wipe a log that is
 	// unseen or better.
 	winner := best(favorite, rivals)
-	threats := threatsTo(winner, rivals)
+	threats := appendThreats(make([]Replica, 0, usualReplicas), winner, rivals)
 	if winner.Moved && len(threats) > 0 && !c.Unclean {
 		if favorite.Moved {
 			return Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats), Indefinite: true}
@@ -131,8 +134,8 @@ func best(favorite Replica, rivals []Replica) Replica {
 	return winner
 }
 
-// threatsTo returns the replicas whose answer or return could give the election another winner.
-func threatsTo(winner Replica, rivals []Replica) (threats []Replica) {
+// appendThreats appends the replicas whose answer or return could give the election another winner.
+func appendThreats(threats []Replica, winner Replica, rivals []Replica) []Replica {
 	for _, r := range rivals {
 		// The second best log does not win just because the best one cannot lead yet.
 		if r.Log == nil || (winner.Log != nil && r.Log.Beats(*winner.Log)) {

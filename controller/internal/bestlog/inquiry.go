@@ -30,7 +30,7 @@ func (q *Inquiry) EvidenceFor(at goals.Partition, p *image.Partition) Evidence {
 type Contested struct {
 	At    goals.Partition
 	Topic *image.Topic
-	// State is reused for the next partition of an iteration.
+	// State and Contest are reused for the next partition of an iteration.
 	State   *image.Partition
 	Contest *Contest
 }
@@ -61,8 +61,9 @@ type Answer struct {
 	Broker         int32
 	PartitionEpoch int32
 	BrokerEpoch    int64
-	// Log is nil if the broker has not described it.
-	Log       *Log
+	// described says that the broker has described its log. A pointer would cost an object for each replica in an outage.
+	described bool
+	log       Log
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
@@ -72,9 +73,23 @@ type Answer struct {
 	NoLog bool
 }
 
+// SetLog notes that the broker has described its log.
+func (a *Answer) SetLog(log Log) {
+	a.log = log
+	a.described = true
+}
+
+// Log returns the log, or nil if the broker has not described it.
+func (a *Answer) Log() *Log {
+	if !a.described {
+		return nil
+	}
+	return &a.log
+}
+
 // Holds reports whether the answer counts for a process of a broker and a state of the partition. A later process may have
 // lost the end of the log, and in a later state the log may have been written or truncated.
-func (a Answer) Holds(b *image.Broker, partitionEpoch int32) bool {
+func (a *Answer) Holds(b *image.Broker, partitionEpoch int32) bool {
 	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == partitionEpoch
 }
 
@@ -87,15 +102,18 @@ func (e *Evidence) PatienceIn(p *image.Partition) Patience {
 	return e.Patience
 }
 
+// silence stands for an answer that is missing.
+var silence Answer
+
 // AnswerOf returns the answer of a broker, or the zero value if none holds. An unfinished answer counts once there is no
-// time for a better one.
-func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) Answer {
-	for _, a := range e.Answers {
+// time for a better one. The caller must not change the result.
+func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) *Answer {
+	for i, a := range e.Answers {
 		if a.Holds(b, p.PartitionEpoch) && (!a.Unfinished || e.Patience == ForNone) {
-			return a
+			return &e.Answers[i]
 		}
 	}
-	return Answer{}
+	return &silence
 }
 
 // Comparisons describes the logs on which the elections of one operation rest, by the index of their records.

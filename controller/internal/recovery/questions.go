@@ -217,15 +217,15 @@ func (w *wait) addAnswer(b *image.Broker, partitionEpoch int32, told *brokerinfo
 		TailStart: told.TailStart, Unfinished: told.Unfinished, Refused: told.Refused, NoLog: told.NoLog,
 	}
 	if told.Err == nil || told.Unfinished {
-		answer.Log = new(told.Log)
+		answer.SetLog(told.Log)
 	}
 	if told.Err == nil {
 		w.forgetQuestion(b.ID)
 	}
 
 	// A failed attempt to narrow the epochs must not cost the log, which an election at the end of the wait would use.
-	describesSameLog := func(a bestlog.Answer) bool { return a.Holds(b, partitionEpoch) && a.Log != nil }
-	if answer.Log == nil && !answer.NoLog && slices.ContainsFunc(w.evidence.Answers, describesSameLog) {
+	describesSameLog := func(a bestlog.Answer) bool { return a.Holds(b, partitionEpoch) && a.Log() != nil }
+	if answer.Log() == nil && !answer.NoLog && slices.ContainsFunc(w.evidence.Answers, describesSameLog) {
 		return
 	}
 

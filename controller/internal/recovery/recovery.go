@@ -14,6 +14,7 @@ package recovery
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -64,8 +65,8 @@ type Recovery struct {
 	requests []*request
 	// closed says that the term has ended.
 	closed bool
-	// undecided has the first contests that the latest round has left without a leader, and numUndecided counts all.
-	undecided    []undecided
+	// undecided describes the first contests that the latest round has left without a leader, and numUndecided counts all.
+	undecided    []query.Recovery
 	numUndecided int
 }
 
@@ -84,13 +85,6 @@ type wait struct {
 	dueInRound int
 	// lastCalls counts how often the election has become due after the end of the wait.
 	lastCalls int
-}
-
-// undecided is a contest without a winner.
-type undecided struct {
-	at       goals.Partition
-	contest  *bestlog.Contest
-	deadline time.Time
 }
 
 // New returns the state of a term that begins with an image. It goes on with the waits that are stored there.
@@ -145,7 +139,7 @@ func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
 
 	v := withEvidence(published, r.evidenceOf)
 	due := dueQuestions{}
-	winners := r.judge(v, due)
+	winners, evidence := r.judge(v, due)
 	r.judgeRequests(v, due)
 	r.ask(v, due)
 	r.forgetEndedWaits(v.Image)
@@ -160,7 +154,7 @@ func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
 		result.Records = append(result.Records, stored...)
 		return result
 	}
-	return informed(elections, r.copyEvidence(winners))
+	return informed(elections, evidence)
 }
 
 // forgetEndedWaits drops the waits whose outage is over.
@@ -170,12 +164,13 @@ func (r *Recovery) forgetEndedWaits(img *image.Image) {
 	})
 }
 
-// judge returns the partitions whose contests have a winner, and collects the questions for the others.
-func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partition) {
-	var listed []undecided
+// judge returns the partitions whose contests have a winner, with their evidence. It collects the questions for the others.
+func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place, evidence evidenceCopy) {
+	evidence = evidenceCopy{}
+	var listed []query.Recovery
 	total := 0
 	plan.EachContest(v, nil, func(p bestlog.Contested) {
-		w := r.waitOf(p.At, p.State)
+		w := r.waits[p.At] // EachContest has called evidenceOf through the view.
 		contest := p.Contest
 
 		var deadline time.Time
@@ -192,15 +187,17 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 			}
 			contest.Patience = w.evidence.Patience
 		}
-		if contest.Decide().Leader != records.NoLeader {
-			winners = append(winners, p.At)
+		verdict := contest.Decide()
+		if verdict.Leader != records.NoLeader {
+			winners = append(winners, image.Place{Topic: p.Topic.Name, Partition: p.At.ID})
+			evidence[p.At] = w.evidence
 			return
 		}
 
 		r.collectQuestions(v, w, p, due)
 		total++
 		if len(listed) < maxListed {
-			listed = append(listed, undecided{p.At, contest, deadline})
+			listed = append(listed, describe(p, verdict, deadline))
 		}
 	})
 
@@ -208,7 +205,16 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []goals.Partit
 	defer r.mu.Unlock()
 	r.undecided = listed
 	r.numUndecided = total
-	return winners
+	return winners, evidence
+}
+
+// describe says for a Report what an election waits for.
+func describe(p bestlog.Contested, verdict bestlog.Verdict, deadline time.Time) query.Recovery {
+	described := query.Recovery{TopicID: p.At.Topic, Partition: p.At.ID, Awaited: verdict.Awaited, Logs: p.Contest.DescribeLogs()}
+	if !verdict.Indefinite {
+		described.Until = deadline
+	}
+	return described
 }
 
 // keepTime notes that the metadata alone would elect a leader now. It sets the patience of the wait, and returns its end.
@@ -244,21 +250,11 @@ func (r *Recovery) keepTime(w *wait, p *image.Partition, now time.Time) (deadlin
 }
 
 // evidenceCopy has the evidence about some partitions for the writer. Later rounds replace its lists, and never change them.
-type evidenceCopy map[goals.Partition]*bestlog.Evidence
-
-func (r *Recovery) copyEvidence(partitions []goals.Partition) evidenceCopy {
-	copies := make(evidenceCopy, len(partitions))
-	for _, at := range partitions {
-		copies[at] = new(r.waits[at].evidence)
-	}
-	return copies
-}
+// The key has the topic's id, so that the answers do not count for a new topic with the same name and the same epochs.
+type evidenceCopy map[goals.Partition]bestlog.Evidence
 
 func (copies evidenceCopy) of(at goals.Partition, _ *image.Partition) bestlog.Evidence {
-	if evidence := copies[at]; evidence != nil {
-		return *evidence
-	}
-	return bestlog.Evidence{}
+	return copies[at]
 }
 
 // informed returns a plan of which each step has some evidence in its view.
@@ -280,19 +276,13 @@ func withEvidence(v *plan.View, evidence func(goals.Partition, *image.Partition)
 }
 
 // Report returns what the elections wait for, and which brokers of an image cannot be asked.
+// The caller must not change the lists of awaited brokers.
 func (r *Recovery) Report(img *image.Image) *query.Recoveries {
 	report := &query.Recoveries{Unaskable: r.access.obstacles(img)}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	report.Total = r.numUndecided
-	for _, u := range r.undecided {
-		verdict := u.contest.Decide()
-		one := query.Recovery{TopicID: u.at.Topic, Partition: u.at.ID, Awaited: verdict.Awaited, Logs: u.contest.DescribeLogs()}
-		if !verdict.Indefinite {
-			one.Until = u.deadline
-		}
-		report.Partitions = append(report.Partitions, one)
-	}
+	report.Partitions = slices.Clone(r.undecided)
 	return report
 }

@@ -92,7 +92,7 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 		var contested []goals.Partition
 		waits, owesAttempt := false, false
 		plan.EachContest(v, held.covers, func(p bestlog.Contested) {
-			w := r.waitOf(p.At, p.State)
+			w := r.waits[p.At] // EachContest has called evidenceOf through the view.
 			contested = append(contested, p.At)
 			if awaitsAnswer(p.Contest) {
 				waits = true
@@ -127,11 +127,13 @@ func (r *Recovery) release(img *image.Image, held *request, contested []goals.Pa
 		return
 	}
 
-	evidence := r.copyEvidence(contested)
-	for at, e := range evidence {
+	evidence := make(evidenceCopy, len(contested))
+	for _, at := range contested {
 		_, p := at.Lookup(img)
+		e := r.waits[at].evidence
 		e.PartitionEpoch = p.PartitionEpoch
 		e.Patience = patience
+		evidence[at] = e
 	}
 	held.release(informed(held.plan, evidence))
 }
