@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -149,12 +150,12 @@ func endpointsByNode(nodes []kmsg.DescribeQuorumResponseNode) map[int32][]string
 // fillMembers appends the voters and the observers to Members. Leader and End must be set already.
 func (q *Quorum) fillMembers(partition *kmsg.DescribeQuorumResponseTopicPartition, endpoints map[int32][]string) {
 	// All timestamps come from the leader's clock, which may differ from the one here. The leader reports the present
-	// as its own last fetch, so ages are measured from that. A leader that is leaving the quorum is no voter. All ages
-	// are then unknown, since a guess could make a dead node look alive.
+	// as its own last fetch, so ages are measured from that. One that is leaving the quorum may be among the observers, beside
+	// an older entry with its id. Without any entry the ages are unknown, since a guess could make a dead node look alive.
 	var leaderNow int64 = unknown
-	for _, replica := range partition.CurrentVoters {
+	for _, replica := range slices.Concat(partition.CurrentVoters, partition.Observers) {
 		if replica.ReplicaID == q.Leader {
-			leaderNow = replica.LastFetchTimestamp
+			leaderNow = max(leaderNow, replica.LastFetchTimestamp)
 		}
 	}
 

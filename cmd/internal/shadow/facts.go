@@ -86,7 +86,7 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 	facts.Fetches = found.Fetches()
 	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
 
-	// The ages of all fetches count from the leader's own entry among the voters. Without it, all nodes would look silent.
+	// A leader that is no voter is about to resign, and its successor may find other nodes alive.
 	if q := found.Quorum; q != nil && !slices.ContainsFunc(q.Members, func(m client.Member) bool { return m.Leads }) {
 		facts.Stale = true
 		facts.ShadowProblem = fmt.Sprintf("the active controller, node %d, is leaving the quorum", q.Leader)

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -191,6 +192,9 @@ func (q *fakeQuorum) describe(node int32, resp *kmsg.DescribeQuorumResponse) {
 	}
 	type position = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 	log.Observers = []position{{ReplicaID: q.broker, LogEndOffset: end}}
+	if !slices.Contains(q.voters, q.leader) { // Apache's leader is an observer between its removal and its resignation.
+		log.Observers = append(log.Observers, position{ReplicaID: q.leader, LogEndOffset: end})
+	}
 	for _, id := range q.voters {
 		log.CurrentVoters = append(log.CurrentVoters, position{ReplicaID: id, LogEndOffset: end})
 		listeners := []kmsg.DescribeQuorumResponseNodeListener{{Name: "CONTROLLER", Host: loopback, Port: q.ports[id]}}
