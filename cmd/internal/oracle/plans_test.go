@@ -124,6 +124,9 @@ func (p *planner) decide(req kmsg.Request, before, after *image.Image) Outcome {
 		case b != old:
 			// After a record about a broker, Apache's controller takes its offset from the next heartbeat.
 			s.offset = -1
+			if b.RegistrationOffset != old.RegistrationOffset {
+				s.shutdownOffset = 0 // A repeated registration begins the shutdown anew. YAKt's own sessions go on with it.
+			}
 			p.sessions[id] = s
 		}
 	}
