@@ -34,6 +34,12 @@ var examples = []example{
 	{"BrokerRegistration",
 		scene{request: register(4, 4), apacheError: kerr.DuplicateBrokerRegistration},
 		[]scene{{request: register(4, -1)}, {request: register(1, 1)}, {apacheError: kerr.InvalidRegistration}}},
+	{"BrokerRegistration",
+		scene{
+			request: register(4, 4), old: "replicas=45 leader=- isr=4 elr=1", yakt: "isr= elr=4",
+			apacheError: kerr.DuplicateBrokerRegistration,
+		},
+		[]scene{{apache: "elr="}}},
 	{"malformed registrations",
 		scene{request: register(9, -1), yaktError: kerr.InvalidRegistration},
 		[]scene{{request: register(1, -1)}}},
