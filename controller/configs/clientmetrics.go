@@ -52,6 +52,7 @@ var clientAttributes = []string{
 // sentence that explains why the selector is not allowed, or "" if it is.
 func CheckMatch(selector string) string {
 	attribute, pattern, hasEquals := strings.Cut(selector, "=")
+	pattern = strings.TrimRight(pattern, "=") // Java's String.split drops empty parts at the end.
 	if strings.Contains(pattern, "=") {
 		// Brokers split a selector at each =, so a pattern cannot contain one.
 		return Quote(selector) + ` has a second =, which brokers refuse: write \x3D for it, and (?!(?!X)) for (?=X).`

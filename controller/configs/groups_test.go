@@ -76,6 +76,7 @@ func TestClientSelectors(t *testing.T) {
 		"client_id=a.*": true, " client_software_version = 4\\..* ": true,
 		`client_id=a{1}`: true, `client_id=\{x`: true,
 		"": false, "client_id": false, "client_id=": false, "client_id=a=b": false, "made_up=a": false,
+		"client_id=a.*=": true, "client_id=a==": true, "client_id==": false, "client_id==a": false, `client_id=a\=`: false,
 		"client_id=(": false, "client_id=a{": false, "client_id=(?P<n>a)": false,
 	} {
 		if wrong := CheckMatch(selector); (wrong == "") != allowed {
