@@ -51,6 +51,7 @@ var partitionRules = []partitionRule{
 	{ruleRemovedReplica, (*partitionCase).dropRemovedFromELR},
 	{"a replica that a reassignment adds", (*partitionCase).dropClaimOfAddedReplica},
 	{ruleOnlyRemoved, (*partitionCase).electLastKnownLeader},
+	{RuleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk}, // Again, for a leader that the last rule has elected.
 	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
 	{ruleELROff, (*partitionCase).clearClaims},
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},

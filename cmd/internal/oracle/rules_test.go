@@ -136,6 +136,12 @@ var examples = []example{
 	{RuleTwoEffects,
 		scene{request: assignReplica(records.UUID{2}), old: "adding=2", apache: "adding=", yakt: "adding= lost=1"},
 		[]scene{{old: "adding="}, {request: assignReplica(directoryOf(1))}}},
+	{RuleTwoEffects,
+		scene{
+			request: assignReplica(records.UUID{2}), old: offline + "elr=4 last=1", apache: "lost=1",
+			yakt: "elr=1 lost=1 epoch=2 recovering=1",
+		},
+		[]scene{{old: "elr=2"}}},
 	{ruleRemovedReplica,
 		scene{old: "elr=24", yakt: "elr=2"},
 		[]scene{{old: "replicas=1234"}, {yakt: "elr="}}},
