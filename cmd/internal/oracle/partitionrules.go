@@ -53,6 +53,7 @@ var partitionRules = []partitionRule{
 	{ruleOnlyRemoved, (*partitionCase).electLastKnownLeader},
 	{RuleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk}, // Again, for a leader that the last rule has elected.
 	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
+	{RuleTwoEffects, (*partitionCase).endReassignmentAfterElection},
 	{ruleELROff, (*partitionCase).clearClaims},
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},
 }
@@ -213,6 +214,26 @@ func (p *partitionCase) keepFailedDirectory() {
 	}
 }
 
+// endReassignmentAfterElection: an assignment to a failed directory changes a partition twice. If the first change elects
+// the only replica that is to stay, the second one ends the reassignment.
+func (p *partitionCase) endReassignmentAfterElection() {
+	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
+	if !ok || p.old.HasLeader() || !LacksDirectory(p.Before, p.want, req.BrokerID) {
+		return
+	}
+	staying := Without(p.want.Replicas, p.want.Removing...)
+	if !slices.Equal(staying, []int32{p.want.Leader}) {
+		return
+	}
+
+	dir, _ := p.want.Directory(p.want.Leader)
+	p.want.Replicas = staying
+	p.want.Directories = []records.UUID{dir}
+	p.want.Adding = nil
+	p.want.Removing = nil
+	p.want.ELR = nil
+}
+
 // dropLeaderOnFailedDisk: a replica that a request assigns to a failed directory does not lead afterwards.
 func (p *partitionCase) dropLeaderOnFailedDisk() {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
@@ -281,10 +302,13 @@ func (p *partitionCase) dropClaimOfAddedReplica() {
 	p.want.LastKnownELR = Without(p.want.LastKnownELR, added...)
 }
 
-// electLastKnownLeader: the earlier rules have emptied the ELR, so there is nobody to wait for.
+// electLastKnownLeader: the ELR has only removed replicas, so there is nobody to wait for. That leader also comes before the
+// winner of an unclean election.
 func (p *partitionCase) electLastKnownLeader() {
-	emptied := len(p.want.ELR) == 0 && len(partitionAt(p.apache, p.place).ELR) > 0
-	if !emptied || len(p.want.ISR) > 0 || len(p.old.LastKnownELR) != 1 {
+	emptied := len(p.want.ISR) == 0 && len(p.want.ELR) == 0 && len(partitionAt(p.apache, p.place).ELR) > 0
+	hadOnlyRemoved := len(p.old.ISR) == 0 && len(p.old.ELR) > 0 && !slices.ContainsFunc(p.old.ELR, p.old.HasReplica)
+	passedOver := hadOnlyRemoved && p.want.HasLeader()
+	if (!emptied && !passedOver) || len(p.old.LastKnownELR) != 1 {
 		return
 	}
 	if last := p.old.LastKnownELR[0]; p.canLead(p.old, last) {

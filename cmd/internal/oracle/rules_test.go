@@ -142,6 +142,18 @@ var examples = []example{
 			yakt: "elr=1 lost=1 epoch=2 recovering=1",
 		},
 		[]scene{{old: "elr=2"}}},
+	{RuleTwoEffects,
+		scene{
+			request: assignReplica(records.UUID{2}), old: offline + "elr=2 removing=13",
+			apache: "leader=2 isr=2 elr= lost=1 epoch=1", yakt: "leader=2 isr=2 elr= replicas=2 removing= epoch=2",
+		},
+		[]scene{{old: "removing=1"}, {apache: "lost="}}},
+	{ruleOnlyRemoved,
+		scene{
+			request: elect, old: offline + "elr=4 last=2",
+			apache: "leader=1 isr=1 elr= last= epoch=1 recovering=1", yakt: "leader=2 isr=2 elr= last= epoch=1 recovering=1",
+		},
+		[]scene{{old: "elr=34"}, {old: "elr="}, {yakt: "leader=3 isr=3"}}},
 	{ruleRemovedReplica,
 		scene{old: "elr=24", yakt: "elr=2"},
 		[]scene{{old: "replicas=1234"}, {yakt: "elr="}}},
