@@ -60,15 +60,18 @@ func TestGeneratorFindsUnreplayableRecord(t *testing.T) {
 func checkUpgradeHeals(t *testing.T, jvm *JVM, y *harness.Yakt) {
 	y.Program = ""
 	y.Start(t)
-	whole := Fetch(t, y)
-	if findings := strings.Join(jvm.Replay(t, whole, Broker{ID: 1}), "\n"); !strings.Contains(findings, unreplayable) {
+	whole := Follow(t, y)
+	whole.CatchUp(t)
+	if findings := strings.Join(jvm.Replay(t, whole.Log, Broker{ID: 1}), "\n"); !strings.Contains(findings, unreplayable) {
 		t.Fatalf("the log has lost the record in the upgrade; its findings are:\n%s", findings)
 	}
 	y.Stop(t)
 
 	y.Args = append(y.Args, "--override", "metadata.log.max.snapshot.interval.ms=1")
 	y.Start(t)
-	log := awaitSnapshot(t, y)
+
+	// A node also takes snapshots while it replays its log, and further faulty records may follow those.
+	log := awaitSnapshot(t, y, whole.Image.EndOffset())
 	_, snapshot, err := jvm.exchange(log, Broker{ID: 1}) // the old release may also have accepted bad configs
 	if err == nil {
 		err = comparePartitions(log, snapshot)

@@ -1,7 +1,7 @@
 package replay
 
 import (
-	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -102,19 +102,19 @@ func TestLogThatBeginsWithASnapshotIsReplayed(t *testing.T) {
 	y := harness.StartYakt(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")
 	harness.StartFakeBroker(t, y, 101)
 
-	log := awaitSnapshot(t, y)
+	log := awaitSnapshot(t, y, 1)
 	if findings := jvm.Replay(t, log, Broker{ID: 101}); len(findings) > 0 {
 		t.Errorf("the log of a healthy server has the findings %q", findings)
 	}
 }
 
-// awaitSnapshot returns the log of a server as soon as it begins with a snapshot.
-func awaitSnapshot(t *testing.T, y *harness.Yakt) (log Log) {
+// awaitSnapshot returns the log of a server as soon as it begins with a snapshot of all records below an offset.
+func awaitSnapshot(t *testing.T, y *harness.Yakt, end int64) (log Log) {
 	t.Helper()
 	harness.Eventually(t, time.Minute, "a snapshot", func() error {
 		log = Fetch(t, y)
-		if len(log.Checkpoint) == 0 {
-			return errors.New("the log still begins at offset 0")
+		if log.CheckpointID.EndOffset < end {
+			return fmt.Errorf("the log still begins at offset %d", log.CheckpointID.EndOffset)
 		}
 		return nil
 	})
