@@ -149,7 +149,7 @@ var mayImport = map[string][]string{
 	"raftlog/offline":    {"records", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/snapshot":   {"records", "raftlog/store"},
 	"raftlog/store":      {"records/histogram", "records/properties", "records"},
-	"controller/image":   {"records"},
+	"controller/image":   {"records", "controller/image/internal/cow"},
 	"controller/configs": {},
 	"controller/access":  {"records", "controller/image"},
 	"controller/events": {
@@ -318,8 +318,10 @@ var mayImport = map[string][]string{
 	},
 	"cmd/internal/migration/oldcontrollers": {"datadir", "security"},
 
-	".ci":                 {},
-	"integration":         {},
+	".ci":                           {},
+	"integration":                   {},
+	"controller/image/internal/cow": {},
+
 	"integration/harness": {"records", "controller/image"},
 	"integration/apache":  {"records", "controller/events", "integration/harness"},
 	"integration/rig":     {"integration/harness"},
@@ -387,7 +389,7 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kgo":  {"integration", "wire"}, // only for tests, see below
 	"github.com/twmb/franz-go/pkg/kadm": {"integration", "wire"},
 	"github.com/twmb/franz-go/pkg/kmsg": {"cmd", "controller", "httpapi", "integration", "wire"},
-	"github.com/tidwall/btree":          {"controller/image"},
+	"github.com/tidwall/btree":          {"controller/image/internal/cow"},
 	"github.com/xdg-go/scram":           {"wire/sasl"},
 	"github.com/go-jose/go-jose":        {"wire/sasl"},
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -21,14 +22,14 @@ const (
 // acls holds the ACLs of an image. Each is in both trees.
 type acls struct {
 	// byID has the ACLs by the 16 bytes of their ids, which is how a record removes one.
-	byID tree[string, *records.AccessControlEntry]
+	byID cow.Map[string, *records.AccessControlEntry]
 	// byPattern has the ACLs by patternKey, so in the order of resource type, pattern type, resource name and id.
-	byPattern tree[string, *records.AccessControlEntry]
+	byPattern cow.Map[string, *records.AccessControlEntry]
 }
 
 // ACLs iterates over all access control entries. Those with the same pattern follow each other.
 // Callers must not modify them.
-func (i *Image) ACLs() iter.Seq[*records.AccessControlEntry] { return i.acls.byPattern.values() }
+func (i *Image) ACLs() iter.Seq[*records.AccessControlEntry] { return cow.Values(&i.acls.byPattern) }
 
 // ACLsOf iterates over the access control entries with exactly this pattern.
 func (i *Image) ACLsOf(resourceType, patternType int8, resourceName string) iter.Seq[*records.AccessControlEntry] {
@@ -61,7 +62,7 @@ func (i *Image) MatchingACLs(resourceType int8, resourceName string) iter.Seq[*r
 // yield has ended the iteration.
 func (a *acls) eachWithPattern(pattern string, yield func(*records.AccessControlEntry) bool) bool {
 	more := true
-	a.byPattern.scanFrom(pattern, func(key string, acl *records.AccessControlEntry) bool {
+	cow.ScanFrom(&a.byPattern, pattern, func(key string, acl *records.AccessControlEntry) bool {
 		if !strings.HasPrefix(key, pattern) {
 			return false
 		}
@@ -104,7 +105,7 @@ func (a *acls) eachPrefixed(resourceType int8, name string, yield func(*records.
 // firstFrom returns the first ACL of byPattern whose key is not less than key, or nil.
 func (a *acls) firstFrom(key string) *records.AccessControlEntry {
 	var first *records.AccessControlEntry
-	a.byPattern.scanFrom(key, func(_ string, acl *records.AccessControlEntry) bool {
+	cow.ScanFrom(&a.byPattern, key, func(_ string, acl *records.AccessControlEntry) bool {
 		first = acl
 		return false
 	})
@@ -133,23 +134,23 @@ func patternKey(acl *records.AccessControlEntry) string {
 	return patternPrefix(acl.ResourceType, acl.PatternType, acl.ResourceName) + string(acl.ID[:])
 }
 
-func (e *Edit) replayAccessControlEntry(o *owner, r *records.AccessControlEntry, offset int64) {
-	if _, ok := e.head.acls.byID.get(string(r.ID[:])); ok {
+func (e *Edit) replayAccessControlEntry(o *cow.Owner, r *records.AccessControlEntry, offset int64) {
+	if _, ok := cow.Get(&e.head.acls.byID, string(r.ID[:])); ok {
 		fail(r, offset, "ACL %v exists already", r.ID)
 	}
 
 	acl := *r
 	acl.Unknown = nil // An image drops unknown tagged fields.
-	e.head.acls.byID.set(o, string(acl.ID[:]), &acl)
-	e.head.acls.byPattern.set(o, patternKey(&acl), &acl)
+	cow.Set(&e.head.acls.byID, o, string(acl.ID[:]), &acl)
+	cow.Set(&e.head.acls.byPattern, o, patternKey(&acl), &acl)
 }
 
-func (e *Edit) replayRemoveAccessControlEntry(o *owner, r *records.RemoveAccessControlEntry, offset int64) {
-	acl, ok := e.head.acls.byID.get(string(r.ID[:]))
+func (e *Edit) replayRemoveAccessControlEntry(o *cow.Owner, r *records.RemoveAccessControlEntry, offset int64) {
+	acl, ok := cow.Get(&e.head.acls.byID, string(r.ID[:]))
 	if !ok {
 		fail(r, offset, "there is no ACL %v", r.ID)
 	}
 
-	e.head.acls.byID.delete(o, string(r.ID[:]))
-	e.head.acls.byPattern.delete(o, patternKey(acl))
+	cow.Delete(&e.head.acls.byID, o, string(r.ID[:]))
+	cow.Delete(&e.head.acls.byPattern, o, patternKey(acl))
 }

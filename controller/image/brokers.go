@@ -1,15 +1,14 @@
 package image
 
 // This file has the registrations of brokers (KIP-631), and replays the records that change them. A Broker never changes:
-// a replay stores a changed copy. The parameter o of a replay marks the nodes that the edit may change, see cow.go.
+// a replay stores a changed copy. The parameter o of a replay marks the nodes that the edit may change, see package cow.
 
 import (
 	"iter"
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -84,22 +83,22 @@ func (b *Broker) HasOnlineDir(dir records.UUID) bool {
 }
 
 // Broker returns the broker with this id.
-func (i *Image) Broker(id int32) (*Broker, bool) { return i.brokers.get(id) }
+func (i *Image) Broker(id int32) (*Broker, bool) { return cow.Get(&i.brokers, id) }
 
 // Brokers iterates over all registered brokers by id, including fenced ones.
-func (i *Image) Brokers() iter.Seq[*Broker] { return i.brokers.values() }
+func (i *Image) Brokers() iter.Seq[*Broker] { return cow.Values(&i.brokers) }
 
 // NumBrokers returns the number of registered brokers.
-func (i *Image) NumBrokers() int { return i.brokers.len() }
+func (i *Image) NumBrokers() int { return cow.Len(&i.brokers) }
 
 // BrokerState identifies the state of all brokers. Two images with equal values have equal brokers, because an edit
 // copies the tree before it changes a broker.
-type BrokerState struct{ brokers *btree.Map[int32, *Broker] }
+type BrokerState struct{ lastWriter *cow.Owner }
 
 // BrokerState returns the state of the image's brokers.
-func (i *Image) BrokerState() BrokerState { return BrokerState{i.brokers.entries} }
+func (i *Image) BrokerState() BrokerState { return BrokerState{cow.LastWriter(&i.brokers)} }
 
-func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset int64) {
+func (e *Edit) replayRegisterBroker(o *cow.Owner, r *records.RegisterBroker, offset int64) {
 	if r.BrokerID < 0 {
 		fail(r, offset, "broker id %d", r.BrokerID)
 	}
@@ -107,7 +106,7 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 	endPoints := sortedEndpoints(r.EndPoints)
 	first := slices.IndexFunc(endPoints, func(e records.Endpoint) bool { return e.Name == r.EndPoints[0].Name })
 
-	e.head.brokers.set(o, r.BrokerID, &Broker{
+	cow.Set(&e.head.brokers, o, r.BrokerID, &Broker{
 		ID:                   r.BrokerID,
 		Epoch:                r.BrokerEpoch,
 		IncarnationID:        r.IncarnationID,
@@ -124,18 +123,18 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 	})
 }
 
-func (e *Edit) replayUnregisterBroker(o *owner, r *records.UnregisterBroker, offset int64) {
+func (e *Edit) replayUnregisterBroker(o *cow.Owner, r *records.UnregisterBroker, offset int64) {
 	e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch) // This only checks the record.
-	e.head.brokers.delete(o, r.BrokerID)
-	e.head.producerIDs.blocks.delete(o, r.BrokerID)
+	cow.Delete(&e.head.brokers, o, r.BrokerID)
+	cow.Delete(&e.head.producerIDs.blocks, o, r.BrokerID)
 	e.head.topics.dropUnneededList(o, r.BrokerID)
 }
 
 // replayFencing replays FenceBroker and UnfenceBroker.
-func (e *Edit) replayFencing(o *owner, r records.Record, offset int64, id int32, epoch int64, fenced bool) {
+func (e *Edit) replayFencing(o *cow.Owner, r records.Record, offset int64, id int32, epoch int64, fenced bool) {
 	b := *e.mustGetBroker(r, offset, id, epoch)
 	b.Fenced = fenced
-	e.head.brokers.set(o, b.ID, &b)
+	cow.Set(&e.head.brokers, o, b.ID, &b)
 }
 
 // The values of the fields Fenced and InControlledShutdown in a BrokerRegistrationChange.
@@ -146,7 +145,7 @@ const (
 	flagCleared = -1
 )
 
-func (e *Edit) replayBrokerRegistrationChange(o *owner, r *records.BrokerRegistrationChange, offset int64) {
+func (e *Edit) replayBrokerRegistrationChange(o *cow.Owner, r *records.BrokerRegistrationChange, offset int64) {
 	b := *e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch)
 
 	switch r.Fenced {
@@ -175,13 +174,13 @@ func (e *Edit) replayBrokerRegistrationChange(o *owner, r *records.BrokerRegistr
 		b.CordonedLogDirs = r.CordonedLogDirs
 	}
 
-	e.head.brokers.set(o, b.ID, &b)
+	cow.Set(&e.head.brokers, o, b.ID, &b)
 }
 
 // mustGetBroker returns the broker that a record refers to. It fails unless the record has the
 // current broker epoch.
 func (e *Edit) mustGetBroker(r records.Record, offset int64, id int32, epoch int64) *Broker {
-	b, ok := e.head.brokers.get(id)
+	b, ok := cow.Get(&e.head.brokers, id)
 	if !ok {
 		fail(r, offset, "broker %d is not registered", id)
 	}

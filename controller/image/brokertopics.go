@@ -9,6 +9,7 @@ package image
 import (
 	"slices"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -58,7 +59,7 @@ func (l *topicList) sorted() []string {
 // counted already. The brokers of listed have the topic, as they had a replica of the partition before.
 //
 // A log can name a leader, or a member of the ISR or ELR, that is no replica. Scans must find those too.
-func (all *topics) listTopic(o *owner, name string, p *partition, listed *idList) {
+func (all *topics) listTopic(o *cow.Owner, name string, p *partition, listed *idList) {
 	add := func(brokers ...int32) {
 		for _, broker := range brokers {
 			if broker != records.NoLeader && !listed.has(broker) {
@@ -81,7 +82,7 @@ func (all *topics) listTopic(o *owner, name string, p *partition, listed *idList
 
 // listFor adds a topic to the list of a broker. It drops the needless entries if there are too many, so that creating
 // and deleting topics for years takes no more memory.
-func (all *topics) listFor(o *owner, broker int32, name string) {
+func (all *topics) listFor(o *cow.Owner, broker int32, name string) {
 	load := all.counts.writableLoad(o, broker)
 	load.topics = load.topics.with(name)
 
@@ -93,7 +94,7 @@ func (all *topics) listFor(o *owner, broker int32, name string) {
 	lacksBroker := func(_ int32, p *partition) bool { return !p.replicas.has(broker) && !p.dependsOn(broker) }
 	var needed *topicList
 	for _, name := range load.topics.sorted() {
-		if t, exists := all.byName.get(name); exists && !t.each(lacksBroker) {
+		if t, exists := cow.Get(&all.byName, name); exists && !t.each(lacksBroker) {
 			needed = needed.with(name)
 		}
 	}
@@ -102,7 +103,7 @@ func (all *topics) listFor(o *owner, broker int32, name string) {
 
 // dropUnneededList frees the list of a broker that no partition names. A retired broker gets no further entry, so listFor
 // would never do that.
-func (all *topics) dropUnneededList(o *owner, broker int32) {
+func (all *topics) dropUnneededList(o *cow.Owner, broker int32) {
 	load := all.counts.loadOf(broker)
 	if load.topics != nil && load.replicas == 0 && load.dependent == 0 {
 		all.counts.writableLoad(o, broker).topics = nil
@@ -113,15 +114,15 @@ func (all *topics) dropUnneededList(o *owner, broker int32) {
 // which no partition names the broker. For records.NoLeader it leaves out none.
 func (all *topics) scanOfBroker(broker int32, from string, yield func(name string, t *Topic) bool) {
 	list := all.counts.loadOf(broker).topics
-	if broker == records.NoLeader || list.len() > all.byName.len()/fullScanShare {
-		all.byName.scanFrom(from, yield)
+	if broker == records.NoLeader || list.len() > cow.Len(&all.byName)/fullScanShare {
+		cow.ScanFrom(&all.byName, from, yield)
 		return
 	}
 
 	names := list.sorted()
 	first, _ := slices.BinarySearch(names, from)
 	for _, name := range names[first:] {
-		if t, exists := all.byName.get(name); exists && !yield(name, t) {
+		if t, exists := cow.Get(&all.byName, name); exists && !yield(name, t) {
 			return
 		}
 	}

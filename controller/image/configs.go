@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -24,8 +25,8 @@ const (
 
 // resourceConfigs holds the configs of one resource.
 type resourceConfigs struct {
-	// owner marks the edit that may change the entries in place, see cow.go.
-	owner *owner
+	// owner marks the edit that may change the entries in place, see package cow.
+	owner *cow.Owner
 	// name is the name of the resource.
 	name string
 	// entries are sorted by name. There is at least one.
@@ -52,7 +53,7 @@ func configKey(resourceType int8, name string) string {
 // Config returns the value of one key of a resource, or false if it is not set. It does not look
 // for defaults, not even in other resources.
 func (i *Image) Config(resourceType int8, resourceName, key string) (string, bool) {
-	r, ok := i.configs.get(configKey(resourceType, resourceName))
+	r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
 	if !ok {
 		return "", false
 	}
@@ -66,7 +67,7 @@ func (i *Image) Config(resourceType int8, resourceName, key string) (string, boo
 // Configs iterates over the keys and values of a resource, by key.
 func (i *Image) Configs(resourceType int8, resourceName string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		r, ok := i.configs.get(configKey(resourceType, resourceName))
+		r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
 		if !ok {
 			return
 		}
@@ -80,7 +81,7 @@ func (i *Image) Configs(resourceType int8, resourceName string) iter.Seq2[string
 
 // NumConfigs returns the number of keys that a resource has.
 func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
-	r, ok := i.configs.get(configKey(resourceType, resourceName))
+	r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
 	if !ok {
 		return 0
 	}
@@ -90,7 +91,7 @@ func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
 // ConfigResources iterates over the names of the resources of one type that have configs, by name.
 func (i *Image) ConfigResources(resourceType int8) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		i.configs.scanFrom(configKey(resourceType, ""), func(key string, r *resourceConfigs) bool {
+		cow.ScanFrom(&i.configs, configKey(resourceType, ""), func(key string, r *resourceConfigs) bool {
 			if key[0] != byte(resourceType) {
 				return false // The resources of the next type begin.
 			}
@@ -100,7 +101,7 @@ func (i *Image) ConfigResources(resourceType int8) iter.Seq[string] {
 }
 
 // replayConfig sets a config, or removes it if the record has no value. It accepts the removal of one that is not set.
-func (e *Edit) replayConfig(o *owner, r *records.Config) {
+func (e *Edit) replayConfig(o *cow.Owner, r *records.Config) {
 	key := configKey(r.ResourceType, r.ResourceName)
 	if r.Value == nil {
 		e.removeConfig(o, key, r.Name)
@@ -108,9 +109,9 @@ func (e *Edit) replayConfig(o *owner, r *records.Config) {
 	}
 
 	entry := configEntry{name: r.Name, value: *r.Value}
-	resource, ok := e.head.configs.get(key)
+	resource, ok := cow.Get(&e.head.configs, key)
 	if !ok {
-		e.head.configs.set(o, key, &resourceConfigs{owner: o, name: r.ResourceName, entries: []configEntry{entry}})
+		cow.Set(&e.head.configs, o, key, &resourceConfigs{owner: o, name: r.ResourceName, entries: []configEntry{entry}})
 		return
 	}
 
@@ -124,8 +125,8 @@ func (e *Edit) replayConfig(o *owner, r *records.Config) {
 }
 
 // removeConfig removes a config from the resource with a configKey. With its last config, the resource leaves the image.
-func (e *Edit) removeConfig(o *owner, key, name string) {
-	resource, ok := e.head.configs.get(key)
+func (e *Edit) removeConfig(o *cow.Owner, key, name string) {
+	resource, ok := cow.Get(&e.head.configs, key)
 	if !ok {
 		return
 	}
@@ -135,7 +136,7 @@ func (e *Edit) removeConfig(o *owner, key, name string) {
 	}
 
 	if len(resource.entries) == 1 {
-		e.head.configs.delete(o, key)
+		cow.Delete(&e.head.configs, o, key)
 		return
 	}
 	resource = e.makeConfigsWritable(o, key, resource)
@@ -144,11 +145,11 @@ func (e *Edit) removeConfig(o *owner, key, name string) {
 
 // makeConfigsWritable returns the configs of a resource for changes in place. If an image shares them, it puts a copy
 // into the head.
-func (e *Edit) makeConfigsWritable(o *owner, key string, resource *resourceConfigs) *resourceConfigs {
+func (e *Edit) makeConfigsWritable(o *cow.Owner, key string, resource *resourceConfigs) *resourceConfigs {
 	if resource.owner == o {
 		return resource
 	}
 	own := &resourceConfigs{owner: o, name: resource.name, entries: slices.Clone(resource.entries)}
-	e.head.configs.set(o, key, own)
+	cow.Set(&e.head.configs, o, key, own)
 	return own
 }

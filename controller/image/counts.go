@@ -4,7 +4,10 @@ package image
 // no scan of all partitions. The scans in scans.go also use them to end early, so a count that is too low would make
 // them miss partitions.
 
-import "yakt/records"
+import (
+	"yakt/controller/image/internal/cow"
+	"yakt/records"
+)
 
 // counts summarizes all partitions of an image.
 type counts struct {
@@ -16,15 +19,15 @@ type counts struct {
 	unpreferred int
 	elections   Elections
 	// blocks has the counts of the brokers. The key is the broker id divided by loadBlockSize.
-	blocks tree[int32, *loadBlock]
+	blocks cow.Map[int32, *loadBlock]
 	// lastBlock is the block that an edit has changed last. It saves most searches in blocks.
 	lastBlock *loadBlock
 }
 
 // loadBlock counts the partitions of loadBlockSize brokers with consecutive ids.
 type loadBlock struct {
-	// owner marks the edit that has created the block. Only that one may change it, see cow.go.
-	owner *owner
+	// owner marks the edit that has created the block. Only that one may change it, see package cow.
+	owner *cow.Owner
 	// key is the key of the block in counts.blocks.
 	key int32
 	// brokers has the counts of each broker, by the lowest loadBlockBits bits of its id.
@@ -89,7 +92,7 @@ func (i *Image) Elections() Elections { return i.topics.counts.elections }
 
 // add puts a partition into all counts if delta is 1, and takes it out if delta is -1. The other functions with a delta
 // use it in the same way.
-func (c *counts) add(o *owner, p *partition, delta int) {
+func (c *counts) add(o *cow.Owner, p *partition, delta int) {
 	c.partitions += delta
 	c.addLeadership(p, delta)
 	c.addLoad(o, p, int32(delta))
@@ -97,7 +100,7 @@ func (c *counts) add(o *owner, p *partition, delta int) {
 }
 
 // change replaces the old state of a partition with the new one in the counts.
-func (c *counts) change(o *owner, before, after *partition) {
+func (c *counts) change(o *cow.Owner, before, after *partition) {
 	c.addLeadership(before, -1)
 	c.addLeadership(after, 1)
 
@@ -144,7 +147,7 @@ func (c *counts) addElection(before *partition, leader int32, recoveryState int8
 
 // addLoad counts a partition for its leader, and for each broker on which it depends. These must be the brokers for which
 // partition.dependsOn is true.
-func (c *counts) addLoad(o *owner, p *partition, delta int32) {
+func (c *counts) addLoad(o *cow.Owner, p *partition, delta int32) {
 	if p.hasLeader() {
 		load := c.writableLoad(o, p.leader)
 		load.leads += delta
@@ -163,7 +166,7 @@ func (c *counts) addLoad(o *owner, p *partition, delta int32) {
 
 // addReplicas counts a partition for the broker of each replica, and whether it lacks a leader. The first replica is its
 // preferred leader.
-func (c *counts) addReplicas(o *owner, p *partition, delta int32) {
+func (c *counts) addReplicas(o *cow.Owner, p *partition, delta int32) {
 	for i, id := range p.replicas.all() {
 		load := c.writableLoad(o, id)
 		load.replicas += delta
@@ -177,7 +180,7 @@ func (c *counts) addReplicas(o *owner, p *partition, delta int32) {
 }
 
 // addDependent counts a partition as one that depends on each of these brokers.
-func (c *counts) addDependent(o *owner, brokers *idList, delta int32) {
+func (c *counts) addDependent(o *cow.Owner, brokers *idList, delta int32) {
 	for _, id := range brokers.all() {
 		c.writableLoad(o, id).dependent += delta
 	}
@@ -185,7 +188,7 @@ func (c *counts) addDependent(o *owner, brokers *idList, delta int32) {
 
 // loadOf returns the counts of a broker. They are zero for one that no partition names.
 func (c *counts) loadOf(broker int32) brokerLoad {
-	block, ok := c.blocks.get(broker >> loadBlockBits)
+	block, ok := cow.Get(&c.blocks, broker>>loadBlockBits)
 	if !ok {
 		return brokerLoad{}
 	}
@@ -193,7 +196,7 @@ func (c *counts) loadOf(broker int32) brokerLoad {
 }
 
 // writableLoad returns the counts of a broker for changes in place.
-func (c *counts) writableLoad(o *owner, broker int32) *brokerLoad {
+func (c *counts) writableLoad(o *cow.Owner, broker int32) *brokerLoad {
 	key := broker >> loadBlockBits
 	// lastBlock outlives the edit that has set it. With another owner it belongs to an image, and must not change.
 	if c.lastBlock == nil || c.lastBlock.owner != o || c.lastBlock.key != key {
@@ -203,8 +206,8 @@ func (c *counts) writableLoad(o *owner, broker int32) *brokerLoad {
 }
 
 // writableBlock returns a block for changes in place. It creates one that is missing, and copies one that an image shares.
-func (c *counts) writableBlock(o *owner, key int32) *loadBlock {
-	old, exists := c.blocks.get(key)
+func (c *counts) writableBlock(o *cow.Owner, key int32) *loadBlock {
+	old, exists := cow.Get(&c.blocks, key)
 	if exists && old.owner == o {
 		return old
 	}
@@ -213,7 +216,7 @@ func (c *counts) writableBlock(o *owner, key int32) *loadBlock {
 	if exists {
 		block.brokers = old.brokers
 	}
-	c.blocks.set(o, key, block)
+	cow.Set(&c.blocks, o, key, block)
 	return block
 }
 

@@ -6,6 +6,7 @@ package image
 import (
 	"iter"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -17,20 +18,20 @@ func (i *Image) MetadataVersion() records.MetadataVersion {
 // FeatureLevel returns the finalized level of a feature, or 0 if it is off. kraft.version is in
 // control records instead, see [Image.KRaftVersion].
 func (i *Image) FeatureLevel(name string) int16 {
-	level, _ := i.features.get(name)
+	level, _ := cow.Get(&i.features, name)
 	return level
 }
 
 // Features iterates over the finalized features and their levels, by name. This includes
 // metadata.version.
-func (i *Image) Features() iter.Seq2[string, int16] { return i.features.scan }
+func (i *Image) Features() iter.Seq2[string, int16] { return cow.All(&i.features) }
 
 // ELREnabled reports whether partitions have eligible leader replicas (KIP-966).
 func (i *Image) ELREnabled() bool { return i.FeatureLevel(records.FeatureELRVersion) >= 1 }
 
 // replayFeatureLevel stores a level, or removes the feature at level 0. It fails on a metadata.version that this
 // release does not know.
-func (e *Edit) replayFeatureLevel(o *owner, r *records.FeatureLevel, offset int64) {
+func (e *Edit) replayFeatureLevel(o *cow.Owner, r *records.FeatureLevel, offset int64) {
 	switch {
 	case r.Name == records.FeatureKRaftVersion:
 		// Control records hold this level, so the record is ignored.
@@ -39,9 +40,9 @@ func (e *Edit) replayFeatureLevel(o *owner, r *records.FeatureLevel, offset int6
 	case r.Name == records.FeatureMetadataVersion && !records.MetadataVersion(r.Level).Known():
 		fail(r, offset, "unknown metadata.version %d", r.Level)
 	case r.Level == 0:
-		e.head.features.delete(o, r.Name)
+		cow.Delete(&e.head.features, o, r.Name)
 	default:
-		e.head.features.set(o, r.Name, r.Level)
+		cow.Set(&e.head.features, o, r.Name, r.Level)
 	}
 }
 

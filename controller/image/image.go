@@ -5,7 +5,7 @@
 // It belongs to one goroutine. [Edit.Image] returns the new state, and is cheap enough for a call
 // after each operation. Several edits can start from the same image at the same time.
 //
-// All state is in copy-on-write ordered trees (cow.go). An edit modifies in place only the nodes
+// All state is in copy-on-write ordered maps (package cow). An edit modifies in place only the nodes
 // that it has created since its last call of Image. An image shares its slices and pointers with
 // later images, so callers must not write to them.
 //
@@ -20,6 +20,7 @@ package image
 import (
 	"fmt"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -32,21 +33,21 @@ type Image struct {
 	timestamp int64
 
 	// features has the level of each finalized feature that is on, by name.
-	features tree[string, int16]
+	features cow.Map[string, int16]
 	// brokers and controllers have the registrations, by node id.
-	brokers     tree[int32, *Broker]
-	controllers tree[int32, *records.RegisterController]
+	brokers     cow.Map[int32, *Broker]
+	controllers cow.Map[int32, *records.RegisterController]
 	topics      topics
 	// configs has the configs of each resource that has any, by configKey.
-	configs tree[string, *resourceConfigs]
+	configs cow.Map[string, *resourceConfigs]
 	// quotas has the client quotas of each entity that has any, by QuotaKey.
-	quotas      tree[string, *Quota]
+	quotas      cow.Map[string, *Quota]
 	producerIDs producerIDs
 	acls        acls
 	// scram has the SCRAM credentials, by scramKey.
-	scram tree[string, *ScramCredential]
+	scram cow.Map[string, *ScramCredential]
 	// tokens has the delegation tokens, by token id.
-	tokens tree[string, *records.DelegationToken]
+	tokens cow.Map[string, *records.DelegationToken]
 	quorum quorum
 
 	// stable is the image before the open metadata transaction, or nil if none is open.
@@ -72,7 +73,7 @@ type Edit struct {
 	head Image
 	// owner marks the nodes that the edit has created since its last call of Image. No image has them yet, so the edit
 	// may change them in place. It is nil if there are none.
-	owner *owner
+	owner *cow.Owner
 	// frozen is an immutable copy of the head. It is nil if the head has changed since the copy was made.
 	frozen *Image
 	// lastTopic is the topic that the edit has written last, or nil. It belongs to the current owner. It saves a search,
@@ -104,10 +105,10 @@ func (e *Edit) View() *Image {
 }
 
 // beginWrite prepares a change of the head. It returns the owner of the nodes that the edit creates.
-func (e *Edit) beginWrite() *owner {
+func (e *Edit) beginWrite() *cow.Owner {
 	e.frozen = nil
 	if e.owner == nil {
-		e.owner = new(owner)
+		e.owner = new(cow.Owner)
 	}
 	return e.owner
 }

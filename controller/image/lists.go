@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -67,13 +68,13 @@ const maxLists = 1 << 16
 //
 // The key of a list is the bytes of its elements, one after another.
 type listTables struct {
-	ids  tree[string, *idList]
-	dirs tree[string, *dirList]
+	ids  cow.Map[string, *idList]
+	dirs cow.Map[string, *dirList]
 }
 
 // intern returns the shared list with these ids. The hints are lists that are likely to be equal, such as the replicas for
 // an ISR. If one is, that saves the search in the table.
-func (l *listTables) intern(o *owner, ids []int32, hints ...*idList) *idList {
+func (l *listTables) intern(o *cow.Owner, ids []int32, hints ...*idList) *idList {
 	for _, hint := range hints {
 		if slices.Equal(ids, hint.all()) {
 			return hint
@@ -85,7 +86,7 @@ func (l *listTables) intern(o *owner, ids []int32, hints ...*idList) *idList {
 }
 
 // internReplicas returns the shared lists with these replicas and directories.
-func (l *listTables) internReplicas(o *owner, ids []int32, dirs []records.UUID) (*idList, *dirList) {
+func (l *listTables) internReplicas(o *cow.Owner, ids []int32, dirs []records.UUID) (*idList, *dirList) {
 	list, created := l.internIDs(o, ids)
 	if created {
 		// This write to a list is no data race, because no other goroutine has the list yet.
@@ -100,7 +101,7 @@ func (l *listTables) internReplicas(o *owner, ids []int32, dirs []records.UUID) 
 }
 
 // internIDs returns the table's list with these ids. If there is none, it adds one and reports that.
-func (l *listTables) internIDs(o *owner, ids []int32) (list *idList, created bool) {
+func (l *listTables) internIDs(o *cow.Owner, ids []int32) (list *idList, created bool) {
 	if len(ids) == 0 {
 		return nil, false
 	}
@@ -110,18 +111,18 @@ func (l *listTables) internIDs(o *owner, ids []int32) (list *idList, created boo
 	for _, id := range ids {
 		key = binary.BigEndian.AppendUint32(key, uint32(id))
 	}
-	if known, ok := l.ids.get(string(key)); ok {
+	if known, ok := cow.Get(&l.ids, string(key)); ok {
 		return known, false
 	}
 
-	if l.ids.len() >= maxLists {
-		l.ids = tree[string, *idList]{}
+	if cow.Len(&l.ids) >= maxLists {
+		l.ids = cow.Map[string, *idList]{}
 	}
 	list = &idList{ids: slices.Clone(ids)}
 	for _, id := range ids {
 		list.bits |= idBit(id)
 	}
-	l.ids.set(o, string(key), list)
+	cow.Set(&l.ids, o, string(key), list)
 	return list, true
 }
 
@@ -130,7 +131,7 @@ func (l *listTables) internIDs(o *owner, ids []int32) (list *idList, created boo
 const dirKeyBufferSize = 128
 
 // internDirs returns the table's list with these directories. If there is none, it adds one.
-func (l *listTables) internDirs(o *owner, ids []records.UUID) *dirList {
+func (l *listTables) internDirs(o *cow.Owner, ids []records.UUID) *dirList {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -140,14 +141,14 @@ func (l *listTables) internDirs(o *owner, ids []records.UUID) *dirList {
 	for i := range ids {
 		key = append(key, ids[i][:]...)
 	}
-	if known, ok := l.dirs.get(string(key)); ok {
+	if known, ok := cow.Get(&l.dirs, string(key)); ok {
 		return known
 	}
 
-	if l.dirs.len() >= maxLists {
-		l.dirs = tree[string, *dirList]{}
+	if cow.Len(&l.dirs) >= maxLists {
+		l.dirs = cow.Map[string, *dirList]{}
 	}
 	list := &dirList{ids: slices.Clone(ids)}
-	l.dirs.set(o, string(key), list)
+	cow.Set(&l.dirs, o, string(key), list)
 	return list
 }

@@ -7,6 +7,7 @@ package image
 import (
 	"slices"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -171,7 +172,7 @@ func (p *partition) setExtras(x extras) {
 }
 
 // newPartition returns the partition that the record creates.
-func newPartition(lists *listTables, o *owner, r *records.Partition, offset int64) partition {
+func newPartition(lists *listTables, o *cow.Owner, r *records.Partition, offset int64) partition {
 	if len(r.Directories) != 0 && len(r.Directories) != len(r.Replicas) {
 		fail(r, offset, "%d replicas and %d directories", len(r.Replicas), len(r.Directories))
 	}
@@ -204,7 +205,7 @@ func newPartition(lists *listTables, o *owner, r *records.Partition, offset int6
 
 // change applies a PartitionChange in place, and raises the partition epoch. A list that is nil in the record stays as
 // it is.
-func (p *partition) change(lists *listTables, o *owner, r *records.PartitionChange, offset int64) {
+func (p *partition) change(lists *listTables, o *cow.Owner, r *records.PartitionChange, offset int64) {
 	if r.Replicas != nil || len(r.Directories) > 0 {
 		p.changeReplicas(lists, o, r, offset)
 	}
@@ -240,7 +241,7 @@ func (p *partition) change(lists *listTables, o *owner, r *records.PartitionChan
 
 // changeReplicas applies the replicas and the directories of a PartitionChange. It fails unless each replica has exactly
 // one directory afterwards, because readers look up a replica's directory by its position.
-func (p *partition) changeReplicas(lists *listTables, o *owner, r *records.PartitionChange, offset int64) {
+func (p *partition) changeReplicas(lists *listTables, o *cow.Owner, r *records.PartitionChange, offset int64) {
 	replicas := p.replicas.all()
 	dirs := p.dirs.all()
 	if r.Replicas != nil {
@@ -258,7 +259,7 @@ func (p *partition) changeReplicas(lists *listTables, o *owner, r *records.Parti
 }
 
 // changeExtras applies the lists of a PartitionChange that belong to a reassignment or to the eligible leader replicas.
-func (p *partition) changeExtras(lists *listTables, o *owner, r *records.PartitionChange) {
+func (p *partition) changeExtras(lists *listTables, o *cow.Owner, r *records.PartitionChange) {
 	x := p.getExtras()
 	if r.RemovingReplicas != nil {
 		x.removing = lists.intern(o, r.RemovingReplicas, x.removing)

@@ -6,6 +6,7 @@ package image
 import (
 	"iter"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -20,7 +21,7 @@ type producerIDs struct {
 	// next is the first id that is not assigned.
 	next int64
 	// blocks has the latest block of each broker, by broker id.
-	blocks tree[int32, ProducerIDBlock]
+	blocks cow.Map[int32, ProducerIDBlock]
 }
 
 // NextProducerID returns the first producer id that is not assigned.
@@ -29,10 +30,10 @@ func (i *Image) NextProducerID() int64 { return i.producerIDs.next }
 // ProducerIDBlocks iterates over the brokers with producer ids and the latest block of each. Use it
 // only for display. Checkpoints do not contain the blocks, so nodes can have different ones.
 func (i *Image) ProducerIDBlocks() iter.Seq2[int32, ProducerIDBlock] {
-	return i.producerIDs.blocks.scan
+	return cow.All(&i.producerIDs.blocks)
 }
 
-func (e *Edit) replayProducerIDs(o *owner, r *records.ProducerIDs, offset int64) {
+func (e *Edit) replayProducerIDs(o *cow.Owner, r *records.ProducerIDs, offset int64) {
 	ids := &e.head.producerIDs
 
 	// The next id must grow with each block. If it went back, two producers could get the same id.
@@ -43,7 +44,7 @@ func (e *Edit) replayProducerIDs(o *owner, r *records.ProducerIDs, offset int64)
 	// The record of a checkpoint has the broker id -1, and is no block of any broker.
 	if r.BrokerID >= 0 {
 		block := ProducerIDBlock{First: ids.next, Count: r.NextProducerID - ids.next}
-		ids.blocks.set(o, r.BrokerID, block)
+		cow.Set(&ids.blocks, o, r.BrokerID, block)
 	}
 	ids.next = r.NextProducerID
 }

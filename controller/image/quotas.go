@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -33,14 +34,14 @@ type QuotaValue struct {
 }
 
 // Quotas iterates over all entities with quotas, in a fixed order.
-func (i *Image) Quotas() iter.Seq[*Quota] { return i.quotas.values() }
+func (i *Image) Quotas() iter.Seq[*Quota] { return cow.Values(&i.quotas) }
 
 // NumQuotas returns the number of entities with quotas.
-func (i *Image) NumQuotas() int { return i.quotas.len() }
+func (i *Image) NumQuotas() int { return cow.Len(&i.quotas) }
 
 // Quota returns the quotas of an entity. Its parts must be sorted by type.
 func (i *Image) Quota(entity ...records.QuotaEntity) (*Quota, bool) {
-	return i.quotas.get(QuotaKey(entity))
+	return cow.Get(&i.quotas, QuotaKey(entity))
 }
 
 // Value returns one quota of the entity. The receiver may be nil.
@@ -80,12 +81,12 @@ func QuotaKey(entity []records.QuotaEntity) string {
 }
 
 // replayClientQuota sets or removes one quota of an entity. With its last quota, the entity leaves the image.
-func (e *Edit) replayClientQuota(o *owner, r *records.ClientQuota) {
+func (e *Edit) replayClientQuota(o *cow.Owner, r *records.ClientQuota) {
 	entity := sortedEntity(r.Entity)
 	key := QuotaKey(entity)
 
 	var values []QuotaValue
-	if old, ok := e.head.quotas.get(key); ok {
+	if old, ok := cow.Get(&e.head.quotas, key); ok {
 		values = slices.Clone(old.Values) // Earlier images keep the old list.
 	}
 
@@ -102,10 +103,10 @@ func (e *Edit) replayClientQuota(o *owner, r *records.ClientQuota) {
 	}
 
 	if len(values) == 0 {
-		e.head.quotas.delete(o, key)
+		cow.Delete(&e.head.quotas, o, key)
 		return
 	}
-	e.head.quotas.set(o, key, &Quota{Entity: entity, Values: values})
+	cow.Set(&e.head.quotas, o, key, &Quota{Entity: entity, Values: values})
 }
 
 // sortedEntity returns a copy of the parts of an entity, sorted by type and without unknown tags. Records that list the

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -41,9 +42,9 @@ func (i *Image) walk(reuse bool, yield func(records.Record) bool) {
 	level := i.recordLevel()
 
 	i.walkFeatures(put)
-	i.brokers.scan(func(_ int32, b *Broker) bool { return put(b.record(level)) })
+	cow.Scan(&i.brokers, func(_ int32, b *Broker) bool { return put(b.record(level)) })
 	if level.HasControllerRegistration() {
-		i.controllers.scan(func(_ int32, c *records.RegisterController) bool { return put(c) })
+		cow.Scan(&i.controllers, func(_ int32, c *records.RegisterController) bool { return put(c) })
 	}
 
 	i.walkTopics(level, reuse, put)
@@ -54,12 +55,12 @@ func (i *Image) walk(reuse bool, yield func(records.Record) bool) {
 		put(&records.ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: i.producerIDs.next})
 	}
 
-	i.acls.byID.scan(func(_ string, acl *records.AccessControlEntry) bool { return put(acl) })
+	cow.Scan(&i.acls.byID, func(_ string, acl *records.AccessControlEntry) bool { return put(acl) })
 	if level.HasScram() {
-		i.scram.scan(func(_ string, c *ScramCredential) bool { return put(c.record()) })
+		cow.Scan(&i.scram, func(_ string, c *ScramCredential) bool { return put(c.record()) })
 	}
 	if level.HasDelegationTokens() {
-		i.tokens.scan(func(_ string, t *records.DelegationToken) bool { return put(t) })
+		cow.Scan(&i.tokens, func(_ string, t *records.DelegationToken) bool { return put(t) })
 	}
 }
 
@@ -70,7 +71,7 @@ func (i *Image) walkFeatures(put func(records.Record) bool) {
 		put(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(finalized)})
 	}
 
-	i.features.scan(func(name string, level int16) bool {
+	cow.Scan(&i.features, func(name string, level int16) bool {
 		if name == records.FeatureMetadataVersion {
 			return true
 		}
@@ -81,7 +82,7 @@ func (i *Image) walkFeatures(put func(records.Record) bool) {
 // walkTopics puts the record of each topic, followed by those of its partitions with the fields that the level has.
 func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(records.Record) bool) {
 	record := new(records.Partition)
-	i.topics.byName.scan(func(name string, t *Topic) bool {
+	cow.Scan(&i.topics.byName, func(name string, t *Topic) bool {
 		if !put(&records.Topic{Name: name, TopicID: t.ID}) {
 			return false
 		}
@@ -108,7 +109,7 @@ func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(r
 
 // walkConfigs puts a record for each config, resource by resource.
 func (i *Image) walkConfigs(put func(records.Record) bool) {
-	i.configs.scan(func(key string, resource *resourceConfigs) bool {
+	cow.Scan(&i.configs, func(key string, resource *resourceConfigs) bool {
 		resourceType := int8(key[0]) // See configKey.
 		for _, e := range resource.entries {
 			r := &records.Config{ResourceType: resourceType, ResourceName: resource.name, Name: e.name, Value: &e.value}
@@ -122,7 +123,7 @@ func (i *Image) walkConfigs(put func(records.Record) bool) {
 
 // walkQuotas puts a record for each quota, entity by entity.
 func (i *Image) walkQuotas(put func(records.Record) bool) {
-	i.quotas.scan(func(_ string, q *Quota) bool {
+	cow.Scan(&i.quotas, func(_ string, q *Quota) bool {
 		for _, v := range q.Values {
 			if !put(&records.ClientQuota{Entity: q.Entity, Key: v.Key, Value: v.Value}) {
 				return false

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -41,11 +42,11 @@ type ScramCredential struct {
 }
 
 // ScramCredentials iterates over all credentials by user, then mechanism.
-func (i *Image) ScramCredentials() iter.Seq[*ScramCredential] { return i.scram.values() }
+func (i *Image) ScramCredentials() iter.Seq[*ScramCredential] { return cow.Values(&i.scram) }
 
 // ScramCredential returns a user's credential for one mechanism.
 func (i *Image) ScramCredential(user string, mechanism int8) (*ScramCredential, bool) {
-	return i.scram.get(scramKey(user, mechanism))
+	return cow.Get(&i.scram, scramKey(user, mechanism))
 }
 
 // scramKey returns the key of a credential in Image.scram. The credentials of one user are adjacent.
@@ -56,8 +57,8 @@ func scramKey(user string, mechanism int8) string {
 	return string(key)
 }
 
-func (e *Edit) replayUserScramCredential(o *owner, r *records.UserScramCredential) {
-	e.head.scram.set(o, scramKey(r.Name, r.Mechanism), &ScramCredential{
+func (e *Edit) replayUserScramCredential(o *cow.Owner, r *records.UserScramCredential) {
+	cow.Set(&e.head.scram, o, scramKey(r.Name, r.Mechanism), &ScramCredential{
 		User:       r.Name,
 		Mechanism:  r.Mechanism,
 		Salt:       append(Secret{}, r.Salt...),
@@ -67,8 +68,8 @@ func (e *Edit) replayUserScramCredential(o *owner, r *records.UserScramCredentia
 	})
 }
 
-func (e *Edit) replayRemoveUserScramCredential(o *owner, r *records.RemoveUserScramCredential, offset int64) {
-	existed := e.head.scram.delete(o, scramKey(r.Name, r.Mechanism))
+func (e *Edit) replayRemoveUserScramCredential(o *cow.Owner, r *records.RemoveUserScramCredential, offset int64) {
+	existed := cow.Delete(&e.head.scram, o, scramKey(r.Name, r.Mechanism))
 	if !existed {
 		fail(r, offset, "user %q has no credential for mechanism %d", r.Name, r.Mechanism)
 	}

@@ -10,15 +10,18 @@ import (
 	"iter"
 	"time"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
 // DelegationTokens iterates over all delegation tokens by id. Callers must not modify them. No
 // record has a token's secret, see TokenHMAC.
-func (i *Image) DelegationTokens() iter.Seq[*records.DelegationToken] { return i.tokens.values() }
+func (i *Image) DelegationTokens() iter.Seq[*records.DelegationToken] { return cow.Values(&i.tokens) }
 
 // DelegationToken returns the token with an id. Callers must not modify it.
-func (i *Image) DelegationToken(id string) (*records.DelegationToken, bool) { return i.tokens.get(id) }
+func (i *Image) DelegationToken(id string) (*records.DelegationToken, bool) {
+	return cow.Get(&i.tokens, id)
+}
 
 // TokenHMAC returns the secret of a delegation token. A client that authenticates with the token
 // has it as base64. All brokers and controllers derive it from the same key.
@@ -35,7 +38,7 @@ type TokenIndex struct {
 	key Secret
 	// tokensOwner marks the edit that last changed the tokens of the indexed image. Images in which it is the same have
 	// the same tokens.
-	tokensOwner *owner
+	tokensOwner *cow.Owner
 	// ids are the ids of the tokens, in ascending order.
 	ids []string
 	// secretPrefixes has the first eight bytes of each token's secret, in the order of ids.
@@ -57,14 +60,14 @@ func (x *TokenIndex) WithOtherKey(key Secret) *TokenIndex {
 
 // Update returns the index of an image's tokens. It only computes the secrets that x lacks.
 func (x *TokenIndex) Update(i *Image) *TokenIndex {
-	if i.tokens.owner == x.tokensOwner {
+	if cow.LastWriter(&i.tokens) == x.tokensOwner {
 		return x
 	}
 
-	count := i.tokens.len()
+	count := cow.Len(&i.tokens)
 	next := &TokenIndex{
 		key:            x.key,
-		tokensOwner:    i.tokens.owner,
+		tokensOwner:    cow.LastWriter(&i.tokens),
 		ids:            make([]string, 0, count),
 		secretPrefixes: make([]uint64, 0, count),
 	}
@@ -78,7 +81,7 @@ func (x *TokenIndex) Update(i *Image) *TokenIndex {
 
 	// The old index and the image have their ids in the same order, so one pass over both finds the known tokens.
 	old := 0
-	i.tokens.scan(func(id string, _ *records.DelegationToken) bool {
+	cow.Scan(&i.tokens, func(id string, _ *records.DelegationToken) bool {
 		next.ids = append(next.ids, id)
 
 		for old < len(x.ids) && x.ids[old] < id {
@@ -131,14 +134,14 @@ func TokenExpiry(t *records.DelegationToken) int64 {
 	return min(t.MaxTimestamp, t.ExpirationTimestamp)
 }
 
-func (e *Edit) replayDelegationToken(o *owner, r *records.DelegationToken) {
+func (e *Edit) replayDelegationToken(o *cow.Owner, r *records.DelegationToken) {
 	t := *r
 	t.Renewers = append([]string{}, r.Renewers...) // The list is never nil.
 	t.Unknown = nil                                // An image drops unknown tagged fields.
-	e.head.tokens.set(o, t.TokenID, &t)
+	cow.Set(&e.head.tokens, o, t.TokenID, &t)
 }
 
 // replayRemoveDelegationToken accepts an unknown token, as in Apache Kafka.
-func (e *Edit) replayRemoveDelegationToken(o *owner, r *records.RemoveDelegationToken) {
-	e.head.tokens.delete(o, r.TokenID)
+func (e *Edit) replayRemoveDelegationToken(o *cow.Owner, r *records.RemoveDelegationToken) {
+	cow.Delete(&e.head.tokens, o, r.TokenID)
 }

@@ -4,13 +4,14 @@ package image
 //
 // A topic keeps its partitions in chunks, so a change of one partition copies only its topic's list of chunks and one
 // chunk. Topics and chunks are copy-on-write like the trees: an edit changes in place only those that have its owner,
-// see cow.go.
+// see package cow.
 
 import (
 	"iter"
 	"slices"
 	"strings"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -20,7 +21,7 @@ type Topic struct {
 	Name string
 
 	// owner marks the edit that has created this version of the topic. Only that one may change it.
-	owner         *owner
+	owner         *cow.Owner
 	numPartitions int
 	// chunks has the partitions. The index is the partition id divided by chunkSize. A chunk without partitions is nil.
 	chunks []*chunk
@@ -40,7 +41,7 @@ const (
 // chunk holds up to chunkSize partitions with consecutive ids.
 type chunk struct {
 	// owner marks the edit that has created this version of the chunk. Only that one may change it.
-	owner *owner
+	owner *cow.Owner
 	// present has a bit for each element of partitions that exists. There can be gaps, because Apache's checkpoints
 	// can have partitions in any order.
 	present uint32
@@ -127,11 +128,11 @@ func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) boo
 
 // topics holds the topics of an image.
 type topics struct {
-	byName tree[string, *Topic]
+	byName cow.Map[string, *Topic]
 	byID   topicIDs
 	// byMetric has the names with a '.' or '_', by metricKey. Metrics replace each '.' with a '_', so different topics
 	// can have the same name there.
-	byMetric tree[string, string]
+	byMetric cow.Map[string, string]
 	// lists has the lists of brokers and directories that the partitions share.
 	lists listTables
 	// counts summarizes the partitions. Each change of a partition must update it.
@@ -144,31 +145,31 @@ func (i *Image) Topic(id records.UUID) (*Topic, bool) {
 	if !ok {
 		return nil, false
 	}
-	return i.topics.byName.get(name)
+	return cow.Get(&i.topics.byName, name)
 }
 
 // TopicByName returns the topic with this name.
-func (i *Image) TopicByName(name string) (*Topic, bool) { return i.topics.byName.get(name) }
+func (i *Image) TopicByName(name string) (*Topic, bool) { return cow.Get(&i.topics.byName, name) }
 
 // Topics iterates over the topics by name.
-func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.byName.values() }
+func (i *Image) Topics() iter.Seq[*Topic] { return cow.Values(&i.topics.byName) }
 
 // TopicsFrom iterates by name over the topics whose names are not less than name.
 func (i *Image) TopicsFrom(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topics.byName.scanFrom(name, func(_ string, t *Topic) bool { return yield(t) })
+		cow.ScanFrom(&i.topics.byName, name, func(_ string, t *Topic) bool { return yield(t) })
 	}
 }
 
 // NumTopics returns the number of topics.
-func (i *Image) NumTopics() int { return i.topics.byName.len() }
+func (i *Image) NumTopics() int { return cow.Len(&i.topics.byName) }
 
 // CollidingTopics iterates over the other topics that have the same name in metrics, where each '.'
 // is a '_'. Kafka refuses a new topic that collides.
 func (i *Image) CollidingTopics(name string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		prefix := metricKey(name, "")
-		i.topics.byMetric.scanFrom(prefix, func(key, other string) bool {
+		cow.ScanFrom(&i.topics.byMetric, prefix, func(key, other string) bool {
 			if !strings.HasPrefix(key, prefix) {
 				return false
 			}
@@ -190,12 +191,12 @@ func metricKey(topic, suffix string) string {
 }
 
 // replayTopic adds a topic without partitions.
-func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
+func (e *Edit) replayTopic(o *cow.Owner, r *records.Topic, offset int64) {
 	all := &e.head.topics
 	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
 
 	// Each write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
-	other, nameTaken := all.byName.set(o, t.Name, t)
+	other, nameTaken := cow.Set(&all.byName, o, t.Name, t)
 	if nameTaken {
 		fail(r, offset, "topic %q exists already, with id %v", r.Name, other.ID)
 	}
@@ -204,13 +205,13 @@ func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
 	}
 
 	if strings.ContainsAny(t.Name, "._") {
-		all.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
+		cow.Set(&all.byMetric, o, metricKey(t.Name, t.Name), t.Name)
 	}
 	e.lastTopic = t
 }
 
 // replayRemoveTopic removes a topic with its partitions and its configs.
-func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64) {
+func (e *Edit) replayRemoveTopic(o *cow.Owner, r *records.RemoveTopic, offset int64) {
 	all := &e.head.topics
 	t, ok := e.head.Topic(r.TopicID)
 	if !ok {
@@ -222,17 +223,17 @@ func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64)
 		return true
 	})
 
-	all.byName.delete(o, t.Name)
+	cow.Delete(&all.byName, o, t.Name)
 	all.byID.delete(o, r.TopicID)
-	all.byMetric.delete(o, metricKey(t.Name, t.Name))
-	e.head.configs.delete(o, configKey(ConfigTopic, t.Name))
+	cow.Delete(&all.byMetric, o, metricKey(t.Name, t.Name))
+	cow.Delete(&e.head.configs, o, configKey(ConfigTopic, t.Name))
 
 	// Otherwise a later record for the removed topic could still find it there.
 	e.lastTopic = nil
 }
 
 // replayPartition adds a partition, or replaces the whole state of one that exists.
-func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
+func (e *Edit) replayPartition(o *cow.Owner, r *records.Partition, offset int64) {
 	if r.PartitionID < 0 || r.PartitionID >= MaxPartitions {
 		fail(r, offset, "partition id %d", r.PartitionID)
 	}
@@ -272,7 +273,7 @@ func (c *chunk) grow(n int) {
 }
 
 // replayPartitionChange changes a partition that exists.
-func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offset int64) {
+func (e *Edit) replayPartitionChange(o *cow.Owner, r *records.PartitionChange, offset int64) {
 	t := e.writableTopic(o, r, r.TopicID, offset)
 	if t.find(r.PartitionID) == nil {
 		fail(r, offset, "topic %q has no partition %d", t.Name, r.PartitionID)
@@ -289,9 +290,9 @@ func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offse
 }
 
 // replayClearELR removes the eligible leader replicas (KIP-966) of one topic, or of all if the record names none.
-func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
+func (e *Edit) replayClearELR(o *cow.Owner, r *records.ClearELR, offset int64) {
 	if r.TopicName != "" {
-		t, ok := e.head.topics.byName.get(r.TopicName)
+		t, ok := cow.Get(&e.head.topics.byName, r.TopicName)
 		if !ok {
 			fail(r, offset, "there is no topic %q", r.TopicName)
 		}
@@ -307,7 +308,7 @@ func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
 
 // clearELR removes the eligible leader replicas and the last known leaders of a topic. A partition that has neither does
 // not change, and keeps its epoch.
-func (e *Edit) clearELR(o *owner, t *Topic) {
+func (e *Edit) clearELR(o *cow.Owner, t *Topic) {
 	t.each(func(id int32, p *partition) bool {
 		x := p.getExtras()
 		if x.elr == nil && x.lastKnownELR == nil {
@@ -326,7 +327,7 @@ func (e *Edit) clearELR(o *owner, t *Topic) {
 }
 
 // writableTopic returns the topic with this id for changes in place. If there is none, the replay of r fails.
-func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset int64) *Topic {
+func (e *Edit) writableTopic(o *cow.Owner, r records.Record, id records.UUID, offset int64) *Topic {
 	if e.lastTopic != nil && e.lastTopic.ID == id {
 		return e.lastTopic
 	}
@@ -341,7 +342,7 @@ func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset
 
 // makeTopicWritable returns the head's version of the topic for changes in place. If an image shares the topic, it puts a
 // copy into the head. The copy still shares its chunks.
-func (e *Edit) makeTopicWritable(o *owner, t *Topic) *Topic {
+func (e *Edit) makeTopicWritable(o *cow.Owner, t *Topic) *Topic {
 	if t.owner == o {
 		return t
 	}
@@ -353,14 +354,14 @@ func (e *Edit) makeTopicWritable(o *owner, t *Topic) *Topic {
 	own := *t
 	own.owner = o
 	own.chunks = slices.Clone(t.chunks)
-	e.head.topics.byName.set(o, own.Name, &own)
+	cow.Set(&e.head.topics.byName, o, own.Name, &own)
 	e.lastTopic = &own
 	return &own
 }
 
 // writableChunk returns the chunk of a partition for changes in place. It creates one that is missing, and copies one that
 // an image shares. The topic must be writable.
-func (t *Topic) writableChunk(o *owner, id int32) *chunk {
+func (t *Topic) writableChunk(o *cow.Owner, id int32) *chunk {
 	index := int(id) >> chunkBits
 	for len(t.chunks) <= index {
 		t.chunks = append(t.chunks, nil)

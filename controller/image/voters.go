@@ -6,6 +6,7 @@ package image
 import (
 	"iter"
 
+	"yakt/controller/image/internal/cow"
 	"yakt/records"
 )
 
@@ -86,22 +87,24 @@ func (e *Edit) ReplayControl(c records.ControlRecord, offset int64) {
 // modify it. A registration remains after the controller is gone, until a client removes it
 // (KIP-1312).
 func (i *Image) Controller(id int32) (*records.RegisterController, bool) {
-	return i.controllers.get(id)
+	return cow.Get(&i.controllers, id)
 }
 
 // Controllers iterates over the registered controllers by id.
-func (i *Image) Controllers() iter.Seq[*records.RegisterController] { return i.controllers.values() }
+func (i *Image) Controllers() iter.Seq[*records.RegisterController] {
+	return cow.Values(&i.controllers)
+}
 
-func (e *Edit) replayRegisterController(o *owner, r *records.RegisterController) {
+func (e *Edit) replayRegisterController(o *cow.Owner, r *records.RegisterController) {
 	c := *r
 	c.EndPoints = sortedEndpoints(r.EndPoints)
 	c.Features = sortedFeatures(r.Features)
 	c.Unknown = nil // An image drops unknown tagged fields.
-	e.head.controllers.set(o, c.ControllerID, &c)
+	cow.Set(&e.head.controllers, o, c.ControllerID, &c)
 }
 
-func (e *Edit) replayUnregisterController(o *owner, r *records.UnregisterController, offset int64) {
-	existed := e.head.controllers.delete(o, r.ControllerID)
+func (e *Edit) replayUnregisterController(o *cow.Owner, r *records.UnregisterController, offset int64) {
+	existed := cow.Delete(&e.head.controllers, o, r.ControllerID)
 	if !existed {
 		fail(r, offset, "controller %d is not registered", r.ControllerID)
 	}
