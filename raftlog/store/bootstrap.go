@@ -24,9 +24,9 @@ const admittedAsMember = 1
 // own BootstrapCluster makes two writes. A crash between them would leave a node with a term and no
 // quorum.
 func (s *Store) Bootstrap(members raft.Configuration) error {
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	setConfiguration(batch, bootstrapIndex, bootstrapTerm, members)
-	if err := s.writeSynced(batch, "bootstrap the log"); err != nil {
+	if err := writeSynced(s, batch, "bootstrap the log"); err != nil {
 		return err
 	}
 
@@ -48,8 +48,8 @@ type Takeover struct {
 	Then []records.Batch
 }
 
-// addTo adds the entries and the new term to a write.
-func (t Takeover) addTo(batch *pebble.Batch) {
+// addTakeover adds the entries and the new term of a Takeover to a write.
+func addTakeover(batch *pebble.Batch, t Takeover) {
 	setConfiguration(batch, t.Index, t.Term, t.Members)
 
 	index := t.Index
@@ -62,9 +62,9 @@ func (t Takeover) addTo(batch *pebble.Batch) {
 // TakeOver appends a Takeover to a log that was copied into this store, as the last write to that copy. The caller
 // closes the store afterwards, because LastIndex and Term do not reflect this write.
 func (s *Store) TakeOver(t Takeover) error {
-	batch := s.db.NewBatch()
-	t.addTo(batch)
-	return s.writeSynced(batch, "append the new quorum's first entries to the copied log")
+	batch := database(s).NewBatch()
+	addTakeover(batch, t)
+	return writeSynced(s, batch, "append the new quorum's first entries to the copied log")
 }
 
 // Recover appends a Takeover that has this node as the only member, and gives the database a new identity. Old members
@@ -73,8 +73,8 @@ func (s *Store) TakeOver(t Takeover) error {
 //
 // All of that is one write. The caller closes the store afterwards, because LastIndex and Term do not reflect it.
 func (s *Store) Recover(newIdentity, formerIdentity Identity, takeover Takeover) error {
-	batch := s.db.NewBatch()
-	takeover.addTo(batch)
+	batch := database(s).NewBatch()
+	addTakeover(batch, takeover)
 
 	// The caller replaces meta.properties after this write. If it crashes before that, Identity.Confirm recognizes
 	// the old file by the former identity.
@@ -85,7 +85,7 @@ func (s *Store) Recover(newIdentity, formerIdentity Identity, takeover Takeover)
 	if newIdentity.Joined {
 		setStable(batch, string(KeyAdmitted), []byte{admittedAsMember})
 	}
-	return s.writeSynced(batch, "make this node the whole quorum")
+	return writeSynced(s, batch, "make this node the whole quorum")
 }
 
 // setConfiguration adds an entry with the members of the quorum to a write, and makes its term the current one.

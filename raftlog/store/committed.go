@@ -44,7 +44,7 @@ func (s *Store) SyncCommitted() error {
 }
 
 // addCommitted adds the bound to a write, unless the database has it already.
-func (s *Store) addCommitted(batch *pebble.Batch) {
+func addCommitted(s *Store, batch *pebble.Batch) {
 	value, changed := s.takeCommitted()
 	if changed {
 		setStable(batch, committedName, value)

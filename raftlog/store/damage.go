@@ -100,25 +100,25 @@ func checkUnlistedFiles(fs vfs.FS, dir string, used []fileNumber) (needed []file
 	if err != nil {
 		return nil, missingOr(err, dir)
 	}
-	database, err := pebble.Peek(dir, fs)
+	found, err := pebble.Peek(dir, fs)
 	if err != nil {
 		return nil, missingOr(err, dir)
 	}
 
 	// Pebble writes its options as the last step of each start.
-	wasOpened := database.OptionsFilename != "" || len(used) > 0
-	if !database.Exists {
+	wasOpened := found.OptionsFilename != "" || len(used) > 0
+	if !found.Exists {
 		if wasOpened || slices.ContainsFunc(names, isPebbleDataFile) {
 			return nil, &Damage{Path: fs.PathJoin(dir, manifestMarkerPrefix+"*"), Problem: fileMissing}
 		}
 		return nil, nil
 	}
-	if wasOpened && database.FormatMajorVersion == pebble.FormatDefault {
+	if wasOpened && found.FormatMajorVersion == pebble.FormatDefault {
 		return nil, &Damage{Path: fs.PathJoin(dir, "marker.format-version.*"), Problem: fileMissing}
 	}
 
 	// Each release advances this number before it deletes a log. So the list stays true after a release that ignores it.
-	firstNeeded, err := firstUnflushedWAL(fs, database.ManifestFilename)
+	firstNeeded, err := firstUnflushedWAL(fs, found.ManifestFilename)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func checkUnlistedFiles(fs vfs.FS, dir string, used []fileNumber) (needed []file
 	if err := checkLastWrite(fs, dir, names, firstNeeded); err != nil {
 		return nil, err
 	}
-	return needed, checkSomeWALIsLeft(fs, dir, database, firstNeeded)
+	return needed, checkSomeWALIsLeft(fs, dir, found, firstNeeded)
 }
 
 // isPebbleDataFile reports whether a name is that of a table or of a write-ahead log.
@@ -146,9 +146,9 @@ func isPebbleDataFile(name string) bool {
 //
 // A start writes a new manifest, then a new log, and then its options. Only a crash between the first two steps leaves
 // a database without a log that it needs.
-func checkSomeWALIsLeft(fs vfs.FS, dir string, database *pebble.DBDesc, firstNeeded fileNumber) error {
-	options, _ := parseFileName(fs.PathBase(database.OptionsFilename), "OPTIONS-", "")
-	manifest, _ := parseFileName(fs.PathBase(database.ManifestFilename), "MANIFEST-", "")
+func checkSomeWALIsLeft(fs vfs.FS, dir string, found *pebble.DBDesc, firstNeeded fileNumber) error {
+	options, _ := parseFileName(fs.PathBase(found.OptionsFilename), "OPTIONS-", "")
+	manifest, _ := parseFileName(fs.PathBase(found.ManifestFilename), "MANIFEST-", "")
 	if options < manifest {
 		return nil
 	}
@@ -169,15 +169,15 @@ func checkSomeWALIsLeft(fs vfs.FS, dir string, database *pebble.DBDesc, firstNee
 // cannot be opened for another reason, which a start reports.
 func checkListedFilesOf(fs vfs.FS, dir string) error {
 	s := &Store{fs: unlockedFS{fs}, dir: dir}
-	opts := s.options(nil, slog.New(slog.DiscardHandler))
+	opts := pebbleOptions(s, nil, slog.New(slog.DiscardHandler))
 	opts.ReadOnly = true
 
 	var err error
-	s.db, err = s.openDatabase(dir, opts)
+	s.db, err = openDatabase(s, dir, opts)
 	if err != nil {
 		return refusedTable(fs, dir, err)
 	}
-	defer s.db.Close()
+	defer database(s).Close()
 
 	if damage, found := errors.AsType[*Damage](s.checkListedFiles()); found {
 		return damage
@@ -211,7 +211,7 @@ func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), ni
 
 // checkListedFiles checks the files that the open database names: its tables, and the snapshots.
 func (s *Store) checkListedFiles() error {
-	levels, err := s.db.SSTables()
+	levels, err := database(s).SSTables()
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (s *Store) checkSomeSnapshotIsLeft() error {
 		return err
 	}
 
-	_, closer, err := s.db.Get(entryKey(bootstrapIndex))
+	_, closer, err := database(s).Get(entryKey(bootstrapIndex))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return results[len(results)-1]
 	}

@@ -26,7 +26,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // smallOptions makes Pebble rotate, reuse and flush its logs after a few entries.
 func smallOptions(s *Store) *pebble.Options {
-	opts := s.options(nil, quiet)
+	opts := pebbleOptions(s, nil, quiet)
 	opts.MemTableSize = 32 << 10
 	return opts
 }
@@ -43,12 +43,12 @@ func runRelease(fs vfs.FS, isOld bool, sizes []int, acknowledge func(index uint6
 	if isOld {
 		opts := smallOptions(s)
 		opts.EventListener.WALCreated = nil
-		must(s.upgradeFormat(DatabaseDir, opts))
-		s.db, err = s.openDatabase(DatabaseDir, opts)
+		must(upgradeFormat(s, DatabaseDir, opts))
+		s.db, err = openDatabase(s, DatabaseDir, opts)
 		must(err)
 		must(s.load())
 	} else {
-		_, err = s.open(smallOptions(s))
+		_, err = openStore(s, smallOptions(s))
 		must(err)
 	}
 
@@ -261,7 +261,7 @@ func openInDataDir(t *testing.T, fs vfs.FS, dir string) *Store {
 	s := &Store{fs: fs, dir: fs.PathJoin(dir, DatabaseDir)}
 	must(MakeDir(fs, s.dir))
 	must(NewIdentity("", 1).Write(fs, dir))
-	_, err := s.open(smallOptions(s))
+	_, err := openStore(s, smallOptions(s))
 	must(err)
 	t.Cleanup(func() { s.Close() })
 	return s
@@ -335,7 +335,7 @@ func TestRemainsHaveTheNewestVersionOfEachEntry(t *testing.T) {
 	for index := range uint64(4) {
 		appendEpoch(index+1, int32(index+1))
 	}
-	must(s.db.Flush())
+	must(database(s).Flush())
 	must(s.DeleteRange(3, 4))
 	appendEpoch(3, 7)
 	must(s.Close())

@@ -13,7 +13,7 @@ import (
 // encode returns the key and the value of an entry.
 func encode(t testing.TB, s *Store, l *raft.Log) (key, value []byte) {
 	t.Helper()
-	b := s.db.NewBatch()
+	b := database(s).NewBatch()
 	defer b.Close()
 	setEntry(b, l)
 	r := b.Reader()

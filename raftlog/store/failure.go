@@ -74,45 +74,42 @@ func CatchPanic(f func() error) (err error) {
 	return f()
 }
 
-// openResult is the result of openDatabase.
-type openResult struct {
-	db  *pebble.DB
-	err error
-}
-
 // openDatabase is pebble.Open, except that it returns after a failed flush. Pebble waits for a flush while it opens,
 // and repeats one that fails forever, as on a full disk. Nothing can cancel that. So pebble.Open runs on a goroutine
 // of its own. After such a failure the database is abandoned, and holds its lock until the process ends.
-func (s *Store) openDatabase(dir string, opts *pebble.Options) (*pebble.DB, error) {
-	results := make(chan openResult, 1)
-	s.pendingOpen.Store(&results)
+func openDatabase(s *Store, dir string, opts *pebble.Options) (*pebble.DB, error) {
+	outcome := make(chan error, 1)
+	s.pendingOpen.Store(&outcome)
 
+	var db *pebble.DB
 	go func() {
-		var db *pebble.DB
 		err := CatchPanic(func() (err error) {
 			db, err = pebble.Open(dir, opts)
 			return err
 		})
-		s.finishOpen(openResult{db: db, err: err})
+		s.finishOpen(err)
 	}()
 
-	// The result comes from that goroutine, or from one on which Pebble reports a failure, whichever is first.
-	result := <-results
-	return result.db, result.err
+	// The outcome comes from that goroutine, or from one on which Pebble reports a failure, whichever is first.
+	if err := <-outcome; err != nil {
+		return nil, err
+	}
+	return db, nil
 }
 
-// finishOpen makes a waiting openDatabase return a result. It returns false, and does nothing, if none waits.
-func (s *Store) finishOpen(result openResult) (wasWaiting bool) {
-	results := s.pendingOpen.Swap(nil)
-	if results == nil {
+// finishOpen makes a waiting openDatabase return, with err if that is not nil. It returns false, and does nothing, if
+// none waits.
+func (s *Store) finishOpen(err error) (wasWaiting bool) {
+	outcome := s.pendingOpen.Swap(nil)
+	if outcome == nil {
 		return false
 	}
-	*results <- result
+	*outcome <- err
 	return true
 }
 
 // eventListener returns the callbacks that receive the failures which Pebble encounters on its own goroutines.
-func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventListener {
+func eventListener(s *Store, dir string, logger *slog.Logger) *pebble.EventListener {
 	var flush, compaction latestError
 
 	return &pebble.EventListener{
@@ -166,7 +163,7 @@ func (s *Store) failInBackground(dir string, err error, isFailedFlush bool) {
 		return
 	}
 
-	wasOpening := s.finishOpen(openResult{err: err})
+	wasOpening := s.finishOpen(err)
 	if wasOpening {
 		// The database is abandoned. This goroutine blocks forever, because a return would start the next flush.
 		select {}
@@ -206,7 +203,7 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 	}
 
 	l.store.fail(err)
-	wasOpening := l.store.finishOpen(openResult{err: err})
+	wasOpening := l.store.finishOpen(err)
 
 	// Pebble calls this on the goroutine that writes, or on one of its own that flushes or compacts. By phase:
 	//

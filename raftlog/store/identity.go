@@ -126,9 +126,9 @@ func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
 	s.directoryID.Store(&valid.Directory)
 
 	if !inDatabase {
-		batch := s.db.NewBatch()
+		batch := database(s).NewBatch()
 		must(batch.Set([]byte{keyIdentity}, []byte(id.databaseText()), nil))
-		return id, s.writeSynced(batch, "store the identity")
+		return id, writeSynced(s, batch, "store the identity")
 	}
 	if valid != id {
 		return valid, valid.Write(fs, dir)
@@ -171,7 +171,7 @@ func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, er
 
 // identityRow returns the text of the identity under a key of the database, or "" if there is none.
 func (s *Store) identityRow(key []byte) (string, error) {
-	value, closer, err := s.db.Get(key)
+	value, closer, err := database(s).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return "", nil
 	}

@@ -26,7 +26,7 @@ type writePosition struct {
 }
 
 // rememberWrite takes a write that has been synced. The caller holds writeMu.
-func (s *Store) rememberWrite(wal fileNumber, batch *pebble.Batch) {
+func rememberWrite(s *Store, wal fileNumber, batch *pebble.Batch) {
 	position := writePosition{wal: wal, sequence: batch.SeqNum()}
 	if previous := s.lastWrite.Load(); previous != nil {
 		position.sequence = max(position.sequence, previous.sequence+1) // Pebble empties a large batch, with its number.

@@ -53,13 +53,13 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	for _, entry := range logs {
 		size += entryHeaderLen + len(entry.Data) + len(entry.Extensions) + entryRowOverhead
 	}
-	batch := s.db.NewBatchWithSize(size + committedRowLen)
+	batch := database(s).NewBatchWithSize(size + committedRowLen)
 	for _, entry := range logs {
 		setEntry(batch, entry)
 	}
-	s.addCommitted(batch) // Here the commit index costs no sync of its own.
+	addCommitted(s, batch) // Here the commit index costs no sync of its own.
 
-	if err := s.writeSynced(batch, "append to the log"); err != nil {
+	if err := writeSynced(s, batch, "append to the log"); err != nil {
 		return s.exitOnError(err)
 	}
 	s.counters.entries.Add(int64(len(logs)))
@@ -152,9 +152,9 @@ func (s *Store) truncate(from, to uint64) error {
 
 // deleteEntries deletes a range of entries, including both ends, from the database in one synced write.
 func (s *Store) deleteEntries(from, to uint64) error {
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	must(batch.DeleteRange(entryKey(from), entryKey(to+1), nil)) // Pebble's range excludes its end.
 
-	err := s.writeSynced(batch, fmt.Sprintf("delete entries %d to %d", from, to))
+	err := writeSynced(s, batch, fmt.Sprintf("delete entries %d to %d", from, to))
 	return s.exitOnError(err)
 }

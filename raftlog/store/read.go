@@ -38,7 +38,7 @@ func (s *Store) Entry(index uint64, l *raft.Log) error {
 	defer release()
 
 	key := entryKey(index)
-	value, closer, err := s.db.Get(key)
+	value, closer, err := database(s).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return raft.ErrLogNotFound
 	}
@@ -81,7 +81,7 @@ func (s *Store) Read(out []byte, indexes []uint64, maxBytes int) (_ []byte, take
 // readOne is Read for one entry, which it looks up by its key.
 func (s *Store) readOne(out []byte, index uint64, maxBytes int) (_ []byte, taken int, err error) {
 	key := entryKey(index)
-	value, closer, err := s.db.Get(key)
+	value, closer, err := database(s).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return out, 0, raft.ErrLogNotFound
 	}
@@ -102,7 +102,7 @@ func (s *Store) readOne(out []byte, index uint64, maxBytes int) (_ []byte, taken
 
 // readMany is Read for several entries, which it finds with one iterator.
 func (s *Store) readMany(out []byte, indexes []uint64, maxBytes int) (_ []byte, taken int, err error) {
-	it, err := s.iterator(indexes[0], indexes[len(indexes)-1])
+	it, err := iterateEntries(s, indexes[0], indexes[len(indexes)-1])
 	if err != nil {
 		return out, 0, err
 	}
@@ -153,9 +153,9 @@ func fits(out, data []byte, maxBytes int) bool {
 	return len(out) == 0 || len(out)+len(data) <= maxBytes
 }
 
-// iterator returns an iterator over the entries from first to last, including both.
-func (s *Store) iterator(first, last uint64) (*pebble.Iterator, error) {
-	return s.db.NewIter(&pebble.IterOptions{LowerBound: entryKey(first), UpperBound: entryKey(last + 1)})
+// iterateEntries returns an iterator over the entries from first to last, including both.
+func iterateEntries(s *Store, first, last uint64) (*pebble.Iterator, error) {
+	return database(s).NewIter(&pebble.IterOptions{LowerBound: entryKey(first), UpperBound: entryKey(last + 1)})
 }
 
 // Scan calls f with each entry from first to last. data is only valid during the call. Scan returns an error at the
@@ -166,7 +166,7 @@ func (s *Store) Scan(first, last uint64, f func(index, term uint64, kind raft.Lo
 		return nil
 	}
 
-	it, err := s.iterator(first, last)
+	it, err := iterateEntries(s, first, last)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func snapshotKey(name string) []byte { return append([]byte{keySnapshot}, name..
 // SnapshotRows calls f with the row of each snapshot, in the order of their file names, until f returns an error.
 // The row is only valid during the call.
 func (s *Store) SnapshotRows(f func(name string, row []byte) error) error {
-	it, err := s.iterateKind(keySnapshot)
+	it, err := iterateKind(s, keySnapshot)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (s *Store) SnapshotRows(f func(name string, row []byte) error) error {
 // entries stay, and raft compares them with the leader's. Without the no-op, a deposed leader could
 // not follow again, because the new leader would ask it for an entry that it can never find.
 func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) error {
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	must(batch.Set(snapshotKey(name), row, nil))
 
 	inLog, err := s.hasEntry(index, term)
@@ -48,7 +48,7 @@ func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) er
 		replaceWithNoop(batch, index, term)
 	}
 
-	if err := s.writeSynced(batch, "store the description of snapshot "+name); err != nil {
+	if err := writeSynced(s, batch, "store the description of snapshot "+name); err != nil {
 		return s.exitOnError(err)
 	}
 
@@ -84,9 +84,9 @@ func replaceWithNoop(batch *pebble.Batch, index, term uint64) {
 // DeleteSnapshotRow deletes the row of a snapshot. Only raft's goroutines may call it, because a failure ends the
 // goroutine.
 func (s *Store) DeleteSnapshotRow(name string) error {
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	must(batch.Delete(snapshotKey(name), nil))
 
-	err := s.writeSynced(batch, "delete the description of snapshot "+name)
+	err := writeSynced(s, batch, "delete the description of snapshot "+name)
 	return s.exitOnError(err)
 }

@@ -59,18 +59,18 @@ func (s *Store) Set(key, value []byte) error {
 	defer unblock()
 
 	name := string(key)
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	if name == voteCandidateName {
-		s.addPendingVoteTerm(batch)
+		addPendingVoteTerm(s, batch)
 	}
 	setStable(batch, name, value)
 
-	err := s.writeSynced(batch, "store "+name)
+	err := writeSynced(s, batch, "store "+name)
 	return s.exitOnError(err)
 }
 
 // addPendingVoteTerm moves the term of a vote from memory into a write, if there is one that waits for its candidate.
-func (s *Store) addPendingVoteTerm(batch *pebble.Batch) {
+func addPendingVoteTerm(s *Store, batch *pebble.Batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -109,9 +109,9 @@ func (s *Store) SetUint64(key []byte, v uint64) error {
 	unblock := s.markBlocked()
 	defer unblock()
 
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	setStable(batch, name, encodeUint64(v))
-	err := s.writeSynced(batch, "store "+name)
+	err := writeSynced(s, batch, "store "+name)
 	return s.exitOnError(err)
 }
 
@@ -128,9 +128,9 @@ func (s *Store) setTerm(term uint64) error {
 	unblock := s.markBlocked()
 	defer unblock()
 
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	setStable(batch, currentTermName, encodeUint64(term))
-	if err := s.writeSynced(batch, "store the term"); err != nil {
+	if err := writeSynced(s, batch, "store the term"); err != nil {
 		return s.exitOnError(err)
 	}
 
@@ -210,7 +210,7 @@ func (s *Store) Value(key []byte) ([]byte, error) {
 	}
 	defer release()
 
-	value, closer, err := s.db.Get(stableKey(string(key)))
+	value, closer, err := database(s).Get(stableKey(string(key)))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, ErrNotFound
 	}
@@ -223,7 +223,7 @@ func (s *Store) Value(key []byte) ([]byte, error) {
 
 // SetValue stores a stable value, and returns once it is durable. Any goroutine may call it.
 func (s *Store) SetValue(key, value []byte) error {
-	batch := s.db.NewBatch()
+	batch := database(s).NewBatch()
 	setStable(batch, string(key), value)
 	operation := "store " + string(key)
 
@@ -233,7 +233,7 @@ func (s *Store) SetValue(key, value []byte) error {
 		// The deferred function also runs if writeSynced never returns. It then sends this first error.
 		err := fmt.Errorf("raftlog: %s: the database failed", operation)
 		defer func() { outcome <- err }()
-		err = s.writeSynced(batch, operation)
+		err = writeSynced(s, batch, operation)
 	}()
 	return <-outcome
 }

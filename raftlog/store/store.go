@@ -71,7 +71,8 @@ import (
 //
 // The store begins no write before the previous one is durable. checkWALTail relies on that.
 type Store struct {
-	db *pebble.DB
+	// db is a *pebble.DB. Use the function database, which says why the type is hidden.
+	db any
 	// fs and dir say where the database is.
 	fs  vfs.FS
 	dir string
@@ -99,8 +100,8 @@ type Store struct {
 	lostFile atomic.Pointer[Damage]
 	// started is set by ReportFailures. From then on a failure goes to onFail, and can end a goroutine of raft.
 	started atomic.Bool
-	// pendingOpen is the channel on which openDatabase waits for its result. It is nil at all other times.
-	pendingOpen atomic.Pointer[chan openResult]
+	// pendingOpen is the channel on which openDatabase waits for its outcome. It is nil at all other times.
+	pendingOpen atomic.Pointer[chan error]
 	// blockedSince is when raft's main goroutine began to wait for the disk. It is nil while that does not wait.
 	blockedSince atomic.Pointer[time.Time]
 
@@ -132,6 +133,14 @@ type Store struct {
 	// counters has the figures that Metrics reports about writes.
 	counters writeCounters
 }
+
+// database returns the store's Pebble database.
+//
+// No field or method of Store, not even a private one, may have a type that leads to pebble.DB, such as pebble.Batch.
+// Go would compile all of Pebble's generic types again in each package that can reach a Store, which takes minutes in
+// all. Code that needs such a type in its signature is therefore a function with the store as its first parameter.
+// TestGenericsDoNotLeak checks the result.
+func database(s *Store) *pebble.DB { return s.db.(*pebble.DB) }
 
 // These are the beginnings of the keys. The comment on Store describes their rows.
 const (
@@ -167,8 +176,8 @@ func AdviceOnDamage() string {
 // receives the first failure after ReportFailures, on the goroutine that encounters it.
 func Open(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error)) (*Store, error) {
 	s := &Store{fs: fs, dir: dir, onFail: onFail}
-	opts := s.options(lock, logger)
-	return s.open(opts)
+	opts := pebbleOptions(s, lock, logger)
+	return openStore(s, opts)
 }
 
 // OpenReporting is Open with ReportFailures in effect from the beginning, for a command that writes a database
@@ -178,26 +187,26 @@ func OpenReporting(
 ) (*Store, error) {
 	s := &Store{fs: fs, dir: dir, onFail: onFail}
 	s.ReportFailures()
-	opts := s.options(lock, logger)
-	return s.open(opts)
+	opts := pebbleOptions(s, lock, logger)
+	return openStore(s, opts)
 }
 
 // OpenReadOnly is Open for an existing database, and changes no file.
 func OpenReadOnly(fs vfs.FS, dir string, lock *pebble.Lock) (*Store, error) {
 	s := &Store{fs: fs, dir: dir}
-	opts := s.options(lock, slog.New(slog.DiscardHandler))
+	opts := pebbleOptions(s, lock, slog.New(slog.DiscardHandler))
 	opts.ReadOnly = true
-	return s.open(opts)
+	return openStore(s, opts)
 }
 
-// options returns Pebble's options for this store. Through them, Pebble reports its failures to the store.
-func (s *Store) options(lock *pebble.Lock, logger *slog.Logger) *pebble.Options {
+// pebbleOptions returns Pebble's options for this store. Through them, Pebble reports its failures to the store.
+func pebbleOptions(s *Store, lock *pebble.Lock, logger *slog.Logger) *pebble.Options {
 	opts := &pebble.Options{
 		FS:                 pebbleFS{FS: s.fs, store: s},
 		Lock:               lock,
 		FormatMajorVersion: pebbleFormat,
 		Logger:             pebbleLogger{logger: logger, store: s},
-		EventListener:      s.eventListener(s.dir, logger),
+		EventListener:      eventListener(s, s.dir, logger),
 
 		// These limits are small, because a controller is idle most of the time, and its log is short. Brokers
 		// read new entries at once, from the memtable.
@@ -211,8 +220,8 @@ func (s *Store) options(lock *pebble.Lock, logger *slog.Logger) *pebble.Options 
 	return opts
 }
 
-// open checks the files of the database, opens it, and loads the values that the store keeps in memory.
-func (s *Store) open(opts *pebble.Options) (*Store, error) {
+// openStore checks the files of the database, opens it, and loads the values that the store keeps in memory.
+func openStore(s *Store, opts *pebble.Options) (*Store, error) {
 	dir := s.dir
 
 	// The checks come before Pebble opens the database, because it would drop the damaged or orphaned data.
@@ -224,12 +233,12 @@ func (s *Store) open(opts *pebble.Options) (*Store, error) {
 		return nil, err
 	}
 	if !opts.ReadOnly {
-		if err := s.upgradeFormat(dir, opts); err != nil {
+		if err := upgradeFormat(s, dir, opts); err != nil {
 			return nil, fmt.Errorf("raftlog: prepare the database in %s: %w", dir, err)
 		}
 	}
 
-	s.db, err = s.openDatabase(dir, opts)
+	s.db, err = openDatabase(s, dir, opts)
 	if err != nil {
 		return nil, s.explainFailedOpen(err)
 	}
@@ -275,7 +284,7 @@ func (s *Store) load() error {
 
 // loadEndsOfLog reads the indexes of the first and the last entry into memory.
 func (s *Store) loadEndsOfLog() error {
-	it, err := s.iterateKind(keyEntry)
+	it, err := iterateKind(s, keyEntry)
 	if err != nil {
 		return err
 	}
@@ -290,8 +299,8 @@ func (s *Store) loadEndsOfLog() error {
 }
 
 // iterateKind returns an iterator over all rows whose key begins with this byte.
-func (s *Store) iterateKind(kind byte) (*pebble.Iterator, error) {
-	return s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
+func iterateKind(s *Store, kind byte) (*pebble.Iterator, error) {
+	return database(s).NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
 }
 
 // Close closes the database. Later reads return ErrClosed. Only the first call has an effect.
@@ -304,7 +313,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.leaveLastWrite()
-	return errors.Join(s.db.Close(), s.wals.close())
+	return errors.Join(database(s).Close(), s.wals.close())
 }
 
 // keepOpen keeps the database open until the caller calls release, or returns ErrClosed. Pebble panics if a closed

@@ -282,16 +282,16 @@ func lastOffset(write []byte) int64 {
 
 // upgradeFormat opens and closes a database that is new or has an older format. Pebble creates the
 // write-ahead log before it raises the format, so the first log would have no marks. This way nothing is written to it.
-func (s *Store) upgradeFormat(dir string, opts *pebble.Options) error {
-	database, err := pebble.Peek(dir, opts.FS)
+func upgradeFormat(s *Store, dir string, opts *pebble.Options) error {
+	found, err := pebble.Peek(dir, opts.FS)
 	if err != nil {
 		return err
 	}
-	if database.Exists && database.FormatMajorVersion >= opts.FormatMajorVersion {
+	if found.Exists && found.FormatMajorVersion >= opts.FormatMajorVersion {
 		return nil
 	}
 
-	db, err := s.openDatabase(dir, opts)
+	db, err := openDatabase(s, dir, opts)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 // writeSynced writes a batch, returns once it is durable, and closes it. operation names the write in the error.
 // A failed write is final: the store refuses all later ones.
-func (s *Store) writeSynced(batch *pebble.Batch, operation string) error {
+func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 	defer batch.Close()
 
 	// With one write at a time, an intact write proves that all earlier ones were synced. That is how the next start
@@ -36,11 +36,11 @@ func (s *Store) writeSynced(batch *pebble.Batch, operation string) error {
 
 	s.counters.syncs.Add(1)
 	start := time.Now()
-	if err := s.db.Apply(batch, pebble.Sync); err != nil {
+	if err := database(s).Apply(batch, pebble.Sync); err != nil {
 		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
 	}
 	s.counters.times.ObserveTime(time.Since(start))
-	s.rememberWrite(wal, batch) // This precedes the next check, so that a loss knows each acknowledged write.
+	rememberWrite(s, wal, batch) // This precedes the next check, so that a loss knows each acknowledged write.
 
 	// Pebble can report a failed write to its logger, which fails the store, while Apply returns nil.
 	if s.Err() != nil {
@@ -130,7 +130,7 @@ func (s *Store) Metrics() Metrics {
 	}
 	defer release()
 
-	ofPebble := s.db.Metrics()
+	ofPebble := database(s).Metrics()
 	metrics.Files = ofPebble.WAL.Files + ofPebble.Total().TablesCount
 	metrics.DiskBytes = ofPebble.WAL.Size + ofPebble.Table.Local.LiveSize
 	return metrics
