@@ -1,7 +1,10 @@
 package harness
 
+// This file puts tests into tiers. CONTRIBUTING.md describes the tiers.
+
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"runtime/debug"
@@ -9,6 +12,18 @@ import (
 	"testing"
 	"time"
 )
+
+// Slow marks a test that takes more than about a second and a half, but needs nothing except Go. A plain
+// `go test` skips it. It runs with the long suites, when -run selects it, and with YAKT_SLOW=1, which .ci/run sets
+// for the race detector. Call it outside of synctest.Test.
+func Slow(t testing.TB) {
+	t.Helper()
+	selected := flag.Lookup("test.run").Value.String() != ""
+	if selected || os.Getenv("YAKT_SLOW") == "1" {
+		return
+	}
+	Long(t)
+}
 
 // Long skips a test of the long suites unless YAKT_LONG is 1. Call it outside of synctest.Test.
 //
