@@ -39,19 +39,45 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	builtIn = dir
-	path, name, args := filepath.Join(dir, "yakt"), "yakt", []string{"build"}
+	path, name, build := filepath.Join(dir, "yakt"), "yakt", Go(root, "build")
 	if os.Getenv("YAKT_TEST_RACE") == "1" {
-		name, args = "yakt-race", append(args, "-race")
+		// The race detector needs cgo. The tag keeps Pebble on the zstd in Go that a release has.
+		name = "yakt-race"
+		build.Args = append(build.Args, "-race", "-tags=pebblegozstd")
+		build.Env = append(build.Env, "CGO_ENABLED=1")
 	}
 	if overlay := os.Getenv("YAKT_TEST_OVERLAY"); overlay != "" {
-		name, args = "yakt-changed", append(args, "-overlay", overlay)
+		name = "yakt-changed"
+		build.Args = append(build.Args, "-overlay", overlay)
 	}
-	return path, buildShared(root, name, args, path)
+	return path, buildShared(build, name, path)
 })
 
-// buildShared builds the program in the user's cache, and copies it to a path. Go links nothing while the file
-// there is up to date, so all packages share one link.
-func buildShared(root, name string, args []string, path string) error {
+// Go returns a go command that compiles as the release does, without cgo. Tests thus run the program that ships, and
+// nobody waits for zstd's C code. An empty dir is the directory of the package under test.
+func Go(dir string, args ...string) *exec.Cmd {
+	cmd := exec.Command("go", args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+	return cmd
+}
+
+// GoIn is [Go] for a subcommand, such as build, in the source of an earlier commit. Outside of benchmarks it does not
+// optimize that commit's own packages, which would take several minutes for each release.
+func GoIn(t testing.TB, commit, subcommand string, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := Go(KeptSourceOf(t, commit), subcommand)
+	if _, benchmark := t.(*testing.B); !benchmark {
+		cmd.Args = append(cmd.Args, "-gcflags=yakt/...=-N -l -dwarf=false")
+	}
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Env = append(cmd.Env, "GOGC=400") // The compiler then spends less time on its garbage.
+	return cmd
+}
+
+// buildShared completes a `go build` command so that it builds the program in the user's cache, runs it, and copies
+// the program to a path. Go links nothing while the file there is up to date, so all packages share one link.
+func buildShared(build *exec.Cmd, name, path string) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return err
@@ -65,9 +91,8 @@ func buildShared(root, name string, args []string, path string) error {
 		return err
 	}
 	defer lock.Close()
-	cmd := exec.Command("go", append(args, "-o", shared, "./cmd/yakt")...)
-	cmd.Dir = root
-	if output, err := cmd.CombinedOutput(); err != nil {
+	build.Args = append(build.Args, "-o", shared, "./cmd/yakt")
+	if output, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build ./cmd/yakt: %w\n%s", err, output)
 	}
 	program, err := os.ReadFile(shared)
@@ -103,8 +128,7 @@ func BinaryOf(t testing.TB, commit string) string {
 	if _, err := os.Stat(program); err == nil {
 		return program
 	}
-	// With the options of Binary, the dependencies come from Go's build cache.
-	if err := buildShared(KeptSourceOf(t, commit), "yakt-"+commit, []string{"build"}, program); err != nil {
+	if err := buildShared(GoIn(t, commit, "build"), "yakt-"+commit, program); err != nil {
 		t.Fatalf("build commit %s: %v", commit, err)
 	}
 	return program

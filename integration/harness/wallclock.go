@@ -45,12 +45,13 @@ func BinaryWithWallClock(t testing.TB, commit string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	build := Go(root, "build")
 	if commit != "" {
-		root = KeptSourceOf(t, commit)
+		build = GoIn(t, commit, "build")
 	}
 	added := map[string]string{}
 	for _, name := range []string{"wallclock.go", "wallclock_amd64.s"} {
-		added[filepath.Join(root, "cmd", "yakt", name)] = wallClockSource(t, name)
+		added[filepath.Join(build.Dir, "cmd", "yakt", name)] = wallClockSource(t, name)
 	}
 	description, err := json.Marshal(map[string]map[string]string{"Replace": added})
 	if err != nil {
@@ -59,7 +60,8 @@ func BinaryWithWallClock(t testing.TB, commit string) string {
 	dir := TempDir(t)
 	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "yakt")
 	write(t, overlay, description)
-	if out, err := runIn(t, root, "go", "build", "-overlay", overlay, "-o", program, "./cmd/yakt"); err != nil {
+	build.Args = append(build.Args, "-overlay", overlay, "-o", program, "./cmd/yakt")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build with a wall clock for tests: %v\n%s", err, out)
 	}
 	return program

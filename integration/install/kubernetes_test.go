@@ -97,7 +97,9 @@ func TestRolloutsKeepTheMajority(t *testing.T) {
 	onDemand(t)
 	c := startCluster(t, 1)
 	first := filepath.Join(c.dir, "yakt-first")
-	run(t, harness.KeptSourceOf(t, firstRelease), "go", "build", "-o", first, "./cmd/yakt")
+	if out, err := harness.GoIn(t, firstRelease, "build", "-o", first, "./cmd/yakt").CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v\n%s", firstRelease, err, out)
+	}
 	c.rig.BuildYakt(t, "local/yakt:first", first)
 	// This image runs, but opens no port.
 	c.sh(`printf '%s\n' 'FROM busybox' 'ENTRYPOINT ["tini", "--", "sh", "-c", "exec sleep 1d"]' | docker build -t local/yakt:broken -`)

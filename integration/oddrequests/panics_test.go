@@ -3,7 +3,6 @@ package oddrequests
 import (
 	"encoding/json"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -61,7 +60,7 @@ func buildWith(t *testing.T, defect harness.Defect) string {
 	}
 
 	path := filepath.Join(dir, "yakt")
-	output, err := exec.Command("go", "build", "-overlay", overlay, "-o", path, "yakt/cmd/yakt").CombinedOutput()
+	output, err := harness.Go("", "build", "-overlay", overlay, "-o", path, "yakt/cmd/yakt").CombinedOutput()
 	if err != nil {
 		t.Fatalf("go build: %v\n%s", err, output)
 	}

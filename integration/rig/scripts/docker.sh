@@ -38,7 +38,7 @@ build_yakt() {
   local image=$1 dir=$2 program=$3
   install -D "$program" "$dir/dist/yakt_linux_$(docker version -f '{{.Server.Arch}}')_rig/yakt"
 
-  # Unlike a release, the program of a plain `go build` needs the C library.
+  # Unlike a release, a program that was built with cgo needs the C library.
   mkdir "$dir/libraries"
   copy_libraries "$dir/libraries" "$program"
   printf '%s\n' 'COPY libraries/ /' 'ENV GODEBUG=netdns=go' >>"$dir/Dockerfile"
