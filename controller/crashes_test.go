@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/liveness"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -54,6 +55,7 @@ func TestListenerMayOpenAndCloseLate(t *testing.T) {
 }
 
 func TestOneSignFencesNobody(t *testing.T) {
+	harness.Slow(t)
 	for name, fault := range map[string]func(*brokerProcess){
 		"frozen process":     func(*brokerProcess) {},
 		"proxy restarts":     (*brokerProcess).disconnect,

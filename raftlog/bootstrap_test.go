@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -318,6 +319,7 @@ func TestNodesThatAllWaitLogTheReason(t *testing.T) {
 // TestPowerFailureDuringBootstrapLosesNothing ends all nodes at one moment, before a file operation
 // of any of them. The nodes then form one quorum from their lists, with all acknowledged writes.
 func TestPowerFailureDuringBootstrapLosesNothing(t *testing.T) {
+	harness.Slow(t)
 	type image struct {
 		disks []*vfs.MemFS
 		acked string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -101,6 +102,7 @@ func TestAddVoterHonorsItsDeadline(t *testing.T) {
 // TestRemovedNodeStaysOutUntilAddedAgain also checks that a removed node causes no election, with
 // or without a restart.
 func TestRemovedNodeStaysOutUntilAddedAgain(t *testing.T) {
+	harness.Slow(t)
 	for name, down := range map[string]bool{"up": false, "down": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

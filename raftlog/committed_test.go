@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -141,6 +142,7 @@ func (c rewinding) mustHealFrom(chosen int, name string) {
 }
 
 func TestSurvivorKeepsWhatARewoundMajorityLacks(t *testing.T) {
+	harness.Slow(t)
 	for name, test := range map[string]struct {
 		before func(c rewinding)               // runs before the volumes are put back
 		after  func(c rewinding, leader *node) // runs while the survivor is out of reach

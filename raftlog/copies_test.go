@@ -16,6 +16,7 @@ import (
 	"yakt/raftlog/link"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"yakt/integration/harness"
 )
 
 var (
@@ -62,6 +63,7 @@ func (c *cluster) mustBeWhole(want map[string]string) {
 }
 
 func TestCopiedClusterLeavesItsOriginalAlone(t *testing.T) {
+	harness.Slow(t)
 	for name, lists := range map[string][][]string{
 		"own addresses":         {stagingAddrs, stagingAddrs, stagingAddrs},
 		"one without a list":    {stagingAddrs, stagingAddrs, nil},
@@ -100,6 +102,7 @@ func TestCopiedClusterLeavesItsOriginalAlone(t *testing.T) {
 // TestCopyNeverReplacesItsCrashedMember has two faults at once. If the member has led, the next leader does
 // not know what it has acknowledged.
 func TestCopyNeverReplacesItsCrashedMember(t *testing.T) {
+	harness.Slow(t)
 	for _, member := range []int{0, 2} {
 		for _, list := range [][]string{nil, originalAddrs} {
 			for _, advertised := range []string{stagingAddrs[member], address(member)} {
@@ -266,6 +269,7 @@ func (c *cluster) runAsStaging(list ...string) {
 
 // TestStaleNameGivesACopyNothing lets the name of a crashed leader lead to its copy, which has got its IP address.
 func TestStaleNameGivesACopyNothing(t *testing.T) {
+	harness.Slow(t)
 	for _, startCopies := range []func(*cluster){
 		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(stagingAddrs...)) },
 		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(originalAddrs...)) },
@@ -316,6 +320,7 @@ func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
 
 // TestCopyWaitsUntilAnOlderReleaseCallsIt covers an original that cannot protect itself.
 func TestCopyWaitsUntilAnOlderReleaseCallsIt(t *testing.T) {
+	harness.Slow(t)
 	for _, list := range [][]string{stagingAddrs, stagingAddrs[:2]} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := copiedCluster(t)

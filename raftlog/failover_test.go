@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -331,6 +332,7 @@ func (s slowConn) Write(p []byte) (n int, err error) {
 
 // TestSlowLinksCarryALargeChange needs longer for one entry than a leader may fail to deliver it.
 func TestSlowLinksCarryALargeChange(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		c.restartEach(func(c *Config) {

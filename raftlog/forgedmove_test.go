@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 )
@@ -58,6 +59,7 @@ func TestForgedMoveOfTheLeaderIsIgnored(t *testing.T) {
 
 // TestForgedMovesPreventNoElection sends them all the time while no node leads.
 func TestForgedMovesPreventNoElection(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for i := range c.nodes {

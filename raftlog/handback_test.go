@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/offline"
 	"yakt/records"
 )
@@ -17,6 +18,7 @@ func (n *node) handedBack() bool { return n.handBack.index.Load() > 0 }
 // requests or the responses end after more and more bytes. Either the next leader continues, and no
 // node ever hands back, or no leader commits again.
 func TestNothingIsCommittedAfterTheLastEntry(t *testing.T) {
+	harness.Slow(t)
 	outcomes := map[[2]bool]int{} // whether the leader saw success, and whether the log ended
 	for limit, requests := 0, true; ; limit += 50 {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -132,6 +133,7 @@ func writeDatabase(t *testing.T, disk *vfs.MemFS, id store.Identity, term bool) 
 // each file operation of the joining node. All acknowledged writes survive, and the new node
 // becomes a voter once.
 func TestPowerFailureDuringAJoinLosesNothing(t *testing.T) {
+	harness.Slow(t)
 	type image struct {
 		disks [2]*vfs.MemFS
 		acked int

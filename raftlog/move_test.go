@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -340,6 +341,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 // TestMemberMovesWhileTheLeaderDies stops the leader at several moments after the start of the
 // moved member.
 func TestMemberMovesWhileTheLeaderDies(t *testing.T) {
+	harness.Slow(t)
 	for after := time.Duration(0); after < 2*time.Second; after += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"yakt/integration/harness"
 )
 
 // swapDisk restarts node i of three on another disk, and returns the one that it has had.
@@ -48,6 +50,7 @@ func (n *node) mustHaveSeats(want ...int32) {
 
 // TestQuorumRollsOntoOtherVolumesAndBack lets the first node return when no member is left that its log knows.
 func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
+	harness.Slow(t)
 	for _, compacted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)
@@ -87,6 +90,7 @@ func TestOldVolumeWithoutAListFollowsReplacedPeers(t *testing.T) {
 }
 
 func TestOnlyASupersededDirectoryAtTheMembersAddressRejoins(t *testing.T) {
+	harness.Slow(t)
 	for name, start := range map[string]func(*cluster) *node{
 		"at another address": func(c *cluster) *node { return c.moveTo(2, "copy:9093", listing(originalAddrs...)) },
 		"a copy that claims the address": func(c *cluster) *node {

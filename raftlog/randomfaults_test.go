@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/store"
 )
 
@@ -34,6 +35,7 @@ var (
 // The seed determines the faults and their times. Goroutines at one virtual instant still run in
 // any order. A failure may therefore need several runs of its seed.
 func TestRandomFaultsLoseNoAcknowledgedWrite(t *testing.T) {
+	harness.Slow(t)
 	first := *seedFlag
 	if first == 0 {
 		first = rand.Uint64() >> 1

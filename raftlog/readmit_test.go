@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 // droppingConn is a connection through a proxy that may hang up at the first bytes.
@@ -45,6 +47,7 @@ func behindProxy(address string, drops func(first []byte) bool) func(*Config) {
 }
 
 func TestDroppedConnectionsSetNobodyAside(t *testing.T) {
+	harness.Slow(t)
 	var mu sync.Mutex
 	random := rand.New(rand.NewPCG(1, 2))
 	share := func(percent int) func([]byte) bool {

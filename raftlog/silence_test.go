@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 // mustStillLead fails the test if any node has seen an election since a term.
@@ -116,6 +118,7 @@ func TestSilentLeaderGetsTheWholeConfiguredTimeout(t *testing.T) {
 
 // TestLeaderThatAMajorityHearsStays gives each fault half a minute, and then ends it.
 func TestLeaderThatAMajorityHearsStays(t *testing.T) {
+	harness.Slow(t)
 	const l, a, b = 0, 1, 2 // the leader and its followers
 	type fault func(c *cluster, node [3]int, disk func(node int, write time.Duration)) (heal func())
 	slow := func(who ...int) fault {

@@ -6,11 +6,14 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 // TestStallOfAllNodesIsNoSilence stops this process, with its three nodes, for three times as long
 // as a leader may be silent. It runs in real time.
 func TestStallOfAllNodesIsNoSilence(t *testing.T) {
+	harness.Slow(t)
 	c := emptyCluster(t, 3)
 	for i := range c.nodes {
 		_, err := c.tryStart(i, func(config *Config) {

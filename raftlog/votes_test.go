@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/link"
 	"yakt/raftlog/store"
 	"yakt/records"
@@ -100,6 +101,7 @@ func TestForgedTransferDeposesNoLeader(t *testing.T) {
 // TestForgedVotesRaiseTheTermSlowly uses a quorum without a leader. The transfer flag has no effect
 // there.
 func TestForgedVotesRaiseTheTermSlowly(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		l := c.leader(0, 1, 2)

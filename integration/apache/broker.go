@@ -77,11 +77,14 @@ func (b *Broker) Format(t testing.TB) {
 	b.formatFor(t, b.yakt.ClusterID)
 }
 
+// readmeTest is the test that follows the README's steps with a broker.
+const readmeTest = "TestBrokerServesToolsAndClients"
+
 // formatFor writes the one file that a broker needs of kafka-storage, which saves the start of a JVM. The
 // README's test and those of older brokers run the tool.
 func (b *Broker) formatFor(t testing.TB, clusterID string) {
 	t.Helper()
-	if t.Name() == quickTest || b.version != Current {
+	if t.Name() == readmeTest || b.version != Current {
 		Tool(t, b.version, storageTool, "format", "-t", clusterID, "-c", b.file)
 		return
 	}

@@ -8,7 +8,7 @@
 //	controller.go  starts Apache's own controller, for comparisons
 //	controllers.go starts three controllers of YAKt or Apache, for benchmarks
 //
-// Every test that starts a JVM belongs to the long suites (YAKT_LONG=1), except quickTest.
+// Every test that starts a JVM belongs to the long suites (YAKT_LONG=1).
 //
 // The tests need Java 17, and mvn for the download. Those of librdkafka and /openapi.json need
 // python3 with venv and pip. A test that lacks something is skipped with a message. With
@@ -51,9 +51,6 @@ var olderBrokers = []struct{ version, level string }{
 	{"4.3.2", "4.3-IV0"},
 }
 
-// quickTest is the one test with a JVM that runs without YAKT_LONG=1.
-const quickTest = "TestBrokerServesToolsAndClients"
-
 // selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
 // that a command with a selector never passes by skipping its test.
 var selectors = []string{
@@ -77,9 +74,8 @@ var installs sync.Map // version → func() (string, error)
 func needJava(t testing.TB) {
 	t.Helper()
 	_, benchmark := t.(*testing.B)
-	top, _, _ := strings.Cut(t.Name(), "/")
 	selected := slices.ContainsFunc(selectors, func(name string) bool { return os.Getenv(name) != "" })
-	if !benchmark && !selected && top != quickTest {
+	if !benchmark && !selected {
 		harness.Long(t)
 	}
 	if err := checkJava(); err != nil {

@@ -14,6 +14,7 @@ import (
 )
 
 func TestClientThatReachesNoBrokerStillCreatesTopics(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	port, err := net.Listen("tcp", "127.0.0.1:0") // YAKt reaches the broker.

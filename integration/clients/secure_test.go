@@ -14,6 +14,7 @@ import (
 // TestSecureControllersKnowTheirClients starts three controllers with the files of secure Apache
 // controllers. A client connects to each of them.
 func TestSecureControllersKnowTheirClients(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {

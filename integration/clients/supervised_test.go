@@ -72,6 +72,7 @@ func TestSignpostWithJSONLogsPrintsNothingElse(t *testing.T) {
 }
 
 func TestProbeFindsTheNodeByItsSettings(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	tls := "listener.security.protocol.map=CONTROLLER:SSL\n" + strings.Join(ca.Stores(t, "node"), "\n")

@@ -12,6 +12,7 @@ import (
 // TestLargeTopicAppearsAtOnce creates a topic whose records need about thirty batches in a metadata
 // transaction. No reader may see a part of the topic.
 func TestLargeTopicAppearsAtOnce(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)

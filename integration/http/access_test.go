@@ -161,6 +161,7 @@ var routes = map[string]struct {
 // credential. The node lists its APIs, and the router its routes. So a new one has to follow the
 // rules, or needs another one here. With -v, the test prints the table.
 func TestEveryPathNeedsItsCredential(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca, stranger, tokens := harness.NewCA(t), harness.NewCA(t), newIssuer(t)
 	authorizer := []string{

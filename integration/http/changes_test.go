@@ -23,6 +23,7 @@ var seed = flag.Uint64("seed", 1, "seed of the random changes")
 // clients make random changes, several at a time. Meanwhile the replicas read the changes at random
 // times. Frequent snapshots truncate the log before slow replicas have read it.
 func TestReplayedChangesEqualTheMetadata(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const rounds = 50
 	rnd := rand.New(rand.NewPCG(*seed, 0))

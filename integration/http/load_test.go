@@ -27,6 +27,7 @@ const (
 // TestManyKafkaAndHTTPClientsGetResponses checks that all requests succeed and all acknowledged
 // changes exist.
 func TestManyKafkaAndHTTPClientsGetResponses(t *testing.T) {
+	harness.Slow(t)
 	l := newLoad(t)
 	l.run(3000)
 	l.check()

@@ -92,6 +92,7 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 
 // TestStandbyChangesACLsQuotasAndConfigsAsItsCaller is the same for the routes that need permissions on the cluster.
 func TestStandbyChangesACLsQuotasAndConfigsAsItsCaller(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	_, expect := startSecuredQuorum(t)
 	grant := func(permission, operation string) {

@@ -39,6 +39,7 @@ metadata.log.max.record.bytes.between.snapshots=100000
 // TestHistoriesAreLinearizable runs clients and a nemesis for a while. One controller without
 // faults must be able to give the same responses.
 func TestHistoriesAreLinearizable(t *testing.T) {
+	harness.Slow(t)
 	seed := *seedFlag
 	if seed == 0 {
 		seed = rand.Uint64()

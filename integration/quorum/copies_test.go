@@ -27,6 +27,7 @@ func backedUp(t *testing.T) (q *harness.Quorum, file string) {
 
 // TestRestoredClusterShowsNoReaderItsOriginal asks as a new broker does, from the first moment on.
 func TestRestoredClusterShowsNoReaderItsOriginal(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	addr, dir := harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "restored")
@@ -83,6 +84,7 @@ func directoryOf(t *testing.T, y *harness.Yakt) []byte {
 
 // TestRestoreOnEachControllerEndsAsOneQuorum follows the advice of the nodes that give way.
 func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	for i, y := range q.Nodes {

@@ -116,6 +116,7 @@ func forwards(t *testing.T, q *harness.Quorum, broker int) {
 // TestRollStopsAtANodeThatCannotCall restarts a follower with a password that nobody accepts. It still
 // follows its leader, but could never be elected.
 func TestRollStopsAtANodeThatCannotCall(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const module = `org.apache.kafka.common.security.plain.PlainLoginModule required username="controller" password="%s"`
 	sending := func(password string) []string {

@@ -111,6 +111,7 @@ func startOn(t *testing.T, addr, dir string) *harness.Yakt {
 }
 
 func TestGoalsWaitAfterARestore(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y, work := harness.StartYakt(t), harness.TempDir(t)
 	drainForEver(t, y, "")
@@ -122,6 +123,7 @@ func TestGoalsWaitAfterARestore(t *testing.T) {
 }
 
 func TestGoalsWaitAfterARecovery(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	y := q.Nodes[0] // the leader, so it has the whole log
@@ -138,6 +140,7 @@ func TestGoalsWaitAfterARecovery(t *testing.T) {
 }
 
 func TestGoalsWaitAfterAMigrationByHand(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y, work := harness.StartYakt(t), harness.TempDir(t)
 	drainForEver(t, y, "")
@@ -166,6 +169,7 @@ func wantCommands(t *testing.T, page string, want ...string) {
 // TestHandBackWaitsForTheBalancer is refused while moves run. It succeeds after an undo, although the
 // moves cannot be cancelled without a leader.
 func TestHandBackWaitsForTheBalancer(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	drainForEver(t, y, `"follower.replication.throttled.replicas": "0:7, 1:7"`)
@@ -183,6 +187,7 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 }
 
 func TestGoalsWaitAfterAHandBackAndATakeOver(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 1, 2)

@@ -57,6 +57,7 @@ func sameLog(t *testing.T, dirs ...string) (log []byte) {
 // TestHandBackKeepsEachAcknowledgedChange hands back under load, from a quorum in which each node has
 // another layout. One node is down, and another one is restarted afterwards.
 func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	dirs := []string{q.Nodes[0].Dir, filepath.Join(harness.TempDir(t), "new"), filepath.Dir(q.Nodes[2].Dir)}
@@ -137,6 +138,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 }
 
 func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	q.WaitVoters(t, 3)

@@ -72,6 +72,7 @@ func TestConfigFindsNothingWrongUnderKafkasScripts(t *testing.T) {
 }
 
 func TestCommandsFindTheDataUnderKafkasScripts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c, node := scriptedWithBroker(t)
 	inner := filepath.Join(c.dir, "yakt")

@@ -14,6 +14,7 @@ import (
 // TestListedNodesBootstrap starts three nodes of one list together. Later the node that
 // bootstrapped the quorum loses its disk.
 func TestListedNodesBootstrap(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
@@ -99,6 +100,7 @@ func waitForOutput(t *testing.T, y *harness.Yakt, text string) {
 // TestNodesMoveOneAtATime restarts each node at another port, under load, until none has the
 // address of the list.
 func TestNodesMoveOneAtATime(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

@@ -15,6 +15,7 @@ import (
 // TestClientsStayOnTheirListener has three controllers that recognize each other by certificate.
 // A second listener is for clients with a password. A client that knows one node finds the leader.
 func TestClientsStayOnTheirListener(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, append([]string{

@@ -185,6 +185,7 @@ func restoreQuorum(t *testing.T, q *harness.Quorum, file string) {
 }
 
 func TestOnlyVoterOutlivesItsFiles(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{y}}
@@ -222,6 +223,7 @@ func TestOnlyVoterOutlivesItsFiles(t *testing.T) {
 // TestQuorumWithoutItsLogsContinuesFromASnapshot deletes the write-ahead logs of all voters. Their databases then know
 // nothing of the snapshots.
 func TestQuorumWithoutItsLogsContinuesFromASnapshot(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q, c := startWithSnapshots(t)
 	first := q.Nodes[0]
@@ -249,6 +251,7 @@ func TestQuorumWithoutItsLogsContinuesFromASnapshot(t *testing.T) {
 
 // TestBackupWithoutAMajority asks nodes that have restarted alone, and so have not applied their logs.
 func TestBackupWithoutAMajority(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

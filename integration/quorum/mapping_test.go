@@ -46,6 +46,7 @@ func mappedQuorum(t *testing.T, ca *harness.CA, properties []string) *harness.Qu
 
 // TestSharedNameMakesNoApplicationAController has an application on node7, which gets the principal of the controllers.
 func TestSharedNameMakesNoApplicationAController(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
 		"empty":           withMapping(emptyName),

@@ -170,6 +170,7 @@ func TestFollowerHasTheChangesItAcknowledged(t *testing.T) {
 // TestNodeWithEmptyDirectoryRejoins deletes the directory of a follower. The node gets the log from
 // the others and votes again.
 func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	register(t, q, 0, 101)

@@ -29,6 +29,7 @@ func yakt(t *testing.T, args ...string) (output string, status int) {
 // recover` changes nothing. With --yes the third node leads alone, with all acknowledged changes,
 // and two new nodes join it.
 func TestLastNodeRecoversTheQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	waitRegistered(t, q) // the topics must be the last records

@@ -79,6 +79,7 @@ func registrations(t *testing.T, q *harness.Quorum, i int) map[int32][]string {
 // TestEachControllerRegistersOnce checks that each process registers once, also after the leader or
 // all nodes were killed.
 func TestEachControllerRegistersOnce(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	waitRegistered(t, q)

@@ -63,6 +63,7 @@ func mustKnow(t *testing.T, q *harness.Quorum, broker int32) {
 
 // TestSurvivorOfARewindGivesItsChangesBack puts old copies of two volumes back while the third node is down.
 func TestSurvivorOfARewindGivesItsChangesBack(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
@@ -131,6 +132,7 @@ func epochOf(t *testing.T, q *harness.Quorum) (epoch int32) {
 
 // TestRestoreThatHasGivenWayCanBeRecovered decides for a restored node that has lost against another one.
 func TestRestoreThatHasGivenWayCanBeRecovered(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	for i, y := range q.Nodes {

@@ -95,6 +95,7 @@ func TestStrangersCannotFindUsers(t *testing.T) {
 // TestControllersLogInWithAPassword adds a node whose certificate is not that of a controller. It
 // has the password. Commands log in too.
 func TestControllersLogInWithAPassword(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	properties := append([]string{

@@ -79,6 +79,7 @@ func plant(t *testing.T, admin *kadm.Client) secretValues {
 // TestSecretsStayInTheLog plants secrets in the properties file, in the metadata and in requests.
 // Then it searches all output of the program for them.
 func TestSecretsStayInTheLog(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	y := ca.Yakt(t, "controller", append([]string{

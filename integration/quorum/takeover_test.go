@@ -101,6 +101,7 @@ func (h *apacheHosts) winners() (all []int) {
 }
 
 func TestTakeOverContinuesTheNewestLog(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(2) // it lags
@@ -240,6 +241,7 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 
 // TestWinnerIsFoundAfterARestart stops the winner while no other node has joined it.
 func TestWinnerIsFoundAfterARestart(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 2)
@@ -298,6 +300,7 @@ func (h *apacheHosts) showHighWatermark(i int) {
 }
 
 func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const veto = "broker 101 has shown that the log is committed up to offset 5000"
 	h := newApacheHosts(t)
@@ -344,6 +347,7 @@ func (h *apacheHosts) formatStandalone(i int) {
 }
 
 func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.formatStandalone(0)

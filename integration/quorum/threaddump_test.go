@@ -32,6 +32,7 @@ func dumpThreads(t *testing.T, p *harness.Process, function string) {
 }
 
 func TestThreadDumpEndsNoControllerOfKafkasScripts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	// Before its first start, the node asks this controller whether it migrates. It gets no answer.
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

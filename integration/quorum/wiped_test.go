@@ -12,6 +12,7 @@ import (
 // TestWipedFirstNodeLeadsNoSecondCluster repeats the command of the README's first node on an empty
 // disk. The node stops once the real leader dials it, and does not start again until it may join.
 func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	first := q.Nodes[0]

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 const defaultSeeds = 60
@@ -34,6 +36,7 @@ func TestSeeds(t *testing.T) { runSeeds(t, Chaos) }
 
 // TestGoals sets and undoes goals of the balancer during the same faults.
 func TestGoals(t *testing.T) {
+	harness.Slow(t)
 	withGoals := func(seed uint64) Options {
 		o := options(Chaos, seed)
 		o.Goals, o.Steps = true, 2*o.Steps
@@ -48,19 +51,34 @@ func TestGoals(t *testing.T) {
 func TestOutages(t *testing.T) { runSeeds(t, Outages) }
 
 // TestJudgements acts on the answers of status, why and can-stop.
-func TestJudgements(t *testing.T) { runSeeds(t, Judgements) }
+func TestJudgements(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Judgements)
+}
 
 // TestMoves reaches a goal of the balancer where brokers store records.
-func TestMoves(t *testing.T) { runSeeds(t, Moves) }
+func TestMoves(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Moves)
+}
 
 // TestPolicies lets the cluster repair and relieve its brokers by itself.
-func TestPolicies(t *testing.T) { runSeeds(t, Policies) }
+func TestPolicies(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Policies)
+}
 
 // TestDisks lets brokers return with empty disks.
-func TestDisks(t *testing.T) { runSeeds(t, Disks) }
+func TestDisks(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Disks)
+}
 
 // TestElections takes all replicas down, and lets them return in any order.
-func TestElections(t *testing.T) { runSeeds(t, Elections) }
+func TestElections(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Elections)
+}
 
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
@@ -246,6 +264,7 @@ var mustHappenInChaos = []string{
 // TestTenMinutesAtNormalPace runs a few of the simulations that the flag -minutes runs in great
 // number.
 func TestTenMinutesAtNormalPace(t *testing.T) {
+	harness.Slow(t)
 	last := uint64(3)
 	if testing.Short() {
 		last = 1

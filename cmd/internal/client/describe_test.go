@@ -79,6 +79,7 @@ func TestDescribeExplainsAMissingMajority(t *testing.T) {
 }
 
 func TestDescribeExplainsASilentController(t *testing.T) {
+	harness.Slow(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

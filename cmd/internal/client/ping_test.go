@@ -42,6 +42,7 @@ func startRawListener(t *testing.T, protocol int16, serve func(net.Conn)) record
 }
 
 func TestAcceptedConnectionIsNoAnswerToAPing(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	secure := harness.NewCA(t).Client(t, "broker")
 	mutual := secure.Clone()

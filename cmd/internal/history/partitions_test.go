@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -258,6 +259,7 @@ func TestNewestEventsNeedNoRowsOfTopics(t *testing.T) {
 }
 
 func TestChangesOfPartitionsCannotPushOutOtherEvents(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 128 << 10
 		l := openWith(t, t.TempDir(), new(image.Image), limit, nil)

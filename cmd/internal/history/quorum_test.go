@@ -107,6 +107,7 @@ func envelope(req kmsg.Request) *kmsg.EnvelopeRequest {
 }
 
 func TestAuthorOutlivesTheLogAndAllNodes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := startQuorum(t, func(s *config.Settings) { s.HTTP = config.HTTPOff })
 	q.leader().create("orders")
@@ -134,6 +135,7 @@ func TestAuthorOutlivesTheLogAndAllNodes(t *testing.T) {
 }
 
 func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := startQuorum(t, func(*config.Settings) {})
 	away := q.nodes[2]

@@ -56,6 +56,7 @@ func awaitSeries(t *testing.T, addr string, lines ...string) (page scraped) {
 }
 
 func TestMetricsFollowAQuorumToItsLoss(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 

@@ -15,6 +15,7 @@ import (
 // node's image. Meanwhile four writers change metadata, the node takes snapshots, trims its log and
 // restarts.
 func TestChangesSurviveSnapshotsAndRestarts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	var followed *image.Image

@@ -121,6 +121,7 @@ func readSeries(t *testing.T, file string) (names []string, labels []map[string]
 // TestMetricsPageServesKafkasDashboards starts a quorum with a broker. It looks for every series
 // that dashboards, alert rules and Apache's own pages have.
 func TestMetricsPageServesKafkasDashboards(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	addrs := []string{addr}

@@ -84,6 +84,7 @@ func openPorts(t *testing.T, n int) (ports []net.Listener, addrs []string) {
 
 // The third server never runs.
 func TestStandaloneStartsTheClusterThatOthersWaitFor(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ports, addrs := openPorts(t, 2)
 	addrs = append(addrs, harness.FreeAddr(t))

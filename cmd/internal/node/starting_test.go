@@ -59,6 +59,7 @@ func beginNode(t *testing.T, s config.Settings) {
 }
 
 func TestNodeThatWaitsForItsQuorumAnswersHTTP(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	voters := []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}, {NodeID: 2, Addr: harness.FreeAddr(t)},
 		{NodeID: 3, Addr: harness.FreeAddr(t)}}

@@ -17,6 +17,7 @@ import (
 
 // The cluster keeps its size, but names, epochs and differences never repeat.
 func TestLongLogFillsNeitherMemoryNorDisk(t *testing.T) {
+	harness.Slow(t)
 	const (
 		rounds       = 2000
 		historyLimit = 256 << 10

@@ -9,6 +9,7 @@ import (
 )
 
 func TestLeaderThatIsNoVoterVouchesForNobody(t *testing.T) {
+	harness.Slow(t)
 	q := startFakeQuorum(t, 101, 1, 2, 3, 4)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, peers.Addr(loopback, q.ports[1]))

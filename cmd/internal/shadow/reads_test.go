@@ -25,6 +25,7 @@ import (
 )
 
 func TestShadowSendsOnlyReadsUnderItsOwnID(t *testing.T) {
+	harness.Slow(t)
 	// A voter and the broker have the ids that a shadow would like best.
 	q := startFakeQuorum(t, math.MaxInt32-1, 1, 2, math.MaxInt32)
 	disks := []records.UUID{{1}}

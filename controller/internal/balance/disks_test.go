@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -47,6 +48,7 @@ func TestForecastEndsWithItsBurst(t *testing.T) {
 }
 
 func TestRetentionIsNoGrowth(t *testing.T) {
+	harness.Slow(t)
 	for _, period := range []time.Duration{37 * time.Second, 5 * time.Minute, 3 * time.Hour} {
 		w := oneDisk(t)
 		w.inflow["orders"] = 100 * mib / int64(period/time.Second)

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -118,6 +119,7 @@ func TestOnlyTimeThatWasSeenCounts(t *testing.T) {
 }
 
 func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
+	harness.Slow(t)
 	pause := func(on bool) func(*world) { return func(w *world) { w.store(query.GoalChange{Pause: &on}) } }
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
 		"broker 4 has replicas and does not serve": {func(w *world) { w.kill(4) }, func(w *world) { w.revive(4) }},
@@ -326,6 +328,7 @@ func sharingAFileSystem(t *testing.T, numBrokers int) *world {
 }
 
 func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
+	harness.Slow(t)
 	w := sharingAFileSystem(t, 2)
 	for _, rest := range []time.Duration{2 * time.Minute, 16 * time.Minute, 2 * time.Hour} {
 		w.relieve()
@@ -375,6 +378,7 @@ func TestReliefLeavesADiskThatOtherFilesFill(t *testing.T) {
 }
 
 func TestReliefAndRebalanceDoNotFight(t *testing.T) {
+	harness.Slow(t)
 	w := crowded(t)
 	w.untilMoving(1)
 	w.store(add(rebalance))

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -182,6 +183,7 @@ func TestUnregisteringCostsARepairNoRack(t *testing.T) {
 }
 
 func TestDrainOfARackStopsNoRepair(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, "a", "b", "c", "a", "b")
 	w.topic("three", 1000*mib, slices.Repeat([][]int32{{4, 2, 3}}, 10)...)
 	w.topic("two", 10*mib, []int32{1, 2})
@@ -212,6 +214,7 @@ func TestOutdatedFillCausesFewQuestions(t *testing.T) {
 }
 
 func TestAnyBrokerMayDieDuringARelief(t *testing.T) {
+	harness.Slow(t)
 	for victim := int32(1); victim <= 5; victim++ {
 		for _, delay := range []int{0, 2, 5, 9} {
 			w := newWorld(t, brokers(5)...)

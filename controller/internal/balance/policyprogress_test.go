@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -284,6 +285,7 @@ func TestCrashLoopIsRepaired(t *testing.T) {
 }
 
 func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
+	harness.Slow(t)
 	w := repairable(t)
 	w.kill(1)
 	w.until("the broker is empty", func() bool { return w.replicasOn(1) == 0 })

@@ -15,6 +15,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -28,6 +29,7 @@ type story struct {
 }
 
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
+	harness.Slow(t)
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &story{Rand: rand.New(rand.NewPCG(seed, 37))}

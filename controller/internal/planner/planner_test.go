@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness"
 )
 
 func drain(b *Broker)  { b.Drain = true }
@@ -245,6 +247,7 @@ func TestBytesCrossRacksWhereCountsMay(t *testing.T) {
 // TestReplicasDoNotSwing plans again during a rebalance, and afterwards with other sizes. In the last
 // cluster, one partition is too large for any broker to be even.
 func TestReplicasDoNotSwing(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(4) {
 		c, rnd := grown(seed, brokers("abcabcabc"), 6, 20, usualSizes, 1), rand.New(rand.NewPCG(seed, 0))
 		if seed == 3 {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"yakt/integration/harness"
 )
 
 // scattered returns a cluster with uneven racks and mixed factors, whose replicas are anywhere.
@@ -197,6 +199,7 @@ func troubled(seed uint64) Cluster {
 }
 
 func TestEachPartitionReachesItsGoalsOrIsBlocked(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(4000) {
 		c := troubled(seed)
 		r := plan(t, c)

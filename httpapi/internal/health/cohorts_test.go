@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -50,6 +51,7 @@ func randomOutage(random *rand.Rand) *world {
 }
 
 func TestCohortsGiveTheResultOfAScanOfEachPartition(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(40) {
 		w := randomOutage(rand.New(rand.NewPCG(seed, 0)))
 		sight := Sight{

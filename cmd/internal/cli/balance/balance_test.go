@@ -245,6 +245,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 }
 
 func TestDrainIsShownEverywhere(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	first := c.drain(yesWait, 103).shows("moving, 0 of 4 replicas copied")
@@ -278,6 +279,7 @@ func TestDrainIsShownEverywhere(t *testing.T) {
 }
 
 func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	waiting := c.start(&Replicas{c.options(yesWait), "orders", 3}).shows("moving")
@@ -313,6 +315,7 @@ func TestUnregisteredBrokerIsDrainedAsAdvised(t *testing.T) {
 }
 
 func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
@@ -339,6 +342,7 @@ func TestDemotedBrokerIsNoFault(t *testing.T) {
 }
 
 func TestWaitSurvivesTheLossOfItsServer(t *testing.T) {
+	harness.Slow(t)
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)
 	harness.Eventually(t, patience, "store the goal", func() error { return <-c.drain(yes, 103).ended }) // an election may come first

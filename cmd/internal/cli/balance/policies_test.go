@@ -11,6 +11,7 @@ import (
 )
 
 func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)

@@ -127,6 +127,7 @@ func TestRecoverDoesNotChangeAnOnlyVoter(t *testing.T) {
 }
 
 func TestRecoverRefusesAFeatureOfALaterRelease(t *testing.T) {
+	harness.Slow(t)
 	dir := t.TempDir()
 	first := cmdtest.SettingsIn(dir)
 	first.MaxIdleInterval = 0

@@ -63,6 +63,7 @@ func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
 }
 
 func TestFollowMovesToAnotherNode(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	var first *node.Node

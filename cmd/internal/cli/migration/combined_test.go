@@ -123,6 +123,7 @@ func awaitStep(t *testing.T, server, text string) {
 }
 
 func TestTakeOverSucceedsOnlyOnceABrokerFollowsAndApacheDoesNotLead(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	kafka := harness.StartFakeCombined(t, 1, harness.CombinedState{Epoch: retiredEpoch})
 	yakt := newBesideNode(t, 11)

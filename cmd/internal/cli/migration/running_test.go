@@ -17,6 +17,7 @@ import (
 // TestMigrationSaysWhatIsNotProven writes three directories for Apache, and continues their log with
 // more or less knowledge of the others.
 func TestMigrationSaysWhatIsNotProven(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	_, runs := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	port, err := net.Listen("tcp", "127.0.0.1:0")

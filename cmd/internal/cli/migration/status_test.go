@@ -49,6 +49,7 @@ func TestStatusSpeaksOfNoMigrationWhereThereWasNone(t *testing.T) {
 // TestStatusWaitsForANodeThatIsStarting lets the node find its peer only after the command has said
 // that it waits.
 func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	addr, peer := harness.FreeAddr(t), harness.FreeAddr(t)
 	start := func(args ...string) {

@@ -31,6 +31,7 @@ func matchesAll(text string, patterns ...string) error {
 }
 
 func TestStatusProtectsPartitions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.SessionTimeout = 2 * time.Second
@@ -64,6 +65,7 @@ func TestStatusProtectsPartitions(t *testing.T) {
 }
 
 func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	status := func(patterns ...string) error {

@@ -34,6 +34,7 @@ func start(t *testing.T, c Follow) {
 }
 
 func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
+	harness.Slow(t)
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	c := follow(t, addr)
 	start(t, c)

@@ -15,6 +15,7 @@ import (
 
 // TestBrokerThatOnlyAStandbySeesFailsTheStatus has a new quorum, and a broker that keeps asking its former leader.
 func TestBrokerThatOnlyAStandbySeesFailsTheStatus(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	first, second := harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")

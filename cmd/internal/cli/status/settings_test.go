@@ -12,6 +12,7 @@ import (
 )
 
 func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	dir, first, third := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")
@@ -32,6 +33,7 @@ func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
 }
 
 func TestControllerWithOtherCredentialsIsNotToldToStart(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const plain = `listeners=CONTROLLER://127.0.0.1:0
 listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"slices"
 	"testing"
+
+	"yakt/integration/harness"
 )
 
 var (
@@ -43,6 +45,7 @@ func simulate(w *world, c *coverage) (e ending) {
 }
 
 func TestNoMigrationLosesARecord(t *testing.T) {
+	harness.Slow(t)
 	c := &coverage{states: map[uint64]bool{}, endings: map[string]int{}}
 	for seed := *fromFlag; seed < *fromFlag+*seedsFlag; seed++ {
 		w := newWorld(seed)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -299,6 +300,7 @@ func (w *world) requireWhole() {
 }
 
 func TestNoElectionLosesARecord(t *testing.T) {
+	harness.Slow(t)
 	endings, rounds, handedBack := map[string]int{}, 0, 0
 	for seed := *fromFlag; seed < *fromFlag+*seedsFlag; seed++ {
 		w := newWorld(seed)

@@ -72,6 +72,7 @@ func (c *endlessCopy) Committed(int64) (done bool, err error) {
 // TestCopyFollowsTheLeader transfers leadership while a copy follows the log. The observer knows
 // one address only.
 func TestCopyFollowsTheLeader(t *testing.T) {
+	harness.Slow(t)
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	defer func() {
 		for _, n := range nodes {
