@@ -9,6 +9,7 @@
 //	numbers of the own RPCs    rpckinds_test.go
 //	links between documents    links_test.go
 //	licenses of dependencies   licenses_test.go
+//	the time of a build        generics_test.go
 package integration
 
 import (
@@ -103,7 +104,7 @@ func TestTopLevelHoldsOnlyWhatIsKnown(t *testing.T) {
 	known := []string{
 		"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
 		"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".git", ".gitignore",
-		"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml",
+		"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml", "Makefile", ".github",
 		"yakt", "yakt-data", "dist", // created by building and running
 	}
 	entries, err := os.ReadDir("..")

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v2"
+)
+
+func TestWorkflowRunsEachStepOnce(t *testing.T) {
+	script, err := os.ReadFile("run")
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := regexp.MustCompile(`(?m)^steps=\(install (.*)\)$`).FindSubmatch(script) // Each job runs the step install.
+	if list == nil {
+		t.Fatal("the script has no list of steps that begins with install")
+	}
+	want := strings.Fields(string(list[1]))
+
+	text, err := os.ReadFile("../.github/workflows/ci.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var workflow struct {
+		Jobs map[string]struct {
+			Strategy struct{ Matrix struct{ Steps []string } }
+		}
+	}
+	if err := yaml.Unmarshal(text, &workflow); err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Fields(strings.Join(workflow.Jobs["check"].Strategy.Matrix.Steps, " "))
+
+	slices.Sort(want)
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		t.Errorf("the workflow runs the steps %q, but .ci/run has %q", got, want)
+	}
+}

@@ -1,0 +1,55 @@
+# Runs the steps of .ci/run as parallel jobs. actionlint checks this file, but it has not yet run on GitHub.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    name: ${{ matrix.steps }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # A step that is named runs all of its cases, whereas a whole run of .ci/run chooses among the slowest.
+        steps:
+          - lint golden platforms
+          - tests
+          - long
+          - upstream
+          - simulations fuzz
+          - race
+          - hunt
+          - deploy
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The compatibility tests build earlier releases.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "17"
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.steps == 'deploy' || startsWith(matrix.steps, 'lint')
+      # Network namespaces, small disks and containers need root. Git must then trust a clone that another user owns.
+      - name: Run the checks
+        env:
+          STEPS: ${{ matrix.steps }}
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          read -ra steps <<<"$STEPS"
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run install "${steps[@]}"

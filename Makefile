@@ -1,0 +1,27 @@
+# The usual entry points. CONTRIBUTING.md describes the three tiers of tests.
+
+# Releases are built without cgo. Building and testing in the same way avoids compiling zstd's C code.
+export CGO_ENABLED := 0
+
+# The tests of these packages start no node.
+PACKAGES ?= ./records/... ./wire/... ./controller/... ./httpapi/...
+
+.PHONY: help build test-unit test lint ci
+
+help: ## List the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' Makefile
+
+build: ## Build ./yakt
+	go build ./cmd/yakt
+
+test-unit: ## Run the quick tests; PACKAGES=./cmd/... chooses others
+	go test -short -vet=off $(PACKAGES)
+
+test: ## Run the README's tests, including a quorum of three nodes
+	go test ./...
+
+lint: ## Run gofmt, go vet, staticcheck and actionlint
+	.ci/run lint
+
+ci: ## Run everything that a change must pass
+	.ci/run
