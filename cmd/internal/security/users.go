@@ -13,18 +13,30 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/controller"
 	"yakt/controller/image"
-	"yakt/raftlog"
 	"yakt/records"
 	"yakt/wire/sasl"
 )
+
+// Controller is what Users needs of a *controller.Controller. Most commands import this package, and with the concrete
+// type here, Go would compile the generic types inside the controller and its log again for each of them.
+type Controller interface {
+	Image() *image.Image
+	Leader() (id, epoch int32)
+}
+
+// Log is what Users needs of a *raftlog.Log.
+type Log interface {
+	Replayed() bool
+	Member() bool
+	Voters() []records.Voter
+}
 
 // Users finds the users and delegation tokens of the cluster for SASL. It reads the image of this
 // node, so that operators can log in while the quorum has no leader.
 type Users struct {
 	// controller has the image, which is this node's copy of the metadata. SetController sets it before any login.
-	controller *controller.Controller
+	controller Controller
 	// tokenKey is delegation.token.secret.key, from which the secret of each token is derived. Without it, no token
 	// is valid.
 	tokenKey image.Secret
@@ -32,7 +44,7 @@ type Users struct {
 	utf8TokenKey image.Secret
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
-	log atomic.Pointer[raftlog.Log]
+	log atomic.Pointer[Log]
 	// fallback has the users for the time before the controller has started, as during a migration. It may be nil.
 	fallback atomic.Pointer[image.Image]
 }
@@ -42,15 +54,23 @@ type Users struct {
 var errUsersUnknown = errors.New("this node may lack the newest users; /readyz has the reason")
 
 // SetController names the controller whose image has the users. Call it before a port is served.
-func (u *Users) SetController(c *controller.Controller) { u.controller = c }
+func (u *Users) SetController(c Controller) { u.controller = c }
 
 // SetFallbackImage sets the image with the users for the time before the controller has one.
 func (u *Users) SetFallbackImage(img *image.Image) { u.fallback.Store(img) }
 
 // SetLog reports that the controller has started on its log. Its image replaces the fallback from then on.
-func (u *Users) SetLog(log *raftlog.Log) {
-	u.log.Store(log)
+func (u *Users) SetLog(log Log) {
+	u.log.Store(&log)
 	u.fallback.Store(nil)
+}
+
+// startedLog returns the log, or nil until the controller has started.
+func (u *Users) startedLog() Log {
+	if log := u.log.Load(); log != nil {
+		return *log
+	}
+	return nil
 }
 
 // User returns the SCRAM credential of a user, and whether there is one. An error means that either answer may be
@@ -126,7 +146,7 @@ func (u *Users) image() (*image.Image, error) {
 
 // Outdated reports whether this node has not replayed its log yet, or no longer receives it.
 func (u *Users) Outdated() bool {
-	log := u.log.Load()
+	log := u.startedLog()
 	return log == nil || !log.Replayed() || !log.Member()
 }
 
@@ -141,6 +161,6 @@ func (u *Users) isCurrent() bool {
 
 // hasPeers reports whether the quorum has other voters.
 func (u *Users) hasPeers() bool {
-	log := u.log.Load()
+	log := u.startedLog()
 	return log != nil && len(log.Voters()) > 1
 }

@@ -103,7 +103,7 @@ func (n *Node) AddAddresses(more func() []string) { n.moreAddresses = more }
 func (n *Node) controllerAddresses() (all []string, complete bool) {
 	all = n.settings.ControllerAddrs()
 
-	log := n.Users.log.Load()
+	log := n.Users.startedLog()
 	replayPending := log == nil || !log.Replayed()
 	if n.moreAddresses != nil && replayPending {
 		all = append(all, n.moreAddresses()...)
