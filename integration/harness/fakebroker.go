@@ -1,9 +1,10 @@
 package harness
 
+// This file has a broker that stores no data, and what a test can do with it. lifecycle.go has its requests.
+
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -12,35 +13,65 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/records"
 )
 
-// fakeHeartbeat is shorter than a real broker's interval of 2 s, so that tests can use short
-// sessions.
+// fakeHeartbeat is shorter than a real broker's interval of 2 s, so that tests can use short sessions.
 const fakeHeartbeat = 100 * time.Millisecond
 
-// FakeBroker registers, claims to have read the whole log and sends heartbeats, so that the
-// controller unfences it and places partitions on it. It stores no data. Like a real broker, it
-// reconnects after a restart of the controller.
+// unfenceTimeout is generous, because a benchmark starts a thousand brokers at once.
+const unfenceTimeout = 2 * time.Minute
+
+// FakeBroker registers and sends heartbeats, so that the controller unfences it and places partitions on it. Like a real
+// broker, it reconnects after a restart of the controller.
+//
+// Most tests need only StartFakeBroker, whose broker claims to have read the whole log and does not listen. One from
+// NewFakeBroker can also have the sockets and the timing of a real broker. Set its fields before Start.
 type FakeBroker struct {
-	ID    int32
-	Addr  string // advertised; this broker does not listen there
-	stop  context.CancelFunc
-	ended chan struct{}
+	// Follower has the broker's id, and its position in the metadata log. That outlasts its processes.
+	*Follower
 
-	// These fields belong to the goroutine of run.
-	cluster          string
-	login            Login
-	incarnation, dir [16]byte
+	// Addr is the advertised address. Nothing listens there, unless Serve is set.
+	Addr string
+	Rack *string
+	// HeartbeatInterval is broker.heartbeat.interval.ms. It also follows each failure.
+	HeartbeatInterval time.Duration
+	// Strict makes the test fail if a controller refuses the broker. Otherwise the broker tries again.
+	Strict bool
+	// Serve gives each process a port of its own, which becomes Addr. It is called once the process is unfenced, and must
+	// return when ctx ends. It must call waitWhileFrozen before each response.
+	Serve func(ctx context.Context, listener net.Listener, waitWhileFrozen func())
 
-	epoch atomic.Int64 // -1: not registered
+	dir records.UUID
+	// process is the present or the last process of the broker.
+	process atomic.Pointer[brokerProcess]
+	// late counts the heartbeats that have timed out.
+	late atomic.Int64
+	// slowestHeartbeat is the longest wait for the response to a heartbeat while the broker served, in nanoseconds.
+	slowestHeartbeat atomic.Int64
+}
 
-	mu     sync.Mutex
-	latest error
-	serves bool // unfenced, by the latest heartbeat response
+// brokerProcess is one run of a fake broker, from its start to its end.
+type brokerProcess struct {
+	incarnation records.UUID
+	addr        string
+	// epoch is the broker epoch. It is -1 before the registration.
+	epoch atomic.Int64
+	// failure is the latest error of a registration or a heartbeat. It is nil after a successful heartbeat.
+	failure atomic.Pointer[error]
+
+	// ctx ends with the process, through kill. That closes all its sockets.
+	ctx  context.Context
+	kill context.CancelFunc
+	// loops waits for the goroutines of the process.
+	loops sync.WaitGroup
+	// frozen stops all requests, and leaves the sockets open.
+	frozen atomic.Bool
+
+	// serving is closed when the broker is first unfenced.
+	serving chan struct{}
+	// stopping is closed to begin a controlled shutdown.
+	stopping chan struct{}
 }
 
 // StartFakeBroker starts a broker and returns when it is unfenced.
@@ -66,123 +97,143 @@ func StartFakeBrokerOf(t testing.TB, cluster string, id int32, controllers ...st
 
 func startFakeBroker(t testing.TB, login Login, cluster string, id int32, addr string, controllers ...string) *FakeBroker {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	s := &FakeBroker{ID: id, Addr: addr, stop: cancel, ended: make(chan struct{}), cluster: cluster, login: login}
-	s.epoch.Store(-1)
-	go func() {
-		defer close(s.ended)
-		s.run(ctx, controllers)
-	}()
-	t.Cleanup(s.Stop)
-	Eventually(t, startTimeout, fmt.Sprintf("fake broker %d unfenced", id), func() error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if !s.serves {
-			return fmt.Errorf("it is fenced; its latest error: %w", s.latest)
-		}
-		return nil
-	})
-	return s
+	b := NewFakeBroker(t, NewFollower(cluster, id, strconv.Itoa(int(id)), controllers...))
+	b.login = login
+	b.Addr = addr
+	b.ClaimWholeLog()
+	b.Start(t)
+	b.WaitUnfenced(t)
+	return b
 }
 
-// Stop ends the heartbeats and closes the connection, as if the broker's machine had died.
-func (s *FakeBroker) Stop() {
-	s.stop()
-	<-s.ended
+// NewFakeBroker returns a broker that has not started yet. It stops with the test.
+func NewFakeBroker(t testing.TB, log *Follower) *FakeBroker {
+	b := &FakeBroker{Follower: log, Addr: fakeAddr(log.ID), HeartbeatInterval: fakeHeartbeat}
+	rand.Read(b.dir[:])
+	b.dir[0] |= 1 // not one of the reserved ids
+	t.Cleanup(b.Stop)
+	return b
 }
+
+// Start begins a new process that registers and sends heartbeats. Unless the broker claims to have the whole log, it
+// stays fenced until StartFetching.
+func (b *FakeBroker) Start(t testing.TB) {
+	t.Helper()
+	p := &brokerProcess{serving: make(chan struct{}), stopping: make(chan struct{})}
+	rand.Read(p.incarnation[:])
+	p.epoch.Store(-1)
+	p.ctx, p.kill = context.WithCancel(context.Background())
+	if b.Serve != nil {
+		b.listen(t, p)
+	}
+	p.addr = b.Addr
+	b.process.Store(p)
+
+	life := &lifecycle{broker: b, process: p, stopping: p.stopping}
+	b.run(t, func() error { return b.retry(p.ctx, life.run, life.givesUp) })
+}
+
+// listen opens the port of a process. As with a real broker, nothing is answered there before it is unfenced.
+func (b *FakeBroker) listen(t testing.TB, p *brokerProcess) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Addr = listener.Addr().String()
+	context.AfterFunc(p.ctx, func() { listener.Close() })
+
+	p.loops.Go(func() {
+		select {
+		case <-p.serving:
+			b.Serve(p.ctx, listener, p.waitWhileFrozen)
+		case <-p.ctx.Done():
+		}
+	})
+}
+
+// StartFetching lets the present process follow the log.
+func (b *FakeBroker) StartFetching(t testing.TB) {
+	p := b.process.Load()
+	b.run(t, func() error { return b.follow(p.ctx, p.waitWhileFrozen) })
+}
+
+// run starts a goroutine of the present process. Its error fails the test.
+func (b *FakeBroker) run(t testing.TB, loop func() error) {
+	b.process.Load().loops.Go(func() {
+		if err := loop(); err != nil {
+			t.Errorf("fake broker %d: %v", b.ID, err)
+		}
+	})
+}
+
+// WaitUnfenced waits until the present process has been unfenced.
+func (b *FakeBroker) WaitUnfenced(t testing.TB) {
+	t.Helper()
+	Eventually(t, unfenceTimeout, fmt.Sprintf("fake broker %d unfenced", b.ID), func() error {
+		select {
+		case <-b.process.Load().serving:
+			return nil
+		default:
+			return fmt.Errorf("it is fenced; its latest error: %w", b.Err())
+		}
+	})
+}
+
+// Stop ends the process and closes its sockets, as kill -9 would.
+func (b *FakeBroker) Stop() { StopFakeBrokers(b) }
+
+// StopFakeBrokers is Stop for several brokers at the same moment.
+func StopFakeBrokers(brokers ...*FakeBroker) {
+	var killed []*brokerProcess
+	for _, b := range brokers {
+		if p := b.process.Load(); p != nil {
+			p.kill()
+			killed = append(killed, p)
+		}
+	}
+	for _, p := range killed {
+		p.loops.Wait()
+	}
+}
+
+// ShutDown begins a controlled shutdown. The heartbeats end once the controller allows the broker to stop.
+func (b *FakeBroker) ShutDown() { close(b.process.Load().stopping) }
+
+// Freeze ends all requests of the process, but leaves its sockets open. To the controllers that is a lost machine.
+func (b *FakeBroker) Freeze() { b.process.Load().frozen.Store(true) }
+
+// waitWhileFrozen holds a frozen process until it is killed.
+func (p *brokerProcess) waitWhileFrozen() {
+	if p.frozen.Load() {
+		<-p.ctx.Done()
+	}
+}
+
+// Runs reports whether the process is neither frozen nor stopped.
+func (b *FakeBroker) Runs() bool {
+	p := b.process.Load()
+	return p.ctx.Err() == nil && !p.frozen.Load()
+}
+
+// Incarnation returns the id of the present or the last process.
+func (b *FakeBroker) Incarnation() records.UUID { return b.process.Load().incarnation }
 
 // Epoch returns the broker's current epoch, or -1 before its registration.
-func (s *FakeBroker) Epoch() int64 { return s.epoch.Load() }
+func (b *FakeBroker) Epoch() int64 { return b.process.Load().epoch.Load() }
 
 // Err returns the latest error, or nil after a successful heartbeat.
-func (s *FakeBroker) Err() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.latest
+func (b *FakeBroker) Err() error {
+	if err := b.process.Load().failure.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
-func (s *FakeBroker) note(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.latest = err
-}
+// LateHeartbeats returns the number of requests that have timed out in a controller.
+func (b *FakeBroker) LateHeartbeats() int64 { return b.late.Load() }
 
-func (s *FakeBroker) run(ctx context.Context, controllers []string) {
-	rand.Read(s.incarnation[:])
-	rand.Read(s.dir[:])
-	s.dir[0] |= 1 // not one of the reserved ids
-	tick := time.NewTicker(fakeHeartbeat)
-	defer tick.Stop()
-	for try := 0; ctx.Err() == nil; try++ {
-		s.note(s.session(ctx, controllers[try%len(controllers)], tick))
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// session registers the broker if necessary and sends heartbeats until the connection fails.
-func (s *FakeBroker) session(ctx context.Context, controller string, tick *time.Ticker) error {
-	conn, err := s.login.Connect(ctx, controller, strconv.Itoa(int(s.ID)))
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	for {
-		if s.epoch.Load() < 0 {
-			registered, err := conn.Request(Registration(s.cluster, s.ID, s.Addr, s.incarnation, s.dir))
-			if err != nil {
-				return err
-			}
-			answer := registered.(*kmsg.BrokerRegistrationResponse)
-			if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-				return fmt.Errorf("registration: %w", err)
-			}
-			s.epoch.Store(answer.BrokerEpoch)
-		}
-		beat := kmsg.NewPtrBrokerHeartbeatRequest()
-		beat.SetVersion(1)
-		beat.BrokerID, beat.BrokerEpoch = s.ID, s.epoch.Load()
-		beat.CurrentMetadataOffset = 1 << 40 // it reads nothing, so it is never behind
-		answered, err := conn.Request(beat)
-		if err != nil {
-			return err
-		}
-		answer := answered.(*kmsg.BrokerHeartbeatResponse)
-		switch err := kerr.ErrorForCode(answer.ErrorCode); {
-		case errors.Is(err, kerr.StaleBrokerEpoch):
-			s.epoch.Store(-1)
-		case err != nil:
-			return fmt.Errorf("heartbeat: %w", err)
-		default:
-			s.mu.Lock()
-			s.latest, s.serves = nil, !answer.IsFenced
-			s.mu.Unlock()
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// Registration returns the request that registers a broker at this address.
-func Registration(clusterID string, id int32, addr string, incarnation, dir [16]byte) *kmsg.BrokerRegistrationRequest {
-	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.SetVersion(3)
-	req.BrokerID, req.ClusterID, req.IncarnationID = id, clusterID, incarnation
-	req.LogDirs = [][16]byte{dir}
-	req.PreviousBrokerEpoch = -1
-	host, port, _ := net.SplitHostPort(addr)
-	number, _ := strconv.Atoi(port)
-	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: host, Port: uint16(number)}}
-	for _, f := range records.SupportedFeatures() {
-		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{
-			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,
-		})
-	}
-	return req
+// TakeSlowestHeartbeat returns the longest wait for a heartbeat's response while the broker served, since the last call.
+func (b *FakeBroker) TakeSlowestHeartbeat() time.Duration {
+	return time.Duration(b.slowestHeartbeat.Swap(0))
 }

@@ -14,6 +14,8 @@
 //	conn.go          a connection for requests that no client library sends
 //	login.go         the credentials of a test's connections
 //	fakebroker.go    a broker without data: it registers and sends heartbeats
+//	lifecycle.go     the timing and the requests of that broker
+//	follower.go      how it fetches the metadata log, if it does
 //	observer.go      a follower of the metadata log that checks each response
 //	large.go         topics with more metadata than fits into a batch
 //	images.go        differences between two metadata images

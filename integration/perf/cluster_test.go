@@ -17,7 +17,7 @@ type cluster struct {
 	warmUp   time.Duration
 	leader   string // address of the active controller
 	brokers  []*harness.FakeBroker
-	fleet    []*simulatedBroker
+	fleet    []*harness.FakeBroker
 	reader   *apache.Broker // answers reads for Apache; nil while no row needs it
 	filled   bool           // the topics of fill exist
 

@@ -101,7 +101,7 @@ func observe(conn *harness.Conn, cluster string, id int32, p kmsg.DescribeQuorum
 		if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 			return err
 		}
-		offset, _ = endOf(fetched.RecordBatches, offset, p.LeaderEpoch)
+		offset, _ = harness.EndOfBatches(fetched.RecordBatches, offset, p.LeaderEpoch)
 		highWatermark = fetched.HighWatermark
 		if wanted(fetched.RecordBatches) {
 			awaited = offset
@@ -135,7 +135,7 @@ func controlledShutdown(b *testing.B, c *cluster) time.Duration {
 		}
 	}
 	broker.Stop() // from here on, the loop below sends the heartbeats
-	req := heartbeat(broker.ID, broker.Epoch())
+	req := harness.Heartbeat(broker.ID, broker.Epoch())
 	req.WantShutdown = true
 	for began := time.Now(); time.Since(began) < time.Minute; {
 		answer, err := conn.RequestWithin(req, time.Minute)

@@ -53,7 +53,7 @@ func leave(b *testing.B, s system, crashes bool, leaders int) (elections, fenced
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	brokers := c.simulate(b, 101, 3+*fleetFlag)
 	defer func() {
-		crash(brokers)
+		harness.StopFakeBrokers(brokers...)
 		for i := range c.Addrs {
 			c.Process(i).Kill()
 		}
@@ -69,14 +69,14 @@ func leave(b *testing.B, s system, crashes bool, leaders int) (elections, fenced
 				arrivals <- arrival{time.Now(), slices.Clone(batches)}
 			}
 		}
-		brokers[i].onFetch.Store(&note)
+		brokers[i].OnFetch(note)
 		observed = append(observed, arrivals)
 	}
 	began := time.Now()
 	if crashes {
-		crash(brokers[:1])
+		brokers[0].Stop()
 	} else {
-		close(brokers[0].process.Load().stopping)
+		brokers[0].ShutDown()
 	}
 	// Decoding must not compete with the controllers, so it begins after they are done.
 	harness.Eventually(b, time.Minute, "the changes", func() error {
@@ -87,7 +87,7 @@ func leave(b *testing.B, s system, crashes bool, leaders int) (elections, fenced
 	})
 	<-time.After(2 * time.Second)
 	for _, arrivals := range observed {
-		e, f := awaitFencing(b, arrivals, brokers[0].id, leaders)
+		e, f := awaitFencing(b, arrivals, brokers[0].ID, leaders)
 		elections, fenced = max(elections, e.Sub(began)), max(fenced, f.Sub(began))
 	}
 	return elections, fenced

@@ -10,7 +10,6 @@
 //	storm_test.go         a rack fails and returns, and then all brokers restart
 //	witness_test.go       replays the log of that storm, to tell when the cluster has recovered
 //	simulated_test.go     brokers with the sockets and the timing of real ones
-//	follower_test.go      how they fetch the log
 //	figures_test.go       medians and ranges for the tables
 //	endurance_test.go     a mixed load for hours
 //	attack_test.go        hostile clients beside a broker and a client

@@ -66,24 +66,20 @@ func percentLedByLongestLog(metadata *image.Image) float64 {
 	return 100 * float64(count) / float64(metadata.NumPartitions())
 }
 
-// serveLogs answers the controller's questions about logs, from when a process is unfenced until it ends.
-func (s *simulatedBroker) serveLogs(p *process, listener net.Listener) {
-	select {
-	case <-p.serving:
-	case <-p.ctx.Done():
-		return
+// serveLogs returns the function with which a broker answers the controller's questions about logs.
+func serveLogs(broker int32) func(context.Context, net.Listener, func()) {
+	return func(ctx context.Context, listener net.Listener, waitWhileFrozen func()) {
+		server := wire.NewServer(wire.Config{Handler: simulatedLogs{waitWhileFrozen: waitWhileFrozen, end: int64(broker)}})
+		_ = server.Serve(listener) // The end of the process closes the listener.
+		_ = server.Shutdown(ctx)
 	}
-
-	server := wire.NewServer(wire.Config{Handler: simulatedLogs{process: p, end: int64(s.id)}})
-	_ = server.Serve(listener) // The end of the process closes the listener.
-	_ = server.Shutdown(p.ctx)
 }
 
 // simulatedLogs is the wire.Handler of a broker. Each log is as long as the broker's id says, and is from the first leader
 // epoch. Its record with the highest timestamp is not the last, so the controller has to ask for the epoch too.
 type simulatedLogs struct {
-	process *process
-	end     int64
+	waitWhileFrozen func()
+	end             int64
 }
 
 func (simulatedLogs) Versions() []wire.APIVersions {
@@ -96,7 +92,7 @@ func (simulatedLogs) Versions() []wire.APIVersions {
 
 func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
 	return func() (kmsg.Response, error) {
-		l.process.waitWhileFrozen()
+		l.waitWhileFrozen()
 
 		resp := req.ResponseKind()
 		switch resp := resp.(type) {

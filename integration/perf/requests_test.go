@@ -86,7 +86,7 @@ func createTopics(each int) func(*testing.B, *cluster, int) request {
 
 			size = len(body)
 			var resp kmsg.CreateTopicsResponse
-			if err := decode(body, req, &resp); err != nil {
+			if err := harness.DecodeResponse(body, req, &resp); err != nil {
 				return err
 			}
 			return checkCreated(&resp)
@@ -167,23 +167,13 @@ func heartbeats(b *testing.B, c *cluster, _ int) request {
 	if err := kerr.ErrorForCode(registered.ErrorCode); err != nil {
 		b.Fatal(err)
 	}
-	req := heartbeat(id, registered.BrokerEpoch)
+	req := harness.Heartbeat(id, registered.BrokerEpoch)
 	return repeated(b, c, false, req, func(resp kmsg.Response) error {
 		if resp.(*kmsg.BrokerHeartbeatResponse).IsFenced {
 			return errors.New("the broker is fenced")
 		}
 		return nil
 	})
-}
-
-// beyondTheLog is an offset that no log of a benchmark reaches.
-const beyondTheLog = 1 << 40
-
-// heartbeat returns the request of a broker that has read all metadata.
-func heartbeat(id int32, epoch int64) *kmsg.BrokerHeartbeatRequest {
-	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, id, epoch, beyondTheLog
-	return req
 }
 
 func metadataOfOne(b *testing.B, c *cluster, i int) request { return metadata(b, c, i, 1) }

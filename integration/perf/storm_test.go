@@ -96,7 +96,7 @@ type storm struct {
 	b       *testing.B
 	witness *witness
 	// byRack has the brokers of the fleet. The first rack is the one that fails.
-	byRack [racks][]*simulatedBroker
+	byRack [racks][]*harness.FakeBroker
 	// deadline is when the present phase is given up.
 	deadline time.Time
 }
@@ -112,12 +112,12 @@ func newStorm(b *testing.B, sys system) *storm {
 	// have the whole log, and begin to fetch at its end afterwards.
 	start := c.describe(b)
 	for i, broker := range c.fleet {
-		broker.rack = new(fmt.Sprint("rack-", i%racks))
+		broker.Rack = new(fmt.Sprint("rack-", i%racks))
 		s.byRack[i%racks] = append(s.byRack[i%racks], broker)
 
-		broker.skipTo(start)
-		broker.known.Store(beyondTheLog)
-		broker.startHeartbeats(b)
+		broker.SkipTo(start)
+		broker.ClaimWholeLog()
+		broker.Start(b)
 	}
 	awaitServing(b, c.fleet)
 	s.createTopics()
@@ -125,12 +125,12 @@ func newStorm(b *testing.B, sys system) *storm {
 	c.WaitInSync(b)
 	end := c.describe(b)
 	for _, broker := range c.fleet {
-		broker.skipTo(end)
-		broker.startFetching(b)
+		broker.SkipTo(end)
+		broker.StartFetching(b)
 	}
 
 	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
-	sleep(b.Context(), 2*heartbeatInterval+time.Second)
+	harness.Pause(b.Context(), 2*heartbeatInterval+time.Second)
 	s.deadline = time.Now().Add(*limitFlag)
 	if err := s.awaitAll(c.fleet, endsAtOrAfter(end.HighWatermark)); err != nil {
 		b.Fatal(err)
@@ -172,7 +172,7 @@ func (s *storm) assignedTopic(name string, first, partitions int) kmsg.CreateTop
 			rack := s.byRack[(number+replica)%racks]
 			turn := number / racks
 			shift := replica * (turn / len(rack))
-			assignment.Replicas = append(assignment.Replicas, rack[(turn+shift)%len(rack)].id)
+			assignment.Replicas = append(assignment.Replicas, rack[(turn+shift)%len(rack)].ID)
 		}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
@@ -225,7 +225,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 // takeSlowestHeartbeat returns the longest wait of a serving broker for a heartbeat's response, since the last call.
 func (s *storm) takeSlowestHeartbeat() (slowest time.Duration) {
 	for _, broker := range s.fleet {
-		slowest = max(slowest, time.Duration(broker.slowestHeartbeat.Swap(0)))
+		slowest = max(slowest, broker.TakeSlowestHeartbeat())
 	}
 	return slowest
 }
@@ -246,24 +246,24 @@ func (s *storm) failRack() error {
 	failed := s.byRack[0]
 	if *silentFlag {
 		for _, broker := range failed {
-			broker.process.Load().frozen.Store(true)
+			broker.Freeze()
 		}
 	} else {
-		crash(failed)
+		harness.StopFakeBrokers(failed...)
 	}
 
 	survivors := slices.Concat(s.byRack[1:]...)
 	return s.awaitAll(survivors, func(metadata *image.Image) bool {
-		serves := func(broker *simulatedBroker) bool { return broker.servesIn(metadata) }
+		serves := func(broker *harness.FakeBroker) bool { return servesIn(broker, metadata) }
 		return metadata.NumLeaderless() == 0 && !slices.ContainsFunc(failed, serves)
 	})
 }
 
 // returnRack starts the failed brokers again with their logs, and lets the leaders take them back into the ISRs.
 func (s *storm) returnRack() error {
-	crash(s.byRack[0]) // They may be frozen.
+	harness.StopFakeBrokers(s.byRack[0]...) // They may be frozen.
 	for _, broker := range s.byRack[0] {
-		broker.start(s.b)
+		startWithLog(s.b, broker)
 	}
 	err := s.awaitAll(s.fleet, s.allServe)
 
@@ -276,10 +276,10 @@ func (s *storm) returnRack() error {
 
 // restartAll kills all brokers, and starts them again without their metadata logs.
 func (s *storm) restartAll() error {
-	crash(s.fleet)
+	harness.StopFakeBrokers(s.fleet...)
 	for _, broker := range s.fleet {
-		broker.forget()
-		broker.start(s.b)
+		broker.Forget()
+		startWithLog(s.b, broker)
 	}
 	return s.awaitAll(s.fleet, s.allServe)
 }
@@ -289,12 +289,12 @@ func (s *storm) allServe(metadata *image.Image) bool {
 	if metadata.NumLeaderless() > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(s.fleet, func(broker *simulatedBroker) bool { return !broker.servesIn(metadata) })
+	return !slices.ContainsFunc(s.fleet, func(broker *harness.FakeBroker) bool { return !servesIn(broker, metadata) })
 }
 
 // awaitAll waits until the metadata is in a state, and some brokers have fetched the records that led to it.
 // It fails after the deadline.
-func (s *storm) awaitAll(brokers []*simulatedBroker, wanted func(*image.Image) bool) error {
+func (s *storm) awaitAll(brokers []*harness.FakeBroker, wanted func(*image.Image) bool) error {
 	end, reached := s.witness.await(s.deadline, wanted)
 	if !reached || time.Now().After(s.deadline) {
 		return fmt.Errorf("%d partitions have no leader", s.witness.image().NumLeaderless())
@@ -309,12 +309,12 @@ func (s *storm) expandISRs() bool {
 
 	var leaders sync.WaitGroup
 	for _, broker := range s.fleet {
-		req := requests[broker.id]
+		req := requests[broker.ID]
 		if req == nil {
 			continue
 		}
 		leaders.Go(func() {
-			err := broker.withLeader(s.b.Context(), func(conn *harness.Conn) error {
+			err := broker.WithLeader(s.b.Context(), func(conn *harness.Conn) error {
 				_, err := conn.Exchange(req)
 				return err
 			})
@@ -366,22 +366,22 @@ func isrExpansions(metadata *image.Image) map[int32]*kmsg.AlterPartitionRequest 
 // probe creates one small topic after another. The returned function ends that, and returns how many milliseconds
 // each has waited for its answer. While the topic's brokers are fenced, a refusal is that answer.
 func (s *storm) probe() (stop func() figures) {
-	client := &follower{cluster: s.cluster}
-	client.skipTo(s.describe(s.b))
+	client := s.newFollower(0)
+	client.SkipTo(s.describe(s.b))
 
 	var waits figures
 	var probing sync.WaitGroup
 	stopped, cancel := context.WithCancel(s.b.Context())
 	probing.Go(func() {
 		began := time.Now() // A wait goes on if the client has to connect again.
-		_ = client.withLeader(s.b.Context(), func(conn *harness.Conn) error {
+		_ = client.WithLeader(s.b.Context(), func(conn *harness.Conn) error {
 			for stopped.Err() == nil {
 				if err := askToCreate(conn, s.assignedTopic(rand.Text(), len(waits), 1)); err != nil {
 					return err
 				}
 				waits = append(waits, time.Since(began).Seconds()*1000)
 
-				sleep(stopped, probeInterval)
+				harness.Pause(stopped, probeInterval)
 				began = time.Now()
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -19,10 +20,10 @@ const witnessID = 9000
 
 // witness replays the committed log of a cluster from its first record.
 type witness struct {
-	follower
+	*harness.Follower
 	b *testing.B
 	// brokers has the simulated brokers by id.
-	brokers map[int32]*simulatedBroker
+	brokers map[int32]*harness.FakeBroker
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -39,28 +40,27 @@ type witness struct {
 }
 
 // startWitness starts a witness, which ends with the benchmark.
-func (c *cluster) startWitness(b *testing.B, brokers []*simulatedBroker) *witness {
+func (c *cluster) startWitness(b *testing.B, brokers []*harness.FakeBroker) *witness {
 	w := &witness{
-		follower: follower{cluster: c, id: witnessID},
+		Follower: c.newFollower(witnessID),
 		b:        b,
-		brokers:  map[int32]*simulatedBroker{},
+		brokers:  map[int32]*harness.FakeBroker{},
 		metadata: new(image.Image).Edit(),
 		reached:  make(chan int64, 1),
 	}
 	for _, s := range brokers {
-		w.brokers[s.id] = s
+		w.brokers[s.ID] = s
 	}
 
-	w.skipTo(c.describe(b))
-	w.forget()
-	take := w.take
-	w.onFetch.Store(&take)
-	w.onSnapshot = w.load
+	w.SkipTo(c.describe(b))
+	w.Forget()
+	w.OnFetch(w.take)
+	w.OnSnapshot = w.load
 
 	var running sync.WaitGroup
 	b.Cleanup(running.Wait)
 	running.Go(func() {
-		if err := w.follow(b.Context(), func() {}); err != nil {
+		if err := w.Follow(b.Context()); err != nil {
 			b.Errorf("the witness: %v", err)
 		}
 	})
@@ -84,7 +84,7 @@ func (w *witness) take(batches []byte) {
 		w.uncommitted = append(slices.DeleteFunc(w.uncommitted, replaced), batch)
 	}
 
-	for len(w.uncommitted) > 0 && w.uncommitted[0].EndOffset() <= w.known.Load() {
+	for len(w.uncommitted) > 0 && w.uncommitted[0].EndOffset() <= w.Known() {
 		w.replay(w.uncommitted[0])
 		w.uncommitted = w.uncommitted[1:]
 		w.checkWanted()
@@ -139,13 +139,13 @@ func (w *witness) fencesLiveBroker(r records.Record) bool {
 		return false
 	}
 	s := w.brokers[change.BrokerID]
-	return s.servesIn(w.metadata.View()) && s.process.Load().runs()
+	return servesIn(s, w.metadata.View()) && s.Runs()
 }
 
 // servesIn reports whether the metadata has the present process of the broker, and has not fenced it.
-func (s *simulatedBroker) servesIn(metadata *image.Image) bool {
-	registered, found := metadata.Broker(s.id)
-	return found && !registered.Fenced && registered.IncarnationID == s.process.Load().incarnation
+func servesIn(s *harness.FakeBroker, metadata *image.Image) bool {
+	registered, found := metadata.Broker(s.ID)
+	return found && !registered.Fenced && registered.IncarnationID == s.Incarnation()
 }
 
 // checkWanted ends the wait of await if its state holds. The caller holds mu.

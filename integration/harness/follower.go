@@ -1,6 +1,7 @@
-package perf
+package harness
 
-// This file follows the metadata log as a broker's raft client does, but keeps only the position.
+// This file follows the metadata log as a broker's raft client does, but keeps only the position. It is cheap
+// enough to run a thousand times beside a benchmark. To check each response instead, use an Observer.
 
 import (
 	"context"
@@ -14,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -25,29 +25,37 @@ const (
 	snapshotPartBytes = 1 << 20
 	// highWatermarkVersion is the version of Fetch in which a broker names the high watermark that it knows.
 	highWatermarkVersion = 18
+	// beyondTheLog is an offset that no log of a test reaches.
+	beyondTheLog = 1 << 40
 )
 
 // errNotLeader ends a connection to a controller that does not lead, or no longer does.
 var errNotLeader = errors.New("the controller does not lead")
 
-// A refusal is an answer that no healthy controller gives. It fails the benchmark, where other errors are retried.
+// A refusal is an answer that no healthy controller gives to a healthy broker. Other errors are worth a retry.
 type refusal struct{ error }
 
-// follower fetches the log from the active controller, also after an election, and loads a snapshot if it is told to.
-type follower struct {
-	cluster *cluster
-	id      int32
+func isRefusal(err error) bool { return errors.As(err, new(refusal)) }
+
+// Follower fetches the log from the active controller, also after an election, and loads a snapshot if it is told to.
+type Follower struct {
+	ID int32
+	// OnSnapshot gets each snapshot. With nil, the follower keeps no part of one.
+	OnSnapshot func(id records.SnapshotID, content []byte)
+
+	cluster     string
+	controllers []string
+	login       Login
+	clientID    string
 
 	// leader is the index of the controller that it takes for the active one.
 	leader atomic.Int32
 	// known is the end of the committed records that it has.
 	known atomic.Int64
-	// onFetch gets the batches of each response, even if there are none. They are valid only during the call.
+	// onFetch is the argument of OnFetch, or nil.
 	onFetch atomic.Pointer[func(batches []byte)]
-	// onSnapshot gets each snapshot. With nil, the follower keeps no part of one.
-	onSnapshot func(id records.SnapshotID, content []byte)
 
-	// The other fields belong to follow.
+	// The other fields belong to Follow.
 
 	leaderEpoch   int32
 	end           int64
@@ -55,8 +63,24 @@ type follower struct {
 	highWatermark int64
 }
 
-// skipTo lets a follower that is not running begin at the end of the log.
-func (f *follower) skipTo(p kmsg.DescribeQuorumResponseTopicPartition) {
+// NewFollower returns a follower that does not run yet. It needs the controllers' addresses in the order of their node
+// ids, which begin with 1.
+func NewFollower(cluster string, id int32, clientID string, controllers ...string) *Follower {
+	return &Follower{ID: id, cluster: cluster, controllers: controllers, clientID: clientID, highWatermark: -1}
+}
+
+// Known returns the end of the committed records that the follower has.
+func (f *Follower) Known() int64 { return f.known.Load() }
+
+// OnFetch passes the batches of each further response to a function, even if there are none. They are valid only
+// during the call.
+func (f *Follower) OnFetch(take func(batches []byte)) { f.onFetch.Store(&take) }
+
+// ClaimWholeLog lets a follower that is not running pretend to have all records, even future ones.
+func (f *Follower) ClaimWholeLog() { f.known.Store(beyondTheLog) }
+
+// SkipTo lets a follower that is not running begin at the end of the log.
+func (f *Follower) SkipTo(p kmsg.DescribeQuorumResponseTopicPartition) {
 	f.leader.Store(p.LeaderID - 1)
 	f.leaderEpoch = p.LeaderEpoch
 	f.end = p.HighWatermark
@@ -65,17 +89,20 @@ func (f *follower) skipTo(p kmsg.DescribeQuorumResponseTopicPartition) {
 	f.known.Store(p.HighWatermark)
 }
 
-// forget empties the log of a follower that is not running.
-func (f *follower) forget() {
+// Forget empties the log of a follower that is not running.
+func (f *Follower) Forget() {
 	f.end = 0
 	f.lastEpoch = 0
 	f.highWatermark = -1
 	f.known.Store(0)
 }
 
-// follow fetches until ctx ends. pause runs before each request, and may delay it.
-func (f *follower) follow(ctx context.Context, pause func()) error {
-	return f.withLeader(ctx, func(conn *harness.Conn) error {
+// Follow fetches until ctx ends, or until the active controller refuses the follower.
+func (f *Follower) Follow(ctx context.Context) error { return f.follow(ctx, func() {}) }
+
+// follow is Follow with a function that runs before each request, and may delay it.
+func (f *Follower) follow(ctx context.Context, pause func()) error {
+	return f.WithLeader(ctx, func(conn *Conn) error {
 		for {
 			pause()
 			if err := f.fetch(conn); err != nil {
@@ -85,40 +112,45 @@ func (f *follower) follow(ctx context.Context, pause func()) error {
 	})
 }
 
-// withLeader runs a session on a connection to the active controller. If that fails it connects again, until ctx ends
+// WithLeader runs a session on a connection to the active controller. If that fails it connects again, until ctx ends
 // or the session meets a refusal.
-func (f *follower) withLeader(ctx context.Context, session func(*harness.Conn) error) error {
+func (f *Follower) WithLeader(ctx context.Context, session func(*Conn) error) error {
+	return f.retry(ctx, session, isRefusal)
+}
+
+// retry is WithLeader with a function that sees each error, and decides whether to give up.
+func (f *Follower) retry(ctx context.Context, session func(*Conn) error, givesUp func(error) bool) error {
 	for ctx.Err() == nil {
 		asked := f.leader.Load()
-		conn, err := harness.DialKafka(ctx, f.cluster.Addrs[asked], "perf")
+		conn, err := f.login.Connect(ctx, f.controllers[asked], f.clientID)
 		if err == nil {
 			stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
 			err = session(conn)
 			stopClosing()
 			conn.Close()
 		}
-		if err == nil || errors.As(err, new(refusal)) {
+		if err == nil || givesUp(err) {
 			return err
 		}
 
 		// Unless a response has named the leader, the next controller has its turn.
-		next := (asked + 1) % int32(len(f.cluster.Addrs))
+		next := (asked + 1) % int32(len(f.controllers))
 		if ctx.Err() == nil {
 			f.leader.CompareAndSwap(asked, next)
 		}
-		sleep(ctx, retryBackoff)
+		Pause(ctx, retryBackoff)
 	}
 	return nil
 }
 
 // fetch sends one Fetch, and acts on its response.
-func (f *follower) fetch(conn *harness.Conn) error {
-	req := harness.FetchMetadata(f.cluster.ClusterID, f.id, f.leaderEpoch, f.end, f.lastEpoch)
+func (f *Follower) fetch(conn *Conn) error {
+	req := FetchMetadata(f.cluster, f.ID, f.leaderEpoch, f.end, f.lastEpoch)
 	req.Version = highWatermarkVersion
 	req.Topics[0].Partitions[0].HighWatermark = f.highWatermark
 
 	var resp kmsg.FetchResponse
-	if err := exchange(conn, req, &resp); err != nil {
+	if err := conn.requestInto(req, &resp); err != nil {
 		return err
 	}
 	if resp.ErrorCode != 0 {
@@ -138,7 +170,7 @@ func (f *follower) fetch(conn *harness.Conn) error {
 		return nil
 	}
 
-	f.end, f.lastEpoch = endOf(p.RecordBatches, f.end, f.lastEpoch)
+	f.end, f.lastEpoch = EndOfBatches(p.RecordBatches, f.end, f.lastEpoch)
 	f.highWatermark = max(f.highWatermark, p.HighWatermark)
 	f.known.Store(min(f.end, f.highWatermark))
 	if onFetch := f.onFetch.Load(); onFetch != nil {
@@ -148,7 +180,7 @@ func (f *follower) fetch(conn *harness.Conn) error {
 }
 
 // noteLeader takes the leader and the epoch from a response. The id is -1 during an election.
-func (f *follower) noteLeader(id, epoch int32) {
+func (f *Follower) noteLeader(id, epoch int32) {
 	f.leaderEpoch = max(f.leaderEpoch, epoch)
 	if id > 0 {
 		f.leader.Store(id - 1)
@@ -156,15 +188,15 @@ func (f *follower) noteLeader(id, epoch int32) {
 }
 
 // loadSnapshot downloads a snapshot part by part, and continues at its end.
-func (f *follower) loadSnapshot(conn *harness.Conn, id records.SnapshotID) error {
+func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
 	asked := kmsg.NewFetchSnapshotRequestTopicPartition()
 	asked.CurrentLeaderEpoch = f.leaderEpoch
 	asked.SnapshotID.EndOffset = id.EndOffset
 	asked.SnapshotID.Epoch = id.Epoch
 
 	req := kmsg.NewPtrFetchSnapshotRequest()
-	req.ClusterID = &f.cluster.ClusterID
-	req.ReplicaID = f.id
+	req.ClusterID = &f.cluster
+	req.ReplicaID = f.ID
 	req.MaxBytes = snapshotPartBytes
 
 	var content []byte
@@ -173,7 +205,7 @@ func (f *follower) loadSnapshot(conn *harness.Conn, id records.SnapshotID) error
 			{Topic: image.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{asked}},
 		}
 		var resp kmsg.FetchSnapshotResponse
-		if err := exchange(conn, req, &resp); err != nil {
+		if err := conn.requestInto(req, &resp); err != nil {
 			return err
 		}
 		if resp.ErrorCode != 0 {
@@ -186,31 +218,31 @@ func (f *follower) loadSnapshot(conn *harness.Conn, id records.SnapshotID) error
 		}
 		size = p.Size
 		asked.Position += int64(len(p.Bytes))
-		if f.onSnapshot != nil {
+		if f.OnSnapshot != nil {
 			content = append(content, p.Bytes...)
 		}
 	}
 
 	f.end = id.EndOffset
 	f.lastEpoch = id.Epoch
-	if f.onSnapshot != nil {
-		f.onSnapshot(id, content)
+	if f.OnSnapshot != nil {
+		f.OnSnapshot(id, content)
 	}
 	return nil
 }
 
-// exchange sends a request of a flexible version. The bytes in resp are valid until the connection's next request, so
+// requestInto sends a request of a flexible version. The bytes in resp are valid until the connection's next request, so
 // a response of a megabyte leaves no garbage.
-func exchange(conn *harness.Conn, req kmsg.Request, resp kmsg.Response) error {
-	body, err := conn.Exchange(req)
+func (c *Conn) requestInto(req kmsg.Request, resp kmsg.Response) error {
+	body, err := c.Exchange(req)
 	if err != nil {
 		return err
 	}
-	return decode(body, req, resp)
+	return DecodeResponse(body, req, resp)
 }
 
-// decode reads the response to a request of a flexible version from the result of Conn.Exchange.
-func decode(body []byte, req kmsg.Request, resp kmsg.Response) error {
+// DecodeResponse reads the response to a request of a flexible version from the result of Conn.Exchange.
+func DecodeResponse(body []byte, req kmsg.Request, resp kmsg.Response) error {
 	resp.SetVersion(req.GetVersion())
 	const emptyTagsSize = 1 // They end the header.
 	if err := resp.ReadFrom(body[emptyTagsSize:]); err != nil {
@@ -227,9 +259,9 @@ const (
 	afterLastDelta    = 27
 )
 
-// endOf returns the end offset and the epoch of the last whole batch, or the given ones if there is none. Unlike a
+// EndOfBatches returns the end offset and the epoch of the last whole batch, or the given ones if there is none. Unlike a
 // real broker it checks nothing, because a thousand of them share the controllers' processors.
-func endOf(batches []byte, end int64, epoch int32) (int64, int32) {
+func EndOfBatches(batches []byte, end int64, epoch int32) (int64, int32) {
 	for len(batches) >= afterLastDelta {
 		size := atEpoch + int(binary.BigEndian.Uint32(batches[atLength:])) // The length counts from the epoch on.
 		if size > len(batches) {
@@ -242,12 +274,4 @@ func endOf(batches []byte, end int64, epoch int32) (int64, int32) {
 		batches = batches[size:]
 	}
 	return end, epoch
-}
-
-// sleep waits for a time, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
