@@ -10,9 +10,15 @@ import (
 // process and HTTP.
 func StartShadow(t testing.TB, dir string, args ...string) *Yakt {
 	t.Helper()
+	return StartShadowOf(t, Binary(t), dir, args...)
+}
+
+// StartShadowOf is StartShadow for another program, such as that of a release.
+func StartShadowOf(t testing.TB, program, dir string, args ...string) *Yakt {
+	t.Helper()
 	y := &Yakt{Addr: FreeAddr(t)}
 	args = append([]string{"shadow", "--addr", y.Addr, "--data-dir", dir}, args...)
-	y.process = StartProcess(t, "the shadow", exec.Command(Binary(t), args...))
+	y.process = StartProcess(t, "the shadow", exec.Command(program, args...))
 	Eventually(t, 2*time.Minute, "the shadow has caught up", func() error {
 		select {
 		case <-y.process.Exited():

@@ -21,7 +21,9 @@ import (
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, commit string) {
 		old := exportedAPI(t, harness.KeptSourceOf(t, commit), "./...")
-		want := map[string]int{released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22}[commit]
+		want := map[string]int{
+			released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22, withRecovery: 22,
+		}[commit]
 		if len(old.Packages) != want {
 			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)
 		}

@@ -36,10 +36,7 @@ func movingGoals(t *testing.T, y *harness.Yakt) names {
 // TestGoalsOfTheReleaseOpenWhole drains a broker without a process, so the moves never end. Today's
 // program must know them as its own: only then does an undo take them back, with their throttles.
 func TestGoalsOfTheReleaseOpenWhole(t *testing.T) {
-	long(t)
-	for _, commit := range []string{withBalancer, withPolicies, withJavaHome} {
-		t.Run(commit, func(t *testing.T) { goalsOpenWhole(t, commit) })
-	}
+	eachReleaseFrom(t, withBalancer, goalsOpenWhole)
 }
 
 func goalsOpenWhole(t *testing.T, commit string) {

@@ -40,7 +40,7 @@ func servesRoutes(t *testing.T, commit string) {
 	source := harness.KeptSourceOf(t, commit)
 	curl := regexp.MustCompile(`curl (?:-X (\w+) )?"?http://127.0.0.1:5010([^\s"]+)"?(?:[\s\\]+-d '([^']*)')?`)
 	var requests []request
-	for _, match := range curl.FindAllStringSubmatch(readFile(t, source, "docs/http.md"), -1) {
+	for _, match := range curl.FindAllStringSubmatch(referencePage(t, commit, "http.md"), -1) {
 		requests = append(requests, request{cmp.Or(match[1], "GET"), match[2], match[3]})
 	}
 	requests = append(requests, undocumented...)

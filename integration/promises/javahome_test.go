@@ -58,8 +58,11 @@ func (s scripted) start(t *testing.T, p program) *harness.Yakt {
 // TestFormatOfTheReleaseBeginsItsCluster formats with the released program, and leaves the first start to today's. Only
 // the note of the format has the first records, and says which node may begin the cluster.
 func TestFormatOfTheReleaseBeginsItsCluster(t *testing.T) {
-	long(t)
-	old, current := programOf(t, withJavaHome), todaysProgram(t)
+	eachReleaseFrom(t, withJavaHome, formatBeginsItsCluster)
+}
+
+func formatBeginsItsCluster(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	firstRecords := []string{
 		"--release-version", "4.0", "--feature", "transaction.version=1",
 		"--add-scram", "SCRAM-SHA-512=[name=first,password=secret]",
@@ -97,8 +100,11 @@ func TestFormatOfTheReleaseBeginsItsCluster(t *testing.T) {
 
 // TestDirectoryOfKafkasScriptsOpensWhole upgrades a controller that Kafka's scripts have started, and downgrades it again.
 func TestDirectoryOfKafkasScriptsOpensWhole(t *testing.T) {
-	long(t)
-	old, current := programOf(t, withJavaHome), todaysProgram(t)
+	eachReleaseFrom(t, withJavaHome, scriptedDirectoryOpensWhole)
+}
+
+func scriptedDirectoryOpensWhole(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 
 	for name, prepare := range map[string]func(t *testing.T, addr string) scripted{
 		"new cluster": func(t *testing.T, addr string) scripted {

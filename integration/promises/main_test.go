@@ -12,14 +12,17 @@
 //	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
 //	javahome_test.go    the directories that Kafka's scripts format and start
+//	outage_test.go      the waits of unclean recovery, and deferred assignments to log directories
+//	files_test.go       the record of a node's files
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
+//
+// The test of a shadow's directory is in cmd/internal/shadow, which has a fake quorum of Apache's controllers.
 package promises
 
 import (
-	"io/fs"
 	"os"
-	"path/filepath"
+	"slices"
 	"testing"
 
 	"yakt/integration/harness"
@@ -38,15 +41,27 @@ const (
 	withPolicies = "4171c717"
 	// withJavaHome adds exemptions from policies, and the start by Kafka's scripts.
 	withJavaHome = "039352a4"
+	// withRecovery adds the waits of unclean recovery, deferred assignments, the record of a node's files, and the shadow.
+	withRecovery = "826f6e6c"
 )
 
 // releases are the commits whose interfaces are promised, from the oldest.
-var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome}
+var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery}
+
+// isSince reports whether a commit is a certain release, or a later one.
+func isSince(commit, release string) bool {
+	return slices.Index(releases, commit) >= slices.Index(releases, release)
+}
 
 // eachRelease runs a test for each commit whose interfaces are promised.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
+	eachReleaseFrom(t, released, test)
+}
+
+// eachReleaseFrom runs a test for one release and for all later ones.
+func eachReleaseFrom(t *testing.T, first string, test func(t *testing.T, commit string)) {
 	long(t)
-	for _, commit := range releases {
+	for _, commit := range releases[slices.Index(releases, first):] {
 		t.Run(commit, func(t *testing.T) { test(t, commit) })
 	}
 }
@@ -56,17 +71,12 @@ const today = "../.."
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-// long begins a test that builds a released commit. It also lists the folders of the module: Go
+// long begins a test that builds a released commit. It also lists the folders of the program: Go
 // repeats a cached result unless something has changed that the test process itself has read.
 func long(t *testing.T) {
 	t.Helper()
 	harness.Long(t)
-	must(t, filepath.WalkDir(today, func(_ string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && entry.Name() == ".git" {
-			return filepath.SkipDir
-		}
-		return err
-	}))
+	sourceTree(t, today, "cmd", "controller", "httpapi", "raftlog", "records", "wire")
 }
 
 func must(t *testing.T, err error) {

@@ -21,10 +21,7 @@ func storedPolicies(t *testing.T, y *harness.Yakt) names {
 
 // TestPoliciesOfTheReleaseOpenWhole sets each policy with the released program. Today's must show and enforce them.
 func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
-	long(t)
-	for _, commit := range []string{withPolicies, withJavaHome} {
-		t.Run(commit, func(t *testing.T) { policiesOpenWhole(t, commit) })
-	}
+	eachReleaseFrom(t, withPolicies, policiesOpenWhole)
 }
 
 func policiesOpenWhole(t *testing.T, commit string) {
@@ -73,8 +70,11 @@ func (n names) addResultsOfPolicies(t *testing.T, p program, y *harness.Yakt) {
 // TestExemptionsOfTheReleaseOpenWhole exempts topics with the released program, which then stores the confirmation of
 // the policies under another key. A program that overlooked that key would take the policies for paused.
 func TestExemptionsOfTheReleaseOpenWhole(t *testing.T) {
-	long(t)
-	old, current := programOf(t, withJavaHome), todaysProgram(t)
+	eachReleaseFrom(t, withJavaHome, exemptionsOpenWhole)
+}
+
+func exemptionsOpenWhole(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	y := old.serve(t, newDir(t))
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"pinned","numPartitions":1,"replicationFactor":1}`)

@@ -84,6 +84,15 @@ func readFile(t *testing.T, path ...string) string {
 	return string(text)
 }
 
+// referencePage returns a page of a release's reference manual.
+func referencePage(t *testing.T, commit, name string) string {
+	folder := "docs"
+	if isSince(commit, withRecovery) {
+		folder = "docs/reference"
+	}
+	return readFile(t, harness.KeptSourceOf(t, commit), folder, name)
+}
+
 // names is a set of things that users rely on.
 type names map[string]bool
 
@@ -100,11 +109,13 @@ func (n names) keptIn(t *testing.T, other names, problem string) {
 	}
 }
 
-// sourceFiles returns the Go files that match a pattern, without tests.
+// sourceFiles returns the Go files that match a pattern, without tests and without hidden files, such as an editor's locks.
 func sourceFiles(t *testing.T, pattern ...string) []string {
 	files, err := filepath.Glob(filepath.Join(pattern...))
 	must(t, err)
-	return slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
+	return slices.DeleteFunc(files, func(file string) bool {
+		return strings.HasSuffix(file, "_test.go") || strings.HasPrefix(filepath.Base(file), ".")
+	})
 }
 
 // sourceTree returns the Go files in some folders of a module and below them, without tests.

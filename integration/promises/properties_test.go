@@ -20,7 +20,7 @@ func TestReleasedPropertiesAreNotIgnored(t *testing.T) { eachRelease(t, ignoresN
 func keysOf(t *testing.T, commit string) names {
 	source := harness.KeptSourceOf(t, commit)
 	if commit != released { // this page is generated from the table
-		page := readFile(t, source, "docs/settings.md")
+		page := referencePage(t, commit, "settings.md")
 		keys := names{}
 		for _, listed := range regexp.MustCompile("(?m)^\\| `[a-z0-9.]+`|^(`[a-z0-9.]+` ?)+$").FindAllString(page, -1) {
 			for _, key := range regexp.MustCompile(`[a-z0-9.]+`).FindAllString(listed, -1) {

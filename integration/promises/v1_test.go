@@ -34,11 +34,15 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 		withBalancer: "cmd/internal/migration",
 		withPolicies: "cmd/internal/migration",
 		withJavaHome: "cmd/internal/migration",
+		withRecovery: "cmd/internal/migration",
 	} {
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
 			keptIn(t, matches(t, code, current), "no check has the code")
 		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", rehearsal)
+		if isSince(commit, withRecovery) {
+			results = append(results, sourceTree(t, source, "cmd/internal/shadow")...)
+		}
 		matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
 		matches(t, field, sourceTree(t, source, "raftlog/migrate")).
 			keptIn(t, matches(t, field, sourceTree(t, today, "raftlog/migrate")), "no note of a migration has the field")

@@ -13,10 +13,7 @@ import (
 // TestVerdictOfTheReleaseStillHolds restores one backup on two controllers, so that the released program sets
 // one of them aside. Today's program must not let that directory serve, even while its rival is down.
 func TestVerdictOfTheReleaseStillHolds(t *testing.T) {
-	long(t)
-	for _, commit := range []string{withPolicies, withJavaHome} {
-		t.Run(commit, func(t *testing.T) { verdictStillHolds(t, commit) })
-	}
+	eachReleaseFrom(t, withPolicies, verdictStillHolds)
 }
 
 func verdictStillHolds(t *testing.T, commit string) {

@@ -36,6 +36,7 @@ var operations = []*kind{
 	upgradeFrom("6b80c1f"),
 	upgradeFrom("4171c717"),
 	upgradeFrom("039352a4"),
+	upgradeFrom("826f6e6c"),
 }
 
 // insist repeats a command until it succeeds.

@@ -1,0 +1,76 @@
+package shadow
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/shadow/judge"
+	"yakt/integration/harness"
+	"yakt/records"
+)
+
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+
+// TestDirectoryOfTheReleaseOpensWhole upgrades a shadow. A checkpoint has replaced the log by then, so only the directory
+// can supply the earlier counts and events.
+func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
+	harness.Long(t)
+	const firstWithShadow = "826f6e6c"
+	program := harness.BinaryOf(t, firstWithShadow)
+	q := startFakeQuorum(t, 101, 1)
+	dir, server := t.TempDir(), "--server="+peers.Addr(loopback, q.ports[1])
+	q.locked(func() {
+		q.commit(bootstrap)
+		q.commit(config("log.retention.ms", "1000"))
+		q.commit(&records.ProducerIDs{BrokerID: 101, NextProducerID: 7}) // YAKt would not plan this, so it is a finding.
+		q.commit(config("log.retention.ms", "1500"))
+	})
+
+	released := harness.StartShadowOf(t, program, dir, server)
+	want := awaitHistoryAndCounts(t, released, 2)
+	released.Stop(t)
+	if len(want.tally.Differing)+len(want.tally.Deliberate) == 0 {
+		t.Fatalf("the released shadow has no finding: %+v", want.tally)
+	}
+	q.locked(q.compact)
+
+	upgraded := harness.StartShadow(t, dir, server)
+	if got := awaitHistoryAndCounts(t, upgraded, 2); fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("after the upgrade the shadow has\n%+v\nwant\n%+v", got, want)
+	}
+
+	q.locked(func() { q.commit(config("log.retention.ms", "2000")) })
+	if got := awaitHistoryAndCounts(t, upgraded, 3).tally; got.From != want.tally.From || got.Missed != 0 {
+		t.Errorf("the counts do not continue: %+v", got)
+	}
+}
+
+// storedState has what a shadow keeps in its directory.
+type storedState struct {
+	tally  judge.Tally
+	events []struct{ ID, Type, Time string }
+}
+
+// awaitHistoryAndCounts waits until a shadow has judged a number of changes of configs, and has an event for each.
+func awaitHistoryAndCounts(t *testing.T, shadow *harness.Yakt, changes int) (s storedState) {
+	t.Helper()
+	read := func(path string, into any) {
+		body, err := shadow.Get(path)
+		must(t, err)
+		must(t, json.Unmarshal(body, into))
+	}
+	harness.Eventually(t, time.Minute, fmt.Sprint(changes, " changes in the report and in the history"), func() error {
+		s = storedState{}
+		read("/v1/shadow", &s.tally)
+		read("/v1/events?type=broker.configured", &struct{ Events any }{&s.events})
+		if s.tally.Kinds["config"].Sum() != int64(changes) || len(s.events) != changes {
+			return fmt.Errorf("the shadow has %+v", s)
+		}
+		return nil
+	})
+	return s
+}
