@@ -10,6 +10,8 @@
 //	links between documents    links_test.go
 //	licenses of dependencies   licenses_test.go
 //	the time of a build        generics_test.go
+//
+// These rules apply only to the files that git tracks; see files_test.go.
 package integration
 
 import (
@@ -18,10 +20,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,31 +67,17 @@ func (s source) imports() map[string]string {
 func sources(t *testing.T) []source {
 	t.Helper()
 	var all []source
-	err := filepath.WalkDir("..", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() {
-			if name := entry.Name(); name == "testdata" || name == ".git" {
-				return filepath.SkipDir
-			}
-			return nil
-		}
+	for _, file := range projectFiles(t) {
 		if !strings.HasSuffix(file, ".go") {
-			return nil
+			continue
 		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
+		s := source{file: file, dir: path.Dir(file), text: readProjectFile(t, file), fset: token.NewFileSet()}
+		s.test = strings.HasSuffix(file, "_test.go")
+		var err error
+		if s.tree, err = parser.ParseFile(s.fset, file, s.text, parser.ParseComments); err != nil {
+			t.Fatal(err)
 		}
-		s := source{file: strings.TrimPrefix(filepath.ToSlash(file), "../"), text: text, fset: token.NewFileSet()}
-		s.dir, s.test = path.Dir(s.file), strings.HasSuffix(s.file, "_test.go")
-		s.tree, err = parser.ParseFile(s.fset, file, text, parser.ParseComments)
 		all = append(all, s)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	if len(all) < 50 {
 		t.Fatalf("found only %d Go files", len(all))
@@ -100,20 +85,17 @@ func sources(t *testing.T) []source {
 	return all
 }
 
+// topLevel lists the files and folders at the top of the module.
+var topLevel = []string{
+	"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
+	"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".gitignore",
+	"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml", "Makefile", ".github",
+}
+
 func TestTopLevelHoldsOnlyWhatIsKnown(t *testing.T) {
-	known := []string{
-		"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
-		"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".git", ".gitignore",
-		"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml", "Makefile", ".github",
-		"yakt", "yakt-data", "dist", // created by building and running
-	}
-	entries, err := os.ReadDir("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, entry := range entries {
-		if !slices.Contains(known, entry.Name()) {
-			t.Errorf("%s is new at the top level; move it into a package or add it to this test", entry.Name())
+	for _, file := range projectFiles(t) {
+		if top, _, _ := strings.Cut(file, "/"); !slices.Contains(topLevel, top) {
+			t.Errorf("%s is new at the top level; move %s into a package, or add it to topLevel", top, file)
 		}
 	}
 }
@@ -363,6 +345,10 @@ func TestImportsFollowTheHouse(t *testing.T) {
 			own, ok := strings.CutPrefix(p, module+"/")
 			// Tests may import their own package, its subpackages, and the harness.
 			if s.test && (own == s.dir || strings.HasPrefix(own, s.dir+"/") || strings.HasPrefix(own, "integration/harness")) {
+				continue
+			}
+			// An example may import whatever a program outside this module could.
+			if path.Base(s.file) == "example_test.go" && !strings.Contains(own, "internal") {
 				continue
 			}
 			if strings.HasPrefix(s.dir, "cmd/") {

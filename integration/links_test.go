@@ -2,7 +2,6 @@ package integration
 
 import (
 	"go/ast"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -21,23 +20,10 @@ type document struct {
 func documents(t *testing.T) []document {
 	t.Helper()
 	var all []document
-	err := filepath.WalkDir("..", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+	for _, file := range projectFiles(t) {
+		if strings.HasSuffix(file, ".md") {
+			all = append(all, document{file, strings.Split(string(readProjectFile(t, file)), "\n")})
 		}
-		if entry.IsDir() && (entry.Name() == "testdata" || entry.Name() == ".git") {
-			return filepath.SkipDir
-		}
-		if !strings.HasSuffix(file, ".md") {
-			return nil
-		}
-		text, err := os.ReadFile(file)
-		name := strings.TrimPrefix(filepath.ToSlash(file), "../")
-		all = append(all, document{name, strings.Split(string(text), "\n")})
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return all
 }

@@ -6,7 +6,6 @@ package integration
 import (
 	"go/ast"
 	"go/token"
-	"io/fs"
 	"os"
 	"regexp"
 	"slices"
@@ -112,20 +111,16 @@ func TestPointersInMessagesLeadSomewhere(t *testing.T) {
 }
 
 func TestPointersInAlertsAndDeploymentsLeadSomewhere(t *testing.T) {
-	module := os.DirFS("..")
-	for _, root := range []string{"docs/monitoring", "docs/deploy", "Dockerfile", "compose.yaml"} {
-		err := fs.WalkDir(module, root, func(file string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
-				return err
-			}
-			text, err := fs.ReadFile(module, file)
-			for _, dead := range deadPointers(string(text)) {
+	files := projectFiles(t)
+	for _, root := range []string{"docs/monitoring/", "docs/deploy/", "Dockerfile", "compose.yaml"} {
+		below := slices.DeleteFunc(slices.Clone(files), func(file string) bool { return !strings.HasPrefix(file, root) })
+		if len(below) == 0 {
+			t.Errorf("%s does not exist", root)
+		}
+		for _, file := range below {
+			for _, dead := range deadPointers(string(readProjectFile(t, file))) {
 				t.Errorf("%s: %s does not exist", file, dead)
 			}
-			return err
-		})
-		if err != nil {
-			t.Error(err)
 		}
 	}
 }

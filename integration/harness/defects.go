@@ -61,7 +61,7 @@ func (d Defect) Overlay(dir string) (string, error) {
 // Breaks builds the seeded model in the test's package with the defect. One of its seeds must break the property.
 func (d Defect) Breaks(t *testing.T, property, test string, seeds int) {
 	t.Helper()
-	files, _ := filepath.Glob("*.go")
+	files, _ := filepath.Glob("[^.]*.go")                                                         // An editor's lock is a hidden file with such a name.
 	files = slices.DeleteFunc(files, func(name string) bool { return name == "defects_test.go" }) // its imports are large
 	overlay, err := d.Overlay(t.TempDir())
 	if err != nil {

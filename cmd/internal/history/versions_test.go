@@ -60,7 +60,7 @@ func (l *fakeLog) answer(c net.Conn) { l.Answer(l.t.Context(), c, raftlog.Sender
 
 // releasedFrames returns the frames with rows of each file.
 func releasedFrames(t *testing.T) (all [][]frame) {
-	paths, _ := filepath.Glob(released + "/history/*")
+	paths, _ := filepath.Glob(released + "/history/*.events")
 	for _, path := range paths {
 		all = append(all, checksumOf(new(fakeLog).ClusterID()).rowFrames(must(os.ReadFile(path))))
 	}
