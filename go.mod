@@ -5,6 +5,12 @@ go 1.26.0
 // Java accepts certificates with a negative serial number, and some CAs issue them.
 godebug x509negativeserial=1
 
+// A node's default data directory and the output of a release contain no packages.
+ignore (
+	./dist
+	./yakt-data
+)
+
 require (
 	github.com/VictoriaMetrics/metricsql v0.87.6
 	github.com/alecthomas/kong v1.17.0
