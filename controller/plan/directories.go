@@ -196,6 +196,12 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 		c.acceptNewReplicas()
 	}
 
+	// An election in this change would still take the replica for online, and could give it a claim that it does not have.
+	// The change that follows knows of the failure (partitionRecords).
+	if !dirWorks && !p.HasLeader() {
+		c.election = electLater
+	}
+
 	a.changes.add(c)
 	a.deferred.Delete(at)
 	if !dirWorks {

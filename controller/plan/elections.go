@@ -33,7 +33,7 @@ import (
 	"yakt/records"
 )
 
-// election is a kind of election. It says which replicas may win. With every kind, the last known leader may win if
+// election is a kind of election. It says which replicas may win. In every election, the last known leader may win if
 // ISR and ELR are empty.
 type election int8
 
@@ -44,6 +44,8 @@ const (
 	electPreferred
 	// electUnclean is like electOnline, but as a last resort it takes a replica that may lack records.
 	electUnclean
+	// electLater is for a partition without a leader. It leaves the election to a later change of the same operation.
+	electLater
 )
 
 // topicRules are the configs that affect the elections of a topic.
@@ -94,6 +96,10 @@ func (v *View) topicConfig(topic, key string) (string, bool) {
 // elect returns the broker that is to lead the partition, or NoLeader. unclean reports whether it may lack
 // acknowledged records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
+	if c.election == electLater {
+		return records.NoLeader, false
+	}
+
 	leader = c.cleanLeader()
 	if leader != records.NoLeader {
 		return leader, false

@@ -45,25 +45,24 @@ var partitionRules = []partitionRule{
 	{ruleLostDirectory, (*partitionCase).replaceLostDirectories},
 	{ruleLostDiskMove, (*partitionCase).continueReassignment},
 	{RuleTwoEffects, (*partitionCase).keepFailedDirectory},
-	{RuleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk},
+	{RuleTwoEffects, (*partitionCase).undoElectionOnFailedDisk},
 	{ruleNewDisk, (*partitionCase).dropNewDiskFromELR},
 	{"an ELR beside a full ISR", (*partitionCase).dropOutdatedELR},
 	{ruleRemovedReplica, (*partitionCase).dropRemovedFromELR},
 	{"a replica that a reassignment adds", (*partitionCase).dropClaimOfAddedReplica},
 	{ruleOnlyRemoved, (*partitionCase).electLastKnownLeader},
-	{RuleTwoEffects, (*partitionCase).dropLeaderOnFailedDisk}, // Again, for a leader that the last rule has elected.
 	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
-	{RuleTwoEffects, (*partitionCase).endReassignmentAfterElection},
 	{ruleELROff, (*partitionCase).clearClaims},
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},
 }
 
-// explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not.
-func (p *partitionCase) explain() []string {
+// explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not. The rules change a copy of
+// the case, so its caller keeps Apache's result.
+func (p partitionCase) explain() []string {
 	var names []string
 	for _, rule := range partitionRules {
 		before := p.want
-		rule.adjust(p)
+		rule.adjust(&p)
 		if !p.same(before, p.want) {
 			names = append(names, rule.name)
 		}
@@ -214,38 +213,22 @@ func (p *partitionCase) keepFailedDirectory() {
 	}
 }
 
-// endReassignmentAfterElection: an assignment to a failed directory changes a partition twice. If the first change elects
-// the only replica that is to stay, the second one ends the reassignment.
-func (p *partitionCase) endReassignmentAfterElection() {
-	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
-	if !ok || p.old.HasLeader() || !LacksDirectory(p.Before, p.want, req.BrokerID) {
-		return
-	}
-	staying := Without(p.want.Replicas, p.want.Removing...)
-	if !slices.Equal(staying, []int32{p.want.Leader}) {
-		return
-	}
-
-	dir, _ := p.want.Directory(p.want.Leader)
-	p.want.Replicas = staying
-	p.want.Directories = []records.UUID{dir}
-	p.want.Adding = nil
-	p.want.Removing = nil
-	p.want.ELR = nil
-}
-
-// dropLeaderOnFailedDisk: a replica that a request assigns to a failed directory does not lead afterwards.
-func (p *partitionCase) dropLeaderOnFailedDisk() {
+// undoElectionOnFailedDisk: a request that assigns a replica to a failed directory does not elect that replica.
+func (p *partitionCase) undoElectionOnFailedDisk() {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
 	if !ok || p.old.HasLeader() || p.want.Leader != req.BrokerID || !LacksDirectory(p.Before, p.want, req.BrokerID) {
 		return
 	}
 
 	p.want.Leader = records.NoLeader
-	if p.Before.ELREnabled() {
+	p.want.RecoveryState = p.old.RecoveryState
+	p.want.LastKnownELR = p.old.LastKnownELR
+	if slices.Equal(p.want.Replicas, p.old.Replicas) { // The removal of a replica raises the epoch too.
+		p.want.LeaderEpoch = p.old.LeaderEpoch
+	}
+	if len(p.old.ISR) == 0 { // The election has begun a new ISR.
 		p.want.ISR = nil
-		p.want.ELR = append(Without(p.want.ELR, req.BrokerID), req.BrokerID)
-		p.want.LastKnownELR = []int32{req.BrokerID}
+		p.want.ELR = p.old.ELR
 	}
 }
 
@@ -311,7 +294,7 @@ func (p *partitionCase) electLastKnownLeader() {
 	if (!emptied && !passedOver) || len(p.old.LastKnownELR) != 1 {
 		return
 	}
-	if last := p.old.LastKnownELR[0]; p.canLead(p.old, last) {
+	if last := p.old.LastKnownELR[0]; p.canLead(p.old, last) && !LacksDirectory(p.apache, p.want, last) {
 		p.electUncleanly(last)
 	}
 }

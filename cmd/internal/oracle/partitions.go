@@ -48,7 +48,7 @@ func (c *comparison) comparePartitions() []Difference {
 		d := Difference{Subject: placeSubject(place), Apache: p.describe(p.want), YAKt: p.describe(p.got)}
 		d.Rules = p.explain()
 		if d.Rules == nil {
-			d.Rules = c.partitionCase(place).followsFromRefusal() // explain has changed p, which no longer has Apache's result.
+			d.Rules = p.followsFromRefusal()
 		}
 		differences = append(differences, d)
 	}

@@ -131,23 +131,17 @@ var examples = []example{
 		scene{old: "isr=12 elr=3", apache: "leader=3 isr=3 elr=12 epoch=1", yakt: offline + "elr=12 last=1 epoch=1"},
 		[]scene{{old: "isr=1 elr=23"}, {yakt: "last="}}},
 	{RuleTwoEffects,
-		scene{request: assignReplica(records.UUID{2}), old: "leader=-", apache: "leader=1 lost=1", yakt: "isr= elr=1 last=1 lost=1"},
-		[]scene{{apache: "lost=", yakt: "lost="}, {yakt: "elr="}}},
+		scene{
+			request: assignReplica(records.UUID{2}), old: offline + "elr=14 last=4",
+			apache: "leader=1 isr=1 elr=4 last= lost=1 epoch=1", yakt: "lost=1",
+		},
+		[]scene{{apache: "lost=", yakt: "lost="}, {yakt: "elr="}, {yakt: "last=1"}, {yakt: "epoch=2"}}},
 	{RuleTwoEffects,
 		scene{request: assignReplica(records.UUID{2}), old: "adding=2", apache: "adding=", yakt: "adding= lost=1"},
 		[]scene{{old: "adding="}, {request: assignReplica(directoryOf(1))}}},
-	{RuleTwoEffects,
-		scene{
-			request: assignReplica(records.UUID{2}), old: offline + "elr=4 last=1", apache: "lost=1",
-			yakt: "elr=1 lost=1 epoch=2 recovering=1",
-		},
-		[]scene{{old: "elr=2"}}},
-	{RuleTwoEffects,
-		scene{
-			request: assignReplica(records.UUID{2}), old: offline + "elr=2 removing=13",
-			apache: "leader=2 isr=2 elr= lost=1 epoch=1", yakt: "leader=2 isr=2 elr= replicas=2 removing= epoch=2",
-		},
-		[]scene{{old: "removing=1"}, {apache: "lost="}}},
+	{ruleRemovedReplica, // The last known leader is not elected, because the request has put it on a failed disk.
+		scene{request: assignReplica(records.UUID{2}), old: offline + "elr=4 last=1", apache: "lost=1", yakt: "elr= lost=1"},
+		[]scene{{old: "elr=2"}, {yakt: "elr=1 epoch=2 recovering=1"}}},
 	{ruleOnlyRemoved,
 		scene{
 			request: elect, old: offline + "elr=4 last=2",

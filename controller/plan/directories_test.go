@@ -1,0 +1,68 @@
+package plan
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// afterFailedDirectory returns a partition without a leader, after broker 1 has assigned its replica to a failed directory.
+// The brokers 1 and 2 run, so the election is overdue, as it can be between the steps of a large one.
+func afterFailedDirectory(p records.Partition) image.Partition {
+	p.TopicID = records.UUID{7}
+	p.Leader = records.NoLeader
+	p.Replicas = []int32{1, 2}
+	p.Directories = []records.UUID{{1}, {2}}
+
+	edit := new(image.Image).Edit()
+	replay := func(recs ...records.Record) {
+		for _, r := range recs {
+			edit.Replay(r, edit.View().EndOffset())
+		}
+	}
+	replay(
+		&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
+		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1},
+		&records.RegisterBroker{BrokerID: 1, BrokerEpoch: 1, IncarnationID: records.UUID{1}, LogDirs: p.Directories[:1]},
+		&records.RegisterBroker{BrokerID: 2, BrokerEpoch: 2, IncarnationID: records.UUID{2}, LogDirs: p.Directories[1:]},
+		&records.Topic{Name: "orders", TopicID: p.TopicID},
+		&p,
+	)
+
+	topics := []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
+		{TopicID: p.TopicID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: 0}}},
+	}
+	result := AssignReplicasToDirs(&View{Image: edit.Image(), Settings: &Settings{MinISR: 1}}, &kmsg.AssignReplicasToDirsRequest{
+		BrokerID: 1, BrokerEpoch: 1, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{ID: records.DirectoryLost, Topics: topics}},
+	})
+	replay(result.Records...)
+
+	topic, _ := edit.Image().Topic(p.TopicID)
+	after, _ := topic.Partition(0)
+	return after
+}
+
+func TestReplicaInAFailedDirectoryGainsNoClaim(t *testing.T) {
+	p := afterFailedDirectory(records.Partition{LastKnownELR: []int32{1}})
+	if p.Directories[0] != records.DirectoryLost || p.HasLeader() || p.LeaderEpoch != 0 || len(p.ELR) > 0 {
+		t.Errorf("the partition is %+v, want only the directory of its last known leader to change", p)
+	}
+}
+
+func TestReplicaInAFailedDirectoryCostsNoOtherItsClaim(t *testing.T) {
+	p := afterFailedDirectory(records.Partition{EligibleLeaderReplicas: []int32{1, 2}})
+	if p.Leader != 2 || p.RecoveryState == image.Recovering {
+		t.Errorf("the partition is %+v, want a clean election of broker 2", p)
+	}
+}
+
+func TestFailedDirectoryDoesNotHastenAReassignment(t *testing.T) {
+	p := afterFailedDirectory(records.Partition{EligibleLeaderReplicas: []int32{2}, RemovingReplicas: []int32{1}})
+	if p.Leader != 2 || !slices.Equal(p.Replicas, []int32{1, 2}) {
+		t.Errorf("the partition is %+v, want the leader 2, and both replicas until its next change", p)
+	}
+}
