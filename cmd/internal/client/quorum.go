@@ -86,6 +86,8 @@ type Member struct {
 	// Broker is the member's entry in Quorum.Brokers. It is nil if that is unknown, or if the member is no broker.
 	Broker *query.StopRisk `json:"broker"`
 
+	// AgesUnknown says that the leader has not reported its own time, so HeardAgo and CaughtAgo do not mean never.
+	AgesUnknown bool `json:"-"`
 	// DirectoryID is the id of the member's data directory (KIP-853).
 	DirectoryID records.UUID `json:"-"`
 	// Stop says whether the member is safe to stop. Quorum.JudgeStops sets it.
@@ -118,7 +120,9 @@ func (m Member) state() string {
 			words = append(words, "stopping")
 		}
 	}
-	if m.silent() {
+	if m.AgesUnknown {
+		words = append(words, "unknown")
+	} else if m.silent() {
 		words = append(words, "silent")
 	}
 
@@ -159,6 +163,11 @@ func (q *Quorum) Find(id int32, directory records.UUID) (Member, bool) {
 		}
 	}
 	return Member{}, false
+}
+
+// AgesUnknown reports whether the leader's response leaves open when its members have last fetched the log.
+func (q *Quorum) AgesUnknown() bool {
+	return slices.ContainsFunc(q.Members, func(m Member) bool { return m.AgesUnknown })
 }
 
 // Voters returns copies of the members that vote.

@@ -64,7 +64,7 @@ func (c *Client) fillStopsFromFollowers(ctx context.Context, q *Quorum, reachabl
 	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
 	defer cancel()
 
-	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || m.silent() })
+	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || (m.silent() && !m.AgesUnknown) })
 	views := peers.All(followers, func(m Member) *View {
 		view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag)))
 		if err != nil {
@@ -107,6 +107,9 @@ func (q *Quorum) JudgeStops(reachable map[int32]bool) {
 			m.StopReason = "it does not vote and is not a registered broker"
 		case !judged || ignoresPartitions:
 			m.Stop, m.StopReason = judgeBrokerLocally(m.Broker)
+		case judgedLocally && m.AgesUnknown && m.Stop == Safe:
+			m.Stop = Uncertain
+			m.StopReason = "the leader does not report whether the other voters have caught up; try again"
 		default:
 			m.addCondition(stop.Condition)
 		}
@@ -123,7 +126,7 @@ func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
 		var member httpapi.MemberFacts
 		member.ID = voter.ID
 		member.Reachable = reachable[voter.ID]
-		member.CaughtUp = voter.CaughtUp()
+		member.CaughtUp = voter.CaughtUp() || voter.AgesUnknown // JudgeStops withholds a yes that rests on the latter.
 		facts.Members = append(facts.Members, member)
 	}
 	return facts.Stops(new(image.Image))

@@ -186,6 +186,7 @@ func (q *Quorum) newMember(replica kmsg.DescribeQuorumResponseTopicPartitionRepl
 		Lag:         unknown,
 		HeardAgo:    millisSince(replica.LastFetchTimestamp, leaderNow),
 		CaughtAgo:   millisSince(replica.LastCaughtUpTimestamp, leaderNow),
+		AgesUnknown: leaderNow == unknown,
 	}
 
 	// A silent member gets no lag: in an idle cluster it would be 0, and make a dead node look healthy.

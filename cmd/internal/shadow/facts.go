@@ -50,9 +50,23 @@ func (s *shadow) stopFacts(ctx context.Context) (httpapi.Facts, error) {
 		found.Since = since
 		isAwaited := func(m client.Member) bool { return m.Lag >= 0 && found.IsOutdated(m) }
 		if round == maxProofRounds || found.Quorum == nil || !slices.ContainsFunc(found.Quorum.Members, isAwaited) {
-			return s.factsOf(ctx, found), ctx.Err()
+			facts := s.factsOf(ctx, found)
+			if found.Quorum != nil && found.Quorum.AgesUnknown() {
+				leaveLagOpen(&facts)
+			}
+			return facts, ctx.Err()
 		}
 	}
+}
+
+// leaveLagOpen makes `yakt can-stop` answer unknown where the answer depends on whether voters have caught up. No voter
+// counts as behind, which would make it a no, and stale facts never make it a yes.
+func leaveLagOpen(facts *httpapi.Facts) {
+	for i := range facts.Members {
+		facts.Members[i].CaughtUp = true
+	}
+	facts.Stale = true
+	facts.ShadowProblem = cmp.Or(facts.ShadowProblem, "the active controller does not report which nodes have caught up")
 }
 
 func (s *shadow) survey(ctx context.Context) survey.Survey {

@@ -42,8 +42,10 @@ type fakeQuorum struct {
 	checkpoint   []byte
 	checkpointID records.SnapshotID
 	// refusal is the error code for Fetch and DescribeQuorum.
-	refusal  int16
-	requests []kmsg.Request
+	refusal int16
+	// omitsLeader leaves a leader that is no voter out of DescribeQuorum.
+	omitsLeader bool
+	requests    []kmsg.Request
 }
 
 func startFakeQuorum(t *testing.T, broker int32, voters ...int32) *fakeQuorum {
@@ -192,7 +194,8 @@ func (q *fakeQuorum) describe(node int32, resp *kmsg.DescribeQuorumResponse) {
 	}
 	type position = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 	log.Observers = []position{{ReplicaID: q.broker, LogEndOffset: end}}
-	if !slices.Contains(q.voters, q.leader) { // Apache's leader is an observer between its removal and its resignation.
+	// Apache's leader is an observer between its removal and its resignation.
+	if !slices.Contains(q.voters, q.leader) && !q.omitsLeader {
 		log.Observers = append(log.Observers, position{ReplicaID: q.leader, LogEndOffset: end})
 	}
 	for _, id := range q.voters {

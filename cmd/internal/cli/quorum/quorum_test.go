@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/query"
@@ -85,6 +87,30 @@ func TestStatusPrintsATable(t *testing.T) {
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, out.String())
+		}
+	}
+}
+
+func TestStatusOfALeaderThatIsNotListedSaysUnknown(t *testing.T) {
+	t.Parallel()
+	log := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: 1}
+	for _, id := range []int32{2, 3, 4} {
+		voter := kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: id, LastFetchTimestamp: 9, LastCaughtUpTimestamp: 9}
+		log.CurrentVoters = append(log.CurrentVoters, voter)
+	}
+	topic := kmsg.DescribeQuorumResponseTopic{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{log}}
+	q := new(client.Quorum)
+	if err := q.Fill(&kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{topic}}); err != nil {
+		t.Fatal(err)
+	}
+
+	// Voter 4 does not respond, so the two others are needed however far they are.
+	q.JudgeStops(map[int32]bool{1: true, 2: true, 3: true})
+	for i, wantStop := range []string{"no", "no", "unknown"} {
+		cells := strings.Split(tableRow(q.Members[i]), "\t")
+		caughtUp, stop, state := cells[4], cells[5], cells[8]
+		if caughtUp != "unknown" || stop != wantStop || !strings.HasPrefix(state, "unknown") {
+			t.Errorf("the row is %q, want an unknown age and state, and %q as safe to stop", cells, wantStop)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func tableRow(m client.Member) string {
 		role(m),
 		formatCount(m.End),
 		formatCount(m.Lag),
-		formatAge(m.CaughtAgo),
+		formatCaughtUp(m),
 		string(m.Stop),
 		m.Directory,
 		endpoints,
@@ -131,13 +131,16 @@ func formatCount(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// formatAge formats a time in milliseconds. A negative time means never.
-func formatAge(ms int64) string {
-	if ms < 0 {
+// formatCaughtUp says when a member last had the whole log.
+func formatCaughtUp(m client.Member) string {
+	if m.AgesUnknown {
+		return "unknown"
+	}
+	if m.CaughtAgo < 0 {
 		return "never"
 	}
 	const precision = 10 * time.Millisecond
-	age := time.Duration(ms) * time.Millisecond
+	age := time.Duration(m.CaughtAgo) * time.Millisecond
 	return age.Round(precision).String() + " ago"
 }
 
