@@ -63,8 +63,19 @@ func (s source) imports() map[string]string {
 	return all
 }
 
-// sources parses every Go file of the module except test data.
+// parsed has the result of parseSources, which takes two seconds, for all tests. They do not run in parallel.
+var parsed []source
+
+// sources returns every Go file of the module except test data. The caller must not change them.
 func sources(t *testing.T) []source {
+	t.Helper()
+	if parsed == nil {
+		parsed = parseSources(t)
+	}
+	return parsed
+}
+
+func parseSources(t *testing.T) []source {
 	t.Helper()
 	var all []source
 	for _, file := range projectFiles(t) {

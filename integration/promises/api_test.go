@@ -20,14 +20,14 @@ import (
 
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, commit string) {
-		old := exportedAPI(t, harness.KeptSourceOf(t, commit), "./...")
+		old := exportedAPI(t, listerOf(t, commit), "./...")
 		want := map[string]int{
 			released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22, withRecovery: 22,
 		}[commit]
 		if len(old.Packages) != want {
 			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)
 		}
-		for _, change := range breaks(old, exportedAPI(t, today, "./...")) {
+		for _, change := range breaks(old, exportedAPI(t, listerIn(today), "./...")) {
 			t.Errorf("breaks programs written for commit %s: %s", commit, change)
 		}
 	})
@@ -35,10 +35,10 @@ func TestReleasedGoAPIStillCompiles(t *testing.T) {
 
 func TestFirstRecordsAPIStillCompiles(t *testing.T) {
 	long(t)
-	old := exportedAPI(t, harness.KeptSourceOf(t, firstReleased), "./records")
+	old := exportedAPI(t, listerOf(t, firstReleased), "./records")
 	// The later release gave these names another meaning, and that one counts.
 	replaced := []string{"./records.(*Voter).Endpoint", "./records.LatestMetadataVersion"}
-	for _, change := range breaks(old, exportedAPI(t, today, "./records")) {
+	for _, change := range breaks(old, exportedAPI(t, listerIn(today), "./records")) {
 		if name, _, _ := strings.Cut(change, ":"); !slices.Contains(replaced, name) {
 			t.Errorf("breaks programs written for commit %s: %s", firstReleased, change)
 		}
@@ -53,7 +53,7 @@ func TestBreaksOfAnAPIAreFound(t *testing.T) {
 			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
 			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
-		return exportedAPI(t, dir, "./...")
+		return exportedAPI(t, listerIn(dir), "./...")
 	}
 	old := module(map[string]string{
 		"a/a.go":            "package a; const C = 1; func F() {}; func G() {}; type I interface{ M() }; type T int",
@@ -86,11 +86,23 @@ func breaks(old, changed *apidiff.Module) []string {
 	return found
 }
 
-// exportedAPI returns the packages in dir that match a pattern and that other modules may import.
-func exportedAPI(t *testing.T, dir, pattern string) *apidiff.Module {
+// A lister returns a `go list` command for some source tree.
+type lister func(args ...string) *exec.Cmd
+
+func listerIn(dir string) lister {
+	return func(args ...string) *exec.Cmd { return harness.Go(dir, append([]string{"list"}, args...)...) }
+}
+
+// listerOf compiles a commit as harness.BinaryOf does, so that the two share Go's build cache.
+func listerOf(t *testing.T, commit string) lister {
+	return func(args ...string) *exec.Cmd { return harness.GoIn(t, commit, "list", args...) }
+}
+
+// exportedAPI returns the packages that match a pattern and that other modules may import.
+func exportedAPI(t *testing.T, list lister, pattern string) *apidiff.Module {
 	t.Helper()
 	var paths []string
-	for _, p := range goList(t, dir, "-json=ImportPath,Name", pattern) {
+	for _, p := range goList(t, list("-json=ImportPath,Name", pattern)) {
 		path := p.ImportPath + "/"
 		if p.Name != "main" && !strings.Contains(path, "/internal/") && !strings.HasPrefix(path, "yakt/integration/") {
 			paths = append(paths, p.ImportPath)
@@ -98,7 +110,7 @@ func exportedAPI(t *testing.T, dir, pattern string) *apidiff.Module {
 	}
 	args := []string{"-json=ImportPath,Export", "-export", "-deps"}
 	compiled := map[string]string{}
-	for _, p := range goList(t, dir, append(args, paths...)...) {
+	for _, p := range goList(t, list(append(args, paths...)...)) {
 		compiled[p.ImportPath] = p.Export
 	}
 	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
@@ -116,10 +128,9 @@ func exportedAPI(t *testing.T, dir, pattern string) *apidiff.Module {
 // listed is a package in the output of `go list`. Export is the file with its compiled API.
 type listed struct{ ImportPath, Name, Export string }
 
-func goList(t *testing.T, dir string, args ...string) []listed {
+func goList(t *testing.T, cmd *exec.Cmd) []listed {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
-	cmd.Dir, cmd.Stderr = dir, t.Output()
+	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
 	must(t, err)
 	var packages []listed
