@@ -48,10 +48,11 @@ func (n *node) mustHaveSeats(want ...int32) {
 	}
 }
 
-// TestQuorumRollsOntoOtherVolumesAndBack lets the first node return when no member is left that its log knows.
+// TestQuorumRollsOntoOtherVolumesAndBack lets the first node return when no member is left that its log knows. The nodes
+// may take snapshots meanwhile, as long as the leader keeps the end of the returning log.
 func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
 	harness.Slow(t)
-	for _, compacted := range []bool{false, true} {
+	for _, withSnapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)
 			spare := []*vfs.MemFS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
@@ -62,7 +63,7 @@ func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
 				c.mustWrite(fmt.Sprint(step))
 				c.converge()
 				time.Sleep(5 * time.Second) // virtual; the members call each other
-				if compacted {
+				if withSnapshot && step == 2 {
 					for _, n := range c.nodes {
 						n.snapshot()
 					}
@@ -71,6 +72,99 @@ func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
 			c.mustBeWhole(map[string]string{"a": "8"})
 		})
 	}
+}
+
+// compactAll writes changes, and lets the running nodes delete all entries before those.
+func (c *cluster) compactAll() {
+	c.t.Helper()
+	for i := range 3 {
+		c.mustWrite(fmt.Sprint("compacted ", i))
+		c.converge()
+		for _, n := range c.nodes {
+			if n != nil {
+				n.snapshot()
+			}
+		}
+	}
+}
+
+// TestSupersededDirectoryKeepsTheLastCopy puts two volumes back in time, and replaces the third one, which alone has
+// a change. The quorum then passes that volume's index and term before it is mounted again.
+func TestSupersededDirectoryKeepsTheLastCopy(t *testing.T) {
+	harness.Slow(t)
+	for name, test := range map[string]struct{ compacted, crashed bool }{
+		"the leader has other entries there": {},
+		"the leader has compacted them":      {compacted: true},
+		"the volume has forgotten a commit":  {crashed: true},
+		"both at once":                       {compacted: true, crashed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, snapshots := copiedCluster(t)
+				c.leader(0, 1, 2).set("only here", "1")
+				c.converge()
+				lastCopy := c.disks[2]
+				if test.crashed {
+					lastCopy = lastCopy.CrashClone(vfs.CrashCloneCfg{})
+				}
+				for i := 2; i >= 0; i-- {
+					c.crash(i)
+				}
+
+				for i := range 2 {
+					c.disks[i] = snapshots.disks[i]
+					c.join(i)
+				}
+				for i := range 20 {
+					c.mustWrite(fmt.Sprint(i))
+				}
+				c.disks[2] = vfs.NewMem()
+				c.join(2, 0, 1)
+				c.awaitVote(2)
+				if test.compacted {
+					c.compactAll()
+				}
+
+				c.swapDisk(2, lastCopy)
+				time.Sleep(time.Minute) // virtual
+				if c.leader(0, 1).quorum.IsMember(c.nodes[2].self) {
+					t.Error("the directory was added")
+				}
+
+				for i := range c.nodes {
+					c.stop(i)
+				}
+				recoverDir(t, lastCopy)
+				n := c.join(2)
+				n.lead()
+				if n.machine.get("only here") != "1" {
+					t.Errorf("the volume has %v", n.machine.copy())
+				}
+			})
+		})
+	}
+}
+
+// TestNodeWithAnUnprovenDirectoryReturnsOnAnEmptyOne follows the remedy for a directory that is too old to be compared.
+func TestNodeWithAnUnprovenDirectoryReturnsOnAnEmptyOne(t *testing.T) {
+	harness.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		old := c.swapDisk(2, vfs.NewMem())
+		c.awaitVote(2)
+		c.compactAll()
+
+		c.swapDisk(2, old)
+		time.Sleep(time.Minute) // virtual
+		if c.leader(0, 1).quorum.IsMember(c.nodes[2].self) {
+			t.Fatal("the directory was added")
+		}
+
+		c.swapDisk(2, vfs.NewMem())
+		c.awaitVote(2)
+		c.mustWrite("last")
+		c.mustBeWhole(map[string]string{"a": "last"})
+	})
 }
 
 func TestOldVolumeWithoutAListFollowsReplacedPeers(t *testing.T) {

@@ -9,6 +9,7 @@ package raftlog
 import (
 	"cmp"
 	"encoding/json"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"sync"
@@ -79,6 +80,21 @@ func (n contactNode) LearnSuperseded(theirs contact.Superseded) {
 	if l.Verdict() == "" && l.superseded.takeUnsaved() {
 		text, _ := json.Marshal(l.superseded.all()) // Plain data cannot fail to encode.
 		_ = l.store.SetValue(supersededKey, text)   // A failure ends the process.
+	}
+}
+
+// LastBatch implements contact.Node. It passes over entries without metadata, such as changes of the members, because
+// two histories can have the same ones.
+func (n contactNode) LastBatch(index uint64) contact.BatchID {
+	for {
+		entry, found := n.log.lastEntryWithData(index)
+		if !found {
+			return contact.BatchID{}
+		}
+		if entry.Type == raft.LogCommand {
+			return contact.BatchID{Index: entry.Index, Term: entry.Term, Checksum: crc32.ChecksumIEEE(entry.Data)}
+		}
+		index = entry.Index - 1
 	}
 }
 

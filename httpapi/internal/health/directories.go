@@ -7,8 +7,8 @@ package health
 // lacksDirectory reports whether the member's node runs, but not on the member's directory.
 func (m Member) lacksDirectory() bool { return m.EmptyDirectory || m.OtherDirectory }
 
-// checkOtherDirectories warns of nodes that run on another directory beside a leader. One that is merely old rejoins
-// within seconds. Any other may have changes that the quorum lacks.
+// checkOtherDirectories warns of nodes that run on another directory beside a leader. One whose log the leader can
+// verify rejoins within seconds. Any other may have changes that the quorum lacks.
 func (c *cluster) checkOtherDirectories(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {

@@ -103,9 +103,10 @@ var sentences = []struct {
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
 		"directories aside, and start them with empty directories and -e. " +
 		"Keep the old ones: they may have the only copy of some changes."},
-	{ReplaceDirectory, "A directory that is merely old rejoins within a minute; otherwise the leader's log says why not. Then " +
-		"start NODES on the voter's own volume. If that is gone, set the present directory aside, and start the node with " +
-		"a new one and -e. Never delete it: if the cluster lacks topics, it may have the last copy; see docs/recovery.md."},
+	{ReplaceDirectory, "An old directory rejoins within a minute if the leader can verify its log. If it does not, " +
+		"start NODES on the voter's own volume, or stop the node, move its data directory elsewhere, and start it with " +
+		"an empty one and -e. Never delete the old directory: if the cluster lacks topics, it may have the last copy; " +
+		"see docs/recovery.md."},
 	{ListMembers, "Make the changes that CONTROLLER_OUTDATED names in the settings of NODES, and restart only what you " +
 		"change, with the same data."},
 	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +

@@ -64,6 +64,9 @@ type Node interface {
 	LastDroppedIndex() uint64
 	// HasBatch reports whether the committed metadata log has the batch of an entry.
 	HasBatch(index uint64) bool
+	// LastBatch returns the last stored batch at or before an index, committed or not. It returns the zero value if
+	// the log has none.
+	LastBatch(index uint64) BatchID
 
 	// SetAside ends this node's part in the quorum, also after a restart.
 	SetAside(why string)

@@ -19,6 +19,8 @@ type request struct {
 	// DroppedIndex is the last committed entry whose batch the caller has left out of its metadata log, for example
 	// because it was of another term. All nodes must drop the same batches, so the receiver says whether it has kept it.
 	DroppedIndex uint64 `json:"dropped"`
+	// WantsLastBatch asks for response.LastBatch, which costs the receiver a read from its disk.
+	WantsLastBatch bool `json:"wantsLastBatch,omitempty"`
 
 	// ConfirmAddress is an address at which the caller has reached the receiver, although the receiver advertises
 	// another one. The receiver checks whether it reaches itself there.
@@ -43,6 +45,8 @@ type response struct {
 	// KeptBatch is set if the receiver's metadata log has the batch of request.DroppedIndex. The two
 	// nodes then have different metadata; see compare.go.
 	KeptBatch bool `json:"counts"`
+	// LastBatch is the last batch in the receiver's log, committed or not, if the request has asked for it.
+	LastBatch BatchID `json:"lastBatch,omitzero"`
 
 	// AddressConfirmed is set if the receiver has reached its own process at request.ConfirmAddress.
 	AddressConfirmed bool `json:"confirmed,omitempty"`

@@ -194,6 +194,9 @@ func (m *Monitor) handleRequest(ctx context.Context, req request, caller link.He
 	resp.NodeState = m.ownState()
 	resp.Checksum = m.node.Checksum(req.Range)
 	resp.KeptBatch = m.node.HasBatch(req.DroppedIndex)
+	if req.WantsLastBatch {
+		resp.LastBatch = m.node.LastBatch(resp.LastIndex)
+	}
 	progress, _ := m.transport.Progress(caller.From)
 	resp.Acknowledged = progress.Match
 	return resp

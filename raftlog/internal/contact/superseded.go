@@ -2,7 +2,8 @@ package contact
 
 // A directory is "superseded" once its node has joined again with another one. If the node later returns to it, as when
 // a volume is mounted again, it has been admitted before, so it never asks to join. The leader notices it at
-// the member's address, and lets it replace the member. Like an empty directory, it votes only once it has caught up.
+// the member's address, and lets it replace the member if the leader's log provably contains the directory's. Like an
+// empty directory, it votes only once it has caught up.
 //
 // A copy at another address is never called, and neither is a node that an operator has removed. So both stay out.
 // See docs/decisions/0006-manual-quorum-changes.md.
@@ -23,6 +24,15 @@ const rejoinInterval = 10 * time.Second
 
 // Superseded has directories that have been members, each with the index of an entry that has its successor.
 type Superseded map[raft.ServerID]uint64
+
+// BatchID identifies an entry with a record batch. A batch has the millisecond of its creation, so unlike an index and
+// a term, its checksum does not recur in another history. The zero value stands for no batch. Nodes exchange it, so
+// the JSON names must stay.
+type BatchID struct {
+	Index    uint64 `json:"index"`
+	Term     uint64 `json:"term"`
+	Checksum uint32 `json:"checksum"`
+}
 
 // otherServerError is the failure of a call that has reached another node, or another directory of the same node.
 type otherServerError struct{ answering raft.ServerID }
@@ -50,6 +60,7 @@ func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answeri
 	defer cancel()
 
 	req := m.comparingRequest(callback)
+	req.WantsLastBatch = true
 	_, resp, err := m.callServer(ctx, answering, member.Address, req)
 	if err != nil || resp == nil {
 		return
@@ -83,9 +94,8 @@ func (m *Monitor) takeRejoinAttempt(member raft.ServerID) (due bool) {
 	return due
 }
 
-// checkOnlyBehind returns an error if a response shows more than an earlier state of this leader's log. It may be
-// this quorum that has lost its data, and that directory then has the last copy. A difference that shows only
-// later sets the node aside before any committed entry is replaced.
+// checkOnlyBehind returns nil if a response proves that a directory has only an earlier state of this leader's log.
+// Otherwise it may be this quorum that has lost its data, and a rejoin would erase the last copy.
 func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response) error {
 	if resp.IsSetAside {
 		return errCalleeSetAside
@@ -103,6 +113,22 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 	}
 	if difference := m.findDifference(req, resp); difference != nil {
 		return fmt.Errorf("it has another log: %v", difference)
+	}
+	return m.checkHasBatch(resp.LastBatch)
+}
+
+// checkHasBatch returns nil if this node's log has the last batch of another log, and with it all earlier ones.
+//
+// The absence of a difference is not enough. Voters whose volumes have gone back in time use the same terms and offsets
+// again, and after a compaction nothing is left to compare. The leader's snapshot would then replace the other log.
+// The batch need not be marked as committed there, because a node that crashes forgets its latest commits.
+func (m *Monitor) checkHasBatch(last BatchID) error {
+	if last == (BatchID{}) {
+		return errors.New("its log cannot be compared with the leader's: it has only a snapshot, or runs an older release")
+	}
+	if m.node.LastBatch(last.Index) != last {
+		return fmt.Errorf("it may have changes that the quorum lacks: the leader has compacted its last batch "+
+			"(entry %d of term %d), or never had it", last.Index, last.Term)
 	}
 	return nil
 }
