@@ -51,6 +51,10 @@ type Apache struct {
 
 	// staticVoters has the ids of the voters in a static quorum, from quorum-state or else from the last LeaderChange.
 	staticVoters []int32
+	// lastBatch is the last batch after the checkpoint, or nil.
+	lastBatch records.Batch
+	// epochBeforeLast is the leader epoch of the record before lastBatch.
+	epochBeforeLast int32
 
 	fs vfs.FS
 	// root is the directory with meta.properties.
@@ -156,6 +160,8 @@ func (a *Apache) scanLog() error {
 				a.logDir, batch.BaseOffset(), batch.LeaderEpoch(), a.End, a.LastEpoch)
 		}
 
+		a.lastBatch = batch
+		a.epochBeforeLast = a.LastEpoch
 		a.End = batch.EndOffset()
 		a.LastEpoch = batch.LeaderEpoch()
 		if voters := batch.KRaftVoters(); voters != nil {

@@ -45,6 +45,10 @@ type Copy struct {
 	end int64
 	// epoch is the leader epoch of the last batch, or of the checkpoint if no batch follows that.
 	epoch int32
+	// lastBatch is the last batch after the checkpoint, or nil.
+	lastBatch records.Batch
+	// epochBeforeLast is the leader epoch of the record before lastBatch.
+	epochBeforeLast int32
 }
 
 // CopyBeside returns the directory for the copy from which a file or a directory is written.
@@ -171,6 +175,8 @@ func (c *Copy) repairAndFindEnd() error {
 
 	c.end = log.End
 	c.epoch = log.LastEpoch
+	c.lastBatch = log.lastBatch
+	c.epochBeforeLast = log.epochBeforeLast
 
 	// The scan accepts a last batch that is cut short. Its bytes must go, or they would be damage in the middle of the
 	// log once another segment follows.
@@ -213,6 +219,13 @@ func (c *Copy) Read() (*Apache, error) {
 // End returns the offset after the last record, and the epoch of the last batch.
 func (c *Copy) End() (offset int64, epoch int32) { return c.end, c.epoch }
 
+// LastBatch returns the last batch, and the epoch of the record before it. The batch is nil if the copy is empty, or has
+// only a checkpoint. Before a copy is continued, the leader must show the same bytes, because it may have another log
+// with the same cluster id, offsets and epochs.
+func (c *Copy) LastBatch() (batch records.Batch, epochBefore int32) {
+	return c.lastBatch, c.epochBeforeLast
+}
+
 // Append adds the batches in a response to a Fetch. They must continue the log, and are durable after Sync or Close.
 // The last one can be incomplete and is then ignored, unless it is the only one.
 func (c *Copy) Append(batches []byte) error {
@@ -240,6 +253,8 @@ func (c *Copy) Append(batches []byte) error {
 		if err := c.writer.write(batch); err != nil {
 			return err
 		}
+		c.lastBatch = slices.Clone(batch) // The caller may use its buffer again.
+		c.epochBeforeLast = c.epoch
 		c.end = batch.EndOffset()
 		c.epoch = batch.LeaderEpoch()
 		rest = afterBatch
@@ -294,6 +309,7 @@ func (c *Copy) Replace(offset int64, epoch int32, size int64, file io.Reader) er
 	}
 	c.end = offset
 	c.epoch = epoch
+	c.lastBatch = nil
 	return store.SyncDir(c.fs, c.logDir)
 }
 
@@ -321,6 +337,7 @@ func checkBatches(file io.Reader, size int64) error {
 func (c *Copy) startOver() error {
 	c.end = 0
 	c.epoch = 0
+	c.lastBatch = nil
 	return c.removeLog()
 }
 

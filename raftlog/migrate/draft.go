@@ -8,11 +8,13 @@ package migrate
 // which keeps the pause short.
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -41,10 +43,8 @@ type Draft struct {
 	dir string
 	// soleVoter is raft's configuration in which the new node is the only member.
 	soleVoter raft.Configuration
-	// end is the offset after the last record.
-	end int64
-	// epoch is the leader epoch of the last batch, or of the checkpoint if no batch follows that.
-	epoch int32
+	// lastBatch is the last batch that the draft has got. It is nil if the draft has only a checkpoint.
+	lastBatch records.Batch
 
 	// healthy ends with the first failure of the database, which is then its cause.
 	healthy context.Context
@@ -79,8 +79,6 @@ func (a *Apache) newDraft(dir string, node int32, address string, progress func(
 		fs:        a.fs,
 		dir:       dir,
 		soleVoter: raft.Configuration{Servers: []raft.Server{self}},
-		end:       a.End,
-		epoch:     a.LastEpoch,
 	}
 	d.healthy, d.fail = context.WithCancelCause(context.Background())
 
@@ -212,20 +210,22 @@ func (d *Draft) Append(batches []records.Batch) error {
 	for _, batch := range batches {
 		index++
 		entries = append(entries, &raft.Log{Index: index, Term: uint64(batch.LeaderEpoch()), Data: batch})
-		d.end = batch.EndOffset()
-		d.epoch = batch.LeaderEpoch()
 	}
+	d.lastBatch = slices.Clone(batches[len(batches)-1])
 	return d.runOrFail(func() error { return d.db.StoreLogs(entries) })
 }
 
 // Adopt adds the rest of this log to a draft, and returns that rest. In and Restore then finish the
 // draft, with its id and address, and copy nothing.
 //
-// ok is false, and nothing changes, if this log does not have the last batch of the draft. The draft may then have
-// records that this log lacks. One batch is enough to compare: in Raft, two logs with a batch of the
-// same offset and epoch are equal up to there.
+// ok is false, and nothing changes, unless this log has the last batch of the draft, byte for byte. The draft may
+// otherwise have records that this log lacks. The same offset and epoch would prove nothing, because controllers that
+// were formatted again repeat them.
 func (a *Apache) Adopt(d *Draft) (rest []records.Batch, ok bool, err error) {
-	rest, ok, err = a.batchesThatContinue(d.end, d.epoch)
+	if d.lastBatch == nil {
+		return nil, false, nil
+	}
+	rest, ok, err = a.batchesThatFollow(d.lastBatch)
 	if err != nil || !ok {
 		return nil, false, err
 	}
@@ -234,33 +234,26 @@ func (a *Apache) Adopt(d *Draft) (rest []records.Batch, ok bool, err error) {
 	return rest, true, d.Append(rest)
 }
 
-// batchesThatContinue returns all batches of this log that follow another log, which ends at an offset in an epoch.
-// ok is false unless a batch or the checkpoint of this log ends at that same place, and no batch after it is missing.
-func (a *Apache) batchesThatContinue(otherEnd int64, otherEpoch int32) (rest []records.Batch, ok bool, err error) {
-	endOfOther := records.SnapshotID{EndOffset: otherEnd, Epoch: otherEpoch}
-	foundEndOfOther := a.Checkpoint != nil && *a.Checkpoint == endOfOther
-
-	// The loop begins with the batch that has the other log's last offset, if the segments still have that.
-	end := otherEnd
-	for batch, err := range a.batchesAfter(otherEnd - 1) {
-		if err != nil {
+// batchesThatFollow returns all batches of this log after a batch. ok is false unless the segments still have that
+// batch, and none after it is missing.
+func (a *Apache) batchesThatFollow(last records.Batch) (rest []records.Batch, ok bool, err error) {
+	var found []records.Batch
+	end := last.BaseOffset()
+	for batch, err := range a.batchesAfter(end) {
+		if err != nil || batch.BaseOffset() != end {
 			return nil, false, err
 		}
-		if batch.EndOffset() == otherEnd && batch.LeaderEpoch() == otherEpoch {
-			foundEndOfOther = true
-			continue
-		}
-		if !foundEndOfOther || batch.BaseOffset() != end {
+		if len(found) == 0 && !bytes.Equal(batch, last) {
 			return nil, false, nil
 		}
-		rest = append(rest, batch)
+		found = append(found, batch)
 		end = batch.EndOffset()
 	}
 
-	if !foundEndOfOther || end != a.End {
+	if len(found) == 0 || end != a.End {
 		return nil, false, nil
 	}
-	return rest, true, nil
+	return found[1:], true, nil
 }
 
 // finish appends the entries that begin the new epoch with this node as the only voter, closes the draft, and moves it

@@ -13,6 +13,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/samelog"
 	"yakt/wire"
 )
 
@@ -38,7 +39,7 @@ func (s *shadow) follow(ctx context.Context) error {
 	for {
 		attempt := time.Now()
 		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, Patience: patience, ClusterID: &s.ClusterID}
-		err := s.explain(observer.Follow(ctx, log))
+		err := s.explain(observer.Follow(ctx, samelog.Verify(log)))
 		if ctx.Err() != nil {
 			return nil
 		}

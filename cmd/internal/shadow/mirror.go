@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/cmd/internal/samelog"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/image"
 	"yakt/records"
@@ -21,19 +22,50 @@ import (
 // write no NoOp records.
 const quietPeriod = 5 * time.Second
 
-// mirror implements wire.MetadataLog for a shadow.
+// mirror implements samelog.Follower for a shadow.
 type mirror struct {
 	shadow    *shadow
 	askLeader func(wire.Quorum) (leader, error)
 	cutter    *judge.Cutter
 	// uncommitted has the batches after those of the cutter.
 	uncommitted []records.Batch
-	// lastBatch is when the cutter last got a batch.
-	lastBatch time.Time
+	// lastCommit is when the cutter last got a batch.
+	lastCommit time.Time
+	// last is the committed batch that each leader must have. After a restart, it is the one that was stored.
+	last landmark
+}
+
+// A landmark is a committed batch by which the shadow recognizes its log. The zero value stands for none.
+type landmark struct {
+	Batch records.Batch `json:"batch"`
+	// EpochBefore is the epoch of the record before the batch.
+	EpochBefore int32 `json:"epochBefore"`
+}
+
+// endsAfter reports whether the batch ends after an offset, or is of a later epoch.
+func (l landmark) endsAfter(offset int64, epoch int32) bool {
+	return l.Batch != nil && (l.Batch.EndOffset() > offset || l.Batch.LeaderEpoch() > epoch)
+}
+
+// mayBeStored reports whether a batch is small and has no secrets. That is true of the first batch of each epoch, and
+// of the NoOp that Apache's controllers write twice a second.
+func mayBeStored(b records.Batch) bool {
+	if b.Control() {
+		return b.LeaderChange() != nil
+	}
+	if b.Count() > 1 {
+		return false
+	}
+	decoded, err := b.Decode()
+	if err != nil {
+		return false
+	}
+	_, isNoOp := decoded[0].(*records.NoOp)
+	return isNoOp
 }
 
 func newMirror(s *shadow, askLeader func(wire.Quorum) (leader, error)) *mirror {
-	m := &mirror{shadow: s, askLeader: askLeader}
+	m := &mirror{shadow: s, askLeader: askLeader, last: s.storedLandmark}
 	m.cutter = judge.NewCutter(s.image, m.apply)
 	return m
 }
@@ -56,6 +88,22 @@ func (m *mirror) Leader(q wire.Quorum) error {
 		s.Logger.Warn("the comparison is limited", "reason", current.warning)
 	}
 	s.change(func() { s.leader = current })
+
+	// The new leader may have replaced these batches, so only a committed one can show that it has the same log.
+	m.uncommitted = nil
+	return nil
+}
+
+func (m *mirror) LastBatch() (batch records.Batch, epochBefore int32) {
+	return m.last.Batch, m.last.EpochBefore
+}
+
+// Distrust goes on if there is nothing to compare, because a shadow overwrites nothing. The timestamps of later records
+// can still show another log, see Tally.Contradicts.
+func (m *mirror) Distrust(reason samelog.Reason) error {
+	if reason == samelog.Diverged {
+		return m.otherLog()
+	}
 	return nil
 }
 
@@ -82,6 +130,7 @@ func (m *mirror) Replace(offset int64, epoch int32, _ int64, file io.Reader) err
 	m.cutter.Interrupt()
 	m.cutter = judge.NewCutter(img, m.apply)
 	m.uncommitted = nil
+	m.last = landmark{}
 	if s.tally.To > 0 && s.tally.To < offset {
 		s.Logger.Warn("records missed; the leader has sent a checkpoint in their place", "from", s.tally.To, "to", offset)
 	}
@@ -123,7 +172,8 @@ func (m *mirror) Truncate(offset int64, epoch int32) error {
 	m.uncommitted = slices.DeleteFunc(m.uncommitted, func(b records.Batch) bool {
 		return b.EndOffset() > offset || b.LeaderEpoch() > epoch
 	})
-	if committed := m.cutter.Head(); committed.EndOffset() > offset || committed.Epoch() > epoch {
+	committed := m.cutter.Head()
+	if committed.EndOffset() > offset || committed.Epoch() > epoch || m.last.endsAfter(offset, epoch) {
 		return m.otherLog()
 	}
 	return nil
@@ -154,7 +204,7 @@ func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
 	if highWatermark <= 0 || m.cutter.Head().EndOffset() < highWatermark {
 		return false, nil
 	}
-	if len(m.uncommitted) == 0 && time.Since(m.lastBatch) > quietPeriod {
+	if len(m.uncommitted) == 0 && time.Since(m.lastCommit) > quietPeriod {
 		m.cutter.Flush()
 	}
 
@@ -178,10 +228,18 @@ func (m *mirror) commit(b records.Batch) error {
 	if m.shadow.tally.Contradicts(b.EndOffset(), b.Timestamp()) {
 		return m.otherLog()
 	}
+	epochBefore := m.cutter.Head().Epoch()
 	if err := m.cutter.Add(b); err != nil {
 		return lastingError{err}
 	}
-	m.lastBatch = time.Now()
+	m.lastCommit = time.Now()
+	m.last = landmark{Batch: b, EpochBefore: epochBefore}
+
+	// After a restart the log is read again, which must not move the stored landmark back.
+	s := m.shadow
+	if !s.storedLandmark.endsAfter(b.EndOffset(), b.LeaderEpoch()) && mayBeStored(b) {
+		s.change(func() { s.storedLandmark = landmark{Batch: slices.Clone(b), EpochBefore: epochBefore} })
+	}
 	return nil
 }
 

@@ -19,10 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/samelog"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/cmd/internal/survey"
 	"yakt/controller/image"
 	"yakt/httpapi"
+	"yakt/integration/harness"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -163,6 +165,70 @@ func TestCountsOfAnotherLogAreNotContinued(t *testing.T) {
 	if _, err := f.Committed(1); err == nil || !strings.Contains(err.Error(), "formatted again") {
 		t.Errorf("a new cluster with the same id gives %v", err)
 	}
+}
+
+// untilCaughtUp ends the fetching once a shadow has all committed records.
+type untilCaughtUp struct{ *mirror }
+
+func (u untilCaughtUp) Committed(highWatermark int64) (done bool, err error) {
+	_, err = u.mirror.Committed(highWatermark)
+	end, _ := u.End()
+	return end == highWatermark, err
+}
+
+// catchUp connects the shadow to a leader that has a log.
+func (f *follower) catchUp(log ...records.Batch) error {
+	leaderOfLog := harness.StartFakeCombined(f.t, 1, harness.CombinedState{Cluster: "one", Epoch: 2, Leads: true, Log: log})
+	f.askLeader = func(q wire.Quorum) (leader, error) { return leader{Quorum: q}, nil }
+	from := client.Client{Servers: []string{leaderOfLog.Addr}, Timeout: time.Minute}
+	return from.Follow(f.t.Context(), samelog.Verify(untilCaughtUp{f.mirror}))
+}
+
+// TestShadowComparesItsLogAfterEachConnection uses earlier timestamps for the other logs, so only the bytes show them.
+func TestShadowComparesItsLogAfterEachConnection(t *testing.T) {
+	noOp := func(offset int64, epoch int32, at int64) records.Batch {
+		return batchAt(t, offset, epoch, at, &records.NoOp{})
+	}
+	first := batchAt(t, 0, 1, began, bootstrap)
+	for name, test := range map[string]struct {
+		later []records.Batch
+		lost  bool
+	}{
+		"the same log":          {[]records.Batch{first, noOp(1, 1, began), noOp(2, 2, began)}, false},
+		"a longer other log":    {[]records.Batch{first, noOp(1, 1, began-1), noOp(2, 1, began)}, true},
+		"a shorter log":         {[]records.Batch{first}, true},
+		"a later epoch instead": {[]records.Batch{first, noOp(1, 2, began-1)}, true},
+	} {
+		for _, restarts := range []bool{false, true} {
+			f := startFollower(t, t.TempDir())
+			must(t, f.catchUp(first, noOp(1, 1, began)))
+			f.send(1, config("log.retention.ms", "1000")) // No later leader has this batch, which is no loss.
+			if restarts {
+				f.stop()
+				f = startFollower(t, f.shadow.DataDir)
+			}
+
+			err := f.catchUp(test.later...)
+			if lost := f.shadow.report().LogLost; lost != test.lost || (err != nil) != test.lost {
+				t.Errorf("%s, restart %t: the log is lost: %t, %v", name, restarts, lost, err)
+			}
+		}
+	}
+}
+
+// TestCountsWithoutALandmarkAreContinued has the file as commit 826f6e6c writes it.
+func TestCountsWithoutALandmarkAreContinued(t *testing.T) {
+	const released = `{"version":1,"content":{"clusterId":"one","from":0,"to":2,"since":"2026-01-01T00:00:00Z",` +
+		`"until":"2026-01-01T00:00:00Z","total":{"same":1,"differsByDesign":0,"differs":0,"notJudged":0},"kinds":{},` +
+		`"byDesignReasons":{},"notJudgedReasons":{},"latestDiffers":[],"latestDiffersByDesign":[],"gaps":[],"missedRecords":0}}`
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, tallyFile), []byte(released), 0o600))
+
+	f := startFollower(t, dir)
+	then := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+	must(t, f.catchUp(batchAt(t, 0, 1, then, bootstrap, config("log.retention.ms", "1000")),
+		batchAt(t, 2, 1, then+1, config("log.retention.ms", "2000"))))
+	f.expect("2000", 2)
 }
 
 func TestSecretsStayOffTheDisk(t *testing.T) {

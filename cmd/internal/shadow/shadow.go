@@ -10,7 +10,7 @@
 //	serve.go      HTTP and the metrics
 //
 // The log has passwords and keys. So the metadata stays in memory, and is fetched again after a restart. The disk gets
-// only the history and the tally, which have neither.
+// only the history, the tally and one batch without metadata, which have neither.
 package shadow
 
 import (
@@ -32,6 +32,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/records"
 	"yakt/wire"
 	"yakt/wire/ssl"
 )
@@ -78,12 +79,21 @@ type shadow struct {
 	image     *image.Image
 	published chan struct{}
 	tally     judge.Tally
+	// storedLandmark is the latest committed batch that may be stored with the tally.
+	storedLandmark landmark
 	// leader is the one that the follower has connected to last.
 	leader leader
 	// caughtUp is when the image last had all records that the leader had committed. It is zero before the first time.
 	caughtUp time.Time
 	// problem is the reason why the follower waits to try again, or nil.
 	problem error
+}
+
+// savedState is the content of tallyFile.
+type savedState struct {
+	judge.Tally
+	// Landmark is missing in the file of an older release.
+	Landmark landmark `json:"landmark,omitzero"`
 }
 
 // Run runs a shadow until ctx ends. It fails if it cannot begin. Once it has caught up, it outlasts any problem, and shows it.
@@ -148,10 +158,16 @@ func (s *shadow) run(ctx context.Context) error {
 
 // open reads the tally of an earlier run, and starts a history of at most maxBytes.
 func (s *shadow) open(maxBytes int64) error {
-	err := migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &s.tally)
+	var saved savedState
+	err := migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &saved)
 	fresh := errors.Is(err, os.ErrNotExist)
 	if err != nil && !fresh {
 		return err
+	}
+	s.tally = saved.Tally
+	// A damaged batch would match no log, so it counts as none.
+	if _, rest, err := records.ParseBatch(saved.Landmark.Batch); err == nil && len(rest) == 0 {
+		s.storedLandmark = saved.Landmark
 	}
 
 	switch stored := s.tally.ClusterID; {
@@ -180,7 +196,10 @@ func (s *shadow) open(maxBytes int64) error {
 }
 
 func (s *shadow) save() error {
-	return migrate.WriteNote(filepath.Join(s.DataDir, tallyFile), s.report().Tally)
+	s.mu.Lock()
+	saved := savedState{Tally: s.tally.Report().Tally, Landmark: s.storedLandmark}
+	s.mu.Unlock()
+	return migrate.WriteNote(filepath.Join(s.DataDir, tallyFile), saved)
 }
 
 // historyLog implements history.Log. The tally binds the directory to a cluster, whose id may only become known later.

@@ -51,8 +51,26 @@ func (c *In) openOld() (logs oldLogs, err error) {
 			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was formatted again; "+
 				"name only those of the real quorum", first.Dir(), dir)
 		}
+		if err := logs[:len(logs)-1].checkSameHistory(old); err != nil {
+			return logs, err
+		}
 	}
 	return logs, nil
+}
+
+// checkSameHistory returns an error if a further log contradicts one of these.
+func (logs oldLogs) checkSameHistory(further *migrate.Apache) error {
+	for _, old := range logs {
+		contradicts, err := old.Contradicts(further)
+		if err != nil {
+			return err
+		}
+		if contradicts {
+			return fmt.Errorf("the logs in %s and %s have different records in the same epoch, so one of them was "+
+				"formatted again or restored; name only those of the real quorum", old.Dir(), further.Dir())
+		}
+	}
+	return nil
 }
 
 // openDir opens one directory. With --from it retries until a deadline while that is in use, because a controller
@@ -187,6 +205,13 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 	unproven := f.checkComplete(logs)
 	if unproven == nil {
 		return choice{log: logs.newest()}, nil
+	}
+
+	// The copy of another log must neither make these logs look incomplete, nor be continued in their place.
+	for _, old := range logs {
+		if err := f.checkSameLog(old); err != nil {
+			return choice{}, err
+		}
 	}
 	if !f.cmd.AcceptLoss {
 		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\n"+

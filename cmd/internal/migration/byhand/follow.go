@@ -19,6 +19,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
+	"yakt/cmd/internal/samelog"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -49,7 +50,7 @@ type observedQuorum struct {
 //   - The copy has every batch, and outlives the process. It helps if all directories are lost.
 //   - The draft and its image have the committed batches. The draft becomes the new directory.
 //
-// It extends each method of wire.MetadataLog, and passes the call on to RunningCopy, or to the Copy embedded in that if
+// It extends each method of samelog.Follower, and passes the call on to RunningCopy, or to the Copy embedded in that if
 // RunningCopy adds nothing. A second goroutine runs watch, see watch.go.
 type follower struct {
 	*logcopy.RunningCopy
@@ -123,7 +124,7 @@ func (f *follower) fetchAndWatch(ctx context.Context, voters *prober) error {
 		stop(err)
 	})
 
-	err := source.Follow(ctx, f)
+	err := source.Follow(ctx, samelog.Verify(f))
 	stop(nil)
 	watching.Wait()
 
@@ -196,7 +197,67 @@ func (f *follower) Append(batches []byte) error {
 
 // Truncate implements wire.MetadataLog. The draft begins anew once the copy has caught up again.
 func (f *follower) Truncate(offset int64, epoch int32) error {
+	losesCommitted, err := f.hasCommittedBeyond(offset, epoch)
+	if err != nil {
+		return err
+	}
+	if losesCommitted { // No leader of the same log asks for that.
+		return f.otherLogError("the controllers have")
+	}
 	return errors.Join(f.dropDraft(), f.Copy.Truncate(offset, epoch))
+}
+
+// hasCommittedBeyond reports whether the copy has a committed record from an offset on, or of a later epoch.
+func (f *follower) hasCommittedBeyond(offset int64, epoch int32) (bool, error) {
+	copied, err := f.Read()
+	if err != nil {
+		return false, err
+	}
+	if offset < min(copied.End, f.observed.Committed) {
+		return true, nil
+	}
+
+	for batch, err := range copied.Batches() {
+		if err != nil {
+			return false, err
+		}
+		if batch.LeaderEpoch() > epoch {
+			return batch.BaseOffset() < f.observed.Committed, nil
+		}
+	}
+	return false, nil
+}
+
+// Distrust implements samelog.Follower. It keeps a copy of another log, which may be the last one: only the operator
+// knows whether the controllers were formatted on purpose.
+func (f *follower) Distrust(reason samelog.Reason) error {
+	if reason == samelog.Diverged {
+		return f.otherLogError("the controllers have")
+	}
+	return errors.Join(f.dropDraft(), f.RunningCopy.Distrust(reason))
+}
+
+// checkSameLog returns an error if the log of a stopped controller is not the one that was copied.
+func (f *follower) checkSameLog(old *migrate.Apache) error {
+	if end, _ := f.End(); end == 0 {
+		return nil
+	}
+	copied, err := f.Read()
+	if err != nil {
+		return err
+	}
+
+	contradicts, err := old.Contradicts(copied)
+	if contradicts {
+		return f.otherLogError(old.Dir() + " has")
+	}
+	return err
+}
+
+// otherLogError returns the refusal for a log that has the cluster id of the copy, but other records.
+func (f *follower) otherLogError(whoHas string) error {
+	return fmt.Errorf("%s another log than the copy in %s, as after a format with the same cluster id; "+
+		"if the copy is outdated, move it elsewhere and repeat this command", whoHas, f.Dir)
 }
 
 // Replace implements wire.MetadataLog. The draft begins anew once the copy has caught up again.
@@ -318,11 +379,14 @@ func (f *follower) replay(batches []records.Batch) (err error) {
 // end. The image is nil if there is no draft that this log continues.
 func (f *follower) addRest(old *migrate.Apache) (*image.Image, error) {
 	if f.draft == nil {
-		return nil, nil
+		return nil, f.checkSameLog(old)
 	}
 	rest, continuesDraft, err := old.Adopt(f.draft)
-	if err != nil || !continuesDraft {
+	if err != nil {
 		return nil, err
+	}
+	if !continuesDraft {
+		return nil, f.checkSameLog(old)
 	}
 
 	fmt.Fprintf(f.cmd.Screen, "records left to copy: %d\n", old.End-f.image.EndOffset())

@@ -38,6 +38,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/samelog"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog"
@@ -282,7 +283,7 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 func (n *Node) fetch(ctx context.Context) error {
 	err := n.mirror.reopenIfBroken()
 	if err == nil {
-		err = n.apacheClient().Follow(ctx, n.mirror)
+		err = n.apacheClient().Follow(ctx, samelog.Verify(n.mirror))
 	}
 
 	n.publish()

@@ -15,6 +15,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/samelog"
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/records"
@@ -42,7 +43,7 @@ func follow(t *testing.T, n *Node, leader *harness.FakeCombined) (topics []strin
 	before := n.mirror.appendedBytes
 	n.mirror.caughtUp = func() bool { return true }
 	from := client.Client{Servers: []string{leader.Addr}, Timeout: time.Minute}
-	must(t, from.Follow(ctx, n.mirror))
+	must(t, from.Follow(ctx, samelog.Verify(n.mirror)))
 
 	// The disk counts, because a take-over continues what is there.
 	must(t, n.mirror.load())

@@ -2,13 +2,8 @@ package combined
 
 // This file has the mirror: the copy of Apache's metadata log that a node of YAKt keeps while it waits beside
 // combined nodes. It is the only state of a take-over that outlasts the process.
-//
-// Raft compares two logs by offsets and epochs. That is not enough here: combined nodes that were formatted again begin
-// another log with the same cluster id, and the same epochs. The mirror would append its records to those of the first.
-// So after each new connection to a leader, it fetches its last batch once more, and compares the bytes.
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +15,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/election"
+	"yakt/cmd/internal/samelog"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -41,7 +37,7 @@ const (
 
 // A mirror is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
 // that YAKt cannot read shows before the election. It serves one goroutine, and implements
-// wire.MetadataLog.
+// samelog.Follower.
 type mirror struct {
 	// Copy is the log on disk. It is nil until the cluster is known.
 	*migrate.Copy
@@ -57,11 +53,6 @@ type mirror struct {
 	broken bool
 	// appendedBytes counts towards mirrorBytes. It is negative after a fresh start, see Committed.
 	appendedBytes int
-
-	// comparing says that the present leader has not shown yet that it has the mirror's last batch.
-	comparing bool
-	// leadersBatches is what the leader has sent in the place of that batch, or nil.
-	leadersBatches []byte
 
 	// tail is the end of the log.
 	tail tail
@@ -135,7 +126,7 @@ func (m *mirror) noteFailure(err error) error {
 func (m *mirror) load() error {
 	m.tail = tail{}
 	m.electorate = election.Electorate{Voters: m.staticVoters()}
-	if end, _ := m.Copy.End(); end == 0 {
+	if end, _ := m.End(); end == 0 {
 		m.image.Store(new(image.Image))
 		return nil
 	}
@@ -191,72 +182,29 @@ func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, erro
 	return nil
 }
 
-// Leader implements wire.MetadataLog. It stores the voters that the leader reports, if they have changed, and begins to
-// compare the mirror with that leader's log.
+// Leader implements wire.MetadataLog. It stores the voters that the leader reports, if they have changed.
 func (m *mirror) Leader(q wire.Quorum) error {
-	if !maps.Equal(q.Voters, m.reportedVoters) {
-		if err := migrate.WriteNote(filepath.Join(m.dir, votersNote), q.Voters); err != nil {
-			return err
-		}
-		m.reportedVoters = q.Voters
-		if err := m.load(); err != nil {
-			return err
-		}
-	}
-	return m.beginComparison()
-}
-
-// beginComparison makes the next Fetch ask for the last batch. A mirror without any batch is emptied instead, because it
-// has nothing to show that its checkpoint belongs to the leader's log.
-func (m *mirror) beginComparison() error {
-	m.leadersBatches = nil
-	m.comparing = len(m.tail.batches) > 0
-	if m.comparing || m.tail.last().End == 0 {
+	if maps.Equal(q.Voters, m.reportedVoters) {
 		return nil
 	}
-	return m.empty()
-}
-
-// finishComparison acts on the leader's response to the Fetch for the last batch.
-func (m *mirror) finishComparison() error {
-	last := m.tail.batches[len(m.tail.batches)-1]
-	switch {
-	case bytes.HasPrefix(m.leadersBatches, last):
-		// A batch has the millisecond of its creation, so no other log has the same one.
-		m.comparing = false
-		m.leadersBatches = nil
-		return nil
-
-	case m.leadersBatches == nil:
-		// The leader's log ends before the batch, so the one before it is compared next.
-		before := m.tail.beforeLast()
-		return m.Truncate(before.End, before.Epoch)
+	if err := migrate.WriteNote(filepath.Join(m.dir, votersNote), q.Voters); err != nil {
+		return err
 	}
-	return m.empty()
+	m.reportedVoters = q.Voters
+	return m.load()
 }
+
+// Distrust implements samelog.Follower. The mirror is copied again, as after the combined nodes were formatted again.
+func (m *mirror) Distrust(samelog.Reason) error { return m.empty() }
 
 // empty removes all records, so that the mirror is copied again.
-func (m *mirror) empty() error {
-	m.comparing = false
-	m.leadersBatches = nil
-	return m.Truncate(0, 0)
-}
-
-// End implements wire.MetadataLog. During a comparison, the mirror seems to lack its last batch.
-func (m *mirror) End() (offset int64, epoch int32) {
-	if !m.comparing {
-		return m.Copy.End()
-	}
-	before := m.tail.beforeLast()
-	return before.End, before.Epoch
-}
+func (m *mirror) empty() error { return m.Truncate(0, 0) }
 
 // Replace implements wire.MetadataLog. It replaces the whole copy with a checkpoint.
 func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	if err := m.Copy.Replace(offset, epoch, size, file); err != nil {
 		return m.noteFailure(err)
 	}
-	m.comparing = false
 	return m.load()
 }
 
@@ -264,23 +212,11 @@ func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) 
 func (m *mirror) Truncate(offset int64, epoch int32) error {
 	truncateErr := m.Copy.Truncate(offset, epoch)
 	loadErr := m.load()
-	if err := errors.Join(truncateErr, loadErr); err != nil || !m.comparing {
-		return m.noteFailure(err)
-	}
-	return m.beginComparison() // The mirror has another last batch now.
+	return m.noteFailure(errors.Join(truncateErr, loadErr))
 }
 
-// Append implements wire.MetadataLog. During a comparison it appends nothing, and the next Fetch asks for the rest.
+// Append implements wire.MetadataLog. It appends batches to the copy on disk, and replays them.
 func (m *mirror) Append(data []byte) error {
-	if m.comparing {
-		m.leadersBatches = bytes.Clone(data)
-		return nil
-	}
-	return m.add(data)
-}
-
-// add appends batches to the copy on disk, and replays them.
-func (m *mirror) add(data []byte) error {
 	if err := m.Copy.Append(data); err != nil {
 		return m.noteFailure(err)
 	}
@@ -305,10 +241,6 @@ func wholeBatchesIn(data []byte) iter.Seq2[records.Batch, error] {
 // Committed implements wire.MetadataLog. Once the mirror has caught up, it asks the node whether to stop fetching.
 // If not, this is also the moment to start a mirror afresh that has grown long.
 func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
-	if m.comparing {
-		return false, m.finishComparison()
-	}
-
 	end, _ := m.End()
 	if highWatermark < 0 || end < highWatermark {
 		return false, nil
@@ -329,7 +261,7 @@ func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
 // write appends batches of this node's own epoch, and returns once they are on disk.
 func (m *mirror) write(batches ...records.Batch) error {
 	for _, b := range batches {
-		if err := m.add(b); err != nil {
+		if err := m.Append(b); err != nil {
 			return err
 		}
 	}
@@ -387,14 +319,6 @@ func (t *tail) last() election.Position {
 		return t.start
 	}
 	return positionOf(t.batches[len(t.batches)-1])
-}
-
-// beforeLast returns the position at which the last batch begins.
-func (t *tail) beforeLast() election.Position {
-	if len(t.batches) < 2 {
-		return t.start
-	}
-	return positionOf(t.batches[len(t.batches)-2])
 }
 
 // positions returns the position before the first batch, and that after each batch.

@@ -13,6 +13,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/samelog"
 	"yakt/raftlog/migrate"
 	"yakt/wire"
 )
@@ -23,13 +24,14 @@ import (
 //
 // Afterwards, migrate.OpenApache reads dir: it has the cluster's id, the newest checkpoint and the
 // batches behind it. dir must be new, or have an earlier copy of the same cluster. Fetch
-// continues that one, also after an error, or if the process was killed.
+// continues that one, also after an error, or if the process was killed. If the leader has another log
+// by now, the copy begins anew.
 //
 // After a second, Fetch reports its progress on screen, line by line. It changes nothing in
 // the cluster.
 func Fetch(ctx context.Context, from *client.Client, dir string, screen io.Writer) error {
 	log := New(dir, screen)
-	err := from.Follow(ctx, log)
+	err := from.Follow(ctx, samelog.Verify(log))
 	if log.Copy != nil {
 		err = errors.Join(err, log.Close())
 	}
@@ -41,7 +43,7 @@ func New(dir string, screen io.Writer) *RunningCopy {
 	return &RunningCopy{Dir: dir, firstHighWatermark: -1, Progress: progress.New(screen)}
 }
 
-// A RunningCopy is a migrate.Copy that implements wire.MetadataLog, so that it can follow a running quorum. It is done
+// A RunningCopy is a migrate.Copy that implements samelog.Follower, so that it can follow a running quorum. It is done
 // once it has all committed records.
 type RunningCopy struct {
 	// Copy is nil until Begin has told the cluster's id.
@@ -52,19 +54,16 @@ type RunningCopy struct {
 	// firstHighWatermark is the first high watermark that a leader has shown, which the copy must reach. It is negative
 	// until then.
 	firstHighWatermark int64
-	// resumedAt is the end of the earlier copy that Begin has found in Dir, or 0.
-	resumedAt int64
 }
 
 // Begin implements wire.MetadataLog. It opens the directory, and resumes an earlier copy in it.
 func (c *RunningCopy) Begin(clusterID string) (err error) {
 	c.Copy, err = migrate.OpenCopy(c.Dir, clusterID)
-	if err != nil {
-		return err
-	}
-	c.resumedAt, _ = c.End()
-	return nil
+	return err
 }
+
+// Distrust implements samelog.Follower. The copy begins anew.
+func (c *RunningCopy) Distrust(samelog.Reason) error { return c.Truncate(0, 0) }
 
 // Leader implements wire.MetadataLog. It does not matter to the copy who leads.
 func (c *RunningCopy) Leader(wire.Quorum) error { return nil }
@@ -85,15 +84,6 @@ func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
 		c.firstHighWatermark = highWatermark
 	}
 	end, _ := c.End()
-
-	// The cluster may have been restored since the earlier copy. Its leader lets such a log wait, and sends it neither
-	// records nor a high watermark. So the copy begins anew.
-	stuckAtEarlierCopy := end > 0 && end == c.resumedAt
-	if highWatermark < 0 && stuckAtEarlierCopy {
-		c.resumedAt = 0
-		return false, c.Truncate(0, 0)
-	}
-
 	c.Progress.Offset("copied", end, highWatermark)
 
 	// A lower high watermark than the first one would leave out records that were committed when the copy began.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
 	"yakt/raftlog/migrate"
+	"yakt/records"
 )
 
 // TestCopyContinuesAfterCompaction copies the log of one node three times. The first copy begins at
@@ -50,6 +52,61 @@ func TestCopyContinuesAfterCompaction(t *testing.T) {
 	}
 	_, addr = cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	cmdtest.CheckRefused(t, logcopy.Fetch(t.Context(), clientOf(addr), dir, io.Discard), "choose another directory")
+}
+
+// logOf returns a log with one topic in each batch. A word such as "b2" stands for that topic in epoch 2.
+func logOf(t *testing.T, words string) (log []records.Batch) {
+	t.Helper()
+	for offset, word := range strings.Fields(words) {
+		builder := records.NewBatchBuilder(int64(offset), int32(word[1]-'0'), 0)
+		if err := builder.Add(&records.Topic{Name: word, TopicID: records.UUID{1, word[0]}}, 0); err != nil {
+			t.Fatal(err)
+		}
+		log = append(log, builder.Batch())
+	}
+	return log
+}
+
+func TestResumedCopyHasOnlyTheLeadersLog(t *testing.T) {
+	for name, later := range map[string]string{
+		"the same log":                       "a1 b1 c1 d2",
+		"a new leader has replaced a batch":  "a1 b1 x2 y2",
+		"formatted again, and shorter":       "x1",
+		"formatted again, and as long":       "x1 y1 z1",
+		"formatted again, and longer":        "v1 w1 x1 y1 z1",
+		"formatted again, with a new leader": "x1 y1 z2 w2",
+		"restored from an earlier volume":    "a1 b1 z1 w1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			state := harness.CombinedState{Cluster: "MkU3OEVBNTcwNTJENDM2Qg", Epoch: 2, Leads: true, Log: logOf(t, "a1 b1 c1")}
+			kafka := harness.StartFakeCombined(t, 1, state)
+			dir := t.TempDir()
+			for _, words := range []string{"a1 b1 c1", later} {
+				state.Log = logOf(t, words)
+				kafka.Restart(state)
+				if err := logcopy.Fetch(t.Context(), clientOf(kafka.Addr), dir, io.Discard); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			copied, err := migrate.OpenApache(dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer copied.Close()
+			var topics []string
+			for batch, err := range copied.Batches() {
+				if err != nil {
+					t.Fatal(err)
+				}
+				decoded, _ := batch.Decode()
+				topics = append(topics, decoded[0].(*records.Topic).Name)
+			}
+			if got := strings.Join(topics, " "); got != later {
+				t.Errorf("the copy has %q, and the leader %q", got, later)
+			}
+		})
+	}
 }
 
 // endlessCopy follows a quorum until its test ends, and reports how far it is.
