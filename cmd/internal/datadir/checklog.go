@@ -1,8 +1,8 @@
 package datadir
 
 // This file decides whether YAKt may continue a metadata log in Apache's layout, that is, in the files of a Kafka node. A
-// take-over, `migrate in`, a restore and the rehearsal all use this one check. It replays the whole log, and looks at
-// the resulting image, which is the state of all metadata at one offset.
+// take-over, `migrate in` and the rehearsal all use this one check, and a restore uses most of it. It replays the whole
+// log, and looks at the resulting image, which is the state of all metadata at one offset.
 
 import (
 	"fmt"
@@ -21,16 +21,35 @@ type UnfitError string
 func (u UnfitError) Error() string { return string(u) }
 
 // CheckLog is the check that a log in Apache's layout passes before YAKt continues it. It returns the
-// image at the end of the log, also with an UnfitError.
+// image at the end of the log, also with an UnfitError. Like replayAndFindStart, it may move the start of the log.
+func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
+	img, err := replayAndFindStart(log, steps)
+	if err != nil {
+		return nil, err
+	}
+	return img, CheckEnd(img, log.VoterIDs())
+}
+
+// CheckBackup is CheckLog for a restore. It accepts nodes of any release: they may have been upgraded since the backup,
+// and no controller is left that could register them again.
+func CheckBackup(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
+	img, err := replayAndFindStart(log, steps)
+	if err != nil {
+		return nil, err
+	}
+	return img, unfit(metadataProblems(img))
+}
+
+// replayAndFindStart returns the image at the end of a log.
 //
 // It may also move the start of the log, in memory only. YAKt's nodes drop each batch that breaks the rule of
 // records.Sequence; such a batch "does not count". By that rule, the batches of one transaction have the same leader
 // epoch, consecutive offsets and consecutive timestamps.
 //
 // Apache's metadata transactions (KIP-868) need not have that form, and the rule cannot change, since all releases of
-// YAKt must count alike. So CheckLog lets such a log start at a checkpoint after the last of these transactions.
+// YAKt must count alike. So such a log starts at a checkpoint after the last of these transactions.
 // Otherwise the nodes would drop committed records.
-func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
+func replayAndFindStart(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
 	var finder startFinder
 	if log.Checkpoint != nil {
 		finder.sequence = records.Sequence{End: log.Checkpoint.EndOffset, Epoch: log.Checkpoint.Epoch}
@@ -45,7 +64,7 @@ func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, erro
 		id := records.SnapshotID{EndOffset: start.EndOffset(), Epoch: start.Epoch()}
 		log.StartAt(id, func(w io.Writer) error { return start.WriteCheckpoint(w, start.Timestamp()) })
 	}
-	return img, CheckEnd(img)
+	return img, nil
 }
 
 // A startFinder follows a replay, and finds the place from which on records.Sequence counts each batch of the log.
@@ -74,8 +93,13 @@ func (f *startFinder) afterBatch(batch records.Batch, edit *image.Edit) {
 }
 
 // CheckEnd checks the image at the end of a log, and returns an UnfitError with all its problems. It is the part of
-// CheckLog that a log needs again after it has grown.
-func CheckEnd(img *image.Image) error {
+// CheckLog that a log needs again after it has grown. voters has the ids of the log's controllers.
+func CheckEnd(img *image.Image, voters []int32) error {
+	return unfit(append(metadataProblems(img), releaseProblems(img, voters)...))
+}
+
+// metadataProblems returns what YAKt cannot continue in an image, whichever releases the nodes run.
+func metadataProblems(img *image.Image) []string {
 	var problems []string
 	for _, f := range UnsupportedFeatures(img) {
 		problems = append(problems, fmt.Sprintf("YAKt does not support %s=%d; run: kafka-features.sh "+
@@ -97,7 +121,11 @@ func CheckEnd(img *image.Image) error {
 		problems = append(problems, fmt.Sprintf("the log has an unfinished metadata transaction at offset %d; "+
 			"start the old controllers, which end it, and stop them again", img.Stable().EndOffset()))
 	}
+	return problems
+}
 
+// unfit returns an UnfitError with some problems, or nil without any.
+func unfit(problems []string) error {
 	if len(problems) == 0 {
 		return nil
 	}

@@ -144,7 +144,7 @@ func (c *Restore) open(dir string, steps *progress.Reporter) (openBackup, error)
 		return openBackup{}, fmt.Errorf("%s: %w", c.File, err)
 	}
 
-	img, err := datadir.CheckLog(log, steps)
+	img, err := datadir.CheckBackup(log, steps)
 	if err != nil {
 		return openBackup{}, errors.Join(err, log.Close())
 	}

@@ -393,5 +393,5 @@ func (f *follower) addRest(old *migrate.Apache) (*image.Image, error) {
 	if err := f.replay(rest); err != nil {
 		return nil, err
 	}
-	return f.image, datadir.CheckEnd(f.image)
+	return f.image, datadir.CheckEnd(f.image, old.VoterIDs())
 }

@@ -282,7 +282,7 @@ func (m *mirror) checkUsable() error {
 				"otherwise see docs/migration.md", v.ID)
 		}
 	}
-	return datadir.CheckEnd(img)
+	return datadir.CheckEnd(img, election.IDs(m.electorate.Voters))
 }
 
 // A tail is the end of a log, in memory. A node serves the old voters from it while it leads them.

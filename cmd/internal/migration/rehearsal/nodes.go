@@ -56,7 +56,7 @@ func (r *Report) checkReleases() {
 
 	for release, nodes := range nodesByRelease {
 		r.addNote("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
-			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
+			"Security, dynamic voters and failures are not, and older releases are refused. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
 	}
 }
