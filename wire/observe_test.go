@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"context"
+	"errors"
+	"io"
 	"net"
 	"strings"
 	"testing"
@@ -26,6 +29,33 @@ func TestEmptyClusterIDWithoutErrorCodeIsReportedPlainly(t *testing.T) {
 	}
 	if err := <-answered; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestControllerThatHangsUpIsAskedForItsVersions(t *testing.T) {
+	for highestFetch, isTooOld := range map[int16]bool{fetchVersion - 1: true, fetchVersion: false} {
+		dials := 0
+		dial := func(context.Context, string) (net.Conn, error) {
+			client, controller := net.Pipe()
+			dials++
+			isFetch := dials == 1
+			go func() {
+				defer controller.Close()
+				if isFetch {
+					_, _ = frame.Read(controller, frame.MinRequestSize, frame.MaxUnreserved, nil)
+					return
+				}
+				apis := []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Fetch.Int16(), MaxVersion: highestFetch}}
+				_ = respondOnce(controller, &kmsg.ApiVersionsResponse{ApiKeys: apis})
+			}()
+			return client, nil
+		}
+
+		observer := Observer{Servers: []string{"controller:9093"}, Dial: dial}
+		err := observer.Follow(t.Context(), nil)
+		if errors.Is(err, io.EOF) == isTooOld || strings.Contains(err.Error(), "Kafka 3.8") != isTooOld {
+			t.Errorf("with Fetch up to version %d, the error is %v", highestFetch, err)
+		}
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,6 +83,10 @@ func (o *observation) askForLeader(ctx context.Context, addr string) (leader, er
 	defer conn.Close()
 
 	named, err := o.queryLeader(ctx, conn)
+	if errors.Is(err, io.EOF) && o.isTooOld(ctx, addr) {
+		return leader{}, leaderLostError{fmt.Errorf("the controller at %s runs Kafka 3.8 or older, "+
+			"but YAKt needs Kafka 3.9 or later; upgrade the cluster first", addr)}
+	}
 	if err != nil {
 		return leader{}, err
 	}
@@ -95,6 +101,24 @@ func (o *observation) askForLeader(ctx context.Context, addr string) (leader, er
 
 	o.epoch = named.epoch
 	return named, nil
+}
+
+// isTooOld reports whether the controller at an address says that it lacks fetchVersion. Kafka closes the connection
+// after a request of an unknown version, and gives no reason.
+func (o *observation) isTooOld(ctx context.Context, addr string) bool {
+	conn, err := o.dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+
+	answer, err := o.ask(ctx, conn, kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(answer.(*kmsg.ApiVersionsResponse).ApiKeys, func(api kmsg.ApiVersionsResponseApiKey) bool {
+		return api.ApiKey == kmsg.Fetch.Int16() && api.MaxVersion < fetchVersion
+	})
 }
 
 // AskLeader returns the leader epoch of the controller on a connection, and the id of the leader that it knows
