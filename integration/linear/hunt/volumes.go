@@ -6,7 +6,6 @@ package hunt
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -87,12 +86,11 @@ func (r *round) recoverAsAdvised() error {
 	return nil
 }
 
-// replaceOtherDirectories gives empty directories to controllers whose old ones have not rejoined in time. Only a
-// second fault excuses that.
+// replaceOtherDirectories gives empty directories to controllers whose old ones have not rejoined in time. That needs
+// no second fault: the leader compacts its log about twice a minute, and can then no longer verify an old directory.
 func (r *round) replaceOtherDirectories(controllers []*machine) {
-	isInterrupted := slices.ContainsFunc(r.faults, func(f *fault) bool { return !f.isOperation() })
 	for _, m := range controllers {
-		if isInterrupted && r.now()-m.startedAt > rejoinTime {
+		if r.now()-m.startedAt > rejoinTime {
 			r.noteRemedy("start %v with an empty directory", m)
 			m.stop()
 			r.startEmpty(m)
