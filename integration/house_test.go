@@ -242,6 +242,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/history":       {},
 	"cmd/internal/oracle":        {},
 	"cmd/internal/refusals":      {},
+	"cmd/internal/samelog":       {},
 	"cmd/internal/monitor":       {},
 	"cmd/internal/metrics":       {"monitor", "version"},
 	"cmd/internal/config/source": {},
@@ -282,17 +283,17 @@ var mayImport = map[string][]string{
 
 	"cmd/internal/survey":       {"client"},
 	"cmd/internal/shadow/judge": {"datadir", "oracle"},
-	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "security", "shadow/judge", "survey"},
+	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "samelog", "security", "shadow/judge", "survey"},
 	"cmd/internal/cli/shadow":   {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
 
 	"cmd/internal/migration/agreement": {},
 	"cmd/internal/migration/election":  {},
 	"cmd/internal/migration/leftovers": {},
 	"cmd/internal/migration/combined": {
-		"client", "config", "datadir", "progress", "security",
+		"client", "config", "datadir", "progress", "samelog", "security",
 		"migration/agreement", "migration/election", "migration/rehearsal", "migration/takeover",
 	},
-	"cmd/internal/migration/logcopy": {"client", "progress"},
+	"cmd/internal/migration/logcopy": {"client", "progress", "samelog"},
 	"cmd/internal/migration/handback": {
 		"client", "config", "datadir", "progress", "security",
 		"migration/agreement", "migration/combined", "migration/leftovers", "migration/oldcontrollers", "migration/takeover",
@@ -303,7 +304,7 @@ var mayImport = map[string][]string{
 		"client", "config", "migration/agreement", "migration/combined", "migration/handback", "migration/takeover",
 	},
 	"cmd/internal/migration/byhand": {
-		"client", "config", "datadir", "progress", "security",
+		"client", "config", "datadir", "progress", "samelog", "security",
 		"migration/leftovers", "migration/logcopy", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/migration/takeover": {
