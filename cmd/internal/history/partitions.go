@@ -31,8 +31,8 @@ func (op *operation) partition(r *records.Partition) {
 	i, growing := op.rowOfGrowth[r.TopicID]
 	if !growing {
 		t, _ := op.before().Topic(r.TopicID)
-		if _, exists := t.Partition(r.PartitionID); exists {
-			op.partitionChange(asChange(r))
+		if before, exists := t.Partition(r.PartitionID); exists {
+			op.partitionChange(asChange(&before, r))
 			return
 		}
 
@@ -51,10 +51,10 @@ func (op *operation) partition(r *records.Partition) {
 }
 
 // asChange returns the change that has the same effect as a record that replaces a partition.
-func asChange(r *records.Partition) *records.PartitionChange {
+func asChange(before *image.Partition, r *records.Partition) *records.PartitionChange {
 	// In a change, a nil list means that the list stays as it is.
 	notNil := func(ids []int32) []int32 { return append([]int32{}, ids...) }
-	return &records.PartitionChange{
+	change := &records.PartitionChange{
 		TopicID:                r.TopicID,
 		PartitionID:            r.PartitionID,
 		Leader:                 r.Leader,
@@ -65,6 +65,15 @@ func asChange(r *records.Partition) *records.PartitionChange {
 		EligibleLeaderReplicas: notNil(r.EligibleLeaderReplicas),
 		LeaderRecoveryState:    r.LeaderRecoveryState,
 	}
+
+	// In a change, these two fields mark an election. A restore only repeats them for each partition.
+	if slices.Equal(r.ISR, before.ISR) {
+		change.ISR = nil
+	}
+	if r.LeaderRecoveryState == before.RecoveryState {
+		change.LeaderRecoveryState = records.RecoveryStateUnchanged
+	}
+	return change
 }
 
 // partitionChange notes a record, if it changes the role of a broker or the replicas, or may lose records.

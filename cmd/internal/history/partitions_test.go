@@ -93,6 +93,30 @@ func TestUncleanElectionsStandOutOfABrokersEvent(t *testing.T) {
 	}
 }
 
+// TestRestoreElectsNobody has partitions that still show an unclean election, one with a leader and one without.
+func TestRestoreElectsNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := open(t, t.TempDir(), new(image.Image))
+		l.createReplicated(2, 1)
+		for _, name := range []string{"t0", "t1"} {
+			unclean := setISR(name, 3, 3)
+			unclean.LeaderRecoveryState = image.Recovering
+			l.by("ElectLeaders", "", unclean)
+		}
+		l.by("BrokerHeartbeat", "", setISR("t1", records.NoLeader))
+		l.want(onlyUnclean, "t0", "t1")
+
+		var restoration []records.Record
+		for r := range l.image.Load().AfterLoss(time.Now()).Records {
+			partition := *r.(*records.Partition)
+			partition.Directories = nil // The fake log writes version 0.
+			restoration = append(restoration, &partition)
+		}
+		l.by("", "", restoration...)
+		l.want(onlyUnclean, "t0", "t1")
+	})
+}
+
 func TestElectionNamesTheLogsThatItHasCompared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, t.TempDir(), new(image.Image))
