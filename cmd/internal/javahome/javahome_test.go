@@ -236,6 +236,33 @@ func TestOnlyTheOwnFormatLetsANodeBeginACluster(t *testing.T) {
 	cmdtest.CheckRefused(t, err, "belongs to node 1")
 }
 
+// TestDirectoryOfYaktServerCanBeConverted follows the advice for a backup that was restored before the format.
+func TestDirectoryOfYaktServerCanBeConverted(t *testing.T) {
+	c := newController(t, alone)
+	original, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(c.dir))
+	cluster, directory := original.Log().ClusterID(), original.Log().DirectoryID()
+	cmdtest.StopNode(t, original)
+
+	folder := filepath.Join(c.dir, migrate.InnerFolder)
+	c.mustFormat(t, "-t="+cluster, "-g")
+	_, err := c.load(t)
+	cmdtest.CheckRefused(t, err, "yakt restore", folder)
+
+	elsewhere := filepath.Join(t.TempDir(), "files")
+	if err := os.Rename(c.dir, elsewhere); err != nil {
+		t.Fatal(err)
+	}
+	c.mustFormat(t, "-t="+cluster)
+	if err := os.Rename(elsewhere, folder); err != nil {
+		t.Fatal(err)
+	}
+
+	converted, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(c.mustLoad(t).DataDir))
+	if got := converted.Log().DirectoryID(); got != directory {
+		t.Errorf("the node runs on directory %v instead of %v", got, directory)
+	}
+}
+
 func TestMetricsAreWhereStrimziScrapesThem(t *testing.T) {
 	for _, want := range []struct{ variable, property, addr string }{
 		{},

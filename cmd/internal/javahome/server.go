@@ -105,8 +105,9 @@ func checkDirectory(dir string) error {
 	// Such a directory has a valid identity and no seal, so Apache's controller would start on it.
 	if migrate.BelongsToYakt(dir) {
 		return fmt.Errorf("%s is a data directory of `yakt server`, which nothing protects from Apache's controller; "+
-			"go on with `yakt server`. Only if the other controllers have a leader without this node, you can move "+
-			"its files elsewhere and format it, so that it joins them", dir)
+			"start it with `yakt server`, or convert it for Kafka's scripts, as after `yakt restore`: move its files elsewhere, "+
+			"run `kafka-storage.sh format` with this JAVA_HOME and the same cluster id, and move the files into a new folder %s",
+			dir, filepath.Join(dir, migrate.InnerFolder))
 	}
 	return nil
 }

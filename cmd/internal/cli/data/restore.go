@@ -268,6 +268,9 @@ On each other controller, with a new directory (keep the old one):
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
 func (r restored) explain(w io.Writer) {
+	if !r.nested {
+		fmt.Fprintln(w, "\nIf Kafka's scripts start this controller, run `kafka-storage.sh format` before the restore.")
+	}
 	fmt.Fprintf(w, `
 Each broker has a copy of this log, which may be newer. Leave the brokers running. Copy meta.properties
 and %[5]s from the log directory of one into an empty folder, and look at that first:
