@@ -132,7 +132,10 @@ func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
 	return s.config.Controller.ChangesSince(r.Context(), since, limit)
 }
 
-// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339.
+// originalTimeLayout is how clients of the original YAKt write a time, as in 2026-07-01_12:00:00. It is local time.
+const originalTimeLayout = "2006-1-2_15:4:5"
+
+// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339 or originalTimeLayout.
 func parseTimestamp(text string) (int64, *problem) {
 	milliseconds, err := strconv.ParseInt(text, 10, 64)
 	if err == nil && milliseconds >= 0 {
@@ -142,6 +145,12 @@ func parseTimestamp(text string) (int64, *problem) {
 	at, err := time.Parse(time.RFC3339, text)
 	if err == nil && at.UnixMilli() >= 0 {
 		return at.UnixMilli(), nil
+	}
+
+	// The original includes the records of exactly that time, whereas the result means "after".
+	at, err = time.ParseInLocation(originalTimeLayout, text, time.Local)
+	if err == nil {
+		return max(at.UnixMilli()-1, 0), nil
 	}
 
 	return 0, badRequest(

@@ -3,6 +3,8 @@ package httpapi
 // This file lists the fourteen routes outside /v1. Their paths name a verb or a role instead of a resource, and their
 // fields are named as in Kafka's metadata records. The handlers are in the file of each resource: cluster.go,
 // brokers.go, topics.go, producers.go and changes.go.
+//
+// The changes also accept the bodies of the original YAKt, see envelope.go. Their rows list the fields that they ignore.
 
 import (
 	"math"
@@ -83,39 +85,46 @@ func (s *Server) classicReads() []route {
 // classicChanges returns the six routes that change metadata. The controller checks their permissions.
 func (s *Server) classicChanges() []route {
 	return []route{{
-		method:  "POST",
-		pattern: "/register_broker",
-		summary: "Register a broker that has no process",
-		change:  changeBy(s.registerBroker),
+		method:      "POST",
+		pattern:     "/register_broker",
+		summary:     "Register a broker that has no process",
+		description: envelopeDescription("RegisterBrokerRecord"),
+		change:      changeOrEnvelopeBy(s.registerBroker, s.registerBrokerByRecord, "internalUUID", "epoch"),
 	}, {
 		method:     "PUT",
 		pattern:    "/delete_broker/{broker_id}",
 		summary:    "Unregister a broker",
 		parameters: brokerIDParameters(),
-		change:     changeBy(s.deleteBroker),
+		change: changeOrEnvelopeBy(s.deleteBroker, s.deleteBroker,
+			"internalUUID", "brokerId", "brokerHost", "brokerPort", "securityProtocol", "brokerStatus", "rackId", "epoch"),
 	}, {
-		method:  "PUT",
-		pattern: "/broker_registration_change",
-		summary: "Change the registration of a broker",
-		change:  changeBy(s.changeRegistration),
+		method:      "PUT",
+		pattern:     "/broker_registration_change",
+		summary:     "Change the registration of a broker",
+		description: envelopeDescription("RegistrationChangeBrokerRecord"),
+		change:      changeOrEnvelopeBy(s.changeRegistration, s.changeRegistrationByRecord, "internalUUID", "rackId", "epoch"),
 	}, {
-		method:  "POST",
-		pattern: "/create_topic",
-		summary: "Create a topic",
-		change:  changeBy(s.createTopic),
-		status:  http.StatusCreated,
+		method:      "POST",
+		pattern:     "/create_topic",
+		summary:     "Create a topic",
+		description: envelopeDescription("TopicRecord"),
+		change:      changeOrEnvelopeBy(s.createTopic, s.createTopic, "topicUUID"),
+		status:      http.StatusCreated,
 	}, {
-		method:  "POST",
-		pattern: "/create_partition",
-		summary: "Add the next partition to a topic",
-		change:  changeBy(s.createPartition),
-		status:  http.StatusCreated,
+		method:      "POST",
+		pattern:     "/create_partition",
+		summary:     "Add the next partition to a topic",
+		description: envelopeDescription("PartitionRecord"),
+		change: changeOrEnvelopeBy(s.createPartition, s.createPartitionByRecord,
+			"ISR", "leader", "addingReplicas", "removingReplicas", "partitionEpoch"),
+		status: http.StatusCreated,
 	}, {
-		method:     "POST",
-		pattern:    "/register_producer/{broker_id}",
-		summary:    "Allocate a block of producer ids",
-		parameters: brokerIDParameters(),
-		change:     changeBy(s.registerProducer),
+		method:      "POST",
+		pattern:     "/register_producer/{broker_id}",
+		summary:     "Allocate a block of producer ids",
+		parameters:  brokerIDParameters(),
+		description: envelopeDescription("ProducerIdsRecord"),
+		change:      changeOrEnvelopeBy(s.registerProducer, s.registerProducer, "brokerId", "brokerEpoch", "epoch", "producerId"),
 	}}
 }
 
@@ -132,10 +141,14 @@ func changesParameters() []param {
 		Format:  "date-time",
 		Pattern: "^(19[7-9]|[2-9])[0-9-]+T[0-9:.+Z-]+$",
 	}
+	// The days follow the month. The pattern does not know leap years, and leaves out February 29.
+	const monthAndDay = "((0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])|(0[13-9]|1[0-2])-(29|30)|(0[13578]|1[02])-31)"
+	originalTime := stringMatching("[0-9]{4}-" + monthAndDay + "_([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]")
 	return []param{{
-		name:        "timestamp",
-		description: "Milliseconds since 1970, or a time as in RFC 3339. Start with 0.",
-		schema:      schema{AnyOf: []schema{milliseconds, timeFrom1970}},
+		name: "timestamp",
+		description: "Milliseconds since 1970, a time as in RFC 3339, or one such as 2026-07-01_12:00:00 in the " +
+			"controller's time zone. Start with 0.",
+		schema: schema{AnyOf: []schema{milliseconds, timeFrom1970, originalTime}},
 	}, {
 		name:        "limit",
 		description: "About how many changes to return.",

@@ -39,14 +39,7 @@ func parseBody(body []byte, into any) *problem {
 		return badRequest("The body is not valid JSON; send a JSON object with %s.", strings.Join(fields.names, ", "))
 	}
 
-	if err := eachMember(body, fields.set); err != nil {
-		var p *problem
-		if errors.As(err, &p) {
-			return p
-		}
-		return notJSON(err)
-	}
-	return fields.checkComplete()
+	return fields.fill(body, fields.set)
 }
 
 // bodyFields fills the fields of a struct from the members of a JSON object.
@@ -70,6 +63,18 @@ func newBodyFields(into any) *bodyFields {
 		fields.names = append(fields.names, name)
 	}
 	return fields
+}
+
+// fill passes each member of a JSON object to set, and then checks that no required field is missing.
+func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMessage) error) *problem {
+	if err := eachMember(object, set); err != nil {
+		var p *problem
+		if errors.As(err, &p) {
+			return p
+		}
+		return notJSON(err)
+	}
+	return f.checkComplete()
 }
 
 // set stores one member of the object in its field. The error is a *problem.

@@ -14,6 +14,7 @@
 //	handlers.go        the checks that all reads and all changes share
 //	body.go            reads the body of a request, within limits
 //	parse.go           from a body to a struct
+//	envelope.go        the same for the bodies of the original YAKt
 //	values.go          the lists and maps of a body, and the values of Kafka's configs
 //	forward.go         sends changes on to the active controller
 //	viewer.go          which parts of the metadata a caller may see
@@ -40,6 +41,7 @@
 //	eventviewer.go     which events a caller may see
 //	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go    their handlers, one resource each
+//	original.go        maps the records of the original YAKt to those handlers
 //	health.go          /livez, /readyz and /metrics
 //	openapi.go schema.go    /openapi.json, made from the table of routes and from Go types
 //	examples.go        the example of each route in that document, from examples.json

@@ -7,6 +7,7 @@
 //	routes_test.go   invalid requests, read-only nodes, nodes without HTTP
 //	access_test.go   each API and each route with each kind of credential
 //	issuer_test.go   tokens for it
+//	original_test.go the requests of the original Python YAKt
 //	interop_test.go  changes by HTTP are visible to Kafka clients at once, and the reverse
 //	changes_test.go  replaying broker_mgmt and client_mgmt gives the state of get_metadata
 //	replica_test.go  the client that replays these changes

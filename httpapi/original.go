@@ -1,0 +1,158 @@
+package httpapi
+
+// This file maps the records of the original YAKt, as envelope.go parses them, to the handlers of the flat bodies.
+// docs/reference/http.md has the same mapping as a table.
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// envelopeDescription tells readers of /openapi.json that a route also accepts the original's record with this name.
+func envelopeDescription(record string) string {
+	return fmt.Sprintf("It also accepts the body of the original Python YAKt, "+
+		"`{\"type\": \"metadata\", \"name\": %q, \"fields\": {…}}`, in which numbers may be strings. "+
+		"docs/reference/http.md lists its fields.", record)
+}
+
+// brokerStatus is the state of a broker in the original. It can be any text, and only CLOSED takes a broker out of use.
+type brokerStatus string
+
+// fenced reports whether the status means what Kafka calls fenced.
+func (s brokerStatus) fenced() bool { return strings.EqualFold(string(s), "CLOSED") }
+
+// registerBrokerRecord has the fields of the original's RegisterBrokerRecord.
+type registerBrokerRecord struct {
+	BrokerID         int32             `json:"brokerId"`
+	BrokerHost       string            `json:"brokerHost"`
+	BrokerPort       uint16            `json:"brokerPort"`
+	SecurityProtocol *securityProtocol `json:"securityProtocol"`
+	RackID           *string           `json:"rackId"`
+	BrokerStatus     *brokerStatus     `json:"brokerStatus"`
+}
+
+// registerBrokerByRecord registers a broker, and fences it if its status says so.
+func (s *Server) registerBrokerByRecord(r *changeRequest, record registerBrokerRecord) (brokerResult, error) {
+	registered, err := s.registerBroker(r, registerBrokerBody{
+		BrokerID:         record.BrokerID,
+		BrokerHost:       record.BrokerHost,
+		BrokerPort:       record.BrokerPort,
+		SecurityProtocol: record.SecurityProtocol,
+		RackID:           record.RackID,
+	})
+	if err != nil || !valueOr(record.BrokerStatus, "").fenced() {
+		return registered, err
+	}
+
+	fenced, err := s.changeRegistration(r, registrationChangeBody{BrokerID: record.BrokerID, Fenced: new(true)})
+	if err != nil {
+		// The status of this error could promise that nothing was changed.
+		return brokerResult{}, newProblem(http.StatusGatewayTimeout,
+			"Broker %d was registered, but may not have been fenced; repeat the request.", record.BrokerID)
+	}
+	return fenced, nil
+}
+
+// registrationChangeRecord has the fields of the original's RegistrationChangeBrokerRecord.
+type registrationChangeRecord struct {
+	BrokerID         int32             `json:"brokerId"`
+	BrokerHost       *string           `json:"brokerHost"`
+	BrokerPort       *uint16           `json:"brokerPort"`
+	SecurityProtocol *securityProtocol `json:"securityProtocol"`
+	BrokerStatus     *brokerStatus     `json:"brokerStatus"`
+}
+
+// appliedTo returns a listener with the parts that the record sets.
+func (c registrationChangeRecord) appliedTo(listener endpointJSON) endpointJSON {
+	listener.Host = valueOr(c.BrokerHost, listener.Host)
+	listener.Port = valueOr(c.BrokerPort, listener.Port)
+	if c.SecurityProtocol != nil {
+		listener.SecurityProtocol = int16(*c.SecurityProtocol)
+	}
+	return listener
+}
+
+// changeRegistrationByRecord fences or unfences a broker, and changes its listener. In Kafka only a new registration
+// can do the latter.
+func (s *Server) changeRegistrationByRecord(r *changeRequest, record registrationChangeRecord) (brokerResult, error) {
+	// The permission comes first, so that the response does not tell others about the broker.
+	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
+		return brokerResult{}, p
+	}
+	broker, p := brokerNamed(s.config.Controller.Image(), idText(record.BrokerID))
+	if p != nil {
+		return brokerResult{}, p
+	}
+
+	status := valueOr(record.BrokerStatus, statusOf(broker))
+	listeners := toEndpoints(broker.EndPoints)
+	isUnchanged := func(listener endpointJSON) bool { return record.appliedTo(listener) == listener }
+	if slices.ContainsFunc(listeners, isUnchanged) {
+		return s.changeRegistration(r, registrationChangeBody{BrokerID: broker.ID, Fenced: new(status.fenced())})
+	}
+
+	// A new registration would replace a stopped broker with a dummy, which would then lead its offline partitions.
+	if !broker.Manual() || len(listeners) != 1 {
+		return brokerResult{}, kafkaProblem(kerr.BrokerNotAvailable, fmt.Sprintf(
+			"Broker %d registers its own listeners; change advertised.listeners in its properties.", broker.ID))
+	}
+	listener := record.appliedTo(listeners[0])
+	return s.registerBrokerByRecord(r, registerBrokerRecord{
+		BrokerID:         broker.ID,
+		BrokerHost:       listener.Host,
+		BrokerPort:       listener.Port,
+		SecurityProtocol: new(securityProtocol(listener.SecurityProtocol)),
+		RackID:           broker.Rack,
+		BrokerStatus:     &status,
+	})
+}
+
+// statusOf returns the present status of a broker.
+func statusOf(b *image.Broker) brokerStatus {
+	if b.Fenced {
+		return "CLOSED"
+	}
+	return "ALIVE"
+}
+
+// partitionRecord has the fields of the original's PartitionRecord.
+type partitionRecord struct {
+	TopicUUID   records.UUID `json:"topicUUID"`
+	PartitionID *int32       `json:"partitionId"`
+	Replicas    idList       `json:"replicas"`
+}
+
+// createPartitionByRecord adds the next partition to a topic. It also succeeds if the partition exists as the record
+// describes it: the original's topics start without partitions, so its clients create partition 0 themselves.
+func (s *Server) createPartitionByRecord(r *changeRequest, record partitionRecord) (createdPartitionJSON, error) {
+	body := createPartitionBody{TopicID: &record.TopicUUID, PartitionID: record.PartitionID, Replicas: record.Replicas}
+	created, err := s.createPartition(r, body)
+
+	// The controller refuses a wrong partition id only after it has checked the permission.
+	p, refused := errors.AsType[*problem](err)
+	isNotTheNext := refused && p.Name == kerr.InvalidUpdateVersion.Message
+	img := s.config.Controller.Image()
+	if isNotTheNext && record.existsIn(img) {
+		return createdPartitionJSON{TopicID: record.TopicUUID, PartitionID: *record.PartitionID, Offset: img.EndOffset()}, nil
+	}
+	return created, err
+}
+
+// existsIn reports whether an image has the partition, with the record's replicas if it names any.
+func (record partitionRecord) existsIn(img *image.Image) bool {
+	topic, ok := img.Topic(record.TopicUUID)
+	if !ok || record.PartitionID == nil {
+		return false
+	}
+	partition, ok := topic.Partition(*record.PartitionID)
+	return ok && (record.Replicas == nil || slices.Equal(record.Replicas, partition.Replicas))
+}
