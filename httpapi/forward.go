@@ -1,28 +1,29 @@
 package httpapi
 
 // This file forwards requests to the active controller, which is called the leader here. Only the leader can change
-// metadata, and clients need not know which node that is. So any other node forwards a change, once. If the node that
-// gets it is not the leader either, it refuses. Otherwise two nodes that take each other for the leader would forward a
-// request forever.
+// metadata, and clients need not know which node that is. So any other node forwards a change, over one hop. If the node
+// that gets it is not the leader either, it refuses. Otherwise two nodes that take each other for the leader would forward
+// a request forever.
 //
 // A client can read its own change: a node waits until its own metadata has it before it passes on the response.
 //
 // If forwarding fails, the status tells the client whether a retry is safe: 503 means that nothing was changed, and 504
-// that the outcome is unknown.
+// that the outcome is unknown. failover.go has the retries of this node.
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
-	"log/slog"
+	"maps"
 	"net"
 	"net/http"
-	"net/http/httputil"
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,30 +47,60 @@ const (
 )
 
 // forward passes a request to the leader and writes the leader's response. The body has been read from r already.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
+//
+// If there is no response to pass on, forward writes nothing and returns the problem. mayRetry then says that the request
+// has certainly changed nothing, and that an election may remove the cause.
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_ *problem, mayRetry bool) {
 	leader, addr, p := s.forwardingTarget(r)
 	if p != nil {
-		writeProblem(w, p)
-		return
+		return p, true
 	}
 
-	proxy := httputil.ReverseProxy{
-		Rewrite:        func(request *httputil.ProxyRequest) { s.addressToLeader(request, addr) },
-		Transport:      &s.leaderTransport,
-		ModifyResponse: s.catchUp,
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			s.config.Logger.Warn("no response from the leader",
-				"leader", leader, "address", addr, "method", r.Method, "path", r.URL.Path, "err", err)
-			writeProblem(w, noResponse(r, leader, err))
-		},
-		ErrorLog: slog.NewLogLogger(s.config.Logger.Handler(), slog.LevelDebug),
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	request := s.requestToLeader(r, addr).WithContext(ctx)
+	held := holdBody(request, body)
+
+	var watcher sync.WaitGroup
+	watching, stopWatching := context.WithCancel(ctx)
+	watcher.Go(func() {
+		// A leader that hangs or is cut off never closes its connections.
+		if s.awaitOtherLeader(watching, leader) && held.withdraw() {
+			cancel()
+		}
+	})
+	response, err := s.leaderTransport.RoundTrip(request)
+	stopWatching()
+	watcher.Wait()
+
+	var beginning []byte
+	if err == nil {
+		defer response.Body.Close()
+		beginning, err = io.ReadAll(io.LimitReader(response.Body, maxForwardedResponse))
+	}
+	if err != nil {
+		if held.withdraw() {
+			s.config.Logger.Debug("cannot forward a request to the leader", "leader", leader, "address", addr, "err", err)
+			return notDelivered(leader, addr, err), true
+		}
+		s.config.Logger.Warn("no response from the leader",
+			"leader", leader, "address", addr, "method", r.Method, "path", r.URL.Path, "err", err)
+		return noResponse(leader, err), false
 	}
 
-	// The proxy reads the body from the request, so it is put back, now with a known length.
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	r.ContentLength = int64(len(body))
-	r.TransferEncoding = nil
-	proxy.ServeHTTP(w, r)
+	if p, mayRetry := refusalToServe(leader, response.StatusCode, beginning); p != nil {
+		return p, mayRetry
+	}
+	if response.StatusCode >= http.StatusOK && response.StatusCode < http.StatusMultipleChoices {
+		s.catchUp(ctx, beginning)
+	}
+
+	maps.Copy(w.Header(), response.Header)
+	w.WriteHeader(response.StatusCode)
+	if _, err := io.Copy(w, io.MultiReader(bytes.NewReader(beginning), response.Body)); err != nil {
+		panic(http.ErrAbortHandler) // It closes the connection, so the client cannot take a part for the whole.
+	}
+	return nil, false
 }
 
 // forwardingTarget returns the leader and its address, or the reason why a request cannot be forwarded now.
@@ -94,88 +125,79 @@ func (s *Server) forwardingTarget(r *http.Request) (leader int32, addr string, p
 // wasForwarded reports whether a request says that another node has forwarded it.
 func wasForwarded(r *http.Request) bool { return r.Header.Get(forwardedByHeader) != "" }
 
-// addressToLeader turns a client's request into this node's request to the leader, which names the client.
-func (s *Server) addressToLeader(request *httputil.ProxyRequest, addr string) {
-	request.SetURL(&url.URL{Scheme: "http", Host: addr}) // Config.Dial adds TLS where it is needed.
+// requestToLeader turns a client's request into this node's request to the leader, still without a body.
+//
+// It passes on no other header of the client. This node has checked the credentials and a browser's headers already,
+// and Idempotency-Key would allow net/http to send a change twice.
+func (s *Server) requestToLeader(r *http.Request, addr string) *http.Request {
+	target := *r.URL
+	target.Scheme = "http" // Config.Dial adds TLS where it is needed.
+	target.Host = addr
 
 	// The leader checks the client's permissions, so it gets the client's IP address and principal.
-	request.SetXForwarded()
-	header := request.Out.Header
+	header := http.Header{}
+	if clientIP, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		header.Set("X-Forwarded-For", clientIP)
+	}
 	header.Set(forwardedByHeader, strconv.Itoa(int(s.config.NodeID)))
-	header.Set(forwardedForHeader, url.PathEscape(senderOf(request.In).Principal))
-
-	// This node has checked a browser's headers. The leader would compare them with its own address, and refuse.
-	header.Del("Origin")
-	header.Del("Sec-Fetch-Site")
+	header.Set(forwardedForHeader, url.PathEscape(senderOf(r).Principal))
+	header.Set("User-Agent", r.UserAgent())
+	return &http.Request{Method: r.Method, URL: &target, Header: header}
 }
 
-// errOlderLeader means that the leader lacks a route of this node. Its 404 must not reach the
-// client, which would take it to mean that a topic is gone.
-var errOlderLeader = errors.New("the leader does not know the route")
-
-// catchUp holds back the leader's response to a success until the image of this node contains the change. If it
-// returns an error, the client gets the problem of noResponse instead of the leader's response.
-func (s *Server) catchUp(response *http.Response) error {
-	status := response.StatusCode
-	succeeded := status >= http.StatusOK && status < http.StatusMultipleChoices
-	mayLackRoute := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
-	if !succeeded && !mayLackRoute {
-		return nil
+// refusalToServe returns a problem if the response of the supposed leader says that it has not run the route at all.
+// The results are those of forward. Any other response is for the client.
+func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry bool) {
+	var p problem
+	if json.Unmarshal(body, &p) != nil {
+		return nil, false
 	}
+	hasKafkaError := p.Name != ""
 
-	body, err := peekBody(response)
-	if err != nil {
-		return err
+	switch status {
+	case http.StatusServiceUnavailable:
+		// The node is not active, or is starting. All releases answer with this status only if nothing was changed; a
+		// leader that loses its leadership during a change answers 504.
+		if !hasKafkaError || p.Name == kerr.NotController.Message {
+			p.Status = status
+			return &p, true
+		}
+
+	case http.StatusNotFound, http.StatusMethodNotAllowed:
+		// A 404 for a missing topic or broker names a Kafka error. One for a missing route does not. It must not reach
+		// the client, which would take it to mean that a topic is gone.
+		if !hasKafkaError {
+			return newProblem(http.StatusServiceUnavailable,
+				"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader), false
+		}
+	}
+	return nil, false
+}
+
+// catchUp waits until the image of this node contains a change, given the beginning of the leader's response to it.
+func (s *Server) catchUp(ctx context.Context, response []byte) {
+	if len(response) == maxForwardedResponse {
+		response = firstFieldOf(response) // The rest is cut off. A response that can be so long begins with its offset.
 	}
 	var outcome struct {
-		Offset int64  `json:"offset"`
-		Error  string `json:"error"`
+		Offset int64 `json:"offset"`
 	}
-	if len(body) == maxForwardedResponse {
-		body = firstFieldOf(body) // The rest is cut off. A response that can be so long begins with its offset.
-	}
-	if err := json.Unmarshal(body, &outcome); err != nil {
-		return nil // The client gets the response as it is.
-	}
-
-	// A 404 for a missing topic or broker names a Kafka error. One for a missing route does not.
-	if outcome.Error != "" {
-		return nil
-	}
-	if mayLackRoute {
-		return errOlderLeader
+	if err := json.Unmarshal(response, &outcome); err != nil {
+		return
 	}
 
 	// The change is committed, so the client learns of its success even if this wait fails.
-	ctx, cancel := context.WithTimeout(response.Request.Context(), catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	if err := s.config.Controller.WaitFor(ctx, outcome.Offset); err != nil {
 		s.config.Logger.Info("committed change has not reached this node yet", "offset", outcome.Offset, "err", err)
 	}
-	return nil
 }
 
 // firstFieldOf returns a JSON object with only the first field of another one. Its value must contain no comma.
 func firstFieldOf(object []byte) []byte {
 	beginning, _, _ := bytes.Cut(object, []byte(","))
 	return slices.Concat(beginning, []byte("}"))
-}
-
-// peekBody returns up to maxForwardedResponse bytes of a response's body. It replaces the body with one that still
-// yields those bytes.
-func peekBody(response *http.Response) ([]byte, error) {
-	original := response.Body
-	beginning, err := io.ReadAll(io.LimitReader(original, maxForwardedResponse))
-	if err != nil {
-		return nil, err
-	}
-
-	type readCloser struct {
-		io.Reader
-		io.Closer
-	}
-	response.Body = readCloser{Reader: io.MultiReader(bytes.NewReader(beginning), original), Closer: original}
-	return beginning, nil
 }
 
 // noLeader returns the response to a change that was not made because there is no leader now.
@@ -185,29 +207,25 @@ func noLeader(reason string) *problem {
 	return p
 }
 
-// noResponse returns the response to a request that the leader has not answered.
-func noResponse(r *http.Request, leader int32, err error) *problem {
-	var netErr *net.OpError
-	neverSent := errors.As(err, &netErr) && netErr.Op == "dial"
-
-	// In these cases it is certain that nothing was changed.
-	switch {
-	case neverSent:
-		return noLeader("The leader cannot be reached.")
-	case errors.Is(err, errOlderLeader):
-		return newProblem(http.StatusServiceUnavailable,
-			"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader)
-	case onlyReads(r):
-		return noLeader("The leader does not answer; it is stopping or overloaded, or runs with --http=off.")
+// notDelivered returns the response to a request on which the leader cannot have acted.
+func notDelivered(leader int32, addr string, err error) *problem {
+	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
+		return noLeader(fmt.Sprintf("Node %d, the leader, cannot be reached at %s.", leader, addr))
 	}
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return noLeader(fmt.Sprintf("Node %d, the leader, does not answer.", leader))
+	}
+	return noLeader(fmt.Sprintf("Node %d, the leader, closes connections; it is stopping, or runs with --http=off.", leader))
+}
 
-	// Otherwise the leader may have made the change, and a blind retry might make it twice.
+// noResponse returns the response to a change that the leader may have received, but has not answered. A blind retry
+// might make it twice.
+func noResponse(leader int32, err error) *problem {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return unknownOutcome()
 	}
-	p := newProblem(http.StatusGatewayTimeout, "Node %d, the leader, closed the connection without a response. "+
-		"If it runs with --http=off, nothing was changed; restart it with --http=full. Otherwise it is stopping. "+
-		checkOutcome, leader)
+	p := newProblem(http.StatusGatewayTimeout,
+		"The connection to node %d, the leader, was lost during the request. "+checkOutcome, leader)
 	p.Name = kerr.NetworkException.Message
 	return p
 }

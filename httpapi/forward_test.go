@@ -6,11 +6,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -129,102 +127,10 @@ func TestFollowerForwardsChangesToTheLeader(t *testing.T) {
 	}
 }
 
-// Each of the two nodes takes the other one for the leader.
-func TestChangesAreForwardedOnce(t *testing.T) {
-	one, two := &fakeController{standby: true, leader: 2}, &fakeController{standby: true, leader: 1}
-	addr1, addr2 := startNode(t, 1, one), startNode(t, 2, two)
-	one.image, two.image = votersAt(t, addr1, addr2), votersAt(t, addr1, addr2)
-	response, body := request(t, "POST", "http://"+addr1+"/register_producer/101", "")
-	if response.StatusCode != 503 || response.Header.Get("Retry-After") == "" ||
-		!strings.Contains(body, "The leader has just changed.") {
-		t.Errorf("response %d %v %s", response.StatusCode, response.Header, body)
-	}
-}
-
-func TestChangesFailWithoutALeader(t *testing.T) {
-	for name, test := range map[string]struct {
-		controller fakeController
-		message    string
-	}{
-		"no leader":               {fakeController{leader: -1}, "No leader is known"},
-		"this node is not active": {fakeController{leader: 2}, "is not active yet"},
-		"leader without address":  {fakeController{leader: 1}, "address of the leader is not known"},
-		"leader is no voter":      {fakeController{leader: 9, image: votersAt(t, "127.0.0.1:1")}, "is not known"},
-		"leader does not respond": {fakeController{leader: 1, image: votersAt(t, closedAddr(t))}, "cannot be reached"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			test.controller.standby = true
-			s := testServer(func(c *Config) {
-				c.NodeID = 2
-				c.Controller = &test.controller
-			})
-			for _, route := range changing {
-				w := send(s, route.method, route.path, route.body)
-				detail := checkProblem(t, w, 503)
-				if !strings.Contains(detail, test.message) || !strings.Contains(detail, "Nothing was changed") ||
-					w.Header().Get("Retry-After") == "" {
-					t.Errorf("%s: %q, %v", route.path, detail, w.Header())
-				}
-			}
-		})
-	}
-}
-
-// closedAddr returns an address without a listener.
-func closedAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
-func TestFailedLeaderLeavesTheOutcomeUnknown(t *testing.T) {
-	crashing := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		panic(http.ErrAbortHandler)
-	}))
-	defer crashing.Close()
-	closing, err := net.Listen("tcp", "127.0.0.1:0") // as a node with --http=off
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closing.Close()
-	go func() {
-		for {
-			conn, err := closing.Accept()
-			if err != nil {
-				return
-			}
-			io.ReadFull(conn, make([]byte, 8))
-			conn.Close()
-		}
-	}()
-	for _, addr := range []string{crashing.Listener.Addr().String(), closing.Addr().String()} {
-		w := send(followerOf(t, addr), "POST", "/register_producer/101", "")
-		detail := checkProblem(t, w, 504)
-		for _, part := range []string{"Node 1, the leader, closed the connection", "--http=off", "outcome is unknown"} {
-			if !strings.Contains(detail, part) {
-				t.Errorf("detail %q", detail)
-			}
-		}
-	}
-}
-
 func TestReadOnlyLeaderIsNamed(t *testing.T) {
 	leaderAddr := serving(t, testServer(func(c *Config) { c.ReadOnly = true }))
 	w := send(followerOf(t, leaderAddr), "POST", "/register_producer/101", "")
 	if detail := checkProblem(t, w, 403); !strings.Contains(detail, "Node 1, the leader, runs with --http=read") {
-		t.Errorf("detail %q", detail)
-	}
-}
-
-func TestSilentLeaderTimesOut(t *testing.T) {
-	s := followerOf(t, startNode(t, 1, &fakeController{block: true}))
-	s.config.CommitTimeout = 20 * time.Millisecond
-	w := send(s, "POST", "/register_producer/101", "")
-	if detail := checkProblem(t, w, 504); !strings.Contains(detail, "outcome is unknown") {
 		t.Errorf("detail %q", detail)
 	}
 }

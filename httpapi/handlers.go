@@ -3,7 +3,7 @@ package httpapi
 // This file has the steps that surround the code of each route. There are two kinds of routes:
 //
 //   - A read answers from this node's own metadata, on any node.
-//   - A change runs on the active controller. Any other node forwards it there.
+//   - A change runs on the active controller. Any other node forwards it there, also across an election.
 //
 // The code of a route refuses a request by returning a *problem, which is then the response. Any other error is a
 // failure of this node: it is logged, and the client gets a general problem.
@@ -147,8 +147,7 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 
 		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitTimeout)
 		defer cancel()
-		if !s.config.Controller.Active() {
-			s.forward(w, r.WithContext(ctx), body)
+		if answered := s.forwardUnlessActive(w, r.WithContext(ctx), body); answered {
 			return
 		}
 

@@ -17,6 +17,7 @@
 //	envelope.go        the same for the bodies of the original YAKt
 //	values.go          the lists and maps of a body, and the values of Kafka's configs
 //	forward.go         sends changes on to the active controller
+//	failover.go        holds them during an election, and retries those that are safe to retry
 //	viewer.go          which parts of the metadata a caller may see
 //	errors.go          problems, and the HTTP status of each Kafka error
 //	encode.go          encodes JSON
@@ -50,8 +51,8 @@
 //
 // Reads use the committed image of this node, or its log. The image is the immutable state of all
 // metadata at one offset. Changes call the same operations of the controller as the Kafka protocol
-// does, so each rule exists once. The package starts no goroutines: net/http runs each request in
-// its own.
+// does, so each rule exists once. net/http runs each request in its own goroutine, and no
+// goroutine of this package outlives its request.
 package httpapi
 
 import (
@@ -128,6 +129,7 @@ func New(config Config) *Server {
 		defer cancel()
 		return config.Dial(ctx, addr)
 	}
+	s.leaderTransport.ExpectContinueTimeout = 2 * config.CommitTimeout // The request must time out first, see heldBody.
 	s.leaderTransport.MaxIdleConnsPerHost = maxIdleToLeader
 	s.leaderTransport.IdleConnTimeout = idleTimeout / 2 // This node drops an idle connection before the leader does.
 

@@ -89,7 +89,9 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	if progress == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), progressTimeout)
 		defer cancel()
-		s.forward(w, r.WithContext(ctx), nil)
+		if p, _ := s.forward(w, r.WithContext(ctx), nil); p != nil {
+			return p
+		}
 		return nil
 	}
 

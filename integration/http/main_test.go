@@ -12,6 +12,7 @@
 //	changes_test.go  replaying broker_mgmt and client_mgmt gives the state of get_metadata
 //	replica_test.go  the client that replays these changes
 //	kill_test.go     acknowledged changes survive kill -9
+//	failover_test.go changes at a standby ride out kills of the leader
 //	load_test.go     mixed reads and writes of 64 clients
 //	web_test.go      sends requests and reads responses
 //
