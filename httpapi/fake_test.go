@@ -76,8 +76,6 @@ func (f *fakeController) Handle(ctx context.Context, from access.Caller, req kms
 	switch req := req.(type) {
 	case *kmsg.DescribeACLsRequest:
 		return query.DescribeACLs(q, req), err
-	case *kmsg.DescribeClientQuotasRequest:
-		return query.DescribeClientQuotas(q, req), err
 	case *kmsg.IncrementalAlterConfigsRequest:
 		return &kmsg.IncrementalAlterConfigsResponse{Resources: make([]kmsg.IncrementalAlterConfigsResponseResource, 1)}, err
 	case *kmsg.DeleteTopicsRequest:

@@ -5,11 +5,8 @@ package httpapi
 // hide the other entries, and any node accepts the cursor.
 
 import (
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -100,39 +97,4 @@ func cutPage[T any](list []T, asked pageRequest, cursorOf func(T) string) (page 
 	page = list[:asked.limit]
 	cursor := cursorOf(page[len(page)-1])
 	return page, &cursor
-}
-
-// pageByFields is cutPage for a whole list in any order, whose entries have no name or id. fieldsOf returns the texts
-// that together identify an entry, the most significant first.
-func pageByFields[T any](list []T, asked pageRequest, fieldsOf func(T) []string) (page []T, next *string) {
-	type entry struct {
-		cursor string
-		value  *T
-	}
-	var remaining []entry
-	for i := range list {
-		cursor := cursorOfFields(fieldsOf(list[i]))
-		if cursor > asked.after {
-			remaining = append(remaining, entry{cursor, &list[i]})
-		}
-	}
-	slices.SortFunc(remaining, func(a, b entry) int { return strings.Compare(a.cursor, b.cursor) })
-	remaining, next = cutPage(remaining, asked, func(e entry) string { return e.cursor })
-
-	page = []T{}
-	for _, e := range remaining {
-		page = append(page, *e.value)
-	}
-	return page, next
-}
-
-// cursorOfFields returns a cursor that needs no escapes in a URL, and that sorts as the beginning of the fields does.
-// Whole fields could exceed maxHeaderBytes, so a hash tells entries with the same beginning apart.
-func cursorOfFields(fields []string) string {
-	const beginningBytes, hashBytes = 200, 8
-
-	joined := strings.Join(fields, "\x00") + "\x00"
-	beginning := joined[:min(len(joined), beginningBytes)]
-	hash := sha256.Sum256(fmt.Appendf(nil, "%q", fields))
-	return fmt.Sprintf("%x%x", beginning, hash[:hashBytes])
 }

@@ -32,6 +32,7 @@
 //	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
 //	v1configs.go       the dynamic configs of one broker, and of all
 //	pages.go           paging and search for lists
+//	listcache.go       keeps the lists of ACLs and quotas sorted between two pages
 //	v1goals.go         /v1/goals: the balancer
 //	v1policies.go      /v1/policies
 //	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
@@ -66,6 +67,9 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"yakt/controller/image"
+	"yakt/records"
 )
 
 const (
@@ -96,6 +100,9 @@ type Server struct {
 	lastFacts atomic.Pointer[cachedFacts]
 	// addedDisks caches which unclean elections are harmless.
 	addedDisks addedDisks
+	// aclLists and quotaLists cache the order of the lists that clients are paging through.
+	aclLists   listCache[records.AccessControlEntry]
+	quotaLists listCache[image.Quota]
 
 	// ctx is the parent of each request's context. Shutdown ends it with cancel, when it stops waiting for requests.
 	ctx    context.Context

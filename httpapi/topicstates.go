@@ -141,6 +141,9 @@ func parseTopicFilter(r *http.Request) (topicFilter, *problem) {
 	return filter, nil
 }
 
+// selectsAll reports whether the filter has no condition.
+func (f topicFilter) selectsAll() bool { return f.states == nil && f.broker == nil }
+
 // selects reports whether a topic meets all conditions of the filter.
 func (f topicFilter) selects(t *image.Topic, stateOf partitionStateFunc) bool {
 	if f.broker != nil && !hasReplica(t, *f.broker) {

@@ -1,6 +1,6 @@
 package httpapi
 
-// This file has the routes of /v1/acls: list, create and delete. Each builds Kafka's request (KIP-140) and passes it to
+// This file has the routes of /v1/acls: list, create and delete. A change builds Kafka's request (KIP-140) and passes it to
 // the controller, which checks the permission and the ACL. A list and a deletion take the same filter, so the list
 // shows what the deletion would remove.
 
@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/records"
 )
 
 // aclRequestsVersion is the newest version of Kafka's DescribeAcls, CreateAcls and DeleteAcls.
@@ -119,6 +120,18 @@ type aclBindingJSON struct {
 	PermissionType string `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
 }
 
+func toACLBinding(acl *records.AccessControlEntry) aclBindingJSON {
+	return aclBindingJSON{
+		ResourceType:   aclResourceTypes.name(acl.ResourceType),
+		ResourceName:   acl.ResourceName,
+		PatternType:    aclPatternTypes.name(acl.PatternType),
+		Principal:      acl.Principal,
+		Host:           acl.Host,
+		Operation:      aclOperations.name(acl.Operation),
+		PermissionType: aclPermissionTypes.name(acl.PermissionType),
+	}
+}
+
 // refine says in /openapi.json which names an ACL may have.
 func (aclBindingJSON) refine(s *schema) {
 	for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
@@ -197,64 +210,49 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 
-	// Each page needs all matches, of which there can be very many. So this waits for its share of the processors.
-	var page aclPageJSON
-	var err error
-	runInTurn(func() { page, err = s.aclPage(r, filter, asked) })
-	if err != nil {
+	if err := s.checkMayListACLs(r); err != nil {
 		return err
+	}
+
+	selected := access.Filter(filter)
+	list := listing[records.AccessControlEntry]{
+		image:      s.config.Controller.Image(),
+		candidates: selected.Candidates,
+		matches: func(acl *records.AccessControlEntry) bool {
+			return selected.Matches(acl) && (asked.matches(acl.ResourceName) || asked.matches(acl.Principal))
+		},
+		fieldsOf: func(acl *records.AccessControlEntry) []string {
+			a := toACLBinding(acl)
+			return []string{a.ResourceType, a.ResourceName, a.PatternType, a.Principal, a.Host, a.Operation, a.PermissionType}
+		},
+	}
+	acls, position := s.aclLists.page(r, list, asked)
+
+	page := aclPageJSON{pageJSON: position, ACLs: []aclBindingJSON{}}
+	for _, acl := range acls {
+		page.ACLs = append(page.ACLs, toACLBinding(acl))
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
-// aclPage asks the controller for the ACLs that match a filter, and returns one page of them.
-func (s *Server) aclPage(r *http.Request, filter kmsg.DeleteACLsRequestFilter, asked pageRequest) (aclPageJSON, error) {
+// checkMayListACLs returns the controller's refusal to describe ACLs: the caller lacks the permission, or there is no
+// authorizer. It asks for the ACLs of a cluster without a name, which takes no time because there are none.
+func (s *Server) checkMayListACLs(r *http.Request) error {
 	req := &kmsg.DescribeACLsRequest{
 		Version:             aclRequestsVersion,
-		ResourceType:        filter.ResourceType,
-		ResourceName:        filter.ResourceName,
-		ResourcePatternType: filter.ResourcePatternType,
-		Principal:           filter.Principal,
-		Host:                filter.Host,
-		Operation:           filter.Operation,
-		PermissionType:      filter.PermissionType,
+		ResourceType:        kmsg.ACLResourceTypeCluster,
+		ResourceName:        new(""),
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Operation:           kmsg.ACLOperationAny,
+		PermissionType:      kmsg.ACLPermissionTypeAny,
 	}
-
-	// The offset is read first. A later one could promise a change that the response lacks.
-	offset := s.config.Controller.Image().EndOffset()
 	resp, err := s.config.Controller.Handle(r.Context(), s.callerOf(r), req)
 	if err != nil {
-		return aclPageJSON{}, err
+		return err
 	}
 	described := resp.(*kmsg.DescribeACLsResponse)
-	if err := kafkaError(described.ErrorCode, described.ErrorMessage); err != nil {
-		return aclPageJSON{}, err
-	}
-
-	var matches []aclBindingJSON
-	for _, resource := range described.Resources {
-		for _, entry := range resource.ACLs {
-			if !asked.matches(resource.ResourceName) && !asked.matches(entry.Principal) {
-				continue
-			}
-			matches = append(matches, aclBindingJSON{
-				ResourceType:   aclResourceTypes.name(int8(resource.ResourceType)),
-				ResourceName:   resource.ResourceName,
-				PatternType:    aclPatternTypes.name(int8(resource.ResourcePatternType)),
-				Principal:      entry.Principal,
-				Host:           entry.Host,
-				Operation:      aclOperations.name(int8(entry.Operation)),
-				PermissionType: aclPermissionTypes.name(int8(entry.PermissionType)),
-			})
-		}
-	}
-
-	page := aclPageJSON{pageJSON: pageJSON{Offset: offset, Total: len(matches)}}
-	page.ACLs, page.Next = pageByFields(matches, asked, func(a aclBindingJSON) []string {
-		return []string{a.ResourceType, a.ResourceName, a.PatternType, a.Principal, a.Host, a.Operation, a.PermissionType}
-	})
-	return page, nil
+	return kafkaError(described.ErrorCode, described.ErrorMessage)
 }
 
 // createACLBody is the body of POST /v1/acls. An entry of a list is a valid one.

@@ -1,6 +1,6 @@
 package httpapi
 
-// This file has the routes of /v1/quotas: list, change and delete. Each builds Kafka's request (KIP-546) and passes it
+// This file has the routes of /v1/quotas: list, change and delete. A change builds Kafka's request (KIP-546) and passes it
 // to the controller, which checks the permission, the entity and the values.
 //
 // Quotas belong to an *entity*: a user, a client id, a pair of the two, or an IP address. The query string names it,
@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -158,67 +159,51 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 
-	// Each page needs all matches, of which there can be very many. So this waits for its share of the processors.
-	var page quotaPageJSON
-	var err error
-	runInTurn(func() { page, err = s.quotaPage(r, parts, asked) })
-	if err != nil {
-		return err
+	if p := s.checkPermission(r, access.DescribeConfigs, access.Cluster); p != nil {
+		return p
+	}
+	if e := toEntity(parts); len(parts) > 1 && (e.IP != nil || e.DefaultIP) {
+		return badRequest("An ip cannot be combined with a user or client-id; send two requests.")
+	}
+
+	isSearched := func(part records.QuotaEntity) bool { return asked.matches(valueOr(part.Name, "")) }
+	list := listing[image.Quota]{
+		image:      s.config.Controller.Image(),
+		candidates: (*image.Image).Quotas,
+		matches: func(q *image.Quota) bool {
+			return hasParts(q.Entity, parts) && slices.ContainsFunc(q.Entity, isSearched)
+		},
+		fieldsOf: func(q *image.Quota) []string {
+			e := toEntity(q.Entity)
+			return []string{
+				valueOr(e.IP, ""), strconv.FormatBool(e.DefaultIP),
+				valueOr(e.User, ""), strconv.FormatBool(e.DefaultUser),
+				valueOr(e.ClientID, ""), strconv.FormatBool(e.DefaultClientID),
+			}
+		},
+	}
+	quotas, position := s.quotaLists.page(r, list, asked)
+
+	page := quotaPageJSON{pageJSON: position, Entities: []entityQuotasJSON{}}
+	for _, q := range quotas {
+		page.Entities = append(page.Entities, entityQuotasJSON{entityJSON: toEntity(q.Entity), Quotas: quotasByKey(q)})
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
-// quotaPage asks the controller for the entities that have some parts, and returns one page of them.
-func (s *Server) quotaPage(r *http.Request, parts []records.QuotaEntity, asked pageRequest) (quotaPageJSON, error) {
-	req := &kmsg.DescribeClientQuotasRequest{Version: quotaRequestsVersion}
-	for _, part := range parts {
-		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
-		if part.Name == nil {
-			component.MatchType = kmsg.QuotasMatchTypeDefault
+// hasParts reports whether an entity has all of some parts.
+func hasParts(entity, parts []records.QuotaEntity) bool {
+	for _, wanted := range parts {
+		isWanted := func(part records.QuotaEntity) bool {
+			bothOrNeitherDefault := (part.Name == nil) == (wanted.Name == nil)
+			return part.Type == wanted.Type && bothOrNeitherDefault && valueOr(part.Name, "") == valueOr(wanted.Name, "")
 		}
-		req.Components = append(req.Components, component)
+		if !slices.ContainsFunc(entity, isWanted) {
+			return false
+		}
 	}
-
-	// The offset is read first. A later one could promise a change that the response lacks.
-	offset := s.config.Controller.Image().EndOffset()
-	resp, err := s.config.Controller.Handle(r.Context(), s.callerOf(r), req)
-	if err != nil {
-		return quotaPageJSON{}, err
-	}
-	described := resp.(*kmsg.DescribeClientQuotasResponse)
-	if err := kafkaError(described.ErrorCode, described.ErrorMessage); err != nil {
-		return quotaPageJSON{}, err
-	}
-
-	var matches []entityQuotasJSON
-	for _, entry := range described.Entries {
-		var entity []records.QuotaEntity
-		found := false
-		for _, part := range entry.Entity {
-			entity = append(entity, records.QuotaEntity{Type: part.Type, Name: part.Name})
-			found = found || asked.matches(valueOr(part.Name, ""))
-		}
-		if !found {
-			continue
-		}
-
-		quotas := map[string]float64{}
-		for _, quota := range entry.Values {
-			quotas[quota.Key] = finiteQuota(quota.Value)
-		}
-		matches = append(matches, entityQuotasJSON{entityJSON: toEntity(entity), Quotas: quotas})
-	}
-
-	page := quotaPageJSON{pageJSON: pageJSON{Offset: offset, Total: len(matches)}}
-	page.Entities, page.Next = pageByFields(matches, asked, func(e entityQuotasJSON) []string {
-		return []string{
-			valueOr(e.IP, ""), strconv.FormatBool(e.DefaultIP),
-			valueOr(e.User, ""), strconv.FormatBool(e.DefaultUser),
-			valueOr(e.ClientID, ""), strconv.FormatBool(e.DefaultClientID),
-		}
-	})
-	return page, nil
+	return true
 }
 
 // finiteQuota returns a quota as a number that JSON can have. The log of another controller may contain an infinite

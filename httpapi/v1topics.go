@@ -139,30 +139,44 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// topicPage returns one page of the visible topics that match a search and a filter. For the totals it looks at the
-// name of each topic. Unless the filter or the order needs more, it only looks at the partitions of the page.
+// topicPage returns one page of the visible topics that match a search and a filter.
 func (v viewer) topicPage(asked pageRequest, filter topicFilter, order topicOrder, stateOf partitionStateFunc) topicPageJSON {
 	page := topicPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset()}, Topics: []topicSummaryJSON{}}
 	wanted := asked.limit + 1 // One topic beyond the limit tells cutPage that there is another page.
 	var first []placedTopic
-	for t := range v.image.Topics() {
-		matches := asked.matches(t.Name) && v.seesTopic(t.Name) && filter.selects(t, stateOf)
-		if !matches {
-			continue
-		}
-		page.Total++
-		page.TotalPartitions += t.NumPartitions()
 
-		cursor := order.cursorOf(t, stateOf)
-		if asked.after == "" || order.compare(cursor, asked.after) > 0 {
-			first = append(first, placedTopic{Topic: t, cursor: cursor})
+	listsAll := asked.search == "" && filter.selectsAll() && v.authorizer.Trusts(v.caller)
+	if listsAll && order == "name" {
+		// The image has this order and the totals, so the page needs no look at the other topics.
+		page.Total = v.image.NumTopics()
+		page.TotalPartitions = v.image.NumPartitions()
+		for t := range v.image.TopicsFrom(asked.after + "\x00") { // That is the first name after the cursor.
+			first = append(first, placedTopic{Topic: t, cursor: t.Name})
+			if len(first) == wanted {
+				break
+			}
 		}
-		if len(first) == 2*wanted { // A page needs no sorted copy of all topics.
-			first = order.keepFirst(wanted, first)
+	} else {
+		// The totals need the name of each topic, and some filters and orders also need its partitions.
+		for t := range v.image.Topics() {
+			matches := asked.matches(t.Name) && v.seesTopic(t.Name) && filter.selects(t, stateOf)
+			if !matches {
+				continue
+			}
+			page.Total++
+			page.TotalPartitions += t.NumPartitions()
+
+			cursor := order.cursorOf(t, stateOf)
+			if asked.after == "" || order.compare(cursor, asked.after) > 0 {
+				first = append(first, placedTopic{Topic: t, cursor: cursor})
+			}
+			if len(first) == 2*wanted { // A page needs no sorted copy of all topics.
+				first = order.keepFirst(wanted, first)
+			}
 		}
+		first = order.keepFirst(wanted, first)
 	}
 
-	first = order.keepFirst(wanted, first)
 	first, page.Next = cutPage(first, asked, func(t placedTopic) string { return t.cursor })
 	for _, t := range first {
 		page.Topics = append(page.Topics, toTopicSummary(t.Topic, stateOf))
