@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/httpapi/internal/lint"
 	"yakt/records"
 )
 
@@ -272,7 +273,8 @@ func (createACLBody) refine(s *schema) { aclBindingJSON{}.refine(s) }
 // createdACLJSON is the response to POST /v1/acls.
 type createdACLJSON struct {
 	aclBindingJSON
-	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset   int64    `json:"offset" doc:"A read with at least this offset includes the change."`
+	Warnings []string `json:"warnings,omitempty" doc:"Why the ACL never applies, although it is stored. Missing if no reason is known."`
 }
 
 // createACL creates one ACL. Its defaults are those of kafka-acls.sh.
@@ -316,8 +318,16 @@ func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON
 		return createdACLJSON{}, err
 	}
 
+	warnings := lint.ACL(&records.AccessControlEntry{
+		ResourceType: int8(creation.ResourceType),
+		ResourceName: creation.ResourceName,
+		PatternType:  int8(creation.ResourcePatternType),
+		Principal:    creation.Principal,
+		Host:         creation.Host,
+	})
+
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
-	return createdACLJSON{aclBindingJSON: acl, Offset: s.config.Controller.Image().EndOffset()}, nil
+	return createdACLJSON{aclBindingJSON: acl, Offset: s.config.Controller.Image().EndOffset(), Warnings: warnings}, nil
 }
 
 // deletedACLsJSON is the response to DELETE /v1/acls.

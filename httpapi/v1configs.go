@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
 )
@@ -129,6 +130,8 @@ type changedConfigsJSON struct {
 	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
 	Offset  int64             `json:"offset" doc:"A read with at least this offset includes the change."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"All stored configs after the change, with secrets redacted. Null if the caller lacks DescribeConfigs."`
+
+	Warnings []string `json:"warnings,omitempty" doc:"Why configs that were set never apply, although they are stored. Missing if no reason is known."`
 }
 
 // patch sets and removes configs, all or nothing.
@@ -154,9 +157,21 @@ func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedC
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	after := c.server.viewerOf(r.Request)
 	return changedConfigsJSON{
-		Offset:  after.image.EndOffset(),
-		Configs: after.visibleConfigs(after.image, image.ConfigBroker, resource),
+		Offset:   after.image.EndOffset(),
+		Configs:  after.visibleConfigs(after.image, image.ConfigBroker, resource),
+		Warnings: configWarnings(resource, values),
 	}, nil
+}
+
+// configWarnings returns a warning for each config that is set, but that brokers ignore.
+func configWarnings(resource string, values map[string]*string) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		reason := configs.CheckBrokerKey(name, resource == allBrokers)
+		if reason != "" && values[name] != nil {
+			warnings = append(warnings, configs.Quote(name)+": "+reason)
+		}
+	}
+	return warnings
 }
 
 // checkNoPlaceholder refuses the text that responses show instead of a secret, as the new value of that secret. A script

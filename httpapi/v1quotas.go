@@ -19,6 +19,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/lint"
 	"yakt/records"
 )
 
@@ -240,6 +241,8 @@ type changedQuotasJSON struct {
 	entityJSON
 	Quotas map[string]float64 `json:"quotas" nullable:"true" doc:"All quotas of the entity after the change. Null if the caller lacks DescribeConfigs."`
 	Offset int64              `json:"offset" doc:"A read with at least this offset includes the change."`
+
+	Warnings []string `json:"warnings,omitempty" doc:"Why the quotas that were set never apply, although they are stored. Missing if no reason is known."`
 }
 
 // patchQuotas sets and removes quotas of one entity, all or nothing.
@@ -261,6 +264,11 @@ func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuo
 	if after.seesQuotas() {
 		stored, _ := after.image.Quota(entity...)
 		result.Quotas = quotasByKey(stored)
+	}
+	for _, value := range body.Quotas {
+		if value != nil { // A request that only removes quotas needs no warning.
+			result.Warnings = lint.Quota(entity)
+		}
 	}
 	return result, nil
 }

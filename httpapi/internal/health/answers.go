@@ -149,8 +149,8 @@ type Broker struct {
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting" doc:"This says what kind of thing the name stands for."`
-	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature or a setting."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting,acl,quota" doc:"This says what kind of thing the name stands for."`
+	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature, a setting, an ACL or the entity of a quota."`
 	Detail string `json:"detail" doc:"This says what the check has found about it."`
 }
 

@@ -44,6 +44,7 @@ const (
 	AlignSettings    Action = "align-settings"
 	StoreSetting     Action = "store-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
+	ReplaceRules     Action = "replace-rules"
 	AlignListeners   Action = "align-listeners"
 	RemoveBroker     Action = "remove-broker"
 	RemoveDummies    Action = "remove-dummies"
@@ -146,6 +147,8 @@ var sentences = []struct {
 		"see SETTING_OVERRIDDEN in docs/health.md."},
 	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Or let the first " +
 		"command for the cluster resource allow all brokers and administrators the operation All."},
+	{ReplaceRules, "Create each rule in its corrected form, which takes effect at once, and then delete the old one; " +
+		"see RULES_WITHOUT_EFFECT in docs/health.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart what you change."},
 	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +

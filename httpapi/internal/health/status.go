@@ -128,6 +128,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkSettingsDiffer(&checks)
 	c.checkSettingsOverridden(&checks)
 	c.checkBrokersWithoutACL(&checks)
+	c.checkIneffectiveRules(&checks)
 
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)

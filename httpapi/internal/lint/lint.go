@@ -1,0 +1,157 @@
+// Package lint finds ACLs and quotas that Kafka accepts, but that match no client or resource because of a common slip.
+// The HTTP routes warn of them, and `yakt status` has a note.
+//
+// A finding must be right for any valid setup. So this package says nothing about a principal of an unknown type, which
+// a broker's plug-in may produce, or about a name that merely does not exist yet.
+//
+// Each function returns one sentence for each slip, or nil. They run every few seconds for all rules of a cluster, and
+// allocate nothing for a usual rule.
+package lint
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const (
+	// wildcard stands for everything, but only as a whole literal name, as a whole host, and in User:*.
+	wildcard = "*"
+	// userPrefix begins the principals that Kafka gives its clients.
+	userPrefix = "User:"
+)
+
+// ACL returns the reasons why an ACL does not apply.
+func ACL(acl *records.AccessControlEntry) []string {
+	return nonEmpty(checkPattern(acl), checkPrincipal(acl.Principal), checkHost(acl.Host))
+}
+
+// Quota returns the reasons why the quotas of an entity do not apply.
+func Quota(entity []records.QuotaEntity) []string {
+	var user, clientID string
+	for _, part := range entity {
+		switch {
+		case part.Name == nil: // It is the default of its type.
+		case part.Type == image.QuotaUser:
+			user = checkQuotaUser(*part.Name)
+		case part.Type == image.QuotaClientID:
+			clientID = checkQuotaName(*part.Name)
+		}
+	}
+	return nonEmpty(user, clientID)
+}
+
+// nonEmpty returns the sentences that are not empty, each once.
+func nonEmpty(sentences ...string) (all []string) {
+	for _, sentence := range sentences {
+		if sentence != "" && !slices.Contains(all, sentence) {
+			all = append(all, sentence)
+		}
+	}
+	return all
+}
+
+// checkPattern returns why the pattern of an ACL matches no resource, or "".
+func checkPattern(acl *records.AccessControlEntry) string {
+	name := acl.ResourceName
+	isPrefix := acl.PatternType == image.ACLPrefixed
+	switch {
+	case name == wildcard && !isPrefix:
+		return ""
+	case name == wildcard:
+		return "A * is no wildcard in a prefix; use the pattern type LITERAL to match all resources."
+	case strings.HasSuffix(name, wildcard):
+		return "A * at the end of a resource name is no wildcard; remove it, and use the pattern type PREFIXED."
+	}
+
+	// Only topics have rules for their names. The prefixes "." and ".." are no names, but can begin one.
+	isDots := isPrefix && (name == "." || name == "..")
+	if access.ResourceType(acl.ResourceType) == access.TopicType && !isDots && image.CheckTopicName(name) != nil {
+		return "No topic can have this name; use one name or prefix with only ASCII letters, digits, '.', '_' and '-'."
+	}
+	return ""
+}
+
+// checkPrincipal returns why the principal of an ACL matches no client, or "".
+func checkPrincipal(principal string) string {
+	principalType, name, _ := strings.Cut(principal, ":")
+	isUser := strings.HasPrefix(principal, userPrefix)
+	switch {
+	case principal == userPrefix+wildcard:
+		return ""
+	case !isUser && strings.EqualFold(strings.TrimSpace(principalType), "User"):
+		return "The type of a principal must match exactly; write it as User:NAME."
+	case strings.HasSuffix(name, wildcard):
+		return "A * is a wildcard only in the principal User:*; create one ACL for each principal."
+	case principalType == "" || name == "":
+		return "The principal lacks a type or a name; write it as User:NAME."
+	case !isUser:
+		return ""
+	case strings.HasPrefix(name, userPrefix):
+		return "The principal has its type twice; write it as User:NAME."
+	}
+	return checkUserName(name)
+}
+
+// spaceInDN matches a distinguished name with a space between two of its attributes, as keytool and openssl print it.
+var spaceInDN = regexp.MustCompile(`^[A-Z]+=.*[^\\], +[A-Z]+=`)
+
+// checkUserName returns why no client has a name, or "".
+func checkUserName(name string) string {
+	if name != strings.TrimSpace(name) {
+		return "The user name begins or ends with white space; remove it."
+	}
+	if strings.Contains(name, ", ") && spaceInDN.MatchString(name) {
+		return "Kafka writes the subject of a certificate without spaces after the commas; remove them."
+	}
+	return ""
+}
+
+// checkHost returns why the host of an ACL matches no client, or "". Brokers compare a single address as text.
+func checkHost(host string) string {
+	if host == wildcard {
+		return ""
+	}
+	if access.IsRange(host) {
+		if _, valid := access.ParseRange(host); valid {
+			return ""
+		}
+	}
+
+	withoutZone, _, _ := strings.Cut(host, "%") // A broker sees a link-local address with its zone.
+	addr, err := netip.ParseAddr(withoutZone)
+	if err != nil {
+		return "The host is compared with the client's IP address as text; use one IP address, a CIDR range or *."
+	}
+	if addr.Is4() {
+		return "" // The parser accepts only one spelling.
+	}
+	if spelling := access.NewHost(withoutZone).String(); spelling != withoutZone {
+		return "The host matches only as Java writes the address; use " + spelling + "."
+	}
+	return ""
+}
+
+// checkQuotaUser returns why the user of a quota matches no client, or "".
+func checkQuotaUser(name string) string {
+	if principalType, _, ok := strings.Cut(name, ":"); ok && strings.EqualFold(principalType, "User") {
+		return "A quota names a user without the type of the principal; remove User: from the name."
+	}
+	if slip := checkQuotaName(name); slip != "" {
+		return slip
+	}
+	return checkUserName(name)
+}
+
+// checkQuotaName returns why the user or client id of a quota does not stand for several clients, or "".
+func checkQuotaName(name string) string {
+	if strings.HasSuffix(name, wildcard) || name == "<default>" {
+		return "Names in quotas have no wildcards or special values; use the exact name, or the default entity for all clients."
+	}
+	return ""
+}

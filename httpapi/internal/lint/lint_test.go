@@ -1,0 +1,118 @@
+package lint
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+func soundACL() *records.AccessControlEntry {
+	return &records.AccessControlEntry{
+		ResourceType: int8(access.TopicType), ResourceName: "orders", PatternType: image.ACLLiteral,
+		Principal: "User:alice", Host: "*", Operation: int8(access.Read), PermissionType: 3,
+	}
+}
+
+func TestOnlySlipsInACLsAreFound(t *testing.T) {
+	type acl = records.AccessControlEntry
+	for field, test := range map[string]struct {
+		set          func(*acl, string)
+		sound, slips []string
+	}{
+		"topic": {
+			func(a *acl, v string) { a.ResourceName = v },
+			[]string{"*", "a.b_c-1", "__consumer_offsets"},
+			[]string{"orders-*", "*-eu", "a,b", "a b", ".", "orders.+", strings.Repeat("a", 250)},
+		},
+		"topic prefix": {
+			func(a *acl, v string) { a.ResourceName, a.PatternType = v, image.ACLPrefixed },
+			[]string{"orders-", ".", "_"},
+			[]string{"*", "orders-*", "^orders"},
+		},
+		"group": {
+			func(a *acl, v string) { a.ResourceName, a.ResourceType = v, int8(access.GroupType) },
+			[]string{"*", "my group", "a*b", "größe"},
+			[]string{"app-*"},
+		},
+		"principal": {
+			func(a *acl, v string) { a.Principal = v },
+			[]string{
+				"User:*", "User:ANONYMOUS", "Group:admins", "User:a@EXAMPLE.COM", "User:Jane Doe", "User:system:serviceaccount:a:b",
+				"User:CN=*.example.com", `User:CN=Doe\, Jane,O=Example\, OU=Inc`, "User:Doe, Jane", "User:user:1",
+			},
+			[]string{"user:alice", "USER:*", "User :a", "User: a", "User:", ":a", "User:app-*", "Group:*", "User:User:a", "User:CN=a, OU=b"},
+		},
+		"host": {
+			func(a *acl, v string) { a.Host = v },
+			[]string{"10.0.0.1", "0:0:0:0:0:0:0:1", "fe80:0:0:0:0:0:0:1%eth0", "10.0.0.0/8", "2001:db8::/32"},
+			[]string{"::1", "2001:DB8:0:0:0:0:0:1", "::ffff:10.0.0.1", "localhost", "10.0.0.*", "10.0.0.1:9092", "010.0.0.1", "", "a/8"},
+		},
+	} {
+		for want, values := range [][]string{test.sound, test.slips} {
+			for _, value := range values {
+				a := soundACL()
+				test.set(a, value)
+				if found := ACL(a); len(found) != want {
+					t.Errorf("%s %q: %q, want %d findings", field, value, found, want)
+				}
+			}
+		}
+	}
+}
+
+func TestSuggestedHostMatchesTheClient(t *testing.T) {
+	for _, client := range []string{"::1", "2001:db8::a", "::ffff:10.0.0.1"} {
+		_, suggested, _ := strings.Cut(strings.TrimSuffix(checkHost(client), "."), "; use ")
+		if !access.NewHost(client).Matches(suggested) || checkHost(suggested) != "" {
+			t.Errorf("%q does not help for %s", suggested, client)
+		}
+	}
+}
+
+func TestOnlySlipsInQuotasAreFound(t *testing.T) {
+	for entityType, names := range map[string][2][]string{
+		image.QuotaUser:     {{"alice", "default", "CN=a,OU=b", "system:a"}, {"User:alice", "user:a", "*", "<default>", "a ", "CN=a, OU=b"}},
+		image.QuotaClientID: {{"app", "User:a", " a b "}, {"*", "app-*"}},
+		image.QuotaIP:       {{"::1", "localhost"}, nil},
+	} {
+		for want := range names {
+			for _, name := range names[want] {
+				if found := Quota([]records.QuotaEntity{{Type: entityType, Name: &name}}); len(found) != want {
+					t.Errorf("%s %q: %q, want %d findings", entityType, name, found, want)
+				}
+			}
+		}
+		if found := Quota([]records.QuotaEntity{{Type: entityType}}); found != nil {
+			t.Errorf("the default %s: %q", entityType, found)
+		}
+	}
+}
+
+func TestUsualACLsCostNoMemory(t *testing.T) {
+	for _, host := range []string{"*", "10.0.0.1", "10.0.0.0/8"} {
+		a := soundACL()
+		a.Host = host
+		if n := testing.AllocsPerRun(10, func() { ACL(a) }); n > 0 {
+			t.Errorf("host %s: %v allocations", host, n)
+		}
+	}
+}
+
+func BenchmarkHundredThousandACLs(b *testing.B) {
+	e := new(image.Image).Edit()
+	for n := range 100_000 {
+		a := soundACL()
+		a.ID = records.UUID{1, byte(n >> 16), byte(n >> 8), byte(n)}
+		a.ResourceName = fmt.Sprint("orders-", n)
+		e.Replay(a, int64(n))
+	}
+	for b.Loop() {
+		for a := range e.Image().ACLs() {
+			ACL(a)
+		}
+	}
+}
