@@ -223,10 +223,12 @@ var mayImport = map[string][]string{
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
+		"controller/configs", "httpapi/internal/lint",
 	},
+	"httpapi/internal/lint": {"records", "controller/access", "controller/image"},
 	"httpapi/internal/page": {},
 	"httpapi": {
-		"httpapi/internal/health", "httpapi/internal/page",
+		"httpapi/internal/health", "httpapi/internal/lint", "httpapi/internal/page",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/configs", "controller/events", "controller/query",
 		"wire/shares",
@@ -432,7 +434,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/planner", "controller/internal/workplan", "controller/internal/minisr", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
-		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
+		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog", "httpapi/internal/lint",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",
