@@ -30,8 +30,8 @@ func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, erro
 	return img, CheckEnd(img, log.VoterIDs())
 }
 
-// CheckBackup is CheckLog for a restore. It accepts nodes of any release: they may have been upgraded since the backup,
-// and no controller is left that could register them again.
+// CheckBackup is CheckLog for a restore from a backup or from a broker's log. It accepts nodes of any release: they may
+// have been upgraded or removed since, and no controller is left that could record that.
 func CheckBackup(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
 	img, err := replayAndFindStart(log, steps)
 	if err != nil {

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -72,6 +73,19 @@ func TestReleasesBefore39AreRefusedBeforeTheSeal(t *testing.T) {
 				t.Errorf("sealed: %t, written: %t, %v", sealed, written, err)
 			}
 		})
+	}
+}
+
+func TestLogOfABrokerIsRecoveredInSpiteOfAnOldBroker(t *testing.T) {
+	dir := staticQuorumDir(t, brokerOf(kafka38))
+	ofBroker := "version=1\nnode.id=102\ndirectory.id=JEXY6aqzQY-32P5TStzaFg\ncluster.id=" + reusedClusterID + "\n"
+	if err := os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(ofBroker), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	in := &In{Dir: dir, DataDir: filepath.Join(t.TempDir(), "new"), NodeID: new(int32(1)), Advertise: "host:1", Yes: true}
+	if err := cmdtest.Execute(t, in, io.Discard); err != nil {
+		t.Error(err)
 	}
 }
 

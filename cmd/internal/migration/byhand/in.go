@@ -203,6 +203,10 @@ func (c *In) imageAtEnd(old *migrate.Apache, f *follower) (*image.Image, error) 
 			return img, err
 		}
 	}
+	if f == nil && old.Follows() {
+		// This is a recovery from a broker's log. As in a restore, no controller is left that could unregister a broker.
+		return datadir.CheckBackup(old, progress.New(c.Screen))
+	}
 	return datadir.CheckLog(old, progress.New(c.Screen))
 }
 
