@@ -3,6 +3,8 @@ package migration
 // These tests give `migrate in` two logs with the same cluster id, as after a second format.
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
+	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -120,6 +123,39 @@ func TestStoppedControllerOfAnotherLogIsNotSealed(t *testing.T) {
 		if _, sealed, err := migrate.ReadIdentity(in.Dir); sealed || err != nil {
 			t.Errorf("sealed: %t, %v", sealed, err)
 		}
+	}
+}
+
+// TestCopyThatCannotBeComparedWinsNoMigration has a copy that begins after the end of the controller's log.
+func TestCopyThatCannotBeComparedWinsNoMigration(t *testing.T) {
+	var in In
+	dataDir := filepath.Join(t.TempDir(), "new")
+	t.Run("dry run", func(t *testing.T) { // The controller stops with this subtest.
+		_, in = afterDryRun(t, noOpLog(t, 4, 2, 1000))
+		if err := os.Rename(migrate.CopyBeside(in.DataDir), migrate.CopyBeside(dataDir)); err != nil {
+			t.Fatal(err)
+		}
+	})
+
+	var checkpoint bytes.Buffer
+	if err := new(image.Image).WriteCheckpoint(&checkpoint, 1000); err != nil {
+		t.Fatal(err)
+	}
+	copied, err := migrate.OpenCopy(migrate.CopyBeside(dataDir), reusedClusterID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(copied.Replace(7000, 2, int64(checkpoint.Len()), &checkpoint), copied.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	in.DataDir = dataDir
+	in.Dir = controllerDir(t, noOpLog(t, 2, 2, 2000))
+	in.Yes = true
+	in.AcceptLoss = true
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &in, io.Discard), "no offset in common", in.Dir)
+	if _, sealed, err := migrate.ReadIdentity(in.Dir); sealed || err != nil {
+		t.Errorf("sealed: %t, %v", sealed, err)
 	}
 }
 

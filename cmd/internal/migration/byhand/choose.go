@@ -226,8 +226,26 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 		return choice{}, err
 	}
 	fmt.Fprintf(f.cmd.Screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
-	candidates := append(slices.Clone(logs), copied)
-	return choice{log: candidates.newest(), lossy: true}, nil
+	best := append(slices.Clone(logs), copied).newest()
+
+	// A copy from before a second format is often the longer log. If it won without a comparison, the old cluster's
+	// metadata would be continued, and the real directories sealed.
+	for _, old := range logs {
+		if best == copied && !canCompare(old, copied) {
+			return choice{}, fmt.Errorf("the log in %s has no offset in common with the copy in %s, so they may belong to "+
+				"different clusters with the same id; if the copy is outdated, move it elsewhere and repeat this command, "+
+				"and if the directory is outdated, repeat the command without it", old.Dir(), f.Dir)
+		}
+	}
+	return choice{log: best, lossy: true}, nil
+}
+
+// canCompare reports whether two logs have batches at some common offset, or one of them is empty.
+func canCompare(a, b *migrate.Apache) bool {
+	endsBefore := func(earlier, later *migrate.Apache) bool {
+		return earlier.End > 0 && later.Checkpoint != nil && earlier.End <= later.Checkpoint.EndOffset
+	}
+	return !endsBefore(a, b) && !endsBefore(b, a)
 }
 
 // checkComplete returns nil if the newest of the logs has every acknowledged change. It must reach the high watermark
