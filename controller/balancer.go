@@ -49,13 +49,15 @@ type balancing struct {
 }
 
 // configure prepares the state of a new controller. runInline or runInBackground must follow.
-func (b *balancing) configure(cfg *Config) {
+func (b *balancing) configure(cfg *Config, configs *brokerinfo.ConfigCache) {
 	b.collector.Client = brokerClient{
 		askLogDirs: cfg.AskLogDirs,
 		askDisks:   cfg.AskDisks,
-		askMinISR:  cfg.AskMinISR,
 		askOffsets: cfg.AskOffsets,
 		askEpochs:  cfg.AskEpochs,
+	}
+	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
+		b.collector.Configs = configs
 	}
 	b.previewSlot = make(chan struct{}, 1)
 }
@@ -89,7 +91,6 @@ func (backgroundRunner) Go(work func())             { go work() }
 type brokerClient struct {
 	askLogDirs func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	askDisks   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	askMinISR  func(context.Context, *image.Broker) (int, error)
 	askOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	askEpochs  func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 }
@@ -104,12 +105,6 @@ func (c brokerClient) CanDescribeDisks() bool { return c.askDisks != nil }
 
 func (c brokerClient) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return c.askDisks(ctx, b)
-}
-
-func (c brokerClient) CanDescribeMinISR() bool { return c.askMinISR != nil }
-
-func (c brokerClient) DescribeMinISR(ctx context.Context, b *image.Broker) (int, error) {
-	return c.askMinISR(ctx, b)
 }
 
 func (c brokerClient) ListOffsets(

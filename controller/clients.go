@@ -113,7 +113,7 @@ func describeConfigs(
 
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
 		if ofBrokers {
-			q.BrokerProperties = func() (int32, map[string]string, bool) { return c.brokerFiles.Properties(ctx, q.Image) }
+			q.BrokerProperties = func() (int32, map[string]string, bool) { return c.brokerDefaults(ctx, q.Image) }
 		}
 		return query.DescribeConfigs(q, req)
 	})

@@ -94,11 +94,14 @@ type Config struct {
 	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
 	// not watched.
 	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	// AskMinISR asks a broker for the min.insync.replicas in its own file. Its error tells an operator what to change.
-	// With nil, the balancer assumes that the brokers have the value of the controller's settings.
+	// AskConfigs sends DescribeConfigs to a broker for some of its own configs, with their synonyms. Its error tells an
+	// operator what to change. With nil, nothing checks that the brokers apply the stored min.insync.replicas.
+	AskConfigs func(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
+	// AskMinISR is used if AskConfigs is nil. It asks a broker for the min.insync.replicas in its own file. Without both,
+	// the balancer assumes that the brokers have the value of the controller's settings.
 	AskMinISR func(ctx context.Context, b *image.Broker) (int, error)
-	// AskDefaults asks a broker for the properties in its own file from which topics and groups inherit. With nil, clients
-	// are not told the configs that may come from there.
+	// AskDefaults is used if AskConfigs is nil. It asks a broker for the properties in its own file from which topics and
+	// groups inherit. Without both, clients are not told the configs that may come from there.
 	AskDefaults func(ctx context.Context, b *image.Broker) (map[string]string, error)
 	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
 	// balancer trusts an ISR once it has been steady for a while.

@@ -68,8 +68,8 @@ type Controller struct {
 	visitors clients.Visitors
 	// brokerPorts knows whether a client on this machine can connect to any broker.
 	brokerPorts clients.Ports
-	// brokerFiles knows the defaults that topics and groups inherit from the brokers' files.
-	brokerFiles clients.Files
+	// brokerConfigs has what the brokers have reported about their configs.
+	brokerConfigs brokerConfigs
 	// balancing connects the balancer, which moves replicas and leaders, to the writer.
 	balancing balancing
 	// recovering connects the elections that go by the replicas' logs to the writer.
@@ -134,7 +134,7 @@ func New(cfg Config) *Controller {
 		propertyDefaults: cfg.PropertyDefaults,
 		visitors:         clients.Visitors{Clock: cfg.Clock},
 		brokerPorts:      clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
-		brokerFiles:      clients.Files{Ask: cfg.AskDefaults, Clock: cfg.Clock, Logger: cfg.Logger},
+		brokerConfigs:    newBrokerConfigs(&cfg),
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()
@@ -143,7 +143,7 @@ func New(cfg Config) *Controller {
 	c.lease.duration = cfg.Lease
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
-	c.balancing.configure(&cfg)
+	c.balancing.configure(&cfg, c.brokerConfigs.cache)
 	if cfg.AskOffsets != nil {
 		c.recovering.timeout = max(cfg.RecoveryTimeout, 0)
 	}
@@ -284,6 +284,7 @@ func (c *Controller) run(ctx context.Context) {
 // Close ends the run loop. Requests in the queue get NOT_CONTROLLER. Requests whose records are on
 // their way to the log get no response, because their outcome is unknown. The log stays open.
 func (c *Controller) Close() {
+	c.brokerConfigs.cache.Close()
 	if c.stop != nil {
 		c.stop()
 		c.running.Wait()

@@ -29,12 +29,12 @@ func admitConfigs(c *Controller, op writer.Operation) {
 		return
 	}
 
-	if c.brokerFiles.Ask == nil {
+	if !c.brokerConfigs.hasDefaults {
 		admitClient(c, op)
 		return
 	}
 	go func() {
-		if _, file, isKnown := c.brokerFiles.Properties(op.Ctx, img); isKnown {
+		if _, file, isKnown := c.brokerDefaults(op.Ctx, img); isKnown {
 			op = withBrokerFile(op, file)
 		}
 		op.Arrived = c.clock()

@@ -15,6 +15,7 @@
 // A BrokerClient is how a controller talks to brokers:
 //
 //	brokers.go     its settings, and the requests for sizes and offsets
+//	configs.go     the request for a broker's configs
 //	connection.go  chooses a listener, and connects to it
 //	identity.go    checks that the expected broker answers there
 //	ping.go        finds out whether a broker runs

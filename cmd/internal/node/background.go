@@ -50,7 +50,6 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 
 	// These compare the settings with the metadata.
 	n.background.Go(func() { n.followConfigs(ctx) })
-	n.background.Go(func() { n.watchBrokerFiles(ctx) })
 	hasFirstStartFlags := settings.MetadataVersionSet || len(settings.FirstFeatures) > 0 || len(settings.FirstUsers) > 0
 	if hasFirstStartFlags {
 		n.background.Go(func() { n.logIgnoredFlags(ctx) })

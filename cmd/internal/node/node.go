@@ -72,10 +72,8 @@ type Node struct {
 	security *security.Node
 	// brokerClient is the client with which the controller pings brokers, and asks them for sizes and offsets.
 	brokerClient *client.BrokerClient
-	// brokerFiles has what the brokers have said about their own settings.
-	brokerFiles brokerFiles
-	logger      *slog.Logger
-	ports       ports
+	logger       *slog.Logger
+	ports        ports
 	// newDir says that the data directory was empty at the start.
 	newDir bool
 

@@ -4,10 +4,15 @@ package node
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/version"
 	"yakt/controller/access"
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/httpapi"
 )
 
@@ -27,6 +32,26 @@ func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 	for _, override := range n.settings.Overridden(img) {
 		facts.Overridden = append(facts.Overridden, httpapi.OverrideFacts(override))
 	}
+}
+
+// brokerOverrides returns the brokers whose properties file has a higher min.insync.replicas than the stored default. A new
+// cluster stores its controller's value as that default (KIP-966), which is 1 unless the operator has thought of it. A lower
+// value is no finding, because a file without the key gives 1.
+func brokerOverrides(img *image.Image, brokers map[int32]query.BrokerMinISR) map[int32]httpapi.OverrideFacts {
+	text, _ := img.Config(image.ConfigBroker, "", configs.MinISR)
+	stored, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil {
+		return nil
+	}
+
+	all := map[int32]httpapi.OverrideFacts{}
+	for id, minISR := range brokers {
+		if minISR.Static > stored {
+			override := config.DefaultOverride(configs.MinISR, strconv.Itoa(minISR.Static), strconv.Itoa(stored))
+			all[id] = httpapi.OverrideFacts(override)
+		}
+	}
+	return all
 }
 
 // onlyFetching returns the brokers from which only fetches arrive, each with the address that it was told.
@@ -56,6 +81,11 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 		facts.Settings = nil
 		facts.Overridden = nil
 		facts.BrokerOverrides = nil
+
+		// The findings stay without their values, so that the verdict does not depend on the caller.
+		for id, minISR := range facts.BrokerMinISRs {
+			facts.BrokerMinISRs[id] = query.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
+		}
 	}
 	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal httpapi.RefusedTopicFacts) bool {
 		return !authorizer.Allowed(img, from, access.Describe, access.Topic(refusal.Topic))

@@ -33,18 +33,11 @@ const (
 // client is a brokerinfo.Client whose answers a test can replace.
 type client struct {
 	Ask, AskDisks func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	AskMinISR     func(context.Context, *image.Broker) (int, error)
 	AskOffsets    func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 }
 
 func (c *client) CanDescribeReplicas() bool { return c.Ask != nil }
 func (c *client) CanDescribeDisks() bool    { return c.AskDisks != nil }
-
-func (c *client) CanDescribeMinISR() bool { return c.AskMinISR != nil }
-
-func (c *client) DescribeMinISR(ctx context.Context, b *image.Broker) (int, error) {
-	return c.AskMinISR(ctx, b)
-}
 
 func (c *client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return c.Ask(ctx, b)

@@ -3,17 +3,28 @@ package balance
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/query"
 )
 
 // In these tests the brokers' files have another min.insync.replicas than the controller's.
 
+// answerMinISR lets the brokers answer with the value in their files.
+func (w *world) answerMinISR(ask func(context.Context, *image.Broker) (int, error)) {
+	askConfigs := func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
+		minISR, err := ask(ctx, b)
+		return brokerinfo.Configs{StaticMinISR: minISR}, err
+	}
+	w.collector.Configs = brokerinfo.NewConfigCache(askConfigs, slog.New(slog.DiscardHandler))
+}
+
 func (w *world) setMinISRInFiles(n int) {
 	w.minISRInFiles = n
-	w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return n, nil }
+	w.answerMinISR(func(context.Context, *image.Broker) (int, error) { return n, nil })
 }
 
 func TestFactorIsCheckedAgainstTheBrokersFiles(t *testing.T) {
@@ -37,7 +48,7 @@ func TestStallByTheBrokersFilesLosesNoRecordWithoutOffsets(t *testing.T) {
 		w.shy = []int32{1, 2}
 		w.setMinISRInFiles(2)
 		if !isTold {
-			w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") }
+			w.answerMinISR(func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") })
 		}
 		w.topic("orders", 100*mib, []int32{1})
 		w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})

@@ -244,21 +244,21 @@ func TestReliefAsksForTheMinimumInTheBrokersFiles(t *testing.T) {
 		"broker 1 does not tell it (denied)":          func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") },
 	} {
 		w := crowded(t)
-		w.client.AskMinISR = ask
+		w.answerMinISR(ask)
 		w.wantRest(10*time.Minute, reason)
 		w.setConfig(image.ConfigTopic, "small", "min.insync.replicas", new("1"))
 		w.relieve()
 	}
 
 	w := crowded(t)
-	w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return 1, nil }
+	w.answerMinISR(func(context.Context, *image.Broker) (int, error) { return 1, nil })
 	w.settings.MinISR = 2 // The controller's own file does not count.
 	w.relieve()
 }
 
 func TestRepairNeedsNoMinimum(t *testing.T) {
 	w := repairable(t)
-	w.client.AskMinISR = func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") }
+	w.answerMinISR(func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") })
 	w.kill(1)
 	w.untilEmpty(1)
 }
@@ -470,7 +470,7 @@ func TestLowerFactorIsNotedAgainstTheClustersRules(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2, 3})
 	w.set("min.replication.factor=3")
 	inFiles := map[int32]int{1: 1, 2: 2, 3: 2}
-	w.client.AskMinISR = func(_ context.Context, b *image.Broker) (int, error) { return inFiles[b.ID], nil }
+	w.answerMinISR(func(_ context.Context, b *image.Broker) (int, error) { return inFiles[b.ID], nil })
 	for n, words := range map[int]string{1: "min.insync.replicas=2, so their", 2: "while any replica is down"} {
 		preview, _ := w.ask(add(factor("orders", n)))
 		notes := strings.Join(preview.Notes, " ")

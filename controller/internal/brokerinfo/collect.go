@@ -122,10 +122,10 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, ea
 		failures:    map[int32]error{},
 	}
 
-	if c.Client.CanDescribeMinISR() {
+	if c.Configs != nil {
 		sizes.minISRs = map[int32]minISRAnswer{}
 	}
-	needsMinISRs := c.Client.CanDescribeMinISR() && !hasClusterMinISR(img)
+	needsMinISRs := c.Configs != nil && !hasClusterMinISR(img)
 
 	var asking sync.WaitGroup
 	var adding sync.Mutex
@@ -135,7 +135,7 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, ea
 			resp, err := c.Client.DescribeReplicas(ctx, b)
 			minISR := minISRAnswer{err: err}
 			if needsMinISRs && err == nil {
-				minISR = c.askMinISR(ctx, b, now)
+				minISR = c.Configs.staticMinISR(ctx, b, now)
 			}
 
 			adding.Lock()

@@ -8,7 +8,8 @@
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and log directories
 //	sample.go     how far a new replica is behind its leader
-//	minisr.go     asks for the min.insync.replicas in the brokers' files
+//	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
+//	minisr.go     what they say about min.insync.replicas
 //	offsets.go    asks where logs start and end
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
@@ -38,11 +39,6 @@ type Client interface {
 	// DescribeDisks sends DescribeLogDirs for no partition, so the answer has only the sizes of the file systems.
 	DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 
-	// CanDescribeMinISR reports whether DescribeMinISR may be called.
-	CanDescribeMinISR() bool
-	// DescribeMinISR returns the min.insync.replicas in a broker's file, or else its default.
-	DescribeMinISR(ctx context.Context, b *image.Broker) (int, error)
-
 	// ListOffsets sends that request. A client that cannot do so returns ErrNotAsked.
 	ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	// FetchEpochs sends a Fetch, in a version that has topic ids. A client that cannot do so returns ErrNotAsked.
@@ -66,6 +62,8 @@ type Runner interface {
 type Collector struct {
 	Client Client
 	Runner Runner
+	// Configs has the brokers' static min.insync.replicas. With nil, the controller's own setting is trusted.
+	Configs *ConfigCache
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -73,8 +71,6 @@ type Collector struct {
 	latest *Sizes
 	// collecting is closed when the running collection of sizes has ended. It is nil while none runs.
 	collecting chan struct{}
-	// minISRs has the latest answer of each broker about its min.insync.replicas.
-	minISRs map[int32]minISRAnswer
 	// offsetFailures has the brokers whose latest ListOffsets has failed.
 	offsetFailures map[int32]offsetFailure
 }

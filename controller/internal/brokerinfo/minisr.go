@@ -1,56 +1,153 @@
 package brokerinfo
 
-// This file asks the brokers for the min.insync.replicas in their own files. It applies unless the metadata has one for the
-// topic, the broker or the cluster, and only a cluster with ELR (KIP-966) always has the last. The question needs a permission
-// that the other questions do not, so a refusal is no failure of the sizes.
+// This file has what the brokers' configs say about min.insync.replicas.
+//
+// The balancer needs the static value. It applies unless the metadata has one for the topic, the broker or the cluster, and
+// only a cluster with ELR (KIP-966) always has the last. The request needs a permission that DescribeLogDirs does not, so a
+// refusal is no failure of the sizes.
+//
+// The health checks need the applied value. Elections rely on the stored one, so they can lose acknowledged records if a
+// leader has accepted those with fewer replicas in sync.
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"time"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
 	"yakt/controller/internal/minisr"
+	"yakt/controller/query"
 )
 
-// minISRAnswer is what one process of a broker has answered. Its file cannot change while it runs.
-type minISRAnswer struct {
-	// epoch is the broker epoch of the process.
-	epoch int64
+const (
+	// settleTime is how long a broker may take to apply a new stored value, or to open its port, before that is reported.
+	settleTime = 10 * time.Second
+	// refreshInterval is the time between two requests to a broker that applies the stored value.
+	refreshInterval = time.Minute
+	// recheckInterval replaces it while the broker's latest answer is lower than the stored value.
+	recheckInterval = 5 * time.Second
+)
+
+var errNoMinISR = errors.New("its answer has no valid " + configs.MinISR)
+
+// storedMinISR is the value that the metadata sets for a broker, or 0, and since when this controller knows it.
+type storedMinISR struct {
 	value int
-	// err is why value is unknown. failures counts such errors in a row, and askedAt is the time of the latest.
-	err      error
-	failures int
-	askedAt  time.Time
+	since time.Time
 }
 
-// askMinISR returns the answer of a broker. It asks only if that process has not answered yet. Each refusal may be a line
-// in the broker's log, so the questions back off.
-func (c *Collector) askMinISR(ctx context.Context, b *image.Broker, now time.Time) minISRAnswer {
-	c.mu.Lock()
-	answer, known := c.minISRs[b.ID]
-	c.mu.Unlock()
-
-	if !known || answer.epoch != b.Epoch {
-		answer = minISRAnswer{epoch: b.Epoch}
-	} else {
-		backoff := min(time.Second<<min(answer.failures, maxDoublings), MaxDiskBackoff)
-		if answer.err == nil || now.Sub(answer.askedAt).Abs() < backoff {
-			return answer
-		}
-	}
-
-	answer.value, answer.err = c.Client.DescribeMinISR(ctx, b)
-	answer.askedAt = now
-	if answer.err != nil {
-		answer.failures++
-	}
-
+// Observe notes when the stored min.insync.replicas changes, and forgets the processes that are no longer registered.
+// Standbys call it too, so that a failover does not give the brokers another settleTime.
+func (c *ConfigCache) Observe(img *image.Image, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	goals.Put(&c.minISRs, b.ID, answer)
-	return answer
+
+	maps.DeleteFunc(c.entries, func(p process, _ *configsEntry) bool {
+		b, registered := img.Broker(p.id)
+		return !registered || b.Epoch != p.epoch
+	})
+
+	earlier := c.stored
+	c.stored = make(map[int32]storedMinISR, img.NumBrokers())
+	for b := range img.Brokers() {
+		stored := earlier[b.ID]
+		if value := minisr.OfBroker(img, b.ID); value != stored.value {
+			stored = storedMinISR{value: value, since: now}
+		}
+		c.stored[b.ID] = stored
+	}
+}
+
+// Refresh asks the active brokers with a stored min.insync.replicas whose answers are missing or old. It does not wait.
+func (c *ConfigCache) Refresh(img *image.Image, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for b := range img.Brokers() {
+		stored := c.stored[b.ID].value
+		if stored == 0 || !b.Active() || b.Manual() {
+			continue
+		}
+
+		interval := refreshInterval
+		if latest := c.entryOf(b).configs; latest != nil && latest.appliesLessThan(stored) {
+			interval = recheckInterval
+		}
+		c.askIfOlder(b, now, interval)
+	}
+}
+
+// appliesLessThan reports whether the broker is known to apply a lower min.insync.replicas than a given one.
+func (c *Configs) appliesLessThan(minISR int) bool {
+	return c.AppliedMinISR > 0 && c.AppliedMinISR < minISR
+}
+
+// MinISRs compares the stored min.insync.replicas with the configs of each broker that has been asked.
+func (c *ConfigCache) MinISRs(img *image.Image) map[int32]query.BrokerMinISR {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	all := map[int32]query.BrokerMinISR{}
+	for b := range img.Brokers() {
+		e := c.entries[process{b.ID, b.Epoch}]
+		if e == nil {
+			continue
+		}
+
+		result := query.BrokerMinISR{Stored: minisr.OfBroker(img, b.ID)}
+		if e.configs != nil {
+			result.Static = e.configs.StaticMinISR
+			result.Applied = e.configs.AppliedMinISR
+		}
+
+		// Only an active broker can lead, and no value is lower than 1.
+		if b.Active() && result.Stored > 1 {
+			if err := e.lastingError(); err != nil {
+				result.Unreadable = err.Error()
+			} else {
+				result.TooLow = e.provesLowerValue(result.Stored, c.stored[b.ID])
+			}
+		}
+		all[b.ID] = result
+	}
+	return all
+}
+
+// lastingError says why the applied value is unknown, or returns nil. A short series of failures does not count.
+func (e *configsEntry) lastingError() error {
+	if e.err != nil && e.askedAt.Sub(e.failingSince) >= settleTime {
+		return e.err
+	}
+	if e.configs != nil && e.configs.AppliedMinISR == 0 {
+		return errNoMinISR
+	}
+	return nil
+}
+
+// provesLowerValue reports whether the broker applies less than the stored value, although it has had time to apply that.
+func (e *configsEntry) provesLowerValue(stored int, observed storedMinISR) bool {
+	if e.configs == nil || observed.value != stored {
+		return false
+	}
+	return e.configs.appliesLessThan(stored) && e.readAt.Sub(observed.since) >= settleTime
+}
+
+// minISRAnswer is the static min.insync.replicas of a broker, or the reason why it is unknown.
+type minISRAnswer struct {
+	value int
+	err   error
+}
+
+// staticMinISR returns that answer, and waits for it if the broker has not been asked yet.
+func (c *ConfigCache) staticMinISR(ctx context.Context, b *image.Broker, now time.Time) minISRAnswer {
+	answer, err := c.fetch(ctx, b, now)
+	if err == nil && answer.StaticMinISR == 0 {
+		err = errNoMinISR
+	}
+	return minISRAnswer{value: answer.StaticMinISR, err: err}
 }
 
 // hasClusterMinISR reports whether the metadata overrides the files of all brokers.

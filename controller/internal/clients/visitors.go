@@ -3,7 +3,6 @@
 //	visitors.go  what kind of client is on each connection
 //	stuck.go     whether a client seems unable to reach the brokers
 //	ports.go     whether the brokers' ports are open
-//	files.go     the defaults in the brokers' files
 package clients
 
 // This file notes what each client has asked. Kafka's protocol has no field for what a client is up to, so its first

@@ -147,6 +147,8 @@ type Node struct {
 	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
+	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
+	BrokerMinISRs map[int32]query.BrokerMinISR `json:"brokerMinIsrs"`
 	// Learners has the members that do not vote yet.
 	Learners []int32 `json:"learners"`
 	// SilentBrokers has the brokers that do not serve, although the image takes them for active. It is there for

@@ -73,6 +73,7 @@ const (
 	AddBroker        Action = "add-broker"
 	AddReplicas      Action = "add-replicas"
 	SetMinISR        Action = "set-min-isr"
+	ApplyMinISR      Action = "apply-min-isr"
 	RaiseRate        Action = "raise-rate"
 	Unblock          Action = "unblock-goals"
 	PauseGoals       Action = "pause-goals"
@@ -192,6 +193,7 @@ var sentences = []struct {
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
 	{SetMinISR, "Set min.insync.replicas for the cluster with " +
 		"`kafka-configs.sh --entity-type brokers --entity-default`."},
+	{ApplyMinISR, "Set min.insync.replicas to the stored value in the properties file of NODES, and restart one broker at a time."},
 	{SetRack, "Set broker.rack in the settings of NODES, and restart what you change."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
 	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat your goal's command with --undo."},

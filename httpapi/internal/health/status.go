@@ -125,6 +125,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkFeaturesBehind(&checks)
 
 	// Does the cluster do what the settings say?
+	c.checkMinISRNotApplied(&checks)
+	c.checkConfigsUnchecked(&checks)
 	c.checkSettingsDiffer(&checks)
 	c.checkSettingsOverridden(&checks)
 	c.checkBrokersWithoutACL(&checks)

@@ -90,6 +90,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 		checkStopTakesOffline(&checks, harm)
 		checkStopBelowMinISR(&checks, harm)
 		checkMinISRUnknown(&checks, harm)
+		c.checkStopNeedsMinISR(&checks, brokers)
 		c.checkISRsUncertain(&checks, brokers)
 		c.checkStopNeedsFollower(&checks, brokers)
 		c.checkStopDuringMove(&checks, brokers)

@@ -1,0 +1,46 @@
+package client
+
+// This file asks a broker for its configs. No controller can read a broker's properties file, or see which values it applies.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/config"
+	"yakt/controller/image"
+)
+
+// describeConfigsWithSynonyms is the first version of DescribeConfigs that lists the overridden values too (KIP-226).
+const describeConfigsWithSynonyms = 1
+
+// AskConfigs asks a broker for some of its own configs, with their synonyms. It implements controller.Config.AskConfigs.
+func (bc *BrokerClient) AskConfigs(
+	ctx context.Context, b *image.Broker, names []string,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeSynonyms = true
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		ResourceName: strconv.Itoa(int(b.ID)),
+		ConfigNames:  names,
+	}}
+	resp, listener, err := bc.request(ctx, b, req, describeConfigsWithSynonyms)
+	if err != nil {
+		return nil, err
+	}
+
+	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
+	if len(resources) != 1 {
+		return nil, errors.New("its answer to DescribeConfigs does not describe it")
+	}
+	if resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return nil, fmt.Errorf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the "+
+			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.SizesConfigKey)
+	}
+	return resources[0].Configs, kerr.ErrorForCode(resources[0].ErrorCode)
+}

@@ -1,0 +1,89 @@
+package controller
+
+// This file connects the cache of the brokers' configs (internal/brokerinfo) to the rest of the controller.
+
+import (
+	"context"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/query"
+)
+
+// configsWatchInterval is the time between two looks at the stored min.insync.replicas and the age of the brokers' answers.
+const configsWatchInterval = time.Second
+
+// brokerConfigs has the controller's state for the configs of the brokers.
+type brokerConfigs struct {
+	cache *brokerinfo.ConfigCache
+	// hasDefaults says that the answers have the defaults of topics and groups. hasApplied says that they have the
+	// min.insync.replicas in effect.
+	hasDefaults, hasApplied bool
+	// lastWatch is when watchBrokerConfigs last ran. Only the run loop uses it.
+	lastWatch time.Time
+}
+
+func newBrokerConfigs(cfg *Config) brokerConfigs {
+	return brokerConfigs{
+		cache:       brokerinfo.NewConfigCache(cfg.configsRequest(), cfg.Logger),
+		hasDefaults: cfg.AskConfigs != nil || cfg.AskDefaults != nil,
+		hasApplied:  cfg.AskConfigs != nil,
+	}
+}
+
+// configsRequest returns the function that asks a broker for its configs, or nil if the Config has none.
+func (cfg *Config) configsRequest() func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
+	if cfg.AskConfigs != nil {
+		names := brokerinfo.ConfigNames()
+		return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
+			entries, err := cfg.AskConfigs(ctx, b, names)
+			return brokerinfo.ReadConfigs(entries, names), err
+		}
+	}
+
+	if cfg.AskDefaults == nil && cfg.AskMinISR == nil {
+		return nil
+	}
+	return func(ctx context.Context, b *image.Broker) (answer brokerinfo.Configs, err error) {
+		if cfg.AskDefaults != nil {
+			answer.Static, err = cfg.AskDefaults(ctx, b)
+		}
+		if cfg.AskMinISR != nil && err == nil {
+			answer.StaticMinISR, err = cfg.AskMinISR(ctx, b)
+		}
+		return answer, err
+	}
+}
+
+// watchBrokerConfigs keeps the cache up to date. The run loop calls it at each tick, also on a standby. It does not block.
+func (c *Controller) watchBrokerConfigs(now time.Time) {
+	state := &c.brokerConfigs
+	if !state.cache.CanAsk() || !due(state.lastWatch, configsWatchInterval, now) {
+		return
+	}
+	state.lastWatch = now
+
+	img := c.Image()
+	state.cache.Observe(img, now)
+	if state.hasApplied && c.Active() {
+		state.cache.Refresh(img, now)
+	}
+}
+
+// brokerDefaults returns the id of a real broker, and the defaults in its properties file. It may wait a moment for them.
+func (c *Controller) brokerDefaults(ctx context.Context, img *image.Image) (broker int32, defaults map[string]string, ok bool) {
+	if !c.brokerConfigs.hasDefaults {
+		return 0, nil, false
+	}
+	return c.brokerConfigs.cache.Defaults(ctx, img, c.clock())
+}
+
+// BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
+// controller keeps that up to date, and only with Config.AskConfigs.
+func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {
+	if !c.brokerConfigs.hasApplied {
+		return nil
+	}
+	return c.brokerConfigs.cache.MinISRs(c.Image())
+}

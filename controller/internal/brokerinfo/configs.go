@@ -1,0 +1,81 @@
+package brokerinfo
+
+// This file says which configs the controller needs from a broker, and reads them from its answer to DescribeConfigs.
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/configs"
+)
+
+// Configs is one answer of a broker about its configs. It is immutable.
+type Configs struct {
+	// Static has the keys of ConfigNames that the broker's properties file sets. They cannot change while it runs.
+	Static map[string]string
+	// StaticMinISR is the min.insync.replicas in that file, or else the broker's default. It is 0 if unknown.
+	StaticMinISR int
+	// AppliedMinISR is the min.insync.replicas that the broker applies to topics without their own. It is 0 if unknown.
+	AppliedMinISR int
+}
+
+// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, and the thread counts.
+func ConfigNames() []string {
+	definitions := slices.Collect(configs.Groups())
+	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
+		definitions = append(definitions, ofTopics.Def)
+	}
+
+	names := slices.Sorted(maps.Keys(configs.ThreadPools()))
+	for _, def := range definitions {
+		for _, synonym := range def.Synonyms {
+			names = append(names, synonym.Name)
+		}
+	}
+	return names
+}
+
+// ReadConfigs reads a broker's answer to DescribeConfigs, which must include synonyms. It ignores keys outside names.
+func ReadConfigs(entries []kmsg.DescribeConfigsResponseResourceConfig, names []string) Configs {
+	result := Configs{Static: map[string]string{}}
+	for _, entry := range entries {
+		for _, s := range entry.ConfigSynonyms {
+			if s.Source == kmsg.ConfigSourceStaticBrokerConfig && s.Value != nil && slices.Contains(names, s.Name) {
+				result.Static[s.Name] = *s.Value
+			}
+		}
+		if entry.Name == configs.MinISR {
+			result.StaticMinISR = positiveNumber(staticValue(entry))
+			result.AppliedMinISR = positiveNumber(entry.Value)
+		}
+	}
+	return result
+}
+
+// staticValue returns the value of a config in the broker's file, or else its default, or else nil.
+func staticValue(entry kmsg.DescribeConfigsResponseResourceConfig) *string {
+	own := kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Value: entry.Value, Source: entry.Source}
+	for _, source := range []kmsg.ConfigSource{kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig} {
+		for _, synonym := range append(entry.ConfigSynonyms, own) {
+			if synonym.Source == source && synonym.Value != nil {
+				return synonym.Value
+			}
+		}
+	}
+	return nil
+}
+
+// positiveNumber returns the number in a text, or 0 if the text is missing or no positive number.
+func positiveNumber(text *string) int {
+	if text == nil {
+		return 0
+	}
+	n, err := strconv.Atoi(*text)
+	if err != nil {
+		return 0
+	}
+	return max(n, 0)
+}

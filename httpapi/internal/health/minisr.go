@@ -1,0 +1,102 @@
+package health
+
+// This file checks that the brokers apply the stored min.insync.replicas. All other checks and the elections rely on that
+// value. A leader that applies a lower one acknowledges records that fewer replicas have than everybody believes.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"yakt/controller/image"
+)
+
+// checkMinISRNotApplied warns of the brokers that apply a lower min.insync.replicas than the stored one.
+func (c *cluster) checkMinISRNotApplied(checks *checkList) {
+	var found finding
+	for _, id := range c.brokersWithLowMinISR() {
+		found.addNode(kindBroker, id, c.describeLowMinISR(id))
+	}
+
+	summary := found.subjectWith("applies", "apply") + " a lower min.insync.replicas than the cluster stores, " +
+		"so records written with acks=all can be lost."
+	checks.add("MIN_ISR_NOT_APPLIED", Warning, found, summary, found.remedyForAll(ApplyMinISR))
+}
+
+// checkConfigsUnchecked notes the brokers whose configs the active controller cannot read.
+func (c *cluster) checkConfigsUnchecked(checks *checkList) {
+	var found finding
+	for _, id := range slices.Sorted(maps.Keys(c.active.BrokerMinISRs)) {
+		if reason := c.active.BrokerMinISRs[id].Unreadable; reason != "" {
+			found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
+		}
+	}
+
+	summary := "The configs of " + counted(found.total, "broker") + " cannot be read, " +
+		"so it is unknown whether the stored min.insync.replicas is in effect."
+	checks.add("BROKER_CONFIGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
+}
+
+// checkStopNeedsMinISR warns if a stop would leave a partition without a spare in-sync replica, and one of the remaining
+// brokers applies too low a min.insync.replicas. After one more failure, that broker would not refuse producers with
+// acks=all, but acknowledge records that too few replicas have.
+func (c *cluster) checkStopNeedsMinISR(checks *checkList, stopping []int32) {
+	low := c.brokersWithLowMinISR()
+
+	// The remedy is a restart of these brokers, so they must not block each other's stop.
+	if len(without(stopping, low...)) == 0 {
+		return
+	}
+
+	var found finding
+	for _, id := range without(low, stopping...) {
+		if c.stopReliesOnMinISROf(id, stopping) {
+			found.addNode(kindBroker, id, c.describeLowMinISR(id))
+		}
+	}
+
+	summary := "Some partitions would have no spare in-sync replica on brokers that apply a lower min.insync.replicas " +
+		"than the cluster stores."
+	checks.add("STOP_NEEDS_MIN_ISR", Warning, found, summary, found.remedyForAll(ApplyMinISR))
+}
+
+// stopReliesOnMinISROf reports whether a stop takes the last spare in-sync replica of a partition that a broker could
+// then lead with too low a min.insync.replicas.
+func (c *cluster) stopReliesOnMinISROf(broker int32, stopping []int32) bool {
+	applied := max(c.active.BrokerMinISRs[broker].Applied, 1) // A hidden value counts as the lowest.
+
+	relies := false
+	c.img.EachPartitionOfBroker(broker, func(topic *image.Topic, _ int32, p *image.Partition) bool {
+		if _, hasOwnValue := c.img.Config(image.ConfigTopic, topic.Name, "min.insync.replicas"); hasOwnValue {
+			return true
+		}
+
+		margin := c.marginOf(topic, p)
+		remaining := without(margin.Serving, stopping...)
+		leavesNoSpare := len(remaining) < len(margin.Serving) && len(remaining) <= margin.Needed
+		relies = leavesNoSpare && slices.Contains(remaining, broker) && applied < margin.Needed
+		return !relies
+	})
+	return relies
+}
+
+// brokersWithLowMinISR returns the brokers that are known to apply less than the stored value, in the order of their ids.
+func (c *cluster) brokersWithLowMinISR() []int32 {
+	var low []int32
+	for id, minISR := range c.active.BrokerMinISRs {
+		if minISR.TooLow {
+			low = append(low, id)
+		}
+	}
+	slices.Sort(low)
+	return low
+}
+
+// describeLowMinISR has the two values of such a broker, if the caller and this node may see them.
+func (c *cluster) describeLowMinISR(broker int32) string {
+	minISR := c.active.BrokerMinISRs[broker]
+	if minISR.Applied == 0 {
+		return valuesHidden
+	}
+	return c.ifValuesVisible(fmt.Sprintf("it applies %d, but the cluster stores %d", minISR.Applied, minISR.Stored))
+}
