@@ -192,7 +192,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
-		"controller/internal/minisr",
+		"controller/internal/minisr", "controller/configs",
 	},
 
 	"controller/internal/bestlog":   {"records", "controller/image", "controller/internal/goals"},
