@@ -49,7 +49,7 @@ func BenchmarkHealthyDrain(b *testing.B) {
 					q := harness.ListedQuorum(b)
 					for _, y := range q.Nodes {
 						y.Program = program
-						y.Configure(b, "yakt.sizes.listener.name="+access.listener)
+						y.Configure(b, "yakt.broker.client.listener.name="+access.listener)
 					}
 					q.StartAll(b)
 					c := startBalanced(b, q, 4)

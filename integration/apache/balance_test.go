@@ -89,8 +89,8 @@ func raiseFactor(t *testing.T) {
 // drainSecured lets the controllers ask for sizes over SASL_SSL, as a user without any ACL at first.
 func drainSecured(t *testing.T) {
 	s := harness.NewSecured(t, "scram")
-	own := append(lines(t, s.File("controller")), "yakt.sizes.listener.name=SECURE",
-		"yakt.sizes.client.config="+s.File("alice"))
+	own := append(lines(t, s.File("controller")), "yakt.broker.client.listener.name=SECURE",
+		"yakt.broker.client.config="+s.File("alice"))
 	if err := os.WriteFile(s.File("controller"), []byte(strings.Join(own, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}

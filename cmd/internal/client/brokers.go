@@ -2,7 +2,7 @@ package client
 
 // This file has the client with which the active controller asks brokers for what the metadata lacks: the sizes of
 // their replicas and disks (DescribeLogDirs), and where their logs end (ListOffsets, Fetch). The balancer, the policies
-// and elections need that. See "Sizes for the balancer" in docs/security.md.
+// and elections need that. See "Connect the controllers to the brokers" in docs/security.md.
 
 import (
 	"context"
@@ -61,24 +61,24 @@ type BrokerClient struct {
 // NewBrokerClient returns the client for a node's settings. If they name a properties file for it, it reads that, and
 // refuses one whose credentials could reach another host than a broker of the cluster.
 func NewBrokerClient(s config.Settings) (*BrokerClient, error) {
-	bc := &BrokerClient{listener: s.SizesListener, protocol: config.Plaintext}
-	if s.SizesConfig == "" {
+	bc := &BrokerClient{listener: s.BrokerClientListener, protocol: config.Plaintext}
+	if s.BrokerClientConfig == "" {
 		return bc, nil
 	}
 
 	if bc.listener == "" {
 		return nil, fmt.Errorf("%s needs %s; name the listener of the brokers that may get these credentials",
-			config.SizesConfigKey, config.SizesListenerKey)
+			config.BrokerClientConfigKey, config.BrokerClientListenerKey)
 	}
 	if err := bc.loadConfig(s); err != nil {
-		return nil, s.Mask(fmt.Errorf("%s=%s: %w", config.SizesConfigKey, s.SizesConfig, err))
+		return nil, s.Mask(fmt.Errorf("%s=%s: %w", config.BrokerClientConfigKey, s.BrokerClientConfig, err))
 	}
 	return bc, nil
 }
 
 // loadConfig reads the client's properties file, and sets up TLS and SASL from it.
 func (bc *BrokerClient) loadConfig(s config.Settings) error {
-	list, err := source.Read(source.Input{File: s.SizesConfig, Environ: os.Environ(), Client: true})
+	list, err := source.Read(source.Input{File: s.BrokerClientConfig, Environ: os.Environ(), Client: true})
 	if err != nil {
 		return err
 	}
@@ -100,10 +100,10 @@ func (bc *BrokerClient) loadConfig(s config.Settings) error {
 	if risk == "" {
 		return nil
 	}
-	if !s.SizesUnverified {
-		return fmt.Errorf("%s, or set %s=true", risk, config.SizesUnverifiedKey)
+	if !s.BrokerClientUnverified {
+		return fmt.Errorf("%s, or set %s=true", risk, config.BrokerClientUnverifiedKey)
 	}
-	bc.Warnings = append(bc.Warnings, config.SizesUnverifiedKey+": "+risk)
+	bc.Warnings = append(bc.Warnings, config.BrokerClientUnverifiedKey+": "+risk)
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (bc *BrokerClient) describeLogDirs(
 	dirs := resp.(*kmsg.DescribeLogDirsResponse)
 	if dirs.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the "+
-			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.SizesConfigKey)
+			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.BrokerClientConfigKey)
 	}
 	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
 }

@@ -33,7 +33,7 @@ const (
 	plainLogin = "sasl.mechanism=PLAIN\nsasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule " +
 		`required username="sizer" password="hush-hush";` + "\n"
 	anyHost = "ssl.endpoint.identification.algorithm=\n"
-	waiver  = config.SizesUnverifiedKey + "=true\n"
+	waiver  = config.BrokerClientUnverifiedKey + "=true\n"
 )
 
 // mockListener is a listener of a broker that accepts any credentials, and keeps all that it gets.
@@ -163,7 +163,7 @@ func logDirs(t *testing.T, settings, file string) (*client.BrokerClient, error) 
 		if err := os.WriteFile(name, []byte(file), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		settings += config.SizesConfigKey + "=" + filepath.ToSlash(name) + "\n"
+		settings += config.BrokerClientConfigKey + "=" + filepath.ToSlash(name) + "\n"
 	}
 	l, err := client.NewBrokerClient(cmdtest.Settings(t, settings))
 	if err == nil {
@@ -185,7 +185,7 @@ func brokerAt(listeners ...records.Endpoint) *image.Broker {
 	return &image.Broker{ID: 101, IncarnationID: records.UUID{1}, EndPoints: listeners}
 }
 
-const onInternal = config.SizesListenerKey + "=internal\n"
+const onInternal = config.BrokerClientListenerKey + "=internal\n"
 
 // credentials returns a client's file with a password, and a certificate for the same user.
 func credentials(t *testing.T, ca *harness.CA) string {
@@ -202,7 +202,7 @@ func TestWithoutSettingsOnlyPlaintextListenersAreAsked(t *testing.T) {
 	}
 	b.EndPoints = b.EndPoints[:1]
 	_, err = askDirs(t, "", "", b)
-	cmdtest.CheckRefused(t, err, "no PLAINTEXT listener", config.SizesListenerKey, config.SizesConfigKey)
+	cmdtest.CheckRefused(t, err, "no PLAINTEXT listener", config.BrokerClientListenerKey, config.BrokerClientConfigKey)
 	if got := secured.received(); got != "" {
 		t.Errorf("the listener with SASL got %q", got)
 	}
@@ -272,7 +272,7 @@ func TestFileThatExposesCredentialsNeedsTheWaiver(t *testing.T) {
 		"security.protocol=SASL_SSL\n" + plainLogin:       {"trust store", nil, -1},
 	} {
 		_, err := logDirs(t, onInternal, file)
-		cmdtest.CheckRefused(t, err, tc.risk, config.SizesUnverifiedKey)
+		cmdtest.CheckRefused(t, err, tc.risk, config.BrokerClientUnverifiedKey)
 		l, err := logDirs(t, onInternal+waiver, file)
 		if err != nil || !strings.Contains(strings.Join(l.Warnings, ""), tc.risk) {
 			t.Fatalf("with the waiver: %+v, %v", l, err)
@@ -293,15 +293,15 @@ func TestFileThatExposesCredentialsNeedsTheWaiver(t *testing.T) {
 func TestWrongFileIsRefused(t *testing.T) {
 	ca := harness.NewCA(t)
 	for _, tc := range [][3]string{
-		{"", credentials(t, ca), config.SizesListenerKey},
-		{onInternal + config.SizesConfigKey + "=/nowhere/c.properties\n", "", "/nowhere/c.properties"},
+		{"", credentials(t, ca), config.BrokerClientListenerKey},
+		{onInternal + config.BrokerClientConfigKey + "=/nowhere/c.properties\n", "", "/nowhere/c.properties"},
 		{onInternal, "process.roles=controller\n" + cmdtest.SecureFile(t, ca), "security.protocol is missing"},
 		{onInternal, "security.protocol=TLS\n", "does not exist"},
 		{onInternal, credentials(t, ca) + "ssl.truststore.location=/nowhere/ca.pem\n", "/nowhere/ca.pem"},
 		{onInternal, strings.Replace(credentials(t, ca), `hush";`, "hush", 1), "sasl.mechanism=PLAIN"},
 	} {
 		_, err := logDirs(t, tc[0], tc[1])
-		if cmdtest.CheckRefused(t, err, config.SizesConfigKey, tc[2]); strings.Contains(err.Error(), "hush") {
+		if cmdtest.CheckRefused(t, err, config.BrokerClientConfigKey, tc[2]); strings.Contains(err.Error(), "hush") {
 			t.Errorf("the error shows the password: %v", err)
 		}
 	}

@@ -40,7 +40,7 @@ func (bc *BrokerClient) AskConfigs(
 	}
 	if resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, fmt.Errorf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the "+
-			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.SizesConfigKey)
+			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.BrokerClientConfigKey)
 	}
 	return resources[0].Configs, kerr.ErrorForCode(resources[0].ErrorCode)
 }

@@ -164,10 +164,10 @@ func (bc *BrokerClient) connectAndIdentify(ctx context.Context, broker int32, at
 // noListenerError returns the error for a broker that has no listener which the settings allow.
 func (bc *BrokerClient) noListenerError() error {
 	if bc.listener == "" {
-		return fmt.Errorf("it has no %s listener; set %s and %s", bc.protocol, config.SizesListenerKey, config.SizesConfigKey)
+		return fmt.Errorf("it has no %s listener; set %s and %s", bc.protocol, config.BrokerClientListenerKey, config.BrokerClientConfigKey)
 	}
 	return fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
-		bc.listener, bc.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
+		bc.listener, bc.protocol, config.BrokerClientListenerKey, protocolKey, config.BrokerClientConfigKey)
 }
 
 // listenerError adds the name of a listener, and the settings to check, to the failure of a connection. It marks
@@ -176,5 +176,5 @@ func listenerError(listener string, err error) error {
 	if RejectsCredentials(err) {
 		err = refusalError{err}
 	}
-	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)
+	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.BrokerClientListenerKey, config.BrokerClientConfigKey)
 }

@@ -174,7 +174,7 @@ func (e wrongBrokerError) Error() string { return e.text }
 // out brokers before Kafka 4.4, which may be unable to give it.
 func checkIdentity(who identity, at address) error {
 	const remedy = "give each broker its own address in advertised.listeners, or name another listener in " +
-		config.SizesListenerKey
+		config.BrokerClientListenerKey
 
 	switch {
 	case who == anotherServer:

@@ -58,7 +58,7 @@ func (s *Settings) commonRows() map[string]string {
 			continue
 		}
 
-		key := s.keyInEffect(row.Key)
+		key := s.keyInEffect(s.givenKey(row))
 		if s.SecretProperties[key] || slices.Contains(s.Ignored, key) {
 			continue
 		}
@@ -110,7 +110,7 @@ func canonical(key, text string) string {
 	case "log.cleanup.policy", "sasl.enabled.mechanisms", "sasl.oauthbearer.expected.audience",
 		configs.PropertyExtraTopicConfigs, configs.PropertyExtraGroupConfigs:
 		return joinSet(SplitList(text), ",")
-	case SizesListenerKey, "yakt.client.listener.names":
+	case BrokerClientListenerKey, "yakt.client.listener.names":
 		return strings.ToUpper(strings.Join(SplitList(text), ","))
 	}
 

@@ -92,12 +92,12 @@ type Settings struct {
 	// AllowLessSecurity lets the node start although that turns off TLS, authentication or the cluster's authorizer.
 	AllowLessSecurity bool
 
-	// SizesListener is the name of the brokers' listener at which the balancer asks for the sizes of replicas.
-	SizesListener string
-	// SizesConfig is the file with the settings of TLS and SASL for that listener.
-	SizesConfig string
-	// SizesUnverified allows sending the credentials in that file without TLS, a trust store or a check of the host name.
-	SizesUnverified bool
+	// BrokerClientListener is the name of the brokers' listener to which the controller connects.
+	BrokerClientListener string
+	// BrokerClientConfig is the file with the settings of TLS and SASL for that listener.
+	BrokerClientConfig string
+	// BrokerClientUnverified allows sending the credentials in that file without TLS, a trust store or a check of the host name.
+	BrokerClientUnverified bool
 
 	// LeaderTimeout is controller.quorum.fetch.timeout.ms, after which a failing leader is replaced. It is 0 if unset.
 	LeaderTimeout time.Duration
@@ -219,7 +219,7 @@ func (s *Settings) derive() {
 
 	// Kafka's clients accept the name of a listener only in upper case.
 	s.ListenerName = strings.ToUpper(s.ListenerName)
-	s.SizesListener = strings.ToUpper(s.SizesListener)
+	s.BrokerClientListener = strings.ToUpper(s.BrokerClientListener)
 
 	if s.IdleTimeout <= 0 {
 		s.IdleTimeout = forever

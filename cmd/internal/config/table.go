@@ -24,6 +24,8 @@ import (
 type row struct {
 	// Key is the name of the setting in the properties file.
 	Key string
+	// OldKey is the name that the setting had in earlier releases, if any. It is still accepted.
+	OldKey string
 	// Flag is the flag as the help shows it, such as "-i, --node-id=ID".
 	Flag string
 	// Value parses a text for the setting, and stores the result.
@@ -65,12 +67,12 @@ const (
 	// MaxSessionKey sets the time after which a client has to authenticate again.
 	MaxSessionKey = "connections.max.reauth.ms"
 
-	// SizesListenerKey names the brokers' listener at which the balancer asks for the sizes of replicas.
-	SizesListenerKey = "yakt.sizes.listener.name"
-	// SizesConfigKey names the file with the settings of TLS and SASL for that listener.
-	SizesConfigKey = "yakt.sizes.client.config"
-	// SizesUnverifiedKey allows sending the credentials in that file to a broker that is not verified.
-	SizesUnverifiedKey = "yakt.sizes.allow.unverified"
+	// BrokerClientListenerKey names the brokers' listener to which the controller connects.
+	BrokerClientListenerKey = "yakt.broker.client.listener.name"
+	// BrokerClientConfigKey names the file with the settings of TLS and SASL for that listener.
+	BrokerClientConfigKey = "yakt.broker.client.config"
+	// BrokerClientUnverifiedKey allows sending the credentials in that file to a broker that is not verified.
+	BrokerClientUnverifiedKey = "yakt.broker.client.allow.unverified"
 )
 
 // LessSecurityFlag is the flag of Settings.AllowLessSecurity.
@@ -261,11 +263,15 @@ func brokerSection(s *Settings) section {
 		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
-		{Key: SizesListenerKey, Common: true, Value: optional(text(&s.SizesListener)), DefaultNote: "any with PLAINTEXT",
-			Meaning: "The listener at which the balancer [asks brokers for sizes](../security.md#sizes-for-the-balancer)."},
-		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
+		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true,
+			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT",
+			Meaning: "The brokers' listener at which the controller " +
+				"[queries their logs, disks and configs](../security.md#connect-the-controllers-to-the-brokers)."},
+		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
+			Value:   optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
 			Meaning: "TLS and SASL for that listener, as for `--command-config` of Kafka's tools."},
-		{Key: SizesUnverifiedKey, Common: true, Value: boolean(&s.SizesUnverified), Default: "false",
+		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
+			Value: boolean(&s.BrokerClientUnverified), Default: "false",
 			Meaning: "Send the credentials in that file without TLS, a trust store or a check of the host name."},
 	}}
 }

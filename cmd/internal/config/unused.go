@@ -59,9 +59,8 @@ func appliedIf(hasEffect bool) keyStatus {
 func (s *Settings) classifyKeys() (problems []error) {
 	inTable := map[string]bool{}
 	for _, row := range rows(s) {
-		if row.Key != "" {
-			inTable[row.Key] = true
-		}
+		inTable[row.Key] = true
+		inTable[row.OldKey] = true
 	}
 	guarded := guardedKeys()
 

@@ -12,9 +12,9 @@ import (
 func TestNodeDoesNotStartWithAWrongFileForSizes(t *testing.T) {
 	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
-	s.Addr, s.SizesListener, s.SizesConfig = "127.0.0.1:0", "INTERNAL", "/nowhere/sizes.properties"
+	s.Addr, s.BrokerClientListener, s.BrokerClientConfig = "127.0.0.1:0", "INTERNAL", "/nowhere/sizes.properties"
 	_, err := node.Start(t.Context(), s, node.Options{})
-	cmdtest.CheckRefused(t, err, config.SizesConfigKey, s.SizesConfig)
+	cmdtest.CheckRefused(t, err, config.BrokerClientConfigKey, s.BrokerClientConfig)
 	if left, err := os.ReadDir(s.DataDir); len(left) > 0 || err != nil {
 		t.Errorf("the data directory has %v: %v", left, err)
 	}

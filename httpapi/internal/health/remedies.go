@@ -169,7 +169,8 @@ var sentences = []struct {
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
 	{MakeRoom, "Make room on NODES: enlarge the disk, shorten the retention of large topics, or move replicas away, " +
 		"as `yakt rebalance` and the policy relieve.above do."},
-	{AllowSizes, `Let the controllers ask each broker at an address of its own; see "Sizes for the balancer" in docs/security.md.`},
+	{AllowSizes, `Let the controllers ask each broker at an address of its own; ` +
+		`see "Connect the controllers to the brokers" in docs/security.md.`},
 	{HoldPolicies, "If the broker is only away for planned work, run `yakt policy hold 2h`."},
 	{RenewCertificate, "Replace the certificate of NODES. A node loads a changed key store file by itself. " +
 		"Restart it if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
