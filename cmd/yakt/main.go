@@ -162,7 +162,7 @@ func newParser() *kong.Kong {
 		kong.ShortUsageOnError(),
 		commandGroups,
 		kong.Vars{"version": version.Current().String()},
-		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
+		kong.Vars{"server_help": "Running controllers; one is enough (default: $YAKT_SERVER, or 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
 	return kong.Must(&line, options...)

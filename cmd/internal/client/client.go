@@ -3,6 +3,7 @@
 // A Client is how a command talks to controllers, which may be Apache's or YAKt's:
 //
 //	client.go         the flags of all such commands, and connections for Kafka's protocol
+//	servers.go        finds the servers: in the flag, in a variable, or on this host
 //	commandconfig.go  TLS and SASL from the file of --command-config
 //	ask.go            tries one server after the other, and retries
 //	http.go           requests to the HTTP API
@@ -49,19 +50,10 @@ type Flags struct {
 
 	// serverIsDefault says that the user gave no --server, so that Client may replace it with a better guess.
 	serverIsDefault bool
-}
-
-// OrLocal returns flags for which --server is optional. Without it, the client talks to the first of these:
-//
-//   - the controller whose own properties file is the --command-config, which is the default in Strimzi's pods,
-//   - the node of this container,
-//   - a node that runs on this machine without flags.
-func (f Flags) OrLocal() Flags {
-	if f.Server == "" {
-		f.Server = config.Default().Addr
-		f.serverIsDefault = true
-	}
-	return f
+	// serverIsVariable says that Server comes from YAKT_SERVER.
+	serverIsVariable bool
+	// readOnly says that the command changes nothing.
+	readOnly bool
 }
 
 // HTTPClient returns the client for a command that uses the HTTP API. Such a command defaults to the local node, and
@@ -91,9 +83,12 @@ type Client struct {
 	// controllerAddr is the address of the controller whose credentials this client uses. It is empty if the client
 	// has credentials of its own, or none.
 	controllerAddr string
+	// packagedHint is what an error says about the packaged controller if the default server does not answer. It may be empty.
+	packagedHint string
 }
 
-// Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection.
+// Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection, except to
+// find out whether the default server of a read-only command answers.
 func (f Flags) Client() (*Client, error) {
 	// In one of Strimzi's pods, the node's own file has the only credentials that its controllers accept.
 	if file := config.StrimziFile(os.Environ()); file != "" && f.CommandConfig == "" {
@@ -101,21 +96,20 @@ func (f Flags) Client() (*Client, error) {
 		f = f.OrLocal()
 	}
 
-	c := &Client{Servers: config.SplitList(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
-
-	// The flag may have nothing but commas, as from "$A,$B" in a script that sets neither variable.
-	if f.Server != "" && len(c.Servers) == 0 {
-		return nil, ErrNoServer
+	servers, needsTLS, err := f.parseServers()
+	if err != nil {
+		return nil, err
 	}
-	for _, addr := range c.Servers {
-		if _, _, err := config.SplitAddr(addr); err != nil {
-			return nil, fmt.Errorf("--server: %w", err)
-		}
-	}
+	c := &Client{Servers: servers, Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
 
 	if c.HasConfig {
 		if err := c.loadCommandConfig(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
 			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
+		}
+	}
+	if needsTLS {
+		if err := c.requireTLS(); err != nil {
+			return nil, err
 		}
 	}
 
@@ -126,6 +120,8 @@ func (f Flags) Client() (*Client, error) {
 		if err := c.useContainerNode(); err != nil {
 			return nil, fmt.Errorf("cannot find the node of this container; add --server: %w", err)
 		}
+	case f.serverIsDefault:
+		c.considerPackagedFile(packagedFile, f.readOnly, os.Stderr)
 	}
 	return c, nil
 }
@@ -174,11 +170,11 @@ func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
 // for Kafka's protocol, and otherwise tells the server that another protocol follows the login.
 func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Conn, error) {
 	if c.Login == nil {
-		return security.Connect(ctx, addr, c.TLS)
+		return c.open(ctx, addr)
 	}
 
 	return c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
-		conn, err := security.Connect(ctx, addr, c.TLS)
+		conn, err := c.open(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -193,6 +189,12 @@ func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Con
 		}
 		return conn, nil
 	})
+}
+
+// open opens a connection with the TLS of the client, and sends nothing.
+func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := security.Connect(ctx, addr, c.TLS)
+	return conn, c.withPackagedHint(err)
 }
 
 // explainHangUp adds the likely causes to an error if the controller has closed the connection, and the user gave no

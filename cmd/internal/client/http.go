@@ -137,7 +137,7 @@ func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Reque
 // send sends a request on a connection of its own, with the credentials in login unless that is nil. Closing the
 // returned body closes the connection.
 func (c *Client) send(ctx context.Context, addr string, req *http.Request, login *sasl.Login) (io.ReadCloser, error) {
-	conn, err := security.Connect(ctx, addr, c.TLS)
+	conn, err := c.open(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (c *Client) roundTrip(
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
-		return nil, c.diagnoseNoHTTP(ctx, addr, req.Method)
+		return nil, c.withPackagedHint(c.diagnoseNoHTTP(ctx, addr, req.Method))
 	case resp.StatusCode != http.StatusOK:
 		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}

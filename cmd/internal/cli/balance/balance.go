@@ -255,7 +255,11 @@ func (*Goals) Help() string { return waitHelp }
 
 // Run implements cli.Command.
 func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	cluster, err := c.HTTPClient()
+	flags := c.Flags
+	if !c.changesGoals() {
+		flags = flags.ReadOnly()
+	}
+	cluster, err := flags.HTTPClient()
 	if err != nil {
 		return nil, err
 	}
@@ -278,18 +282,19 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	return result, err
 }
 
+// changesGoals reports whether the command has a limit, --pause or --resume.
+func (c *Goals) changesGoals() bool { return c.Pause || c.Resume || c.Limits != Limits{} }
+
 // storeChanges sends the limits, --pause and --resume to the controller. Without these flags it sends nothing.
 func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error {
-	changesPause := c.Pause || c.Resume
-	changesLimits := c.Limits != Limits{}
-	if !changesPause && !changesLimits {
+	if !c.changesGoals() {
 		return nil
 	}
 
 	// This request never has acceptStalls. That withdraws no earlier consent; only a new goal does.
 	request := c.Limits.request()
 	request.Store = new(true)
-	if changesPause {
+	if c.Pause || c.Resume {
 		request.Pause = &c.Pause // It is false with --resume.
 	}
 	return cluster.Change(ctx, "POST", goalsPath, request, new(query.Preview))

@@ -44,7 +44,8 @@ type ShowPolicies struct{ PolicyFlags }
 
 // Run implements cli.Command.
 func (c *ShowPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return c.send(ctx, nil)
+	readOnly := PolicyFlags{Flags: c.ReadOnly()}
+	return readOnly.send(ctx, nil)
 }
 
 // SetPolicies changes some policies.

@@ -40,7 +40,7 @@ func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := c.HTTPClient()
+	cluster, err := c.ReadOnly().HTTPClient()
 	if err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error)
 	if err := c.checkRange(); err != nil {
 		return nil, err
 	}
-	cluster, err := c.OrLocal().Client()
+	cluster, err := c.ReadOnly().OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ type Report struct {
 	Dir    *string `arg:"" optional:"" help:"Log directory of Apache's controller or broker, to judge instead of asking a shadow. It is only read."`
 	Config string  `placeholder:"FILE" help:"Properties file of the controllers that have written that directory's log."`
 
-	client.Flags `set:"server_help=A running shadow (default: 127.0.0.1:5090)."`
+	client.Flags `set:"server_help=A running shadow (default: $YAKT_SERVER, or 127.0.0.1:5090)."`
 	cli.Format
 }
 
@@ -45,7 +45,7 @@ func (c *Report) askShadow(ctx context.Context) (found judge.Report, err error) 
 	if c.Config != "" {
 		return found, errors.New("--config needs a directory; a running shadow asks the controllers for their settings")
 	}
-	flags := c.Flags
+	flags := c.OrVariable()
 	flags.Server = cmp.Or(flags.Server, defaultAddr)
 	shadow, err := flags.HTTPClient()
 	if err != nil {

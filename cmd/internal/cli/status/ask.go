@@ -122,7 +122,7 @@ func joinFailures(failures []error) error {
 	err := errors.Join(failures...)
 	anyAnswered := client.Status(err) != 0
 	if client.DialFailed(err) && !anyAnswered {
-		return fmt.Errorf("%w\nno controller answers; start one, or check --server (a shadow needs that flag too)", err)
+		return fmt.Errorf("%w\nno controller answers; set --server or YAKT_SERVER to a running controller or shadow", err)
 	}
 	return err
 }

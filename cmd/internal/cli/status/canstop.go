@@ -32,7 +32,7 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	cluster, err := c.HTTPClient()
+	cluster, err := c.ReadOnly().HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}

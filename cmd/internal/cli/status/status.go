@@ -47,7 +47,7 @@ func (*Status) Help() string {
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	cluster, err := c.HTTPClient()
+	cluster, err := c.ReadOnly().HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}

@@ -32,7 +32,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err := image.CheckTopicName(c.Topic); err != nil {
 		return nil, noAnswer(fmt.Errorf("the name of the topic is invalid: %w", err))
 	}
-	cluster, err := c.HTTPClient()
+	cluster, err := c.ReadOnly().HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}
