@@ -133,7 +133,7 @@ func (c *Backup) save(ctx context.Context, copyDir, file string, screen io.Write
 		return c.saveDirectory(copyDir, file, screen)
 	}
 
-	cluster, err := c.OrLocal().Client()
+	cluster, err := c.ReadOnly().OrLocal().Client()
 	if err != nil {
 		return savedBackup{}, err
 	}

@@ -28,7 +28,7 @@ type Broker struct {
 func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
-	cluster, err := c.Client()
+	cluster, err := c.OrVariable().Client()
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ type Check struct {
 
 // Run implements cli.Command.
 func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err error) {
-	cluster, err := c.Client()
+	cluster, err := c.OrVariable().Client()
 	if err != nil {
 		return nil, err
 	}

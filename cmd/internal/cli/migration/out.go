@@ -42,6 +42,10 @@ type Out struct {
 
 // Run implements cli.Command.
 func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	if !c.hasFlagsForStoppedNode() {
+		c.Flags = c.OrVariable()
+	}
+
 	// In one of Strimzi's pods, the client finds the pod's own controller.
 	meansOwnPod := config.StrimziFile(os.Environ()) != "" && !c.hasFlagsForStoppedNode()
 	if c.Server != "" || meansOwnPod {

@@ -22,7 +22,7 @@ type Status struct {
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	cluster, err := c.OrLocal().Client()
+	cluster, err := c.ReadOnly().OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}

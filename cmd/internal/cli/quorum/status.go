@@ -27,7 +27,7 @@ type Status struct {
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return runWithTimeout(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.ReadOnly(), c.run)
 }
 
 func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
