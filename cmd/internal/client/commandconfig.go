@@ -28,10 +28,8 @@ const protocolKey = "security.protocol"
 
 // loadCommandConfig reads the properties file of a client or of a controller, and applies it.
 func (c *Client) loadCommandConfig(file string, environ []string, warnings io.Writer) error {
-	list, err := source.Read(source.Input{File: file, Environ: environ, Client: true})
-	if err != nil {
-		return err
-	}
+	// An error here may only concern a client, such as a JAAS file without a section for one.
+	list, clientErr := source.Read(source.Input{File: file, Environ: environ, Client: true})
 
 	properties := config.NewValues(list).Properties()
 	if isControllerConfig(properties) {
@@ -47,16 +45,23 @@ func (c *Client) loadCommandConfig(file string, environ []string, warnings io.Wr
 		}
 		// A file that is not valid for a controller is read as that of a client.
 	}
+
+	if clientErr != nil {
+		return clientErr
+	}
 	return c.applyClientProperties(list, warnings)
 }
 
 // isControllerConfig reports whether properties look like those of a controller, and not like those of a client.
 func isControllerConfig(properties map[string]string) bool {
-	if properties[protocolKey] != "" {
-		return false
-	}
+	isForClients := properties[protocolKey] != ""
 	if roles, ok := properties["process.roles"]; ok {
-		return strings.Contains(roles, "controller")
+		// Servers ignore security.protocol, so it is a common stray line in their files. It only counts with a client's login.
+		hasClientLogin := isForClients && properties["sasl.mechanism"] != "" && properties["sasl.jaas.config"] != ""
+		return strings.Contains(roles, "controller") && !hasClientLogin
+	}
+	if isForClients {
+		return false
 	}
 	return properties["controller.listener.names"] != "" || properties["listener.security.protocol.map"] != ""
 }

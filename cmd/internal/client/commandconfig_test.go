@@ -45,3 +45,33 @@ func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
 		cmdtest.CheckRefused(t, err, want)
 	}
 }
+
+func TestStraySecurityProtocolInAControllersFileIsIgnored(t *testing.T) {
+	ca := harness.NewCA(t)
+	controller := controllerFileAt("127.0.0.1:3") + cmdtest.SecureFile(t, ca)
+	for _, stray := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT\nsasl.mechanism=PLAIN"} {
+		file := writeProperties(t, controller+"security.protocol="+stray)
+		c, err := client.Flags{CommandConfig: file}.OrLocal().Client()
+		if err != nil || c.TLS == nil || c.Login != nil || c.Servers[0] != "127.0.0.1:3" {
+			t.Errorf("with %q: %+v, %v", stray, c, err)
+		}
+	}
+
+	// One file may deliberately serve a controller and a client.
+	file := writeProperties(t, controller+"security.protocol=SASL_SSL\n"+scramOfAdmin+`"secret";`)
+	if c, err := (client.Flags{CommandConfig: file}).Client(); err != nil || c.Login == nil {
+		t.Errorf("with a client's login: %+v, %v", c, err)
+	}
+}
+
+func TestStraySecurityProtocolNeedsNoJAASSectionForClients(t *testing.T) {
+	jaas := writeProperties(t, `KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required `+
+		`username="admin" password="pw" user_admin="pw"; };`)
+	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+jaas)
+
+	file := writeProperties(t, controllerFileAt("127.0.0.1:3")+"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\n"+
+		"sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\nsecurity.protocol=SASL_PLAINTEXT\n")
+	if c, err := (client.Flags{CommandConfig: file}).Client(); err != nil || c.Login == nil {
+		t.Errorf("want the controller's login, got %+v, %v", c, err)
+	}
+}
