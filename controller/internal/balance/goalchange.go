@@ -87,8 +87,8 @@ func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
 	return nil
 }
 
-// checkHasEffect refuses to store settings without a goal, since they are only stored with one. But a policy that moves
-// replicas can be paused and resumed while it has no goal.
+// checkHasEffect refuses to store settings without a goal, since they are only stored with one. A pause and a resumption
+// always succeed, so that a script for a rolling restart need not know whether anything can move.
 func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 	if s.HasGoal() || len(change.Undo) > 0 || !change.Store {
 		return nil
@@ -99,7 +99,8 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 		return refuse(kerr.InvalidRequest, "There is no goal to change; for automatic moves, run `yakt policy set %s=%s`.",
 			goals.MoveRate, printed.Rate(change.Rate))
 	}
-	if automatic && change.Pause != nil {
+	hasSettings := change.Rate != 0 || change.DiskLimit != 0 || change.AcceptStalls
+	if change.Pause != nil && (automatic || !hasSettings) {
 		return nil
 	}
 	return refuse(kerr.InvalidRequest, "There is no goal to change; set one with `yakt drain` or `yakt rebalance`.")

@@ -266,9 +266,6 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err := c.storeChanges(ctx, cluster); err != nil {
 		return nil, err
 	}
-	if c.Pause {
-		cli.Line(screen, "No further move starts, not even for a policy, until `yakt goals --resume`.")
-	}
 
 	var result *progress
 	if c.Wait {
@@ -279,7 +276,19 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if result == nil {
 		return nil, err // As a cli.Result, the nil pointer would not be nil.
 	}
+
+	if c.Pause {
+		cli.Line(screen, "%s", describePause(result))
+	}
 	return result, err
+}
+
+// describePause says what --pause has achieved.
+func describePause(p *progress) string {
+	if len(p.Goals) == 0 && !p.PoliciesPaused {
+		return "There is nothing to pause: no goal is set, and no policy moves replicas. A goal that you add later starts at once."
+	}
+	return "No further move starts, not even for a policy, until `yakt goals --resume`."
 }
 
 // changesGoals reports whether the command has a limit, --pause or --resume.

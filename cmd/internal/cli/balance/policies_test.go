@@ -2,6 +2,7 @@ package balance
 
 import (
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cli/events"
 	"yakt/cmd/internal/cli/status"
@@ -65,4 +66,20 @@ func TestDeletedTopicCanBeCreatedAgainOnceItsProtectionIsLifted(t *testing.T) {
 	c.send("DELETE", "/v1/topics/orders", "")
 	c.start(&events.Command{Flags: c.flags, Recreate: true}).ends(true, "\nkafka-topics.sh --bootstrap-server BROKER --create "+
 		"--topic=orders --partitions 6 --replication-factor 2 --config cleanup.policy=compact,delete\n")
+}
+
+func TestPauseAndResumeSucceedWithNothingToPause(t *testing.T) {
+	t.Parallel()
+	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	c := newCluster(t, n)
+	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true, "nothing to pause")
+	c.start(&Goals{Flags: c.flags, Resume: true}).ends(true)
+	c.start(&Goals{Flags: c.flags, Pause: true, Limits: Limits{Rate: 1 << 20}}).ends(false)
+
+	// Such a pause stores nothing that would hold up a later policy.
+	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true)
+	c.start(&SetPolicies{PolicyFlags{Flags: c.flags}, []string{"repair.after=90m"}}).ends(true)
+	if query.PoliciesOf(n.Controller().Image(), time.Now(), func(string) bool { return true }).Paused {
+		t.Error("the new policy is paused")
+	}
 }
