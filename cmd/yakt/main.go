@@ -170,14 +170,10 @@ func newParser() *kong.Kong {
 
 // parse reads the arguments. It may change the parser, so each parser serves only one call.
 func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	args = helpAndVersionAsFlags(args)
+
 	beginsWithWord := len(args) > 0 && !strings.HasPrefix(args[0], "-")
 	if beginsWithWord {
-		// The server takes only flags, so this word must be a command. Without a default command, kong suggests
-		// the right spelling for a wrong one.
-		parser.Model.DefaultCmd = nil
-		if args[0] == "version" || args[0] == "help" {
-			return nil, fmt.Errorf("there is no command %s; run `yakt --%[1]s`", args[0])
-		}
 		if filepath.Ext(args[0]) != "" { // Kafka's script takes its file there.
 			return nil, fmt.Errorf("%.200q is no command; to start with a file of settings, put --config before it", args[0])
 		}
@@ -185,8 +181,41 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 			return nil, err
 		}
 	}
+	dropDefaultCommands(parser.Model.Node, args)
+
 	line, err := parser.Parse(args)
 	return line, suggestServerFlag(err, args)
+}
+
+// helpAndVersionAsFlags turns `yakt help COMMAND` into `yakt COMMAND --help`, and `yakt version` into `yakt --version`.
+func helpAndVersionAsFlags(args []string) []string {
+	if len(args) == 0 {
+		return args
+	}
+
+	rest := args[1:]
+	switch args[0] {
+	case "help":
+		return slices.Concat(helpAndVersionAsFlags(rest), []string{"--help"})
+	case "version":
+		return slices.Concat([]string{"--version"}, rest)
+	}
+	return args
+}
+
+// dropDefaultCommands removes the default command of a group wherever a word follows the group's name. Default commands take
+// only flags, so that word must be a subcommand. kong suggests the right spelling for a wrong one only without a default.
+func dropDefaultCommands(group *kong.Node, args []string) {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		return
+	}
+
+	group.DefaultCmd = nil
+	for _, command := range group.Children {
+		if command.Name == args[0] {
+			dropDefaultCommands(command, args[1:])
+		}
+	}
 }
 
 // suggestServerFlag adds to an error of the parser what the command takes in place of the addresses of Kafka's tools.

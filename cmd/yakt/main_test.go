@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/cli/shadow"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
 )
@@ -50,17 +51,57 @@ func TestServerIsTheDefaultCommand(t *testing.T) {
 }
 
 func TestMisspeltCommandGetsASuggestion(t *testing.T) {
-	if _, err := parse(newParser(), []string{"stauts"}); err == nil || !strings.Contains(err.Error(), `"status"`) {
-		t.Error(err)
+	for line, want := range map[string]string{
+		"stauts":        `"status"`,
+		"help stauts":   `"status"`,
+		"quorum stauts": `"status"`,
+		"policy sett":   `"set"`,
+		"shadow reprot": `"report"`,
+	} {
+		if _, err := parse(newParser(), strings.Fields(line)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", line, err, want)
+		}
 	}
+}
+
+func TestHelpAndVersionAreAlsoCommands(t *testing.T) {
+	output := func(line string) string {
+		var out strings.Builder
+		parser := newParser()
+		parser.Stdout, parser.Exit = &out, func(int) {}
+		parse(parser, strings.Fields(line))
+		return out.String()
+	}
+	for line, same := range map[string]string{"help": "--help", "help quorum add": "quorum add --help", "version": "--version"} {
+		if got := output(line); got == "" || got != output(same) {
+			t.Errorf("yakt %s prints:\n%s", line, got)
+		}
+	}
+}
+
+func TestServicesIgnoreTheVariableForTheServer(t *testing.T) {
+	t.Setenv("YAKT_SERVER", "not an address")
+
+	line, err := parse(newParser(), []string{"--environment"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := config.Load(line.Selected().Target.Interface().(server).Flags); err != nil || len(s.Properties) > 0 {
+		t.Errorf("a controller has the properties %v, and the error %v", s.Properties, err)
+	}
+
+	line, err = parse(newParser(), []string{"shadow"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	follow := line.Selected().Target.Addr().Interface().(*shadow.Follow)
+	cmdtest.CheckRefused(t, follow.Serve(t.Context(), nil, io.Discard), "add --server")
 }
 
 func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
 	for line, want := range map[string]string{
-		"version":                       "`yakt --version`",
-		"server.properties":             "--config",
-		"help":                          "`yakt --help`",
-		"shadow --bootstrap-server a:1": "use --server",
+		"server.properties":                        "--config",
+		"shadow --bootstrap-server a:1":            "use --server",
 		"quorum status --bootstrap-controller=a:1": "use --server",
 	} {
 		if _, err := parse(newParser(), strings.Fields(line)); err == nil || !strings.Contains(err.Error(), want) {

@@ -19,9 +19,10 @@ const commandsIntro = `# Commands
 This page is generated from the program; 'yakt COMMAND --help' says the same. A command exits with 0
 on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
 and otherwise with 1. Some, such as 'status', have codes of their own, which their sections give.
-'yakt --version' prints the version.
+'yakt help COMMAND' is the same as 'yakt COMMAND --help', and 'yakt version' or 'yakt --version' prints the version.
 
-Commands that talk to a cluster share these flags, and most commands have '--json':
+Commands that talk to a cluster share these flags, and most commands have '--json'. See also
+[How a command finds its server](configuration.md#how-a-command-finds-its-server).
 
 | flag | meaning |
 | --- | --- |
