@@ -27,6 +27,7 @@ import (
 	"yakt/cmd/internal/cli/probe"
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/cli/remedy"
+	"yakt/cmd/internal/cli/resources"
 	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/shadow"
 	"yakt/cmd/internal/cli/status"
@@ -51,6 +52,9 @@ type commandLine struct {
 	Config settings.Command `cmd:"" group:"run" help:"Check the settings of a controller without starting it."`
 	Probe  probe.Command    `cmd:"" group:"run" help:"Check that the controller on this machine is ready."`
 	Idle   idle             `cmd:"" group:"run" help:"Keep a container running without a controller, to repair its volume."`
+
+	Topics  resources.Topics  `cmd:"" group:"resources" help:"List, describe, create or delete topics."`
+	Brokers resources.Brokers `cmd:"" group:"resources" help:"List the registered brokers."`
 
 	Status  status.Status  `cmd:"" group:"check" help:"Show whether the cluster is healthy, and what to do if it is not."`
 	Why     status.Why     `cmd:"" group:"check" help:"Explain why partitions lack a leader or in-sync replicas."`
@@ -87,15 +91,16 @@ type commandLine struct {
 
 // commandGroups has the heading of each group of commands in the help.
 var commandGroups = kong.Groups{
-	"run":      "Run a controller:",
-	"check":    "Check a cluster:",
-	"repair":   "Repair a cluster:",
-	"balance":  "Move replicas and leaders:",
-	"policies": "Set policies:",
-	"quorum":   "Change the quorum:",
-	"data":     "Back up and inspect the metadata:",
-	"migrate":  "Migrate:",
-	"shell":    "Set up your shell:",
+	"run":       "Run a controller:",
+	"resources": "Work with topics and brokers:",
+	"check":     "Check a cluster:",
+	"repair":    "Repair a cluster:",
+	"balance":   "Move replicas and leaders:",
+	"policies":  "Set policies:",
+	"quorum":    "Change the quorum:",
+	"data":      "Back up and inspect the metadata:",
+	"migrate":   "Migrate:",
+	"shell":     "Set up your shell:",
 }
 
 func main() {

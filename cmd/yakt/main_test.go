@@ -52,11 +52,13 @@ func TestServerIsTheDefaultCommand(t *testing.T) {
 
 func TestMisspeltCommandGetsASuggestion(t *testing.T) {
 	for line, want := range map[string]string{
-		"stauts":        `"status"`,
-		"help stauts":   `"status"`,
-		"quorum stauts": `"status"`,
-		"policy sett":   `"set"`,
-		"shadow reprot": `"report"`,
+		"stauts":          `"status"`,
+		"help stauts":     `"status"`,
+		"quorum stauts":   `"status"`,
+		"topic list":      `"topics"`,
+		"topics craete t": `"create"`,
+		"policy sett":     `"set"`,
+		"shadow reprot":   `"report"`,
 	} {
 		if _, err := parse(newParser(), strings.Fields(line)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", line, err, want)

@@ -130,6 +130,18 @@ func (c *Client) Prefer(addrs ...string) {
 //
 // The change must be safe to repeat, because it goes to the next server if one does not answer.
 func (c *Client) Change(ctx context.Context, method, path string, body, result any) error {
+	return c.change(ctx, method, path, body, result, func(err error) bool { return !Refused(err) })
+}
+
+// ChangeOnce is Change for a request that must not be applied twice. A repeated deletion could remove a topic that somebody
+// has created meanwhile. So the request is only sent again if it has reached no node, or the node has not taken it.
+func (c *Client) ChangeOnce(ctx context.Context, method, path string, body, result any) error {
+	hadNoEffect := func(err error) bool { return DialFailed(err) || Status(err) == http.StatusServiceUnavailable }
+	return c.change(ctx, method, path, body, result, hadNoEffect)
+}
+
+// change implements Change and ChangeOnce. mayRepeat says whether the request goes to the next server after an error.
+func (c *Client) change(ctx context.Context, method, path string, body, result any, mayRepeat func(error) bool) error {
 	var content []byte
 	if body != nil {
 		var err error
@@ -144,7 +156,7 @@ func (c *Client) Change(ctx context.Context, method, path string, body, result a
 
 	sendTo := func(ctx context.Context, addr string) error {
 		err := c.doJSON(ctx, addr, method, path, content, result)
-		if Refused(err) {
+		if err != nil && !mayRepeat(err) {
 			return Final{err}
 		}
 		return err

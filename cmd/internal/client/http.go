@@ -152,7 +152,7 @@ func (c *Client) send(ctx context.Context, addr string, req *http.Request, login
 	return body, nil
 }
 
-// roundTrip writes a request to a connection, and returns the body of the response if its status is 200.
+// roundTrip writes a request to a connection, and returns the body of the response if its status is 200 or 201.
 func (c *Client) roundTrip(
 	ctx context.Context, conn net.Conn, addr string, req *http.Request, login *sasl.Login,
 ) (io.Reader, error) {
@@ -181,7 +181,7 @@ func (c *Client) roundTrip(
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
 		return nil, c.withPackagedHint(c.diagnoseNoHTTP(ctx, addr, req.Method))
-	case resp.StatusCode != http.StatusOK:
+	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated:
 		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}
 	return resp.Body, nil
@@ -206,7 +206,7 @@ func (b *responseBody) Close() error {
 	return b.conn.Close()
 }
 
-// readRefusal turns a response whose status is not 200 into an error.
+// readRefusal turns a response with any other status into an error.
 func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 	problem := &Problem{Addr: addr, Status: status}
 	err := json.NewDecoder(io.LimitReader(body, maxProblemBytes)).Decode(problem)

@@ -1,0 +1,134 @@
+package resources
+
+// This file has the commands that create and delete topics. They send one request for each topic.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+)
+
+// CreateTopics creates topics with the same settings.
+type CreateTopics struct {
+	client.Flags
+	cli.Format
+	Topics      []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the new topics."`
+	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
+	Replicas    *int32   `short:"r" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor)."`
+	TopicConfig []string `short:"c" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=60000. Can be repeated."`
+}
+
+// createRequest is the body of POST /v1/topics.
+type createRequest struct {
+	Name              string            `json:"name"`
+	NumPartitions     *int32            `json:"numPartitions,omitempty"`
+	ReplicationFactor *int32            `json:"replicationFactor,omitempty"`
+	Configs           map[string]string `json:"configs,omitempty"`
+}
+
+// Run implements cli.Command.
+func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	configs, err := parseConfigs(c.TopicConfig)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+
+	return changeEach(c.Topics, "created", func(name string, response any) error {
+		request := createRequest{Name: name, NumPartitions: c.Partitions, ReplicationFactor: c.Replicas, Configs: configs}
+		return cluster.ChangeOnce(ctx, "POST", topicsPath, request, response)
+	})
+}
+
+// parseConfigs returns the values of arguments such as retention.ms=60000, by key.
+func parseConfigs(args []string) (map[string]string, error) {
+	configs := map[string]string{}
+	for _, arg := range args {
+		key, value, hasValue := strings.Cut(arg, "=")
+		if key == "" || !hasValue {
+			return nil, fmt.Errorf("--topic-config: %.200q is not KEY=VALUE; write it like retention.ms=60000", arg)
+		}
+		if _, isRepeated := configs[key]; isRepeated {
+			return nil, fmt.Errorf("--topic-config: %.200q is given twice; remove one of them", key)
+		}
+		configs[key] = value
+	}
+	return configs, nil
+}
+
+// DeleteTopics deletes topics.
+type DeleteTopics struct {
+	client.Flags
+	cli.Format
+	Topics []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the topics."`
+	Yes    bool     `help:"Confirm the deletion. Without this flag, the command fails and deletes nothing."`
+}
+
+// Run implements cli.Command.
+func (c *DeleteTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	if err := checkTopicNames(c.Topics...); err != nil {
+		return nil, err
+	}
+	if !c.Yes {
+		return nil, fmt.Errorf("this would permanently delete %s with all records; add --yes to confirm", cli.List(c.Topics))
+	}
+	cluster, err := c.HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+
+	return changeEach(c.Topics, "deleted", func(name string, response any) error {
+		return cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, response)
+	})
+}
+
+// changeEach sends the request for each topic. It returns the topics that have changed, and the errors of the others.
+func changeEach(names []string, status string, send func(name string, response any) error) (cli.Result, error) {
+	result := changedTopics{Topics: []object[topic]{}, status: status}
+	var failures []error
+	for i, name := range names {
+		var response object[topic]
+		err := send(name, &response)
+		if err == nil {
+			result.Topics = append(result.Topics, response)
+			continue
+		}
+		failures = append(failures, fmt.Errorf("topic %s: %w", name, err))
+
+		// If the cluster does not answer, each further topic would only wait for another timeout.
+		skipped := names[i+1:]
+		if !client.Refused(err) && len(skipped) > 0 {
+			failures = append(failures, fmt.Errorf("no request was sent for %s", cli.List(skipped)))
+			break
+		}
+	}
+	return result, errors.Join(failures...)
+}
+
+// changedTopics is the result of CreateTopics and DeleteTopics.
+type changedTopics struct {
+	Topics []object[topic] `json:"topics"`
+	// status says what has happened to them.
+	status string
+}
+
+func (c changedTopics) Text(w io.Writer) {
+	if len(c.Topics) == 0 {
+		return
+	}
+
+	table := newTable(w)
+	cli.Line(table, "TOPIC\tSTATUS")
+	for _, t := range c.Topics {
+		cli.Line(table, "%s\t%s", t.fields.Name, c.status)
+	}
+	table.Flush()
+}

@@ -1,0 +1,159 @@
+package resources
+
+// This file has `yakt topics`, and those of its commands that only read.
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+)
+
+const topicsPath = "/v1/topics"
+
+// Topics has the subcommands of `yakt topics`.
+type Topics struct {
+	List     ListTopics    `cmd:"" default:"withargs" help:"List the topics. This is the default."`
+	Describe DescribeTopic `cmd:"" help:"Show the configs and partitions of a topic."`
+	Create   CreateTopics  `cmd:"" help:"Create topics."`
+	Delete   DeleteTopics  `cmd:"" help:"Delete topics with all their records."`
+}
+
+// checkTopicNames refuses the names that would change the meaning of a URL's path. The controller checks all others.
+func checkTopicNames(names ...string) error {
+	for _, name := range names {
+		if name == "" || name == "." || name == ".." {
+			return fmt.Errorf("%q is not a valid topic name", name)
+		}
+	}
+	return nil
+}
+
+func pathOfTopic(name string) string { return topicsPath + "/" + url.PathEscape(name) }
+
+// ListTopics lists the topics that the caller may describe.
+type ListTopics struct {
+	client.Flags
+	cli.Format
+	Search string `placeholder:"TEXT" help:"List only the topics with this text in their name."`
+}
+
+// Run implements cli.Command.
+func (c *ListTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	all, err := readPages(ctx, c.Flags, topicsPath, c.Search)
+	if err != nil {
+		return nil, err
+	}
+	return topicList{Topics: all.Topics}, nil
+}
+
+// topic is an entry of GET /v1/topics.
+type topic struct {
+	Name              string
+	TopicID           string
+	Internal          bool
+	NumPartitions     int
+	ReplicationFactor int
+	State             string
+}
+
+// topicList is the result of ListTopics.
+type topicList struct {
+	Topics []object[topic] `json:"topics"`
+}
+
+func (l topicList) Text(w io.Writer) {
+	table := newTable(w)
+	cli.Line(table, "NAME\tPARTITIONS\tREPLICAS\tSTATE")
+	for _, entry := range l.Topics {
+		t := entry.fields
+		cli.Line(table, "%s\t%d\t%d\t%s", t.Name, t.NumPartitions, t.ReplicationFactor, orDash(t.State))
+	}
+	table.Flush()
+}
+
+// DescribeTopic shows one topic.
+type DescribeTopic struct {
+	client.Flags
+	cli.Format
+	Topic string `arg:"" name:"TOPIC" help:"The name of the topic."`
+}
+
+// Run implements cli.Command.
+func (c *DescribeTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	if err := checkTopicNames(c.Topic); err != nil {
+		return nil, err
+	}
+	cluster, err := c.ReadOnly().HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+
+	var result topicDescription
+	if err := cluster.Change(ctx, "GET", pathOfTopic(c.Topic), nil, &result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// topicDetails is the response of GET /v1/topics/{name}.
+type topicDetails struct {
+	topic
+	// Configs is nil if the caller may not describe them.
+	Configs    map[string]string
+	Partitions []struct {
+		PartitionID            int32
+		Leader                 int32
+		LeaderEpoch            int32
+		Replicas               []int32
+		ISR                    []int32
+		EligibleLeaderReplicas []int32
+		State                  string
+	}
+}
+
+// topicDescription is the result of DescribeTopic.
+type topicDescription struct{ object[topicDetails] }
+
+func (d topicDescription) Text(w io.Writer) {
+	t := d.fields
+	table := newTable(w) // A line without tabs ends the columns, so each section is aligned separately.
+
+	cli.Line(table, "SUMMARY")
+	cli.Line(table, "NAME\t%s", t.Name)
+	cli.Line(table, "ID\t%s", t.TopicID)
+	cli.Line(table, "INTERNAL\t%t", t.Internal)
+	cli.Line(table, "PARTITIONS\t%d", t.NumPartitions)
+	cli.Line(table, "REPLICAS\t%d", t.ReplicationFactor)
+	cli.Line(table, "STATE\t%s", orDash(t.State))
+
+	cli.Line(table, "\nCONFIGS")
+	switch {
+	case t.Configs == nil:
+		cli.Line(table, "Hidden, because they need the permission DescribeConfigs on the topic.")
+	case len(t.Configs) == 0:
+		cli.Line(table, "None are set, so the brokers' defaults apply.")
+	default:
+		cli.Line(table, "KEY\tVALUE")
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+		cli.Line(table, "%s\t%s", key, t.Configs[key])
+	}
+
+	cli.Line(table, "\nPARTITIONS")
+	cli.Line(table, "PARTITION\tLEADER\tEPOCH\tREPLICAS\tISR\tELR\tSTATE")
+	for _, p := range t.Partitions {
+		leader := "none"
+		if p.Leader >= 0 {
+			leader = fmt.Sprint(p.Leader)
+		}
+		cli.Line(table, "%d\t%s\t%d\t%s\t%s\t%s\t%s", p.PartitionID, leader, p.LeaderEpoch,
+			joinIDs(p.Replicas), joinIDs(p.ISR), joinIDs(p.EligibleLeaderReplicas), orDash(p.State))
+	}
+	table.Flush()
+}
