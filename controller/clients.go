@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,8 +69,11 @@ func (c *Controller) askerOf(from access.Caller) brokerapis.Asker {
 // Brokers never list a controller. librdkafka drops a node that the next response lacks, together with its requests there.
 // So a client that can ask a broker must get the same nodes here.
 func (c *Controller) listsController(from access.Caller) bool {
-	if c.hideController || c.listController {
-		return c.listController
+	if c.listController || isInNetworks(from.Host, c.listControllerFor) {
+		return true
+	}
+	if c.hideController {
+		return false
 	}
 
 	// This runs for each Metadata request, so the context has only what chooses a broker's listener.
@@ -80,15 +84,31 @@ func (c *Controller) listsController(from access.Caller) bool {
 	return !q.BrokerCanServe() || c.brokerPorts.AllClosed(q.Image)
 }
 
+// isInNetworks reports whether the IP address of a caller is in one of the networks.
+func isInNetworks(host string, networks []netip.Prefix) bool {
+	if len(networks) == 0 {
+		return false
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil {
+		return false
+	}
+
+	// Prefix.Contains matches neither an address with a zone nor an IPv4 address in IPv6 form.
+	ip = ip.WithZone("").Unmap()
+	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(ip) })
+}
+
 // listsControllerInMetadata is listsController for Metadata. Clients choose their connections by it, so it also has the
-// active controller for those that may be unable to reach a broker.
+// active controller for a client that has shown that it cannot reach any broker.
 func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
-	img := c.Image()
 	listed := c.listsController(from)
-	if _, hasReal := dummies.FirstReal(img); !hasReal || c.hideController {
+	if _, hasReal := dummies.FirstReal(c.Image()); !hasReal {
 		return listed
 	}
-	listed = listed || c.visitors.WouldNotComeBack(ctx, from, img) || c.visitors.KeepsComingBack(ctx, from, img, req)
+	if !listed && !c.hideController {
+		listed = c.visitors.KeepsComingBack(ctx, from, req)
+	}
 
 	// A consumer has no use for a controller, and one of librdkafka would hang as soon as it gets through to a broker. So it
 	// is spared whatever the reason for the listing is, and even if that is a mistake.
@@ -108,7 +128,7 @@ func describeConfigs(
 ) (answer, error) {
 	// A tool with --bootstrap-controller gets this node's own defaults, as it does from Apache's controller.
 	_, hasReal := dummies.FirstReal(c.Image())
-	isListed := func() bool { return c.listsController(from) || c.visitors.WouldNotComeBack(ctx, from, c.Image()) }
+	isListed := func() bool { return c.listsController(from) }
 	ofBrokers := hasReal && !c.visitors.UsesControllersOnly(ctx, from, isListed)
 
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -124,29 +125,53 @@ func TestControllerIsListedWhileNoBrokerHasAnOpenPort(t *testing.T) {
 	}
 }
 
-func TestClientThatWouldNotComeBackIsToldOfTheControllerAtOnce(t *testing.T) {
+func TestRemoteClientOfAnyLibrarySeesOnlyTheBrokers(t *testing.T) {
 	c := startWithOrders(t, func(*Config) {})
-	visit(t, c, elsewhere, "app", "sarama").expectNodes("Sarama", 1, 1, 101)
-	visit(t, c, "127.0.0.1", "app", "sarama").expectNodes("Sarama on this machine", 101, 101)
-
 	register(t, c, 102)
-	client := visit(t, c, elsewhere, "app", "kgo")
-	client.expectNodes("franz-go with several brokers", 1, 1, 101)
-	visit(t, c, elsewhere, "app", "librdkafka").expectNodes("librdkafka", 101, 101)
+	for _, software := range []string{"sarama", "kgo", "librdkafka", clients.Java} {
+		visit(t, c, elsewhere, "app", software).expectNodes(software, 101, 101)
+	}
 
-	described := client.ask(&kmsg.DescribeClusterRequest{}).(*kmsg.DescribeClusterResponse)
-	if len(described.Brokers) != 1 || described.ControllerID != 101 {
-		t.Errorf("DescribeCluster, by which no client connects, got %+v", described)
+	old := visit(t, c, elsewhere, "app", "")
+	old.ask(&kmsg.ApiVersionsRequest{Version: 2})
+	old.expectNodes("a client that does not name its library", 101, 101)
+}
+
+func TestControllerIsListedForTheGivenNetworks(t *testing.T) {
+	for _, hide := range []bool{false, true} {
+		c := startWithOrders(t, func(cfg *Config) {
+			cfg.HideController = hide
+			cfg.ListControllerFor = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/28"), netip.MustParsePrefix("fe80::/64")}
+		})
+		for _, host := range []string{"192.0.2.7", "::ffff:192.0.2.7", "fe80:0:0:0:0:0:0:1%2"} {
+			visit(t, c, host, "app", "sarama").expectNodes(host, 1, 1, 101)
+		}
+		for _, host := range []string{"192.0.2.16", "127.0.0.1", ""} {
+			visit(t, c, host, "app", "sarama").expectNodes(host, 101, 101)
+		}
+
+		fenceBroker(t, c)
+		if !hide {
+			visit(t, c, "192.0.2.16", "app", "sarama").expectNodes("another network, with all brokers down", 1, 1)
+		}
 	}
 }
 
 func TestConsumerOfLibrdkafkaIsNeverToldOfTheController(t *testing.T) {
-	c := startWithOrders(t, func(cfg *Config) { cfg.ListController = true })
-	visit(t, c, elsewhere, "rdkafka", "librdkafka").expectNodes("an admin client", 1, 1, 101)
+	for _, listController := range []func(*Config){
+		func(cfg *Config) { cfg.ListController = true },
+		func(cfg *Config) {
+			cfg.HideController = true
+			cfg.ListControllerFor = []netip.Prefix{netip.MustParsePrefix(elsewhere + "/32")}
+		},
+	} {
+		c := startWithOrders(t, listController)
+		visit(t, c, elsewhere, "rdkafka", "librdkafka").expectNodes("an admin client", 1, 1, 101)
 
-	consumer := visit(t, c, elsewhere, "rdkafka", "librdkafka")
-	consumer.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "readers"})
-	consumer.expectNodes("a consumer", 101, 101)
+		consumer := visit(t, c, elsewhere, "rdkafka", "librdkafka")
+		consumer.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "readers"})
+		consumer.expectNodes("a consumer", 101, 101)
+	}
 }
 
 func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"net/netip"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,10 +23,12 @@ type Config struct {
 	ListenerName string
 	// HideController leaves the active controller out of the nodes that clients are told of. They see a
 	// broker as the controller instead, which forwards their requests. Without it and ListController, the
-	// controller is listed for each client that may be unable to reach a broker.
+	// controller is listed only for a client that is known to have no usable broker.
 	HideController bool
 	// ListController always includes the active controller in those nodes.
 	ListController bool
+	// ListControllerFor does so for the clients in these networks, even with HideController.
+	ListControllerFor []netip.Prefix
 	// DummyBrokers is the number of brokers without a process that this node registers at its own address when it becomes
 	// active, unless the cluster has a real broker. It needs Settings.Self.
 	DummyBrokers int

@@ -18,6 +18,7 @@ package controller
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,19 +41,20 @@ import (
 // Tick.
 type Controller struct {
 	// These fields do not change after New and Attach. Config explains most of them.
-	nodeID           int32
-	clusterID        string
-	listenerName     string
-	hideController   bool
-	listController   bool
-	dummyBrokers     int
-	clientListeners  []string
-	settings         *plan.Settings
-	propertyDefaults map[string]string
-	logger           *slog.Logger
-	clock            func() time.Time
-	onPanic          func(request, principal, host string, value any)
-	log              Log
+	nodeID            int32
+	clusterID         string
+	listenerName      string
+	hideController    bool
+	listController    bool
+	listControllerFor []netip.Prefix
+	dummyBrokers      int
+	clientListeners   []string
+	settings          *plan.Settings
+	propertyDefaults  map[string]string
+	logger            *slog.Logger
+	clock             func() time.Time
+	onPanic           func(request, principal, host string, value any)
+	log               Log
 	// ownEndpoints are the endpoints that this process registers. It is nil if it does not register.
 	ownEndpoints []records.VoterEndpoint
 
@@ -121,20 +123,21 @@ type Controller struct {
 func New(cfg Config) *Controller {
 	cfg.setDefaults()
 	c := &Controller{
-		nodeID:           cfg.NodeID,
-		listenerName:     cfg.ListenerName,
-		hideController:   cfg.HideController,
-		listController:   cfg.ListController,
-		dummyBrokers:     cfg.DummyBrokers,
-		clientListeners:  cfg.ClientListeners,
-		logger:           cfg.Logger,
-		onPanic:          cfg.OnPanic,
-		clock:            cfg.Clock,
-		settings:         &cfg.Settings,
-		propertyDefaults: cfg.PropertyDefaults,
-		visitors:         clients.Visitors{Clock: cfg.Clock},
-		brokerPorts:      clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
-		brokerConfigs:    newBrokerConfigs(&cfg),
+		nodeID:            cfg.NodeID,
+		listenerName:      cfg.ListenerName,
+		hideController:    cfg.HideController,
+		listController:    cfg.ListController,
+		listControllerFor: cfg.ListControllerFor,
+		dummyBrokers:      cfg.DummyBrokers,
+		clientListeners:   cfg.ClientListeners,
+		logger:            cfg.Logger,
+		onPanic:           cfg.OnPanic,
+		clock:             cfg.Clock,
+		settings:          &cfg.Settings,
+		propertyDefaults:  cfg.PropertyDefaults,
+		visitors:          clients.Visitors{Clock: cfg.Clock},
+		brokerPorts:       clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
+		brokerConfigs:     newBrokerConfigs(&cfg),
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()

@@ -5,6 +5,7 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -46,6 +47,20 @@ func parseListenerName(entry string) (string, error) {
 		return "", fmt.Errorf("%q is not the name of a listener; use only the name, such as EXTERNAL", entry)
 	}
 	return entry, nil
+}
+
+// parseNetwork reads a network in CIDR notation, or a single IP address.
+func parseNetwork(entry string) (netip.Prefix, error) {
+	network, err := netip.ParsePrefix(entry)
+	if ip, ipErr := netip.ParseAddr(entry); ipErr == nil {
+		network, err = ip.Unmap().Prefix(ip.Unmap().BitLen())
+	}
+
+	// Clients are matched by their IPv4 address, so a network such as ::ffff:10.0.0.0/104 would never apply.
+	if err != nil || network.Addr().Is4In6() {
+		return netip.Prefix{}, fmt.Errorf("%q is not a network; use CIDR notation such as 10.1.0.0/16, or an IP address", entry)
+	}
+	return network.Masked(), nil
 }
 
 // parseVoter reads an entry of controller.quorum.voters, which is ID@HOST:PORT.

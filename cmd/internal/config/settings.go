@@ -11,6 +11,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -68,6 +69,8 @@ type Settings struct {
 	Health string
 	// ListController says when the metadata for clients includes the active controller.
 	ListController Listing
+	// ListControllerFor has the networks whose clients always get the active controller. It may be empty.
+	ListControllerFor []netip.Prefix
 	// DummyBrokers is the number of brokers without a process that the node hosts, for tests.
 	DummyBrokers int
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. It may be empty.

@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -58,6 +59,13 @@ log.dirs=/data/from/file
 	}
 }
 
+func TestNetworksForTheControllerAcceptCIDRAndAddresses(t *testing.T) {
+	s := cmdtest.Settings(t, "yakt.list.controller.networks=10.1.2.3/16, 192.0.2.7,::ffff:192.0.2.8,2001:db8::/32")
+	if got, want := fmt.Sprint(s.ListControllerFor), "[10.1.0.0/16 192.0.2.7/32 192.0.2.8/32 2001:db8::/32]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestInvalidFlagsAreRefusedWithAdvice(t *testing.T) {
 	for name, test := range map[string]struct {
 		args []string
@@ -70,6 +78,7 @@ func TestInvalidFlagsAreRefusedWithAdvice(t *testing.T) {
 		"port out of range":     {[]string{"-a", "127.0.0.1:70000"}, []string{"70000", "invalid port"}},
 		"advertised wildcard":   {[]string{"--advertise", "0.0.0.0:5010"}, []string{"is a wildcard"}},
 		"advertised port 0":     {[]string{"--advertise", "localhost:0"}, []string{"localhost:0", "invalid port"}},
+		"host name as network":  {[]string{"--override", "yakt.list.controller.networks=admin"}, []string{"CIDR"}},
 		"negative node id":      {[]string{"--node-id=-3"}, []string{"at least 0"}},
 		"two listener names":    {[]string{"--listener-name", "A,B"}, []string{`the listener name "A,B"`}},
 		"empty listener name":   {[]string{"--listener-name", ""}, []string{`the listener name ""`}},

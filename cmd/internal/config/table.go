@@ -160,8 +160,11 @@ func listenerSection(s *Settings) section {
 			DefaultNote: "on 127.0.0.1 if clients need certificates",
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
-			DefaultNote: "for each client that may be unable to reach a broker",
+			DefaultNote: "only for a client that can use no broker",
 			Meaning:     "Include the active controller in the metadata for clients."},
+		{Key: "yakt.list.controller.networks", Common: true, Value: optional(list(&s.ListControllerFor, "networks", parseNetwork)),
+			Meaning: "Always [include it](configuration.md#admin-hosts-that-cannot-reach-the-brokers) for clients in these networks, " +
+				"such as 10.1.0.0/16."},
 		{Key: "yakt.client.listener.names", Common: true, Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
 			DefaultNote: "usually the brokers' inter-broker listener",
 			Meaning:     "The brokers' listeners for [clients of this node](configuration.md#clients-of-a-controller)."},

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/image"
 )
 
 // library is how a client names itself.
@@ -21,7 +20,7 @@ var (
 	librdkafka = library{"orders", "confluent-kafka-python", "2.16.2-rdkafka-2.16.0"}
 )
 
-const remote, local = "192.0.2.7", "127.0.0.1"
+const remote = "192.0.2.7"
 
 var onlyNodes = &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
 
@@ -45,39 +44,35 @@ func (c visitor) send(req kmsg.Request) { c.Note(c.ctx, c.from, req) }
 // ask sends Metadata, and reports whether the client counts as stuck.
 func (c visitor) ask(req *kmsg.MetadataRequest) bool {
 	c.send(req)
-	return c.KeepsComingBack(c.ctx, c.from, new(image.Image), req)
+	return c.KeepsComingBack(c.ctx, c.from, req)
 }
 
 // The times of the stuck clients are those of real ones whose connections to the brokers were rejected or dropped.
-func TestClientCountsAsStuckBeforeItGivesUp(t *testing.T) {
+func TestOnlyRetriesOnOneConnectionShowAStuckClient(t *testing.T) {
 	for name, tc := range map[string]struct {
 		library
-		host       string
 		reconnects bool
 		millis     []int64
 		stuck      bool
 	}{
-		"Java, rejected":           {java, remote, false, []int64{0, 100}, true},
-		"Java, dropped":            {java, local, false, []int64{0, 12_000}, true},
-		"franz-go, rejected":       {franz, remote, false, []int64{0, 500, 1300}, true},
-		"franz-go, dropped":        {franz, remote, true, []int64{0, 40_500}, true},
-		"franz-go in a tunnel":     {franz, local, false, []int64{0, 500, 1300, 2600}, true},
-		"librdkafka, rejected":     {librdkafka, remote, true, []int64{0, 60}, true},
-		"librdkafka, dropped":      {librdkafka, remote, true, []int64{0, 31_000}, true},
-		"librdkafka in a tunnel":   {librdkafka, local, true, []int64{0, 60, 1000, 2000, 3000}, true},
-		"Java's tools in a row":    {java, remote, true, []int64{0, 2000, 4000, 6000, 8000}, false},
-		"franz-go in a loop":       {franz, remote, false, []int64{0, 2, 4, 6, 8, 10}, false},
-		"a test that stalls twice": {franz, local, true, []int64{0, 900, 910, 1800, 1810, 2900}, false},
-		"a job in each minute":     {librdkafka, remote, true, []int64{0, 60_000, 120_000, 180_000}, false},
+		"Java, rejected":                {java, false, []int64{0, 100}, true},
+		"Java, dropped":                 {java, false, []int64{0, 12_000}, true},
+		"franz-go, rejected":            {franz, false, []int64{0, 500, 1300, 2600}, true},
+		"Java's tools in a row":         {java, true, []int64{0, 2000, 4000, 6000, 8000}, false},
+		"librdkafka's clients in a row": {librdkafka, true, []int64{0, 60, 1000, 2000, 3000, 4000, 35_000}, false},
+		"franz-go's clients in a row":   {franz, true, []int64{0, 500, 1300, 2600, 4000, 44_500}, false},
+		"franz-go in a loop":            {franz, false, []int64{0, 2, 4, 6, 8, 10}, false},
+		"franz-go that refreshes":       {franz, false, []int64{0, 10_000, 20_000, 30_000, 60_000}, false},
+		"a loop that stalls":            {franz, false, []int64{0, 900, 910, 1800, 1810, 2900}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var now time.Time
 			v := &Visitors{Clock: func() time.Time { return now }}
-			c := connect(t, v, tc.library, tc.host)
+			c := connect(t, v, tc.library, remote)
 			for i, millis := range tc.millis {
 				now = time.UnixMilli(1e12 + millis)
 				if tc.reconnects {
-					c = connect(t, v, tc.library, tc.host)
+					c = connect(t, v, tc.library, remote)
 				}
 				want := tc.stuck && i == len(tc.millis)-1
 				if got := c.ask(onlyNodes); got != want {
@@ -85,11 +80,11 @@ func TestClientCountsAsStuckBeforeItGivesUp(t *testing.T) {
 				}
 			}
 
-			if connect(t, v, tc.library, "192.0.2.8").ask(onlyNodes) {
-				t.Error("a client on another host counts as stuck")
+			if connect(t, v, tc.library, remote).ask(onlyNodes) {
+				t.Error("another client with the same address and client id counts as stuck")
 			}
 			now = now.Add(stuckFor)
-			if connect(t, v, tc.library, tc.host).ask(onlyNodes) {
+			if c.ask(onlyNodes) {
 				t.Error("the client counts as stuck for ever")
 			}
 		})
@@ -97,16 +92,18 @@ func TestClientCountsAsStuckBeforeItGivesUp(t *testing.T) {
 }
 
 func TestClientsThatWantMoreThanTheNodesAreNotStuck(t *testing.T) {
-	for _, next := range []kmsg.Request{&kmsg.FindCoordinatorRequest{}, &kmsg.MetadataRequest{Version: 12}} {
-		now := time.UnixMilli(1e12)
-		v := &Visitors{Clock: func() time.Time { return now }}
-		for range 10 {
-			now = now.Add(100 * time.Millisecond)
-			c := connect(t, v, librdkafka, remote)
-			if c.ask(onlyNodes) {
-				t.Fatalf("a client that goes on with %T counts as stuck", next)
-			}
-			c.send(next)
+	now := time.UnixMilli(1e12)
+	v := &Visitors{Clock: func() time.Time { return now }}
+	producer, consumer := connect(t, v, franz, remote), connect(t, v, franz, remote)
+	consumer.send(&kmsg.FindCoordinatorRequest{})
+
+	for range 10 {
+		now = now.Add(time.Second)
+		if producer.ask(onlyNodes) || producer.ask(&kmsg.MetadataRequest{Version: 12}) {
+			t.Fatal("a client that also asks for topics counts as stuck")
+		}
+		if consumer.ask(onlyNodes) {
+			t.Fatal("a consumer counts as stuck")
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package clients has what a controller needs beside the metadata to show a client what a broker would show it.
 //
 //	visitors.go  what kind of client is on each connection
-//	stuck.go     whether a client seems unable to reach the brokers
+//	stuck.go     whether a client has shown that it cannot reach the brokers
 //	ports.go     whether the brokers' ports are open
 package clients
 
@@ -27,7 +27,7 @@ const (
 	// coordinatorWait is how long a consumer of librdkafka may take to ask for its coordinator on a new connection. It does not
 	// wait for the answer to its first Metadata, so this has nothing to do with the network. A busy machine needs 20 ms.
 	coordinatorWait = 200 * time.Millisecond
-	// maxClients limits the clients that are remembered. Beyond it, all are forgotten, and a stuck one has to come back again.
+	// maxClients limits the clients that are remembered. Beyond it, all are forgotten.
 	maxClients = 10_000
 	// maxClientID is how much of a client id is remembered.
 	maxClientID = 200
@@ -48,16 +48,15 @@ type Visitors struct {
 type connection struct {
 	isJava       bool
 	isLibrdkafka bool
-	// asksOnce says that the client's library never asks its bootstrap server again, or gives up right afterwards.
-	asksOnce bool
 
 	askedForBrokers     bool
 	askedForCoordinator bool
 	// awaitedCoordinator says that a response has waited for coordinatorWait already.
 	awaitedCoordinator bool
 
-	// returns counts the questions of Java's client, which stays on its connection while it is stuck.
-	returns returns
+	retries retries
+	// stuckAt is when the client on this connection was last found to be stuck. It is zero if never.
+	stuckAt time.Time
 }
 
 // clientKey identifies a client across connections. Many processes share one, since each library has a default client id.
@@ -67,8 +66,7 @@ type clientKey struct{ host, clientID string }
 type client struct {
 	// wantsControllers says that its last question for nodes was for the controllers.
 	wantsControllers bool
-	returns          returns
-	// stuckAt is when it was last found to be stuck. It is zero if never.
+	// stuckAt is the latest stuckAt of its connections. It never decides which nodes a client sees.
 	stuckAt time.Time
 }
 
@@ -81,17 +79,12 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 			// Wrappers have names of their own. Most add librdkafka's version to theirs, or keep its default client id.
 			names := req.ClientSoftwareName + req.ClientSoftwareVersion + from.ClientID
 			conn.isLibrdkafka = strings.Contains(names, "rdkafka") || strings.HasPrefix(names, "confluent-kafka")
-			// kafka-go, aiokafka and KafkaJS use the versions that have no name.
-			conn.asksOnce = req.Version < 3 || req.ClientSoftwareName == "sarama"
 		})
 
 	case *kmsg.MetadataRequest:
 		v.with(ctx, from, func(conn *connection, c *client) {
 			conn.askedForBrokers = true
 			c.wantsControllers = false
-			if !asksOnlyForNodes(req) {
-				c.returns.retract(conn)
-			}
 		})
 
 	case *kmsg.DescribeClusterRequest:
@@ -101,10 +94,7 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 		})
 
 	case *kmsg.FindCoordinatorRequest:
-		v.with(ctx, from, func(conn *connection, c *client) {
-			conn.askedForCoordinator = true
-			c.returns.retract(conn)
-		})
+		v.with(ctx, from, func(conn *connection, _ *client) { conn.askedForCoordinator = true })
 	}
 }
 
@@ -175,7 +165,7 @@ func (v *Visitors) UsesControllersOnly(ctx context.Context, from access.Caller, 
 	v.with(ctx, from, func(conn *connection, c *client) {
 		possible = conn.isJava && !conn.askedForBrokers
 		wantsControllers = c.wantsControllers
-		stuck = c.isStuck(v.Clock())
+		stuck = isStillStuck(c.stuckAt, v.Clock())
 	})
 
 	// It may have asked another node for the controllers. But an ordinary client of Java only comes to a listed node.
