@@ -187,12 +187,13 @@ func (c *Controller) cluster() balance.Cluster {
 	accounts := c.BrokerAccounts()
 	img := c.Image()
 	return balance.Cluster{
-		Accounts:     accounts,
-		Image:        img,
-		Now:          c.clock(),
-		MinISR:       int(c.settings.MinISR),
-		Outdated:     c.votersBelow(img, goals.PoliciesLevel),
-		AbsentVoters: c.absentVoters(),
+		Accounts:       accounts,
+		Image:          img,
+		Now:            c.clock(),
+		MinISR:         int(c.settings.MinISR),
+		Outdated:       c.votersBelow(img, goals.PoliciesLevel),
+		AbsentVoters:   c.absentVoters(),
+		DummiesCatchUp: c.dummyCatchUp != nil,
 	}
 }
 

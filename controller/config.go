@@ -32,6 +32,9 @@ type Config struct {
 	// DummyBrokers is the number of brokers without a process that this node registers at its own address when it becomes
 	// active, unless the cluster has a real broker. It needs Settings.Self.
 	DummyBrokers int
+	// DummyCatchUp is the time after which a replica on a broker without a process joins the ISR, as long as no real
+	// broker is registered. With nil, it never does.
+	DummyCatchUp *time.Duration
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. For a broker with none of
 	// them, the controller chooses.
 	ClientListeners []string

@@ -48,6 +48,7 @@ type Controller struct {
 	listController    bool
 	listControllerFor []netip.Prefix
 	dummyBrokers      int
+	dummyCatchUp      *time.Duration
 	clientListeners   []string
 	settings          *plan.Settings
 	propertyDefaults  map[string]string
@@ -129,6 +130,7 @@ func New(cfg Config) *Controller {
 		listController:    cfg.ListController,
 		listControllerFor: cfg.ListControllerFor,
 		dummyBrokers:      cfg.DummyBrokers,
+		dummyCatchUp:      cfg.DummyCatchUp,
 		clientListeners:   cfg.ClientListeners,
 		logger:            cfg.Logger,
 		onPanic:           cfg.OnPanic,

@@ -1,7 +1,8 @@
 package controller
 
 // This file hosts the brokers of --dummy-brokers. They are registered without a process, at the address of the active
-// controller, which answers clients in their place. Package dummies says how they are recognized.
+// controller, which answers clients in their place. It also lets dummies catch up, with --dummy-catch-up. Package dummies
+// says how they are recognized.
 
 import (
 	"context"
@@ -86,6 +87,35 @@ func (c *Controller) dummyRegistrations(img *image.Image, epoch int64) []records
 		missing--
 	}
 	return recs
+}
+
+// catchUpTask returns the periodic task in which dummies join the ISRs, through the same plan as real followers.
+func (c *Controller) catchUpTask(delay time.Duration) *periodicTask {
+	catchUp := dummies.CatchUp{Delay: delay}
+	var requests []*kmsg.AlterPartitionRequest
+	return &periodicTask{
+		name:     "CatchUpDummies",
+		interval: tickInterval,
+		ready: func(now time.Time) bool {
+			requests = catchUp.Due(c.Image(), now)
+			return len(requests) > 0
+		},
+		plan: func(v *plan.View) plan.Result { return planCatchUp(v, requests) },
+	}
+}
+
+// planCatchUp plans the AlterPartition requests of dummy leaders. No two of them may name the same partition.
+func planCatchUp(v *plan.View, requests []*kmsg.AlterPartitionRequest) (result plan.Result) {
+	// A dummy in the ISR ends a reassignment, and the broker that it replaces then deletes the only real copy. A fenced
+	// broker has such copies too. The check is part of the plan, so no registration can come between it and the records.
+	if _, hasReal := dummies.FirstReal(v.Image); hasReal {
+		return plan.Result{}
+	}
+
+	for _, req := range requests {
+		result.Records = append(result.Records, plan.AlterPartition(v, req).Records...)
+	}
+	return result
 }
 
 // AwaitDummyBrokers returns once this node has replayed the log and, if it leads, clients can see the brokers of

@@ -128,7 +128,11 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().NumPartitions() > 0 },
 	}
 
-	return []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas}
+	tasks := []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas}
+	if c.dummyCatchUp != nil {
+		tasks = append(tasks, c.catchUpTask(*c.dummyCatchUp))
+	}
+	return tasks
 }
 
 // due reports whether an interval has passed since last. An interval of 0 never passes.

@@ -73,6 +73,7 @@ type Preview struct {
 	Blocked       NamedPartitions  `json:"blocked" doc:"The partitions that cannot move now."`
 	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that take no writes while they move."`
 	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
+	Endless       string           `json:"endless,omitempty" doc:"Why the moves can never finish, if they go to dummy brokers that do not catch up."`
 	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
 	Offset        int64            `json:"offset" doc:"A read with at least this offset includes the change. A dry run was planned on the metadata up to it."`
@@ -135,6 +136,7 @@ type Progress struct {
 	Goals      []Goal          `json:"goals" doc:"The stored goals, also those that policies have set."`
 	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
+	Endless    string          `json:"endless,omitempty" doc:"Why a running move can never finish, if it goes to a dummy broker that does not catch up."`
 	Moves      int             `json:"moves" doc:"Replicas to copy, as of the latest change of the goals."`
 	MovesLeft  int             `json:"movesLeft" doc:"The replicas that remain to be copied, including those that are being copied."`
 	Bytes      int64           `json:"bytes" doc:"The bytes to copy, as of the latest change of the goals."`

@@ -201,6 +201,10 @@ func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 	if err == nil || !strings.Contains(out, "real broker 7") {
 		t.Errorf("the flag beside a real broker: %v\n%s", err, out)
 	}
+	out, err = harness.RunYakt(t, "server", "-a", y.Addr, "-d", y.Dir, "--dummy-catch-up", "1s")
+	if err == nil || !strings.Contains(out, "real broker 7") {
+		t.Errorf("--dummy-catch-up beside a real broker: %v\n%s", err, out)
+	}
 	y.Args = nil
 	y.Start(t)
 
@@ -224,6 +228,45 @@ func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 	}
 	if warns() {
 		t.Error("status still warns after the remedy")
+	}
+}
+
+func TestDrainOntoDummiesNamesTheFlagThatLetsItFinish(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "3")
+	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "numPartitions": 3, "replicationFactor": 2}`)
+
+	const flag = "--dummy-catch-up"
+	out, err := harness.RunYakt(t, "drain", "103", "--server", y.Addr)
+	if err != nil || !strings.Contains(out, flag) || strings.Contains(out, "--wait") {
+		t.Errorf("the preview must name the flag, and offer no command that waits: %v\n%s", err, out)
+	}
+	for _, command := range [][]string{{"drain", "103", "--yes"}, {"goals"}} {
+		out, err := harness.RunYakt(t, append(command, "--wait", "--server", y.Addr)...)
+		exit, _ := errors.AsType[*exec.ExitError](err)
+		if exit == nil || exit.ExitCode() != 1 || !strings.Contains(out, flag) {
+			t.Errorf("%v: %v\n%s", command, err, out)
+		}
+	}
+
+	y.Stop(t)
+	y.Args = append(y.Args, flag+"=0s")
+	y.Start(t)
+	for _, command := range [][]string{{"goals"}, {"drain", "103", "--undo"}, {"rebalance", "--yes"}} {
+		if out, err := harness.RunYakt(t, append(command, "--wait", "--server", y.Addr)...); err != nil {
+			t.Fatalf("%v: %v\n%s", command, err, out)
+		}
+	}
+	topic, _ := y.MustMetadata(t).Topic("orders")
+	replicas := map[int32]int{}
+	for _, p := range topic.Partitions {
+		for _, id := range p.Replicas {
+			replicas[id]++
+		}
+	}
+	if want := map[int32]int{101: 2, 102: 2, 103: 2}; !reflect.DeepEqual(replicas, want) {
+		t.Errorf("after the rebalance, the brokers have these numbers of replicas: %v", replicas)
 	}
 }
 
@@ -266,7 +309,7 @@ func TestNodeAnswersOnlyForDummiesAtItsOwnAddress(t *testing.T) {
 	}
 }
 
-// TestExampleOfTheManualPasses runs the test in docs/testing.md, in a module of its own and with twelve dummies.
+// TestExampleOfTheManualPasses runs the tests in docs/testing.md, in a module of its own and with twelve dummies.
 // YAKT_EXAMPLE_RUNS repeats it.
 func TestExampleOfTheManualPasses(t *testing.T) {
 	harness.Long(t)
@@ -306,7 +349,8 @@ func TestExampleOfTheManualPasses(t *testing.T) {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
-	if passed := strings.Count(string(out), "--- PASS"); err != nil || strconv.Itoa(passed) != runs {
+	tests := strings.Count(example[1], "\nfunc Test")
+	if passed := strings.Count(string(out), "--- PASS") / tests; err != nil || strconv.Itoa(passed) != runs {
 		t.Fatalf("%d of %s runs have passed: %v\n%s", passed, runs, err, out)
 	}
 }

@@ -22,8 +22,8 @@ func Load(flags Flags) (Settings, error) {
 		err = errors.Join(s.checkBeside(), err)
 	}
 
-	if s.TakeOver && s.DummyBrokers > 0 {
-		err = errors.Join(err, errors.New("--dummy-brokers is only for tests, and --take-over for a real cluster; remove one of them"))
+	if flag := s.DummyFlag(); flag != "" && s.TakeOver {
+		err = errors.Join(err, fmt.Errorf("%s is only for tests, and --take-over for a real cluster; remove one of them", flag))
 	}
 
 	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.

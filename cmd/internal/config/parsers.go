@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"yakt/controller/access"
 	"yakt/raftlog"
@@ -61,6 +62,15 @@ func parseNetwork(entry string) (netip.Prefix, error) {
 		return netip.Prefix{}, fmt.Errorf("%q is not a network; use CIDR notation such as 10.1.0.0/16, or an IP address", entry)
 	}
 	return network.Masked(), nil
+}
+
+// parseCatchUp reads the value of --dummy-catch-up. The result is a pointer, because 0s differs from a missing flag.
+func parseCatchUp(text string) (*time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return nil, fmt.Errorf("%q is not a duration of 0 or more; use a number with a unit, such as 500ms or 2s", text)
+	}
+	return &d, nil
 }
 
 // parseVoter reads an entry of controller.quorum.voters, which is ID@HOST:PORT.

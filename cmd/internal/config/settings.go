@@ -73,6 +73,8 @@ type Settings struct {
 	ListControllerFor []netip.Prefix
 	// DummyBrokers is the number of brokers without a process that the node hosts, for tests.
 	DummyBrokers int
+	// DummyCatchUp is the time that a replica on a dummy broker needs to join the ISR. With nil, it never does.
+	DummyCatchUp *time.Duration
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. It may be empty.
 	ClientListeners []string
 	// EarlyFencing fences a broker as soon as its process has ended, and not only at the end of its session.
@@ -252,6 +254,17 @@ func (s *Settings) hasNewDataDir() bool {
 func (s *Settings) CleartextPlain() bool {
 	keyIsUnset := s.Properties[CleartextKey] == ""
 	return s.CleartextPasswords || keyIsUnset
+}
+
+// DummyFlag returns a given flag that is only for clusters without real brokers, or "" if there is none.
+func (s *Settings) DummyFlag() string {
+	switch {
+	case s.DummyBrokers > 0:
+		return "--dummy-brokers"
+	case s.DummyCatchUp != nil:
+		return "--dummy-catch-up"
+	}
+	return ""
 }
 
 // Listing says when clients are told of the active controller.

@@ -79,6 +79,8 @@ func TestInvalidFlagsAreRefusedWithAdvice(t *testing.T) {
 		"advertised wildcard":   {[]string{"--advertise", "0.0.0.0:5010"}, []string{"is a wildcard"}},
 		"advertised port 0":     {[]string{"--advertise", "localhost:0"}, []string{"localhost:0", "invalid port"}},
 		"host name as network":  {[]string{"--override", "yakt.list.controller.networks=admin"}, []string{"CIDR"}},
+		"catch-up without unit": {[]string{"--dummy-catch-up", "5"}, []string{"--dummy-catch-up", "500ms"}},
+		"negative catch-up":     {[]string{"--dummy-catch-up=-1s"}, []string{"--dummy-catch-up", "0 or more"}},
 		"negative node id":      {[]string{"--node-id=-3"}, []string{"at least 0"}},
 		"two listener names":    {[]string{"--listener-name", "A,B"}, []string{`the listener name "A,B"`}},
 		"empty listener name":   {[]string{"--listener-name", ""}, []string{`the listener name ""`}},

@@ -241,6 +241,8 @@ func brokerSection(s *Settings) section {
 			Meaning: "The longest time that such an election waits for the other replicas."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
 			Meaning: "For tests: register this many brokers without a process, for which this node answers."},
+		{Flag: "--dummy-catch-up=DURATION", Value: parsed(&s.DummyCatchUp, "duration", parseCatchUp), DefaultNote: "never",
+			Meaning: "For tests: dummy brokers join the ISR after this time, such as 1s, unless a real broker is registered."},
 		{Key: "num.partitions", Common: true, Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "Partitions of a new topic whose request names no number."},
 		{Key: "default.replication.factor", Common: true, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),

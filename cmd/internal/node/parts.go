@@ -51,6 +51,7 @@ func (n *Node) controllerConfig(
 		ListController:    settings.ListController == config.ListAlways,
 		ListControllerFor: settings.ListControllerFor,
 		DummyBrokers:      settings.DummyBrokers,
+		DummyCatchUp:      settings.DummyCatchUp,
 		ClientListeners:   settings.ClientListeners,
 		CutOff:            func() bool { return n.log.MayBeCutOff() },
 		Lease:             leaseFor(settings.LeaderTimeout),

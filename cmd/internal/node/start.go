@@ -66,11 +66,11 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 	n.attachLog()
 
 	// A test must find its brokers with the first request.
-	if settings.DummyBrokers > 0 {
+	if flag := settings.DummyFlag(); flag != "" {
 		wait.setReason("it needs an active controller to register the dummy brokers")
 		if err := n.controller.AwaitDummyBrokers(ctx); err != nil {
 			n.stopBackground = func() {} // Nothing runs in the background yet.
-			return nil, errors.Join(fmt.Errorf("--dummy-brokers: %w; leave the flag out, or name another directory with -d", err), n.Close())
+			return nil, errors.Join(fmt.Errorf("%s: %w; leave the flag out, or name another directory with -d", flag, err), n.Close())
 		}
 	}
 

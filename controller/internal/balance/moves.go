@@ -8,6 +8,7 @@ package balance
 // loses no records.
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -85,6 +86,12 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 	r.storeAndTakeSlots(p, m)
 	r.progress.RateNeeded = max(r.progress.RateNeeded, found.rateNeeded)
 	r.showRunning(p, m, found.problem)
+
+	reason, endless := r.cluster.WhyNoCatchUp(m.Add)
+	r.progress.Reason = cmp.Or(r.progress.Reason, reason)
+	if endless && workplan.IsWanted(r.state, p.topic, m) {
+		r.progress.Endless = reason
+	}
 
 	o := r.apply(p, r.decideCopying(p, m, progress, found.problem, reserved[m.Add]))
 

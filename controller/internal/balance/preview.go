@@ -59,6 +59,12 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 	preview.Notes = []string{} // never nil, for JSON
 	preview.Notes = append(preview.Notes, v.notesOnEvidence(&preview)...)
 	preview.Notes = append(preview.Notes, v.notesOnWaits(&preview)...)
+	if reason, endless := v.whyNoCatchUp(); reason != "" {
+		preview.Notes = append(preview.Notes, reason)
+		if endless {
+			preview.Endless = reason
+		}
+	}
 	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
 	if preview.Moves > 0 {
 		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
@@ -189,6 +195,16 @@ func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
 		notes = append(notes, v.survey.UnderReplicatedNote())
 	}
 	return notes
+}
+
+// whyNoCatchUp is Cluster.WhyNoCatchUp for all brokers that get a new replica.
+func (v *previewer) whyNoCatchUp() (reason string, endless bool) {
+	v.cluster.EachCopy(v.state, v.survey.Sizes, v.plan.AllTasks(), func(_, to int32, _ int64) {
+		ofTarget, isEndless := v.cluster.WhyNoCatchUp(to)
+		reason = cmp.Or(reason, ofTarget)
+		endless = endless || isEndless
+	})
+	return reason, endless
 }
 
 // notesOnResult says in which ways the cluster will not end up as the operator may expect.

@@ -1,6 +1,7 @@
 // Package dummies tells the kinds of brokers apart. A real broker has a process. A dummy has none: either it was registered
 // over HTTP with any address, or it is hosted, which means that --dummy-brokers has given it the active controller's address.
-// The controller answers clients in the place of each dummy at its own address, so that tests need no JVM.
+// The controller answers clients in the place of each dummy at its own address, so that tests need no JVM. catchup.go
+// simulates their replication.
 package dummies
 
 import (

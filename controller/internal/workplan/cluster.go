@@ -10,6 +10,7 @@
 //	plan.go     passes the cluster to package planner, and turns its result into tasks
 //	racks.go    warns of tasks that spread a partition worse over the racks
 //	loads.go    what the brokers hold before and after the tasks, and what remains to be copied
+//	dummies.go  why a move onto a dummy broker does not finish
 //	lists.go    small helpers for lists of brokers, names and partitions
 package workplan
 
@@ -39,6 +40,8 @@ type Cluster struct {
 	Outdated []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
 	AbsentVoters int
+	// DummiesCatchUp says that the controller runs with --dummy-catch-up.
+	DummiesCatchUp bool
 }
 
 // Serves reports whether there is evidence that a broker serves. Each move needs that.

@@ -121,7 +121,7 @@ func (*Options) Help() string {
 }
 
 // waitHelp is a part of the help of each command that has --wait.
-const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, or stay blocked for --timeout."
+const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, can never be reached, or stay blocked for --timeout."
 
 // request returns a request that sets the limits.
 func (l Limits) request() httpapi.GoalsRequest {

@@ -89,6 +89,8 @@ func (p *preview) printNextStep(w io.Writer) {
 	switch {
 	case p.options.Wait:
 		// The progress follows.
+	case p.Stored && p.Endless != "":
+		cli.Line(w, "\nThe goal is stored.") // A note says why there is nothing to wait for.
 	case p.Stored:
 		flags := append([]string{"--wait"}, p.options.connectionFlags()...)
 		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", query.Command("goals", nil, flags...))
@@ -98,6 +100,8 @@ func (p *preview) printNextStep(w io.Writer) {
 		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", planPath)
 	case planPath != "":
 		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", planPath, cli.Amount(len(p.Assignments), "partition"))
+	case p.Endless != "":
+		cli.Line(w, "\nNothing has changed.")
 	default:
 		p.printHowToStore(w)
 	}

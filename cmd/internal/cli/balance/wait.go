@@ -99,6 +99,10 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
 		}
 
+		if current.Endless != "" && current.State != query.GoalsPaused {
+			return current, errors.New("stopped waiting, and the goals stay stored. " + current.Endless)
+		}
+
 		switch current.State {
 		case query.GoalsReached:
 			err := current.confirmReached(ctx, cluster, goals)
