@@ -126,7 +126,7 @@ func TestPortZeroPrintsTheChosenPort(t *testing.T) {
 	p := harness.StartServer(t, "-a", "127.0.0.1:0", "-d", t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 	defer cancel()
-	printed := func(text string) bool { return strings.Contains(text, "get_metadata") }
+	printed := func(text string) bool { return strings.Contains(text, "kafka-server-start.sh") }
 	if err := p.Output().WaitFor(ctx, printed); err != nil {
 		t.Fatalf("%v\n%s", err, p.Output())
 	}

@@ -1,10 +1,11 @@
 package node
 
-// This file has the text that a server prints once it is up. It shows the server's addresses, and how to connect
-// the first broker of a cluster. Scripts may read the lines `address` and `cluster id`, so their names and format
-// never change.
+// This file has the text that a server prints once it is up. It shows the server's addresses, a first command, and how to
+// connect the first broker of a cluster. Without TLS and SASL it fits on a screen of 24 lines. Scripts may read the lines
+// `address` and `cluster id`, so their names and format never change.
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/records"
@@ -28,6 +30,8 @@ const (
 
 	// brokerIDDistance is how far the id that is suggested for a broker is from that of this controller.
 	brokerIDDistance = 100
+	// defaultBrokerPort is the port that is suggested for a broker, unless this controller uses it.
+	defaultBrokerPort = 9092
 )
 
 // singleReplica has the properties for clusters of fewer than three brokers. With Kafka's defaults, the topics of
@@ -167,14 +171,12 @@ func (w *lineWriter) indented(lines []string) {
 func (b banner) String() string {
 	var w lineWriter
 	b.writeAddresses(&w)
+	w.line("  try next    %s", b.nextCommand())
 	if b.needsBroker {
 		b.writeFirstBroker(&w)
 	}
-	if b.settings.HTTP != config.HTTPOff {
-		b.writeCurlCommand(&w)
-	}
-	if b.needsBroker && b.newDir {
-		b.writeNewClusterDefaults(&w)
+	if b.needsBroker && b.newDir && b.minISR != "" {
+		w.line("The cluster stores min.insync.replicas=%s, which overrides the brokers' files.", b.minISR)
 	}
 	return w.text.String()
 }
@@ -192,10 +194,16 @@ func (b banner) writeAddresses(w *lineWriter) {
 	}
 
 	w.line("YAKt controller %d is up and serves %s.", settings.NodeID, protocols)
-	w.line("")
 	w.line("  address     %s", b.listen)
 	if settings.Advertise != b.listen {
 		w.line("  advertised  %s", settings.Advertise)
+	}
+	if settings.HTTP != config.HTTPOff {
+		scheme := "http"
+		if settings.Uses("SSL") {
+			scheme = "https"
+		}
+		w.line("  web page    %s://%s/", scheme, settings.Advertise)
 	}
 	if b.health != "" {
 		w.line("  health      %s", b.health)
@@ -210,71 +218,35 @@ func (b banner) writeAddresses(w *lineWriter) {
 	}
 }
 
+// nextCommand returns a command that shows the state of the cluster.
+func (b banner) nextCommand() string {
+	name := "status"
+	if b.settings.HTTP == config.HTTPOff {
+		name = "quorum status" // It needs only Kafka's protocol.
+	}
+
+	flags := []string{"--server=" + b.settings.Advertise}
+	if b.settings.Uses("SSL") || b.settings.Uses("SASL") {
+		flags = append(flags, "--command-config=CLIENT.properties")
+	}
+	return query.Command(name, nil, flags...)
+}
+
 // writeFirstBroker writes the properties and the commands with which the operator starts a broker.
 func (b banner) writeFirstBroker(w *lineWriter) {
+	// The name of a metadata.version, such as 4.0-IV3, begins with Kafka's release.
+	release, _, _ := strings.Cut(b.level.String(), "-")
 	w.line("")
-	w.line("To connect a broker, put these lines into its properties file. Each node needs its own node.id.")
-	w.line("")
+	w.line("To connect a broker of Kafka %s or later, save this as broker.properties:", release)
 	w.indented(b.brokerProperties())
 
-	if len(b.otherVoters) > 0 { // For a single controller, brokerProperties has these already.
-		w.line("")
-		w.line("Consumer groups, share groups and transactions need three brokers. For a trial with fewer, add:")
-		w.line("")
-		w.indented(singleReplica)
-	}
-
 	clusterID := query.ShellWord(config.ClusterIDArgument(b.clusterID))
-	w.line("")
-	w.line("Then run these commands in the directory of Apache Kafka:")
-	w.line("")
-	w.line("  bin/kafka-storage.sh format -t %s -c FILE", clusterID)
-	w.line("  bin/kafka-server-start.sh FILE")
-	w.line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
+	w.line("Then run these commands in Kafka's directory:")
+	w.line("  bin/kafka-storage.sh format -t %s -c broker.properties", clusterID)
+	w.line("  bin/kafka-server-start.sh broker.properties")
 }
 
-// writeCurlCommand writes a first HTTP request, with the options that the security of the listener needs.
-func (b banner) writeCurlCommand(w *lineWriter) {
-	var optionsAndScheme string
-	switch b.settings.Protocol {
-	case "SSL":
-		optionsAndScheme = "--cacert CA.pem --cert CLIENT.pem https://"
-	case "SASL_SSL":
-		optionsAndScheme = "--cacert CA.pem -u USER https://"
-	case "SASL_PLAINTEXT":
-		optionsAndScheme = "-u USER http://"
-	default:
-		optionsAndScheme = "http://"
-	}
-
-	w.line("")
-	w.line("To see the cluster's metadata, run: curl %s%s/get_metadata", optionsAndScheme, b.settings.Advertise)
-}
-
-// writeNewClusterDefaults writes what a new cluster has stored without being asked, and how to change it.
-func (b banner) writeNewClusterDefaults(w *lineWriter) {
-	if b.minISR != "" {
-		w.line("")
-		w.line("The cluster stores min.insync.replicas=%s, which overrides the brokers' files. To change it:", b.minISR)
-		w.line("")
-		w.line("  bin/kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\")
-		w.line("    --entity-default --add-config min.insync.replicas=N")
-	}
-
-	if b.level < records.LatestMetadataVersion {
-		// The name of a metadata.version, such as 4.0-IV3, begins with Kafka's release.
-		release, _, _ := strings.Cut(records.LatestMetadataVersion.String(), "-")
-		w.line("")
-		w.line("A new cluster starts at metadata.version %v, for brokers from that release on. "+
-			"Once all nodes support %s, upgrade it:",
-			b.level, release)
-		w.line("")
-		w.line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s",
-			b.settings.Advertise, release)
-	}
-}
-
-// brokerProperties returns the properties of a broker on this machine.
+// brokerProperties returns the lines of the properties file of a broker on this machine.
 func (b banner) brokerProperties() []string {
 	brokerID := b.freeBrokerID()
 	controllerAddrs := map[int32]string{b.settings.NodeID: b.settings.Advertise}
@@ -284,20 +256,62 @@ func (b banner) brokerProperties() []string {
 	properties := []string{
 		"process.roles=broker",
 		fmt.Sprintf("node.id=%d", brokerID),
-		"listeners=PLAINTEXT://127.0.0.1:9092",
-		"controller.listener.names=" + b.settings.ListenerName,
-		"controller.quorum.bootstrap.servers=" + strings.Join(bootstrapServers, ","),
 		fmt.Sprintf("log.dirs=kafka-data/%d", brokerID),
-		// After a crash, producers wait until the followers fetch from the new leaders. These two shorten that.
-		"replica.fetch.backoff.ms=50",
-		"replica.fetch.wait.max.ms=100",
+		"controller.quorum.bootstrap.servers=" + strings.Join(bootstrapServers, ","),
 	}
+	properties = append(properties, b.brokerListenerProperties()...)
+	properties = append(properties, b.brokerSecurityProperties()...)
 
 	// Only a single controller assumes that this broker will be the only one.
 	if len(b.otherVoters) == 0 {
-		properties = append(properties, singleReplica...)
+		return append(properties, singleReplica...)
 	}
-	return append(properties, b.brokerSecurityProperties()...)
+	properties = append(properties, "# For a trial with fewer than three brokers, uncomment these:")
+	for _, property := range singleReplica {
+		properties = append(properties, "#"+property)
+	}
+	return properties
+}
+
+// brokerListenerProperties returns the properties that name the broker's own listener, and that of the controllers.
+func (b banner) brokerListenerProperties() []string {
+	// Kafka refuses a broker whose own listener has the name of the controllers' listener.
+	ofControllers := b.settings.ListenerName
+	own := config.Plaintext
+	if ofControllers == own {
+		own = "BROKER"
+	}
+
+	properties := []string{
+		fmt.Sprintf("listeners=%s://127.0.0.1:%d", own, b.freeBrokerPort()),
+		"controller.listener.names=" + ofControllers,
+	}
+	if own != config.Plaintext {
+		properties = append(properties, "inter.broker.listener.name="+own)
+	}
+
+	// Without a map, Kafka takes the name of a protocol for that protocol, and other controller listeners for PLAINTEXT.
+	protocol := cmp.Or(b.settings.Protocol, config.Plaintext)
+	if protocol != config.Plaintext || slices.Contains(plan.SecurityProtocols[:], ofControllers) {
+		properties = append(properties,
+			fmt.Sprintf("listener.security.protocol.map=%s:PLAINTEXT,%s:%s", own, ofControllers, protocol))
+	}
+	return properties
+}
+
+// freeBrokerPort returns a port that no known controller uses.
+func (b banner) freeBrokerPort() int {
+	addrs := append(slices.Collect(maps.Values(b.otherVoters)), b.listen, b.health)
+	for _, listener := range b.settings.AllListeners() {
+		addrs = append(addrs, listener.Addr, listener.Advertise)
+	}
+
+	port := defaultBrokerPort
+	hasPort := func(addr string) bool { return strings.HasSuffix(addr, fmt.Sprintf(":%d", port)) }
+	for slices.ContainsFunc(addrs, hasPort) {
+		port++
+	}
+	return port
 }
 
 // freeBrokerID returns a valid node id that no known controller has.
@@ -324,9 +338,9 @@ func (b banner) brokerSecurityProperties() []string {
 	if protocol == "" || protocol == "PLAINTEXT" {
 		return nil
 	}
-	properties := []string{"listener.security.protocol.map=PLAINTEXT:PLAINTEXT," + listenerName + ":" + protocol}
 
 	// The broker proves who it is with a certificate, or else with a password.
+	var properties []string
 	if protocol == "SSL" {
 		properties = append(properties, "ssl.keystore.type=PEM", "ssl.keystore.location=BROKER.pem")
 	} else {
