@@ -18,6 +18,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math/big"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,10 @@ const (
 	maxIterations = 16384
 )
 
+// errWrongNonce refuses a client whose second message has another nonce than the server has sent. Kafka 4 does so too.
+var errWrongNonce = refuse("the client has not repeated the server's SCRAM nonce; " +
+	"if it uses librdkafka, upgrade that to 2.6.1 or later")
+
 // hashes has the hash function of each mechanism of SCRAM.
 var hashes = map[string]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512}
 
@@ -39,6 +44,8 @@ type scramExchange struct {
 	mechanism string
 	// conversation is the library's state of the exchange. It is nil before the first message.
 	conversation *scram.ServerConversation
+	// nonceField is the field r=NONCE of the server's first answer, which the client has to repeat.
+	nonceField string
 
 	// otherCredential is derived from Token.OtherHMAC. It is nil unless the client names a token with two secrets.
 	otherCredential *Credential
@@ -87,6 +94,8 @@ func (x *scramExchange) answerFirst(ctx context.Context, message string) ([]byte
 	if authorizationID != "" && authorizationID != x.conversation.Username() {
 		return nil, errAuthorizationID
 	}
+
+	x.nonceField, _, _ = strings.Cut(reply, ",")
 	return []byte(reply), nil
 }
 
@@ -108,6 +117,11 @@ func (x *scramExchange) startConversation(message, nonce string, credentialOf fu
 
 // answerProof checks the client's second message, which proves that it knows the password.
 func (x *scramExchange) answerProof(message string) ([]byte, *Identity, error) {
+	// This does not depend on the user or the password, so the precise reason reveals nothing.
+	if !slices.Contains(strings.Split(message, ","), x.nonceField) {
+		return nil, nil, errWrongNonce
+	}
+
 	reply, err := x.conversation.Step(message)
 	if !x.conversation.Valid() && x.otherConversation != nil {
 		x.conversation = x.otherConversation

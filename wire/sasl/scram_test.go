@@ -129,6 +129,24 @@ func TestFinalMessageBelongsToTheFirst(t *testing.T) {
 	}
 }
 
+// librdkafka before 2.6.1 puts its own nonce before the one that the server has sent.
+func TestWrongNonceIsNotBlamedOnThePassword(t *testing.T) {
+	s, _ := scramServer(t)
+	for _, name := range []string{"alice", "unknown"} {
+		x, _ := s.Begin(ScramSHA512)
+		reply, _, err := x.Next(t.Context(), []byte("n,,n="+name+",r=client"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		nonce, _, _ := strings.Cut(strings.TrimPrefix(string(reply), "r="), ",")
+
+		_, id, err := x.Next(t.Context(), []byte("c=biws,r=client"+nonce+",p=AAAA"))
+		if id != nil || !errors.Is(err, errWrongNonce) || !errors.Is(err, ErrRefused) {
+			t.Errorf("%s: got %v, %v", name, id, err)
+		}
+	}
+}
+
 func TestAuthorizationIDMustBeTheUser(t *testing.T) {
 	s, _ := scramServer(t)
 	for message, want := range map[string]error{
