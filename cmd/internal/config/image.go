@@ -11,6 +11,9 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
+
+	"yakt/raftlog/migrate"
 )
 
 const (
@@ -81,8 +84,24 @@ func (s *Settings) useClusterIDVariable(text string) error {
 	if err != nil {
 		return fmt.Errorf("CLUSTER_ID: %w", err)
 	}
-	s.ClusterID = id
+	s.ClusterID = s.withoutLineEnding(id)
 	return nil
+}
+
+// withoutLineEnding removes the end of a line from the value of CLUSTER_ID. It gets there from a file with Windows line
+// endings, or from a Secret. A cluster that an earlier release has created with such an id keeps it.
+func (s *Settings) withoutLineEnding(id string) string {
+	trimmed := strings.TrimRight(id, "\r\n")
+	if trimmed == id {
+		return id
+	}
+	if stored, _, err := migrate.ReadIdentity(s.DataDir); err == nil && stored.Cluster == id {
+		return id
+	}
+
+	s.Values.Warnings = append(s.Values.Warnings,
+		"CLUSTER_ID ends with a line break, which YAKt ignores; remove it, because a broker may take it for a part of the id")
+	return trimmed
 }
 
 // checkImageProperties refuses the variables of a broker and those for Bitnami's image. If they were

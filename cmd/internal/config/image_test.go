@@ -48,3 +48,31 @@ func TestNewClusterTakesTheIDOfBitnamisVariable(t *testing.T) {
 		}
 	}
 }
+
+func TestLineEndingIsNoPartOfTheClusterIDUnlessItIsStored(t *testing.T) {
+	load := func(dir, variable string) string {
+		flags := config.NewFlags()
+		flags.Environment = true
+		flags.Environ = []string{"KAFKA_LOG_DIRS=" + dir, "CLUSTER_ID=" + variable}
+		s, err := config.Load(flags)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.ClusterID
+	}
+	for _, ending := range []string{"\r", "\n", "\r\n"} {
+		if got := load(t.TempDir(), "orders"+ending); got != "orders" {
+			t.Errorf("a new cluster gets the id %q", got)
+		}
+	}
+
+	for _, stored := range []string{"orders", "orders\r"} {
+		settings := cmdtest.SettingsIn(t.TempDir())
+		settings.ClusterID = stored
+		n, _ := cmdtest.RunNode(t, settings)
+		cmdtest.StopNode(t, n)
+		if got := load(settings.DataDir, "orders\r"); got != stored {
+			t.Errorf("the directory of the cluster %q gets the id %q", stored, got)
+		}
+	}
+}
