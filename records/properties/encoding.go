@@ -32,21 +32,37 @@ const (
 	asciiUnitsForUTF16 = 4
 )
 
-// decode returns the characters of a file.
-func decode(content []byte, encoding Encoding) (string, error) {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if beginsInUTF16(content, order) {
-			return decodeUTF16(content, order)
-		}
+// DecodeText returns the text in a file of any format: without a byte order mark, and in UTF-8 if the file is in UTF-16.
+// Other bytes stay as they are, even if they are not valid UTF-8.
+func DecodeText(content []byte) (string, error) {
+	if order, isUTF16 := byteOrderOf(content); isUTF16 {
+		return decodeUTF16(content, order)
 	}
-
 	content = bytes.TrimPrefix(content, []byte(string(byteOrderMark)))
-	content = trimPadding(content)
+	return string(trimPadding(content)), nil
+}
+
+// decode returns the characters of a properties file.
+func decode(content []byte, encoding Encoding) (string, error) {
+	text, err := DecodeText(content)
+	if _, isUTF16 := byteOrderOf(content); isUTF16 {
+		return text, err
+	}
 	if encoding == UTF8 {
 		// The conversion to runes replaces each invalid byte.
-		return string(bytes.Runes(content)), nil
+		return string([]rune(text)), nil
 	}
-	return decodeLatin1(content), nil
+	return decodeLatin1([]byte(text)), nil
+}
+
+// byteOrderOf returns the byte order of a file in UTF-16. It returns false for any other file.
+func byteOrderOf(content []byte) (_ binary.ByteOrder, isUTF16 bool) {
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if beginsInUTF16(content, order) {
+			return order, true
+		}
+	}
+	return nil, false
 }
 
 // trimPadding removes NUL bytes after the last line break. To Java they are just one more unknown key, so they must

@@ -69,6 +69,19 @@ func ReadFile(path string) ([]byte, error) {
 	return content, err
 }
 
+// ReadText is ReadFile followed by DecodeText.
+func ReadText(path string) (string, error) {
+	content, err := ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	text, err := DecodeText(content)
+	if err != nil {
+		return "", &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return text, nil
+}
+
 // Parse returns the properties in their order. An error names each line with a mistake, but quotes
 // no value, because that may be a password.
 func Parse(content []byte, encoding Encoding) ([]Property, error) {

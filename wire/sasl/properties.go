@@ -218,7 +218,7 @@ func (s *keySet) open(properties map[string]string, jaas string) error {
 
 // openFile takes the public keys from a file. It loads them at once, to report errors at the start.
 func (s *keySet) openFile(path string) error {
-	s.read = func(context.Context) ([]byte, error) { return smallfile.Read(path) }
+	s.read = func(context.Context) ([]byte, error) { return smallfile.ReadText(path) }
 	s.refreshInterval = keysFileInterval
 	s.retryBackoff = keysFileInterval
 

@@ -92,7 +92,7 @@ func tokenSource(properties map[string]string, module loginModule) (tokenFunc, e
 	}
 	if source.Scheme == "file" {
 		return func(context.Context) (string, error) {
-			text, err := smallfile.Read(source.Path)
+			text, err := smallfile.ReadText(source.Path)
 			return strings.TrimSpace(string(text)), err
 		}, nil
 	}

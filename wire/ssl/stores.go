@@ -98,6 +98,9 @@ func (s *storeConfig) readContent() ([]byte, error) {
 	if s.inline() {
 		return []byte(s.certificates + "\n" + s.key), nil
 	}
+	if s.kind == kindPEM {
+		return smallfile.ReadText(s.location)
+	}
 	return smallfile.Read(s.location)
 }
 

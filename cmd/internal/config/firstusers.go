@@ -36,7 +36,7 @@ func (s *Settings) useFirstUsers() []error {
 
 // addFirstUsersFromFile adds the users from a file with one entry on each line, and returns all problems.
 func (s *Settings) addFirstUsersFromFile(file string) (problems []error) {
-	content, err := properties.ReadFile(file)
+	text, err := properties.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		// An operator can delete the passwords after the first start. So only CheckFirstStart refuses this.
 		s.UsersFileErr = fmt.Errorf("--add-scram: %w; create the file, or omit the flag if the cluster exists", err)
@@ -46,7 +46,7 @@ func (s *Settings) addFirstUsersFromFile(file string) (problems []error) {
 		return []error{fmt.Errorf("--add-scram: %w", err)}
 	}
 
-	for i, line := range strings.Split(string(content), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
 		}

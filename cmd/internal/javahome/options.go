@@ -7,8 +7,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"yakt/records/properties"
 )
 
 // formatOptions are the options of a format.
@@ -73,9 +74,9 @@ func expandArgumentFiles(args []string) (expanded []string, firstErr error) {
 			continue
 		}
 
-		content, err := os.ReadFile(file)
+		text, err := properties.ReadText(file)
 		firstErr = cmp.Or(firstErr, err)
-		for line := range strings.Lines(string(content)) {
+		for line := range strings.Lines(text) {
 			expanded = append(expanded, strings.TrimRight(line, "\r\n"))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"yakt/records/properties"
 )
 
 // limit is the size of the largest file, in bytes. It is far above the trust stores of operating systems.
@@ -28,4 +30,17 @@ func Read(path string) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errTooLarge}
 	}
 	return content, err
+}
+
+// ReadText is Read for a text file. It drops a byte order mark and converts UTF-16 to UTF-8, as for a properties file.
+func ReadText(path string) ([]byte, error) {
+	content, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := properties.DecodeText(content)
+	if err != nil {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return []byte(text), nil
 }

@@ -73,13 +73,13 @@ func (l *List) readLoginModule(use mechanismUse, location string) (Value, error)
 	if err != nil {
 		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasFileProperty, err)
 	}
-	content, err := properties.ReadFile(path)
+	content, err := properties.ReadText(path)
 	if err != nil {
 		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasFileProperty, err)
 	}
 
 	// Java reads this file as UTF-8. The conversion to runes replaces each invalid byte with U+FFFD.
-	inUTF8 := string([]rune(string(content)))
+	inUTF8 := string([]rune(content))
 	file, err := sasl.ParseJAASFile(inUTF8)
 	if err != nil {
 		return Value{}, prefixLines(path, err)

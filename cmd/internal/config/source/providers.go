@@ -27,8 +27,6 @@ const (
 	// maxLookaheadBytes limits the search for the end of a lookahead in allowlist.pattern, each step of which compiles
 	// a regular expression.
 	maxLookaheadBytes = 1000
-	// byteOrderMark may begin a file in UTF-8, and is no part of its text.
-	byteOrderMark = "\uFEFF"
 )
 
 // A provider returns the text of ${name:path:key}. Its errors never quote what it has read, since that is a secret.
@@ -244,11 +242,11 @@ func readFileIn(dir, name string) (string, error) {
 		return "", missingf("the directory has no such file; add it")
 	}
 
-	content, err := properties.ReadFile(path)
-	if err == nil && !utf8.Valid(content) {
+	text, err := properties.ReadText(path)
+	if err == nil && !utf8.ValidString(text) {
 		err = errors.New("the file is not valid UTF-8; save it in that encoding")
 	}
-	return strings.TrimPrefix(string(content), byteOrderMark), err
+	return text, err
 }
 
 // allowedPaths is the parameter allowed.paths, which lists the directories and files that a provider may read. As in
