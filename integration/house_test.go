@@ -122,7 +122,7 @@ var mayImport = map[string][]string{
 	},
 	"wire/internal/connlimit": {"wire/shares"},
 	"wire/internal/frame":     {},
-	"wire/internal/smallfile": {},
+	"wire/internal/smallfile": {"records/properties"},
 	"wire/sasl":               {"wire/internal/smallfile", "wire/shares", "wire/ssl"},
 	"wire/shares":             {},
 	"wire/ssl":                {"wire/internal/smallfile", "wire/ssl/internal/keystore"},
@@ -175,7 +175,7 @@ var mayImport = map[string][]string{
 		"controller/internal/brokerinfo", "controller/internal/goals",
 	},
 	"controller/internal/brokerapis": {"records", "controller/image", "controller/query", "controller/internal/dummies"},
-	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query", "controller/internal/dummies"},
+	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query"},
 	"controller/internal/dummies":    {"records", "controller/image"},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
@@ -188,7 +188,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/workplan": {
 		"records", "controller/image", "controller/query", "controller/internal/brokerinfo",
-		"controller/internal/goals", "controller/internal/planner", "controller/internal/minisr",
+		"controller/internal/goals", "controller/internal/planner", "controller/internal/minisr", "controller/internal/dummies",
 	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
