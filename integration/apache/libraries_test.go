@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,34 +54,113 @@ var libraries = map[string]func(*testing.T) *exec.Cmd{
 	"kafka-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoApplication(t), "kafka-go") },
 }
 
+// clientRoute is the way by which the applications reach their bootstrap server.
+type clientRoute string
+
+const (
+	// onLoopback has all processes on one host.
+	onLoopback clientRoute = "loopback"
+	// fromAnotherHost has each controller, the brokers and the applications in network namespaces of their own.
+	fromAnotherHost clientRoute = "direct"
+	// throughForwardedPort is fromAnotherHost with a published port. The controllers' own addresses are out of reach.
+	throughForwardedPort clientRoute = "forwarded"
+)
+
+// The first three namespaces are those of the controllers.
+const (
+	brokersNamespace      = 3
+	applicationsNamespace = 4
+)
+
 // TestClientLibrariesBootstrapAtAStandby gives an application of each library only the address of a standby.
-// Each creates and describes a topic, produces and consumes. The same processes, with the same client objects,
-// do so again after a failover, and after all brokers have stopped and returned.
+// Each lists the brokers, creates and describes a topic, produces and consumes. The same processes, with the same
+// client objects, do so again after a failover, and after all brokers have stopped and returned.
 //
-// YAKT_CLIENTS=all runs all libraries, and YAKT_CLIENTS=NAME a single one.
+// YAKT_CLIENTS=all runs all libraries, and YAKT_CLIENTS=NAME a single one. YAKT_ROUTE selects the route in the same way.
+// The default is loopback; the others need root.
 func TestClientLibrariesBootstrapAtAStandby(t *testing.T) {
 	needClients(t)
 	names := selection(t, "YAKT_CLIENTS", slices.Sorted(maps.Keys(libraries)))
+	routes := []string{string(onLoopback), string(fromAnotherHost), string(throughForwardedPort)}
+	for _, name := range selection(t, "YAKT_ROUTE", routes) {
+		t.Run(name, func(t *testing.T) { testLibraries(t, names, clientRoute(name)) })
+	}
+}
+
+// clientsCluster is the cluster that the applications use.
+type clientsCluster struct {
+	// network is nil for the route onLoopback.
+	network *harness.Network
+	quorum  *harness.Quorum
+	standby *harness.Yakt
+	brokers []*Broker
+	// bootstrap is the address at which the applications reach the standby.
+	bootstrap string
+}
+
+// startClientsCluster starts three controllers and the brokers 101 and 102.
+func startClientsCluster(t *testing.T, via clientRoute) *clientsCluster {
+	c := new(clientsCluster)
+	if via == onLoopback {
+		c.quorum = harness.StartQuorum(t)
+	} else {
+		var err error
+		if c.network, err = harness.StartNetwork(t, applicationsNamespace+1); err != nil {
+			t.Fatalf("the route %s needs network namespaces: %v", via, err)
+		}
+		c.quorum = c.network.StartQuorum(t)
+	}
+	c.standby = c.quorum.Nodes[(c.quorum.Leader(t)+1)%len(c.quorum.Nodes)]
+	c.bootstrap = c.standby.Addr
+
+	if via == throughForwardedPort {
+		_, port, _ := net.SplitHostPort(harness.FreeAddr(t))
+		c.bootstrap = startRelayAt(t, net.JoinHostPort(c.network.Outside(), port), c.standby.Addr).addr
+		for controller := range c.quorum.Nodes {
+			if err := c.network.Drop(applicationsNamespace, controller); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	for _, id := range []int32{101, 102} {
+		// An application's topic must come from its admin client.
+		b := newBroker(t, Current, id, ByBootstrapServers(c.quorum.Nodes...), "auto.create.topics.enable=false")
+		if c.network != nil {
+			var host string
+			host, b.prefix = c.network.Node(brokersNamespace)
+			_, port, _ := net.SplitHostPort(b.Addr)
+			b.Addr = net.JoinHostPort(host, port)
+			setProperties(t, b.file, "listeners=PLAINTEXT://"+b.Addr)
+		}
+		b.yakt = c.standby
+		b.Format(t)
+		b.Start(t)
+		c.brokers = append(c.brokers, b)
+	}
+	for _, b := range c.brokers {
+		b.WaitRunning(t)
+	}
+	return c
+}
+
+// testLibraries is TestClientLibrariesBootstrapAtAStandby for one route.
+func testLibraries(t *testing.T, names []string, via clientRoute) {
 	commands := map[string]*exec.Cmd{}
 	for _, name := range names {
 		commands[name] = libraries[name](t)
 	}
-
-	q := harness.StartQuorum(t)
-	standby := q.Nodes[(q.Leader(t)+1)%len(q.Nodes)]
-	var brokers []*Broker
-	for _, id := range []int32{101, 102} {
-		// An application's topic must come from its admin client.
-		b := StartBroker(t, Current, id, standby, ByBootstrapServers(q.Nodes...), "auto.create.topics.enable=false")
-		brokers = append(brokers, b)
-	}
-	for _, b := range brokers {
-		b.WaitRunning(t)
-	}
+	c := startClientsCluster(t, via)
+	q, standby, brokers := c.quorum, c.standby, c.brokers
 
 	var applications []*application
 	for _, name := range names {
-		applications = append(applications, startApplication(t, name, commands[name], standby.Addr))
+		cmd := commands[name]
+		if c.network != nil {
+			cmd = c.network.Command(applicationsNamespace, cmd.Args...)
+			cmd.Env = commands[name].Env
+		}
+		applications = append(applications, startApplication(t, name, cmd, c.bootstrap))
 	}
 	// An application that fails takes no part in later stages.
 	stage := func(name string, work func(*application, *testing.T)) {
@@ -150,6 +230,9 @@ func (a *application) begin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if err := a.checkBrokers(t); err != nil {
+		t.Fatal(err)
+	}
 	once("create " + a.name)
 	a.waitDescribed(t, a.name)
 	once("subscribe")
@@ -159,6 +242,8 @@ func (a *application) begin(t *testing.T) {
 // carryOn uses each client again after a disruption. It repeats a command that fails, as an application would,
 // because several libraries pass a broken connection on to their caller.
 func (a *application) carryOn(t *testing.T) {
+	harness.Eventually(t, applicationTimeout, "the list of brokers", func() error { return a.checkBrokers(t) })
+
 	var topic string
 	harness.Eventually(t, applicationTimeout, "a new topic", func() error {
 		a.topics++ // an attempt that failed may still have created its topic
@@ -173,6 +258,16 @@ func (a *application) carryOn(t *testing.T) {
 			return err
 		})
 	})
+}
+
+// checkBrokers fails unless the admin client sees the nodes that a broker lists: both brokers, and no controller.
+func (a *application) checkBrokers(t *testing.T) error {
+	listed, err := a.ask(t, "brokers")
+	ids := slices.Sorted(strings.FieldsSeq(listed))
+	if err == nil && !slices.Equal(ids, []string{"101", "102"}) {
+		return fmt.Errorf("the client sees the nodes %v, want 101 and 102", ids)
+	}
+	return err
 }
 
 // waitDescribed waits until the admin client sees a leader for each partition. It may ask a broker that lacks a new topic.

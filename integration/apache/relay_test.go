@@ -24,7 +24,13 @@ type relay struct {
 
 func startRelay(t testing.TB, to string) *relay {
 	t.Helper()
-	r := &relay{addr: harness.FreeAddr(t), to: to}
+	return startRelayAt(t, harness.FreeAddr(t), to)
+}
+
+// startRelayAt is startRelay with a given address.
+func startRelayAt(t testing.TB, addr, to string) *relay {
+	t.Helper()
+	r := &relay{addr: addr, to: to}
 	r.accept(t)
 	t.Cleanup(func() {
 		r.refuse()

@@ -25,6 +25,11 @@ public class Application {
             String result = "";
             try {
                 switch (words[0]) {
+                    case "brokers" -> {
+                        for (var node : admin.describeCluster().nodes().get()) {
+                            result += node.id() + " ";
+                        }
+                    }
                     case "create" -> admin.createTopics(List.of(new NewTopic(words[1], 4, (short) 2))).all().get();
                     case "describe" -> {
                         var topic = admin.describeTopics(List.of(words[1])).allTopicNames().get().get(words[1]);

@@ -16,6 +16,9 @@ async def main():
     await admin.start()
     await producer.start()
 
+    async def brokers():
+        return " ".join(str(b["node_id"]) for b in (await admin.describe_cluster())["brokers"])
+
     async def create(topic):
         response = await admin.create_topics([NewTopic(topic, 4, 2)])
         _, code, message = response.topic_errors[0]
@@ -37,7 +40,7 @@ async def main():
         await consumer.start()
         tasks.create_task(consume())
 
-    commands = {"create": create, "describe": describe, "produce": produce, "subscribe": subscribe}
+    commands = {"brokers": brokers, "create": create, "describe": describe, "produce": produce, "subscribe": subscribe}
     async with asyncio.TaskGroup() as tasks:
         while line := await asyncio.to_thread(sys.stdin.readline):
             command, *arguments = line.split()

@@ -9,6 +9,10 @@ const producer = kafka.producer()
 const consumer = kafka.consumer({ groupId: name })
 
 const commands = {
+  async brokers() {
+    const { brokers } = await admin.describeCluster()
+    return brokers.map(b => b.nodeId).join(' ')
+  },
   async create(topic) {
     await admin.createTopics({ topics: [{ topic, numPartitions: 4, replicationFactor: 2 }] })
   },

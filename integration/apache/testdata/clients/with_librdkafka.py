@@ -17,6 +17,10 @@ def say(line):
     sys.stdout.flush()
 
 
+def brokers():
+    return " ".join(map(str, admin.list_topics().brokers))
+
+
 def create(topic):
     admin.create_topics([NewTopic(topic, 4, 2)])[topic].result()
 
@@ -46,7 +50,7 @@ def subscribe():
     threading.Thread(target=consume, daemon=True).start()
 
 
-commands = {"create": create, "describe": describe, "produce": produce, "subscribe": subscribe}
+commands = {"brokers": brokers, "create": create, "describe": describe, "produce": produce, "subscribe": subscribe}
 for line in sys.stdin:
     command, *arguments = line.split()
     try:

@@ -24,6 +24,11 @@ func newFranzGo(bootstrap, name string) (application, error) {
 	return &franzGo{bootstrap: bootstrap, name: name, admin: admin, producer: producer}, err
 }
 
+func (a *franzGo) brokers() ([]int32, error) {
+	brokers, err := a.admin.ListBrokers(context.Background())
+	return brokers.NodeIDs(), err
+}
+
 func (a *franzGo) create(topic string) error {
 	_, err := a.admin.CreateTopic(context.Background(), partitions, replicas, nil, topic)
 	return err

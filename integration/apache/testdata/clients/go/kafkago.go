@@ -23,6 +23,17 @@ func newKafkaGo(bootstrap, name string) (application, error) {
 	return &kafkaGo{bootstrap: bootstrap, name: name, admin: &kafka.Client{Addr: addr}, producer: producer}, nil
 }
 
+func (a *kafkaGo) brokers() (ids []int32, err error) {
+	response, err := a.admin.Metadata(context.Background(), &kafka.MetadataRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range response.Brokers {
+		ids = append(ids, int32(b.ID))
+	}
+	return ids, nil
+}
+
 func (a *kafkaGo) create(topic string) error {
 	response, err := a.admin.CreateTopics(context.Background(), &kafka.CreateTopicsRequest{
 		Topics: []kafka.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: replicas}},

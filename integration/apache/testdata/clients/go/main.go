@@ -18,6 +18,7 @@ const (
 
 // application has the commands.
 type application interface {
+	brokers() (ids []int32, err error)
 	create(topic string) error
 	describe(topic string) (led int, err error)
 	produce(value string) error
@@ -48,6 +49,9 @@ func main() {
 func run(app application, line string) (result string, err error) {
 	command, argument, _ := strings.Cut(line, " ")
 	switch command {
+	case "brokers":
+		ids, err := app.brokers()
+		return strings.Trim(fmt.Sprint(ids), "[]"), err
 	case "create":
 		return "", app.create(argument)
 	case "describe":

@@ -35,6 +35,14 @@ func newSarama(bootstrap, name string) (application, error) {
 	return &saramaClients{name: name, admin: admin, producer: producer, group: group}, err
 }
 
+func (a *saramaClients) brokers() (ids []int32, err error) {
+	brokers, _, err := a.admin.DescribeCluster()
+	for _, b := range brokers {
+		ids = append(ids, b.ID())
+	}
+	return ids, err
+}
+
 func (a *saramaClients) create(topic string) error {
 	return a.admin.CreateTopic(topic, &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: replicas}, false)
 }
