@@ -31,7 +31,9 @@ type checkLog struct {
 // openCheck is a check whose beginning is in the log.
 type openCheck struct {
 	severity string
-	since    time.Time
+	// level is that of its latest line.
+	level slog.Level
+	since time.Time
 }
 
 func newCheckLog(logger *slog.Logger) checkLog {
@@ -52,7 +54,8 @@ func (l *checkLog) update(checks []httpapi.HealthCheck, stale bool) {
 	ended := maps.Clone(l.open)
 	for _, check := range checks {
 		delete(ended, check.Code)
-		if l.open[check.Code].severity != string(check.Severity) {
+		open := l.open[check.Code]
+		if open.severity != string(check.Severity) || open.level < levelOf(check) {
 			l.begin(check)
 		}
 	}
@@ -68,13 +71,14 @@ func (l *checkLog) update(checks []httpapi.HealthCheck, stale bool) {
 	}
 }
 
-// begin logs a check that is new, or has another severity than before.
+// begin logs a check that is new, or has another severity or a higher level than before.
 func (l *checkLog) begin(check httpapi.HealthCheck) {
 	open, wasOpen := l.open[check.Code]
 	if !wasOpen {
 		open.since = time.Now()
 	}
 	open.severity = string(check.Severity)
+	open.level = levelOf(check)
 	l.open[check.Code] = open
 
 	var objects []string
@@ -82,11 +86,22 @@ func (l *checkLog) begin(check httpapi.HealthCheck) {
 		objects = append(objects, object.Kind+" "+object.Name)
 	}
 
-	// Even a failure is only a warning here. ERROR stands for a fault of this process, and has an alert of its own.
-	level := slog.LevelWarn
-	if check.Severity == "note" {
-		level = slog.LevelInfo
-	}
-	l.logger.Log(context.Background(), level, BeganMessage, "code", check.Code, "severity", open.severity,
+	l.logger.Log(context.Background(), open.level, BeganMessage, "code", check.Code, "severity", open.severity,
 		"summary", check.Summary, "total", check.Total, "first", strings.Join(objects, ", "))
+}
+
+// levelOf returns the log level of a check. Even a failure is only a warning here. ERROR stands for a fault of this process,
+// and has an alert of its own.
+func levelOf(check httpapi.HealthCheck) slog.Level {
+	if check.Severity == "note" || isBrokerStart(check) {
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
+}
+
+// isBrokerStart reports whether a check has found only brokers that are starting. Each broker is fenced during its start.
+// The check is a warning all the same, because `yakt status --wait` has to wait for its end.
+func isBrokerStart(check httpapi.HealthCheck) bool {
+	onlyWait := len(check.Steps) == 1 && check.Steps[0].Action == "wait"
+	return check.Code == "BROKER_FENCED" && onlyWait
 }
