@@ -73,6 +73,11 @@ func (i *Image) NumPartitions() int { return i.topics.counts.partitions }
 // NumLeaderless returns the number of partitions without a leader.
 func (i *Image) NumLeaderless() int { return i.topics.counts.leaderless }
 
+// NumLeaderlessOfBroker returns the number of partitions without a leader that have a replica on the broker.
+func (i *Image) NumLeaderlessOfBroker(broker int32) int {
+	return int(i.topics.counts.loadOf(broker).leaderless)
+}
+
 // NumUnpreferred returns the number of partitions that their preferred leader does not lead. It
 // includes the partitions without a leader.
 func (i *Image) NumUnpreferred() int { return i.topics.counts.unpreferred }
