@@ -115,10 +115,15 @@ type Config struct {
 	// AskEpochs sends a Fetch to a broker in the same way. It asks where leader epochs end, and gets no records. With nil,
 	// logs are compared by the answers to AskOffsets alone.
 	AskEpochs func(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
+	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
+	CanAsk func(b *image.Broker) error
 
-	// RecoveryTimeout is how long an election waits for the replicas to describe their logs, if no replica is known to have
-	// all acknowledged records. With 0, or without AskOffsets, such elections go by the metadata alone.
+	// RecoveryTimeout is how long an election waits for a broker that is down, if no replica is known to have all acknowledged
+	// records. One that runs gets twice as long. With 0, or without AskOffsets, such elections go by the metadata alone.
 	RecoveryTimeout time.Duration
+	// RecoveryStartupTimeout is how long such an election waits for a broker that is recovering its logs, if that is longer.
+	RecoveryStartupTimeout time.Duration
 }
 
 // setDefaults fills the fields whose zero value stands for a default.

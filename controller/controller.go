@@ -149,9 +149,7 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.balancing.configure(&cfg, c.brokerConfigs.cache)
-	if cfg.AskOffsets != nil {
-		c.recovering.timeout = max(cfg.RecoveryTimeout, 0)
-	}
+	c.configureRecovery(&cfg)
 
 	// The order matters: the tracker of brokers uses the observers, and the writer uses both.
 	c.observers = c.newObservers(&cfg)

@@ -27,10 +27,9 @@ const (
 
 // recovering has the controller's state for unclean recovery.
 type recovering struct {
-	// timeout is the longest wait of an election. It is 0 if elections go by the metadata alone.
-	timeout time.Duration
-	access  recovery.Access
-	// term has the waits of the present term. It is nil on a standby, and without a timeout.
+	// cfg is nil if elections go by the metadata alone.
+	cfg *recovery.Config
+	// term has the waits of the present term. It is nil on a standby, and without cfg.
 	term atomic.Pointer[recovery.Recovery]
 
 	// Only the run loop uses the fields below.
@@ -42,11 +41,29 @@ type recovering struct {
 	lastTook  time.Duration
 }
 
+// configureRecovery turns unclean recovery on, if the config allows it.
+func (c *Controller) configureRecovery(cfg *Config) {
+	if cfg.AskOffsets == nil || cfg.RecoveryTimeout <= 0 {
+		return
+	}
+
+	canAsk := cfg.CanAsk
+	if canAsk == nil {
+		canAsk = func(*image.Broker) error { return nil }
+	}
+	c.recovering.cfg = &recovery.Config{
+		Limits:    recovery.Limits{Timeout: cfg.RecoveryTimeout, Startup: cfg.RecoveryStartupTimeout, Session: cfg.Settings.SessionTimeout},
+		Collector: &c.balancing.collector,
+		Condition: func(b *image.Broker, now time.Time) query.Condition { return c.brokers.Condition(b, now) },
+		CanAsk:    canAsk,
+	}
+}
+
 // beginRecovery takes up the waits of earlier terms.
-func (c *Controller) beginRecovery(head *image.Image) {
+func (c *Controller) beginRecovery(head *image.Image, now time.Time) {
 	r := &c.recovering
-	if r.timeout > 0 {
-		r.term.Store(recovery.New(head, r.timeout, &c.balancing.collector, &r.access))
+	if r.cfg != nil {
+		r.term.Store(recovery.New(*r.cfg, head, now))
 	}
 }
 
@@ -109,7 +126,7 @@ func (c *Controller) publishedView() *plan.View {
 // inquiry tells the plans of one view which brokers are worth waiting for. It judges each broker only once, since a plan
 // may hold thousands of elections. It returns nil if elections go by the metadata alone.
 func (c *Controller) inquiry(now time.Time) *bestlog.Inquiry {
-	if c.recovering.timeout == 0 {
+	if c.recovering.cfg == nil {
 		return nil
 	}
 
@@ -117,15 +134,19 @@ func (c *Controller) inquiry(now time.Time) *bestlog.Inquiry {
 	return &bestlog.Inquiry{Standing: func(b *image.Broker) bestlog.Standing {
 		standing, cached := cache[b]
 		if !cached {
-			standing.Askable = c.recovering.access.Askable(b)
-			switch c.brokers.Condition(b, now) {
-			case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
-				standing.Runs = true
-			}
+			standing = c.recovering.standing(b, now)
 			cache[b] = standing
 		}
 		return standing
 	}}
+}
+
+// standing says what an election may expect of a broker.
+func (r *recovering) standing(b *image.Broker, now time.Time) bestlog.Standing {
+	if term := r.term.Load(); term != nil {
+		return term.Standing(b, now)
+	}
+	return r.cfg.Standing(b, now)
 }
 
 // admitElections is admitClient for ElectLeaders. An unclean election first waits for the logs of the running replicas.

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -26,11 +25,15 @@ type blackout struct {
 	*site
 	brokers map[int32]*brokerProcess
 	running []*brokerProcess
+	// recovering has the brokers that send heartbeats, and ask to stay fenced.
+	recovering []*brokerProcess
 
 	// answers guards the fields below.
 	answers sync.Mutex
 	// ends has the length of each broker's log. All records are from the first leader epoch.
 	ends map[int32]int64
+	// starts has the offsets below which retention has deleted the records.
+	starts map[int32]int64
 	// failures has the brokers that do not answer.
 	failures map[int32]error
 	// denied says that the controller lacks the permission for the topic.
@@ -38,10 +41,11 @@ type blackout struct {
 }
 
 func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
-	o := &blackout{brokers: map[int32]*brokerProcess{}, ends: map[int32]int64{}, failures: map[int32]error{}}
+	o := &blackout{brokers: map[int32]*brokerProcess{}, ends: map[int32]int64{}, starts: map[int32]int64{}, failures: map[int32]error{}}
 	configure := func(cfg *Config) {
 		cfg.Settings.MinISR = 2
 		cfg.RecoveryTimeout = time.Minute
+		cfg.RecoveryStartupTimeout = 10 * time.Minute
 		cfg.AskOffsets = o.listOffsets
 		if change != nil {
 			change(cfg)
@@ -75,7 +79,12 @@ func (o *blackout) listOffsets(_ context.Context, b *image.Broker, req *kmsg.Lis
 	}
 
 	answer := kmsg.ListOffsetsResponseTopicPartition{Offset: end}
-	if req.Topics[0].Partitions[0].Timestamp == brokerinfo.NewestRecord {
+	switch what := req.Topics[0].Partitions[0].Timestamp; {
+	case what == brokerinfo.LogStart:
+		answer.Offset = o.starts[b.ID]
+	case what == brokerinfo.NewestRecord && o.starts[b.ID] == end:
+		answer.Offset = -1
+	case what == brokerinfo.NewestRecord:
 		answer.Offset--
 	}
 	if o.denied {
@@ -98,7 +107,14 @@ func (o *blackout) fail(err error, brokers ...int32) {
 	}
 }
 
-func (o *blackout) wait(seconds time.Duration) { o.run(seconds*time.Second, o.running...) }
+func (o *blackout) wait(seconds time.Duration) {
+	for range seconds {
+		o.run(time.Second, o.running...)
+		for _, b := range o.recovering {
+			b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.WantFence, req.CurrentMetadataOffset = true, b.epoch })
+		}
+	}
+}
 
 // kill ends brokers one after the other, so that the last one is the last leader.
 func (o *blackout) kill(brokers ...int32) {
@@ -358,7 +374,7 @@ func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 		o.kill(13, 12, 11)
 		o.boot(12, 90)
 		o.boot(11, 0)
-		o.wantLeaderAfter(61, 12)
+		o.wantLeaderAfter(121, 12)
 	})
 }
 
@@ -368,7 +384,7 @@ func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 		o.fail(context.DeadlineExceeded, 11)
 		o.beginWait()
 		o.boot(13, 100)
-		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(119, records.NoLeader)
 		o.wantLeaderAfter(2, 11)
 	})
 }
@@ -386,32 +402,6 @@ func TestOnlyABrokerThatWasGoneLongBeforeIsNotAwaited(t *testing.T) {
 		o.beginWait()
 		o.wantLeaderAfter(50, records.NoLeader)
 	})
-}
-
-func TestBrokersThatCannotBeAskedCostNoWait(t *testing.T) {
-	obstacles := map[string]func(*blackout){
-		"asks no brokers":    func(o *blackout) { o.fail(brokerinfo.ErrNotAsked, 11, 12, 13) },
-		"connection refused": func(o *blackout) { o.fail(syscall.ECONNREFUSED, 11, 12, 13) },
-		"allow Describe":     func(o *blackout) { o.change(func() { o.denied = true }) },
-	}
-	for reason, obstruct := range obstacles {
-		inBlackout(t, nil, func(o *blackout) {
-			obstruct(o)
-			o.wait(20)
-			if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
-				t.Errorf("the report has %v, expected %q for each broker", shown, reason)
-			}
-			o.beginWait()
-			o.wantLeaderAfter(1, 11)
-
-			o.fail(nil, 11)
-			o.change(func() { o.denied = false })
-			o.wait(65)
-			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
-				t.Errorf("the report still says: %s", shown)
-			}
-		})
-	}
 }
 
 func TestUncleanElectionWaitsOnlyForRunningBrokers(t *testing.T) {

@@ -64,18 +64,21 @@ func (c *partitionChange) contestant(broker int32, evidence *bestlog.Evidence) b
 	}
 
 	standing := c.view.Inquiry.Standing(b)
-	answer := evidence.AnswerOf(b, c.old)
+	answer := evidence.AnswerOf(b, c.old.PartitionEpoch)
 	moved := c.lostDirectory(broker)
+	canLeadAsNew := moved && c.canLeadAsNew(broker) // Only a moved replica can be new, so this check just saves lookups.
 	diskFailed := moved && answer.NoLog
 	longGone := slices.Contains(evidence.LongGone, broker)
 	return bestlog.Replica{
-		Broker:    broker,
-		Log:       answer.Log(),
-		TailStart: answer.TailStart,
-		CanLead:   c.canLead(broker) || (moved && c.canLeadAsNew(broker)),
-		Runs:      standing.Runs && broker != c.transition.leaving,
-		Expected:  standing.Askable && !answer.Refused && !diskFailed && !longGone,
-		Moved:     moved,
+		Broker:     broker,
+		Log:        answer.Log(),
+		TailStart:  answer.TailStart,
+		Unfinished: answer.Unfinished,
+		CanLead:    c.canLead(broker) || canLeadAsNew,
+		Runs:       standing.Runs && broker != c.transition.leaving,
+		Starting:   standing.Starting,
+		Expected:   standing.Askable && !answer.Refused && !diskFailed && !longGone,
+		Moved:      moved,
 	}
 }
 
@@ -127,7 +130,7 @@ func (v *View) eachLeaderlessWithActiveReplica(yield func(*image.Topic, int32, *
 	for b := range v.Image.Brokers() {
 		if b.Active() {
 			active[b.ID] = true
-			hasCandidate = hasCandidate || v.leaderlessOf(b.ID).moreThan(0)
+			hasCandidate = hasCandidate || v.Image.NumLeaderlessOfBroker(b.ID) > 0
 		}
 	}
 	if !hasCandidate {

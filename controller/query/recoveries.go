@@ -24,6 +24,10 @@ type Recovery struct {
 	Awaited []int32 `json:"awaited,omitempty"`
 	// Until is when it goes on without them. It is zero if it never does.
 	Until time.Time `json:"until,omitzero"`
+	// ForStartup says that Until is the longer limit for brokers that recover their logs.
+	ForStartup bool `json:"forStartup,omitempty"`
+	// Skipped has the brokers whose logs are unknown, and for which it does not wait.
+	Skipped []int32 `json:"skipped,omitempty"`
 	// Logs describes the log of each replica, as a part of a sentence.
 	Logs string `json:"logs"`
 }

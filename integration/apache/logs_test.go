@@ -40,7 +40,7 @@ func TestBrokerTellsTheLastEpochOfALog(t *testing.T) {
 	writeOddLogs(t, y, asked, other)
 
 	// vague has the logs whose epoch the broker cannot tell, with what it tells instead.
-	vague := map[string]string{"expired": "ends at offset 30", "unreadable": "ends at offset 30 in epoch 0 or later"}
+	vague := map[string]string{"expired": "has no records and ends at offset 30", "unreadable": "ends at offset 30 in epoch 0 or later"}
 	compare := func() {
 		t.Helper()
 		asked.WaitUnfenced(t)

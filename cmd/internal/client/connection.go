@@ -86,6 +86,14 @@ func (bc *BrokerClient) allowsListener(e records.Endpoint) bool {
 	return nameMatches && int(e.SecurityProtocol) == protocolID
 }
 
+// CanAsk returns an error if a broker has no listener that the settings allow. It implements controller.Config.CanAsk.
+func (bc *BrokerClient) CanAsk(b *image.Broker) error {
+	if !slices.ContainsFunc(b.EndPoints, bc.allowsListener) {
+		return bc.noListenerError()
+	}
+	return nil
+}
+
 // connect returns a connection to the first listener at which the broker itself answers.
 func (bc *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.

@@ -81,8 +81,10 @@ type Settings struct {
 	EarlyFencing bool
 	// UncleanRecovery lets an election go by the replicas' logs if none is known to have all acknowledged records.
 	UncleanRecovery bool
-	// RecoveryTimeout is the longest time that such an election waits for the replicas.
+	// RecoveryTimeout is how long such an election waits for a broker that is down. One that runs gets twice as long.
 	RecoveryTimeout time.Duration
+	// RecoveryStartupTimeout is how long it waits for a broker that is recovering its logs.
+	RecoveryStartupTimeout time.Duration
 
 	LogLevel  string
 	LogFormat string

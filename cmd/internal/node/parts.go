@@ -63,6 +63,7 @@ func (n *Node) controllerConfig(
 		AskConfigs:        n.brokerClient.AskConfigs,
 		AskOffsets:        n.brokerClient.AskOffsets,
 		AskEpochs:         n.brokerClient.AskEpochs,
+		CanAsk:            n.brokerClient.CanAsk,
 		OlderCluster:      onOlderCluster,
 		Settings:          settings.Settings,
 		PropertyDefaults:  config.PropertyDefaults(),

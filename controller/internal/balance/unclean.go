@@ -151,7 +151,9 @@ func askLogs(img *image.Image, collector *brokerinfo.Collector, logs []brokerinf
 	var adding sync.Mutex
 	for broker, partitions := range byBroker {
 		asking.Go(func() {
-			answers, err := collector.Logs(img, broker, brokerinfo.SubjectsIn(img, partitions...))
+			subjects := brokerinfo.SubjectsIn(img, partitions...)
+			query := brokerinfo.LogsQuery{Image: img, Broker: broker, Subjects: subjects, Timeout: brokerinfo.LogsTimeout}
+			answers, err := collector.Logs(query)
 			if err != nil {
 				answers = slices.Repeat([]brokerinfo.LogAnswer{{Err: err}}, len(partitions))
 			}
@@ -305,7 +307,7 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 	var ready, others []candidate
 	for _, c := range all {
 		switch {
-		case c.empty(), hasForked(p, c, all):
+		case c.empty(), isOutlasted(c, all), hasForked(p, c, all):
 		case c.canLead():
 			ready = append(ready, c)
 		default:
@@ -323,6 +325,11 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 		return best.broker, ""
 	}
 	return likeliestLog(p, contenders, best)
+}
+
+// isOutlasted reports whether all records of c are deleted, and the log of another candidate ends later.
+func isOutlasted(c candidate, all []candidate) bool {
+	return slices.ContainsFunc(all, func(other candidate) bool { return other.answer.Log.Outlasts(c.answer.Log) })
 }
 
 // hasForked reports whether the last leader is among some candidates with its old log, and c has forked from that.

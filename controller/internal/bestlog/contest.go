@@ -25,13 +25,14 @@ type Contest struct {
 	Patience Patience
 }
 
-// Patience says for which brokers an election still waits.
+// Patience is the stage of a wait. It says for which brokers an election still waits.
 type Patience int8
 
-// The stages of a wait.
+// The stages of a wait, in their order. Each one also waits for the brokers of the later ones.
 const (
 	ForAll Patience = iota
 	ForRunning
+	ForStarting
 	ForNone
 )
 
@@ -42,10 +43,14 @@ type Replica struct {
 	Log *Log
 	// TailStart is an offset from which on all its records are from Log.MinEpoch or later.
 	TailStart int64
+	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
+	Unfinished bool
 	// CanLead says that the replica could be elected now.
 	CanLead bool
 	// Runs says that its broker sends heartbeats, and is not about to stop.
 	Runs bool
+	// Starting says that its broker is recovering its logs, or has only just finished that.
+	Starting bool
 	// Expected says that it may yet describe its log, or become able to lead. There is no point in waiting for any other.
 	Expected bool
 	// Copying says that the balancer is still filling the replica, so it displaces nobody.
@@ -62,18 +67,47 @@ type Verdict struct {
 	Leader int32
 	// Awaited has the brokers for which the election waits. Without those and a leader, an operator has to decide.
 	Awaited []int32
+	// LastStage is the last stage in which it waits for one of them.
+	LastStage Patience
 	// Indefinite says that no timeout ends the wait.
 	Indefinite bool
 }
 
 // Decide returns the verdict on what is known so far.
 func (c *Contest) Decide() Verdict {
+	if slices.ContainsFunc(c.Replicas, c.mayTellMore) {
+		c = c.withoutUnfinishedLogs()
+	}
 	for _, r := range c.Replicas {
 		if r.Broker == c.Favorite {
 			return c.challenge(r)
 		}
 	}
 	return c.confirmClaim()
+}
+
+// mayTellMore reports whether there is time for a replica to finish its answer. Until then, a wide range of epochs must not
+// settle the election in favor of a worse log.
+func (c *Contest) mayTellMore(r Replica) bool {
+	return r.Unfinished && (c.Favorite == records.NoLeader || c.waitsFor(r))
+}
+
+// withoutUnfinishedLogs returns a copy in which the logs of the replicas that may tell more are unknown.
+func (c *Contest) withoutUnfinishedLogs() *Contest {
+	copied := c.Clone()
+	for i, r := range c.Replicas {
+		if c.mayTellMore(r) {
+			copied.Replicas[i].Log = nil
+		}
+	}
+	return copied
+}
+
+// Clone returns a copy that the caller may keep.
+func (c *Contest) Clone() *Contest {
+	copied := *c
+	copied.Replicas = slices.Clone(c.Replicas)
+	return &copied
 }
 
 // usualReplicas is the capacity of lists that are to stay on the stack for most partitions.
@@ -105,10 +139,15 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 	}
 
 	threats = slices.DeleteFunc(threats, func(r Replica) bool { return !c.waitsFor(r) })
-	if len(threats) > 0 {
-		return Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats)}
+	if len(threats) == 0 {
+		return Verdict{Leader: winner.Broker}
 	}
-	return Verdict{Leader: winner.Broker}
+
+	verdict := Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats)}
+	for _, r := range threats {
+		verdict.LastStage = max(verdict.LastStage, c.lastStageFor(r))
+	}
+	return verdict
 }
 
 // hasForked reports whether the favorite has the last leader's log, and a rival is known to have forked from it.
@@ -152,10 +191,19 @@ func appendThreats(threats []Replica, winner Replica, rivals []Replica) []Replic
 
 // waitsFor reports whether the partition may stay offline for the sake of a replica.
 func (c *Contest) waitsFor(r Replica) bool {
-	if r.Runs {
-		return c.Patience != ForNone
+	return c.Patience <= c.lastStageFor(r) && (r.Runs || !c.Unclean)
+}
+
+// lastStageFor returns the last stage in which the election waits for a replica. The favorite has finished its start when
+// the wait begins, so it never gets the time for that: its crash loop would otherwise use all of it.
+func (c *Contest) lastStageFor(r Replica) Patience {
+	switch {
+	case r.Starting && !c.Unclean && r.Broker != c.Favorite:
+		return ForStarting
+	case r.Runs:
+		return ForRunning
 	}
-	return c.Patience == ForAll && !c.Unclean
+	return ForAll
 }
 
 // confirmClaim decides a contest without a favorite. A moved replica with the claim leads if all replicas have answered,

@@ -19,6 +19,7 @@ func replicaWith(broker int32, epochs ...int32) Replica {
 func TestOnlyProofDisplacesTheFavorite(t *testing.T) {
 	type change func(favorite, rival *Replica)
 	same := func(_, _ *Replica) {}
+	deleteAll := func(r, _ *Replica) { r.Log = &Log{End: r.Log.End, MinEpoch: NoEpoch, MaxEpoch: 5, AllDeleted: true} }
 	cases := map[string]struct {
 		rival  []int32
 		change change
@@ -33,6 +34,9 @@ func TestOnlyProofDisplacesTheFavorite(t *testing.T) {
 		"forked from a stale favorite": {[]int32{3, 4}, func(f, _ *Replica) { f.HasClaim = false }, 2},
 		"longer, but in doubt":         {[]int32{3, 3, 3, 3}, func(f, _ *Replica) { f.Log.MaxEpoch = 5 }, 1},
 		"longer, but being copied":     {[]int32{3, 3, 3, 3}, func(_, r *Replica) { r.Copying = true }, 1},
+		"longer than no records":       {[]int32{2, 2, 2, 2}, deleteAll, 2},
+		"as long as no records":        {[]int32{3, 3, 4}, deleteAll, 1},
+		"longer, but without records":  {[]int32{3, 3, 3, 3}, func(f, r *Replica) { deleteAll(r, f) }, 1},
 		"longer, but dead since":       {[]int32{3, 3, 3, 3}, func(_, r *Replica) { r.Runs = false }, 1},
 	}
 	for name, c := range cases {

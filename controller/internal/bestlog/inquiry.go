@@ -41,6 +41,8 @@ type Standing struct {
 	Askable bool
 	// Runs says that the broker sends heartbeats, and is not about to stop.
 	Runs bool
+	// Starting says that the broker has registered and is recovering its logs, or has only just finished that.
+	Starting bool
 }
 
 // Evidence is what is known about the logs of one partition.
@@ -67,7 +69,7 @@ type Answer struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
-	// Refused says that the controller lacks the permission for the topic.
+	// Refused says that the broker has kept refusing the question, so that no better answer is to be expected.
 	Refused bool
 	// NoLog says that the broker has no such log, or that its disk has failed.
 	NoLog bool
@@ -105,11 +107,10 @@ func (e *Evidence) PatienceIn(p *image.Partition) Patience {
 // silence stands for an answer that is missing.
 var silence Answer
 
-// AnswerOf returns the answer of a broker, or the zero value if none holds. An unfinished answer counts once there is no
-// time for a better one. The caller must not change the result.
-func (e *Evidence) AnswerOf(b *image.Broker, p *image.Partition) *Answer {
-	for i, a := range e.Answers {
-		if a.Holds(b, p.PartitionEpoch) && (!a.Unfinished || e.Patience == ForNone) {
+// AnswerOf returns the answer of a broker, or the zero value if none holds. The caller must not change the result.
+func (e *Evidence) AnswerOf(b *image.Broker, partitionEpoch int32) *Answer {
+	for i := range e.Answers {
+		if e.Answers[i].Holds(b, partitionEpoch) {
 			return &e.Answers[i]
 		}
 	}

@@ -29,12 +29,18 @@ type Log struct {
 	End int64
 	// MinEpoch and MaxEpoch enclose the leader epoch of the last record. Both are NoEpoch if End is 0.
 	MinEpoch, MaxEpoch int32
+	// AllDeleted says that the log starts at its End, because retention or DeleteRecords has removed all earlier records.
+	AllDeleted bool
 }
 
 // Beats reports whether l is provably better than another log: whichever epochs within their ranges the two have.
 func (l Log) Beats(other Log) bool {
-	return cmp.Or(cmp.Compare(l.MinEpoch, other.MaxEpoch), cmp.Compare(l.End, other.End)) > 0
+	return l.Outlasts(other) || cmp.Or(cmp.Compare(l.MinEpoch, other.MaxEpoch), cmp.Compare(l.End, other.End)) > 0
 }
+
+// Outlasts reports whether l ends after a log that has no records. That log has nothing to lose, whatever its epoch was, and
+// its election would delete all records from its end on.
+func (l Log) Outlasts(other Log) bool { return other.AllDeleted && l.End > other.End }
 
 // ForksFrom reports whether l has records of a deposed leader in place of some in the log of the last leader, which has led
 // in lastLedEpoch. From tailStart on, all records of l are from its MinEpoch or later.
@@ -56,6 +62,8 @@ func (l Log) String() string {
 	switch {
 	case l.End == 0:
 		return "is empty"
+	case l.AllDeleted:
+		return fmt.Sprintf("has no records and ends at offset %d", l.End)
 	case l.MinEpoch == NoEpoch:
 		return fmt.Sprintf("ends at offset %d", l.End)
 	case l.MinEpoch < l.MaxEpoch:

@@ -1,6 +1,6 @@
 package brokerinfo
 
-// This file searches for the leader epoch of a log's last record, where ListOffsets has left it open.
+// This file searches for the leader epoch of a log's last record, and for the offset at which that epoch begins.
 //
 // Each replica knows at which offset each epoch of its log begins, but only a leader answers OffsetForLeaderEpoch. Any
 // replica answers a consumer's Fetch, though. If that claims to have read beyond the end of an epoch, the response has
@@ -9,6 +9,7 @@ package brokerinfo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -20,135 +21,118 @@ import (
 	"yakt/records"
 )
 
-// epochSearch is the binary search in one log.
+// epochSearch is the state of the binary search in one log.
 type epochSearch struct {
-	Subject
-	// answer has the range that is proved so far.
-	answer *LogAnswer
-	// probe is the epoch to ask for next.
-	probe int32
 	// ceiling is the highest epoch that is still worth asking for. Unlike MaxEpoch, it proves nothing.
 	ceiling int32
-	// abandoned is set if the broker cannot tell more.
+	// abandoned is set if Fetch cannot tell more.
 	abandoned bool
+	// echoed is set if the broker has said of a probe above 0 that this very epoch reaches the end. A broker that has lost the
+	// earlier part of its list of epochs says so of every probe, which would make any log look like one from epoch 0.
+	echoed bool
 }
 
-func (s *epochSearch) done() bool { return s.abandoned || !s.answer.loose() || s.probe > s.ceiling }
+// probe returns the epoch to ask for next.
+func (l *openLog) probe() int32 {
+	floor := max(l.answer.Log.MinEpoch, 0)
+	return floor + (l.search.ceiling-floor)/2
+}
 
-// searchEpochs narrows the loose ranges, with one Fetch for a step of all searches. If the broker refuses that, they
-// stay as they are.
+// searching reports whether another Fetch can narrow the range.
+func (l *openLog) searching() bool {
+	return !l.search.abandoned && max(l.answer.Log.MinEpoch, 0) <= l.search.ceiling
+}
+
+// searchEpochs narrows the ranges of the open logs, with one Fetch for a step of all searches.
 func (q *inquiry) searchEpochs() {
-	var searches []*epochSearch
-	for i, s := range q.subjects {
-		if answer := &q.answers[i]; answer.loose() {
-			// The newest record is usually near the end, so its epoch is the best guess.
-			first := max(answer.Log.MinEpoch, 0)
-			searches = append(searches, &epochSearch{Subject: s, answer: answer, probe: first, ceiling: answer.Log.MaxEpoch})
-		}
-	}
-
-	for len(searches) > 0 {
-		responses, err := q.fetchEpochs(searches)
-		if IsRefusal(err) {
+	for {
+		searching := slices.DeleteFunc(slices.Clone(q.open), func(l *openLog) bool { return !l.searching() })
+		if len(searching) == 0 {
 			return
 		}
-		for _, s := range searches {
-			switch response := responses[s.at]; {
+
+		responses, err := q.fetchEpochs(searching)
+		if errors.Is(err, ErrNotAsked) {
+			return
+		}
+		for _, l := range searching {
+			switch response := responses[l.at]; {
 			case err != nil:
-				s.answer.interrupt(fmt.Errorf("broker %d does not tell its epochs: %w", q.broker, err))
+				l.failure = fmt.Errorf("broker %d does not tell its epochs: %w", q.Broker, err)
+				l.search.abandoned = true
 			case response == nil:
-				s.answer.interrupt(leftOutError(q.broker))
+				l.failure = leftOutError(q.Broker)
+				l.search.abandoned = true
 			default:
-				q.narrow(s, response)
+				q.narrow(l, response)
 			}
 		}
-		searches = slices.DeleteFunc(searches, (*epochSearch).done)
+		q.reportClosed()
 	}
 }
 
-// narrow applies the response to a probe, and chooses the next one. Each response ends the search or rules out the
-// probe with all epochs on one side of it, so no broker can keep a search going.
-func (q *inquiry) narrow(s *epochSearch, response *kmsg.FetchResponseTopicPartition) {
-	log := &s.answer.Log
+// narrow applies the response to a probe. Each response ends the search or rules out the probe with all epochs on one side
+// of it, so no broker can keep a search going.
+func (q *inquiry) narrow(l *openLog, response *kmsg.FetchResponseTopicPartition) {
+	log := &l.answer.Log
+	probe := l.probe()
 	// This is the log's latest epoch up to the probe, with the offset at which the next one begins.
 	found := response.DivergingEpoch
 
 	switch {
 	case response.ErrorCode == kerr.TopicAuthorizationFailed.Code:
-		s.abandoned = true
+		l.search.abandoned = true
 	case response.ErrorCode == kerr.OffsetOutOfRange.Code:
 		// The broker knows no epoch this late. That is no evidence, since it may have lost its list of epochs.
-		s.ceiling = s.probe - 1
+		l.search.ceiling = probe - 1
 	case response.ErrorCode != 0:
-		*s.answer = unknownLog(failedPosition(q.broker, response.ErrorCode))
-	case found.Epoch < 0 || found.Epoch > s.probe || found.EndOffset < 0:
-		s.abandoned = true
+		l.close(unknownLog(failedPosition(q.Broker, response.ErrorCode)))
+	case found.Epoch < 0 || found.Epoch > probe || found.EndOffset < 0:
+		l.search.abandoned = true
 	case found.EndOffset > log.End:
-		*s.answer = q.contradiction()
+		l.close(q.contradiction())
 	case response.LogStartOffset >= log.End:
 		// A broker forgets the epochs of deleted records. With all of them gone, even epoch 0 seems to reach the end.
-		s.abandoned = true
+		l.closeAsDeleted()
 	case found.EndOffset < log.End:
-		log.MinEpoch = s.probe + 1
+		log.MinEpoch = probe + 1
+		l.answer.TailStart = found.EndOffset
 	default:
+		log.MinEpoch = max(log.MinEpoch, 0)
 		log.MaxEpoch = found.Epoch
-		s.ceiling = found.Epoch - 1
+		l.search.ceiling = found.Epoch - 1
+		l.search.echoed = l.search.echoed || (probe > 0 && found.Epoch == probe)
 	}
 
-	if log.MinEpoch > log.MaxEpoch {
-		*s.answer = q.contradiction()
-	}
-	floor := max(log.MinEpoch, 0)
-	s.probe = floor + max(s.ceiling-floor, 0)/2
-}
-
-// askTailStarts asks where the last epoch of each log begins, which can show that the log has forked from the last leader's.
-// One that ends in that leader's own epoch cannot have.
-func (q *inquiry) askTailStarts() {
-	var searches []*epochSearch
-	for i, s := range q.subjects {
-		answer := &q.answers[i]
-		epoch := answer.Log.MinEpoch
-		isExact := answer.Err == nil && !answer.loose()
-		if isExact && answer.TailStart > 0 && epoch > 0 && epoch < s.lastLedEpoch {
-			searches = append(searches, &epochSearch{Subject: s, answer: answer, probe: epoch - 1})
-		}
-	}
-	if len(searches) == 0 {
-		return
-	}
-
-	responses, err := q.fetchEpochs(searches)
-	if IsRefusal(err) {
-		return
-	}
-	for _, s := range searches {
-		switch r := responses[s.at]; {
-		case err != nil:
-			s.answer.interrupt(fmt.Errorf("broker %d does not tell where its last epoch begins: %w", q.broker, err))
-		case r != nil && r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0:
-			s.answer.TailStart = min(s.answer.TailStart, r.DivergingEpoch.EndOffset)
-		}
+	switch {
+	case l.closed:
+	case log.MinEpoch > log.MaxEpoch:
+		l.close(q.contradiction())
+	case log.MinEpoch == log.MaxEpoch:
+		l.answer.Newest = log.End - 1
+		l.search.abandoned = true
+		needsConfirmation := log.MaxEpoch == 0 && l.search.echoed
+		l.closed = !needsConfirmation
 	}
 }
 
 // refusesFetch reports whether the broker says that the controller may not read a partition.
 func (q *inquiry) refusesFetch(s Subject) bool {
-	responses, _ := q.fetchEpochs([]*epochSearch{{Subject: s}})
+	responses, _ := q.fetchEpochs([]*openLog{{Subject: &s, answer: new(LogAnswer)}})
 	return responses[s.at] != nil && responses[s.at].ErrorCode == kerr.TopicAuthorizationFailed.Code
 }
 
-// fetchEpochs sends the next probe of each search, and returns the responses.
-func (q *inquiry) fetchEpochs(searches []*epochSearch) (map[goals.Partition]*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), logsTimeout)
+// fetchEpochs sends the next probe for each of some logs, and returns the responses.
+func (q *inquiry) fetchEpochs(logs []*openLog) (map[goals.Partition]*kmsg.FetchResponseTopicPartition, error) {
+	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), q.Timeout)
 	defer cancel()
-	b, _ := q.img.Broker(q.broker)
-	resp, err := q.collector.Client.FetchEpochs(ctx, b, epochsRequest(searches))
+	b, _ := q.Image.Broker(q.Broker)
+	resp, err := q.collector.Client.FetchEpochs(ctx, b, epochsRequest(logs))
 	if err != nil {
 		return nil, err
 	}
 
-	all := make(map[goals.Partition]*kmsg.FetchResponseTopicPartition, len(searches))
+	all := make(map[goals.Partition]*kmsg.FetchResponseTopicPartition, len(logs))
 	for _, topic := range resp.Topics {
 		for i, p := range topic.Partitions {
 			all[goals.Partition{Topic: topic.TopicID, ID: p.Partition}] = &topic.Partitions[i]
@@ -158,24 +142,24 @@ func (q *inquiry) fetchEpochs(searches []*epochSearch) (map[goals.Partition]*kms
 }
 
 // epochsRequest returns the Fetch of a consumer that opens no session, does not wait, and is beyond the end of each log.
-func epochsRequest(searches []*epochSearch) *kmsg.FetchRequest {
+func epochsRequest(logs []*openLog) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Topics = make([]kmsg.FetchRequestTopic, 0, len(searches))
+	req.Topics = make([]kmsg.FetchRequestTopic, 0, len(logs))
 
-	indexOfTopic := make(map[records.UUID]int, len(searches))
-	for _, s := range searches {
-		if _, listed := indexOfTopic[s.at.Topic]; !listed {
-			indexOfTopic[s.at.Topic] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: s.topicName, TopicID: s.at.Topic})
+	indexOfTopic := make(map[records.UUID]int, len(logs))
+	for _, l := range logs {
+		if _, listed := indexOfTopic[l.at.Topic]; !listed {
+			indexOfTopic[l.at.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: l.topicName, TopicID: l.at.Topic})
 		}
 
 		probe := kmsg.NewFetchRequestTopicPartition()
-		probe.Partition = s.at.ID
-		probe.CurrentLeaderEpoch = s.leaderEpoch
-		probe.LastFetchedEpoch = s.probe
+		probe.Partition = l.at.ID
+		probe.CurrentLeaderEpoch = l.leaderEpoch
+		probe.LastFetchedEpoch = l.probe()
 		probe.FetchOffset = math.MaxInt64
 
-		topic := &req.Topics[indexOfTopic[s.at.Topic]]
+		topic := &req.Topics[indexOfTopic[l.at.Topic]]
 		topic.Partitions = append(topic.Partitions, probe)
 	}
 	return req

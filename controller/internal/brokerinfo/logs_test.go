@@ -29,6 +29,8 @@ type storedLog struct {
 	newest int
 	// latestEpoch is the last one that the broker knows for the log. It need not have records.
 	latestEpoch int32
+	// forgetful says that the broker has lost its list of the epochs before latestEpoch.
+	forgetful bool
 }
 
 // logBroker answers about the partitions of one topic as Apache's broker does.
@@ -39,17 +41,29 @@ type logBroker struct {
 	// spoil may change a response to Fetch, or make it fail.
 	spoil   func(*kmsg.FetchResponseTopicPartition) error
 	fetches int
+	// lookups counts the requests for the highest timestamp, and lookupErr makes them fail.
+	lookups   int
+	lookupErr error
 }
 
 func (*logBroker) Context() context.Context { return context.Background() }
 
 func (b *logBroker) ListOffsets(_ context.Context, _ *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if req.Topics[0].Partitions[0].Timestamp == NewestRecord {
+		b.lookups++
+		if b.lookupErr != nil {
+			return nil, b.lookupErr
+		}
+	}
+
 	topic := kmsg.ListOffsetsResponseTopic{Topic: req.Topics[0].Topic}
 	for _, asked := range req.Topics[0].Partitions {
 		log := b.logs[asked.Partition]
 		p := kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition, Offset: -1, LeaderEpoch: -1}
 		if asked.Timestamp == LogEnd {
 			p.Offset, p.LeaderEpoch = int64(len(log.epochs)), offlineEpoch
+		} else if asked.Timestamp == LogStart {
+			p.Offset = int64(log.start)
 		} else if log.newest < len(log.epochs) {
 			p.Offset, p.LeaderEpoch = int64(log.newest), log.epochs[log.newest]
 		}
@@ -81,6 +95,10 @@ func (l storedLog) endOfEpoch(epoch int32) kmsg.FetchResponseTopicPartition {
 		return p
 	}
 	next, _ := slices.BinarySearch(l.epochs, epoch+1)
+	if l.forgetful {
+		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = epoch, int64(len(l.epochs))
+		return p
+	}
 	p.LogStartOffset = int64(l.start)
 	p.DivergingEpoch.Epoch = epoch
 	p.DivergingEpoch.EndOffset = int64(max(next, l.start))
@@ -110,9 +128,22 @@ func (b *logBroker) describe(t *testing.T) []LogAnswer {
 	t.Helper()
 	img, partitions := b.metadata()
 	collector := Collector{Client: b, Runner: b}
-	answers, err := collector.Logs(img, 1, SubjectsIn(img, partitions...))
+	reported := map[int]LogAnswer{}
+	query := LogsQuery{Image: img, Broker: 1, Subjects: SubjectsIn(img, partitions...), Timeout: LogsTimeout}
+	query.Progress = func(indexes []int, answers []LogAnswer) {
+		for _, i := range indexes {
+			reported[i] = answers[i]
+		}
+	}
+	answers, err := collector.Logs(query)
 	if err != nil {
 		t.Fatal(err)
+	}
+
+	for i, answer := range answers {
+		if early, found := reported[i]; !found || early != answer {
+			t.Fatalf("the answer %#v was reported as %#v", answer, early)
+		}
 	}
 	return answers
 }
@@ -139,7 +170,7 @@ func TestLastEpochIsFoundUnlessAllRecordsAreDeleted(t *testing.T) {
 		last := slices.Max(log.epochs)
 		want := bestlog.Log{End: int64(len(log.epochs)), MinEpoch: last, MaxEpoch: last}
 		if log.start == len(log.epochs) {
-			want.MinEpoch, want.MaxEpoch = bestlog.NoEpoch, offlineEpoch-1
+			want.MinEpoch, want.MaxEpoch, want.AllDeleted = bestlog.NoEpoch, offlineEpoch-1, true
 		}
 		if answer.Err != nil || answer.Log != want {
 			t.Fatalf("the log %+v is described as %#v, expected %#v", log, answer, want)
@@ -174,6 +205,40 @@ func TestSearchForTheEpochEndsWhateverTheBrokerSays(t *testing.T) {
 	}
 }
 
+type failedLogin struct{}
+
+func (failedLogin) Error() string { return "wrong password" }
+func (failedLogin) Refused() bool { return true }
+
+func TestColdDiskHidesNoEpochThatFetchCanTell(t *testing.T) {
+	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}, {epochs: []int32{0}}}, lookupErr: context.DeadlineExceeded}
+	for i, answer := range b.describe(t) {
+		if last := slices.Max(b.logs[i].epochs); answer.Err != nil || answer.Log.MinEpoch != last || answer.Log.MaxEpoch != last {
+			t.Errorf("the log %+v is described as %#v", b.logs[i], answer)
+		}
+	}
+	if b.lookups > 0 {
+		t.Errorf("the broker was asked %d times for the highest timestamp", b.lookups)
+	}
+}
+
+// A broker that restarts with such a log knows no epoch of it, and so answers no Fetch.
+func TestLogWithoutRecordsIsNoticedWithoutFetch(t *testing.T) {
+	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5}, start: 2, latestEpoch: -1}}, lookupErr: context.DeadlineExceeded}
+	if answer := b.describe(t)[0]; answer.Err != nil || !answer.Log.AllDeleted || answer.Log.End != 2 {
+		t.Errorf("the answer is %#v", answer)
+	}
+}
+
+func TestLostListOfEpochsMakesNoLogLookOlder(t *testing.T) {
+	for newest := range 3 {
+		b := logBroker{logs: []storedLog{{epochs: []int32{2, 5, 7}, newest: newest, latestEpoch: 9, forgetful: true}}}
+		if log := b.describe(t)[0].Log; log.MinEpoch > 7 || log.MaxEpoch < 7 {
+			t.Errorf("a log that ends in epoch 7 is described as %#v", log)
+		}
+	}
+}
+
 func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 	wide := bestlog.Log{End: 3, MinEpoch: 2, MaxEpoch: offlineEpoch - 1}
 	for name, tc := range map[string]struct {
@@ -184,6 +249,7 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		"no Fetch":             {err: fmt.Errorf("wrapped: %w", ErrNotAsked), final: true},
 		"no permission":        {code: kerr.TopicAuthorizationFailed.Code, final: true},
 		"no list of epochs":    {code: kerr.OffsetOutOfRange.Code, final: true},
+		"a failed login":       {err: failedLogin{}},
 		"a broken connection":  {err: errors.New("connection reset by peer")},
 		"another leader epoch": {code: kerr.FencedLeaderEpoch.Code},
 	} {
@@ -198,7 +264,7 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		if final := loose.Err == nil; final != tc.final || (final || loose.Unfinished) && loose.Log != wide {
 			t.Errorf("%s: the answer is %#v", name, loose)
 		}
-		if exact.Err != nil || empty.Err != nil || !exact.Log.Beats(empty.Log) {
+		if empty.Err != nil || (tc.final && (exact.Err != nil || !exact.Log.Beats(empty.Log))) {
 			t.Errorf("%s: the logs that need no search are %#v and %#v", name, exact, empty)
 		}
 	}
@@ -213,7 +279,7 @@ func TestCheckOfAccessNoticesOnlyAMissingPermissionToRead(t *testing.T) {
 		}
 		img, partitions := b.metadata()
 		collector := Collector{Client: b, Runner: b}
-		if answer, err := collector.CheckAccess(img, 1, partitions[0]); err != nil || answer.Refused != refused {
+		if answer, err := collector.CheckAccess(img, 1, partitions[0], LogsTimeout); err != nil || answer.Refused != refused {
 			t.Errorf("after the error code %d, the check has %+v and %v", code, answer, err)
 		}
 	}

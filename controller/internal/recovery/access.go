@@ -1,21 +1,21 @@
 package recovery
 
-// This file knows which brokers the controller cannot ask, so that no election waits for them in vain. In an outage a
-// firewall looks like a broker that is about to open its port. So the brokers also get a question in calm times.
+// This file finds the brokers that the controller cannot reach, so that no election waits for them in vain. In an outage,
+// a firewall looks like DNS that is late, or a port that is about to open. So only the checks in calm times are evidence.
 
 import (
-	"sync"
 	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/plan"
+	"yakt/controller/query"
 )
 
 const (
-	// unreachableAfter is how long a broker that has never answered must fail, while it is unfenced and sends heartbeats.
-	unreachableAfter = 10 * time.Second
+	// unreachableAfter is how long a broker must serve, while all attempts to reach it fail, before elections do without it.
+	unreachableAfter = time.Minute
+	// reportAfter is how long the questions to a broker must fail before an operator is told.
+	reportAfter = 10 * time.Second
 
 	// These are the times between two checks of a broker: while the result is open, after a bad one, and after a good one.
 	// Each refusal is a line in the broker's log.
@@ -24,114 +24,107 @@ const (
 	workingCheckInterval = 5 * time.Minute
 )
 
-// Access knows which brokers cannot be asked for their logs. It outlasts terms. Any goroutine may use it, and the zero
-// value is ready for use.
-type Access struct {
-	mu      sync.Mutex
-	brokers map[int32]brokerAccess
-	// anyAnswered says that some broker has answered since this process started.
-	anyAnswered bool
-}
-
-// brokerAccess is what the questions to one broker have shown.
-type brokerAccess struct {
-	// answered says that any process of the broker has answered.
-	answered bool
-	// blocked says that elections do not wait for the broker.
-	blocked bool
-	// obstacle is what an operator has to mend, or nil. It may concern only some topics, or have begun lately.
+// access is what the questions of this term have shown about the way to one broker.
+type access struct {
+	// reached says that some process of the broker has answered, or has explicitly refused.
+	reached bool
+	// unreachable says that elections do not wait for the broker.
+	unreachable bool
+	// obstacle is what an operator has to mend, or nil. It has no effect on elections.
 	obstacle error
+	// partial says that the broker answers in spite of the obstacle, which is a missing permission.
+	partial bool
 
 	// epoch is the broker epoch to which the other fields belong.
 	epoch int64
-	// failingSince is when the present run of failures began. It is zero if there is none.
+	// triedSince is the time of the first check since which the broker has served without a break, or zero.
+	triedSince time.Time
+	// failingSince is when the present run of failures began, or zero.
 	failingSince time.Time
 	// checkedAt is the time of the last check, and pause is the time until the next.
 	checkedAt time.Time
 	pause     time.Duration
 }
 
-// Askable reports whether an election may expect an answer of a broker, once that serves.
-func (a *Access) Askable(b *image.Broker) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return !b.Manual() && !a.brokers[b.ID].blocked
+// observe takes the state of the broker into account. Each round calls it.
+func (a *access) observe(img *image.Image, b *image.Broker, condition query.Condition, now time.Time) {
+	if a.epoch != b.Epoch {
+		*a = access{reached: a.reached, unreachable: a.unreachable, obstacle: a.obstacle, partial: a.partial, epoch: b.Epoch}
+	}
+
+	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
+	sendsHeartbeats := !b.Fenced && (condition == query.Serving || condition == query.Lagging)
+	if !sendsHeartbeats {
+		a.failingSince = time.Time{}
+	}
+
+	isCalm := condition == query.Serving && img.NumLeaderlessOfBroker(b.ID) == 0
+	if !isCalm {
+		a.triedSince = time.Time{}
+	}
+	failedThroughout := !a.failingSince.IsZero() && !a.triedSince.IsZero() && now.Sub(a.triedSince) >= unreachableAfter
+	if failedThroughout && !a.reached {
+		a.unreachable = true
+	}
 }
 
-// stateOf returns what is known about a process of a broker. The caller holds mu.
-func (a *Access) stateOf(b *image.Broker) brokerAccess {
-	state := a.brokers[b.ID]
-	if state.epoch != b.Epoch {
-		return brokerAccess{answered: state.answered, blocked: state.blocked, obstacle: state.obstacle, epoch: b.Epoch}
+// failingFor returns the duration of the present run of failures.
+func (a *access) failingFor(now time.Time) time.Duration {
+	if a.failingSince.IsZero() {
+		return 0
 	}
-	return state
+	return now.Sub(a.failingSince)
 }
 
-// takeCheck notes that a broker is checked now. It returns false instead if no check is due.
-func (a *Access) takeCheck(b *image.Broker, now time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// isCheckDue reports whether the pause since the last question has passed.
+func (a *access) isCheckDue(now time.Time) bool { return now.Sub(a.checkedAt).Abs() >= a.pause }
 
-	state := a.stateOf(b)
-	if now.Sub(state.checkedAt).Abs() < state.pause {
-		return false
+// noteCheck notes that the broker is checked now.
+func (a *access) noteCheck(now time.Time) {
+	if a.triedSince.IsZero() {
+		a.triedSince = now
 	}
-	state.checkedAt = now
-	state.pause = checkInterval
-	goals.Put(&a.brokers, b.ID, state)
-	return true
 }
 
-// note takes a reply into account.
-func (a *Access) note(v *plan.View, result reply) {
-	b := result.broker
-	refuses := brokerinfo.IsRefusal(result.err)
-	sendsHeartbeats := v.Sessions.MetadataOffset(b.ID, b.Epoch) >= 0 && v.Inquiry.Standing(b).Runs
-
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	state := a.stateOf(b)
-	state.checkedAt = v.Now
-	state.pause = checkInterval
-
-	switch {
-	case len(result.answers) > 0:
-		a.anyAnswered = true
-		state = brokerAccess{answered: true, epoch: b.Epoch, checkedAt: v.Now, pause: workingCheckInterval}
-		if first := result.answers[0]; first.Refused {
-			state.obstacle = first.Err
-		}
-	case refuses && !state.answered:
-		// One that has answered before gets more time, since a single failed login must not make an election blind.
-		state.blocked = true
-		state.obstacle = result.err
-	case !sendsHeartbeats:
-		// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
-		state.failingSince = time.Time{}
-	case state.failingSince.IsZero():
-		state.failingSince = v.Now
-	case v.Now.Sub(state.failingSince) >= unreachableAfter:
-		state.obstacle = result.err
-
-		// If others answer, a broker for which an election is waiting is more likely slow to start than cut off.
-		mayBeSlow := a.anyAnswered && v.Image.NumLeaderless() > 0
-		state.blocked = state.blocked || refuses || (!state.answered && !mayBeSlow)
+// noteAnswer notes that the broker has answered. It ends a failure, but not a missing permission: only a check sees those.
+func (a *access) noteAnswer() {
+	a.reached = true
+	a.unreachable = false
+	a.failingSince = time.Time{}
+	if !a.partial {
+		a.obstacle = nil
 	}
-
-	if state.obstacle != nil {
-		state.pause = blockedCheckInterval
-	}
-	goals.Put(&a.brokers, b.ID, state)
 }
 
-// obstacles says for each unfenced broker that does not answer why that is.
-func (a *Access) obstacles(img *image.Image) (reasons map[int32]string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for b := range img.Brokers() {
-		if obstacle := a.brokers[b.ID].obstacle; obstacle != nil && !b.Fenced && !b.Manual() {
-			goals.Put(&reasons, b.ID, obstacle.Error())
-		}
+// noteCheckAnswer notes the answer to a check.
+func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
+	a.noteAnswer()
+	a.obstacle, a.partial = nil, false
+	a.checkedAt, a.pause = now, workingCheckInterval
+	if answer.Refused {
+		a.obstacle, a.partial = answer.Err, true
+		a.pause = blockedCheckInterval
 	}
-	return reasons
+}
+
+// noteFailure notes that a check or a question has failed.
+func (a *access) noteFailure(err error, now time.Time) {
+	refused := brokerinfo.IsRefusal(err)
+	if refused {
+		a.reached = true
+		a.unreachable = false
+	}
+	if a.failingSince.IsZero() {
+		a.failingSince = now
+	}
+
+	lasts := a.failingFor(now) >= reportAfter
+	if refused || lasts {
+		a.obstacle, a.partial = err, false
+	}
+
+	a.checkedAt, a.pause = now, checkInterval
+	if a.unreachable || (a.reached && lasts) {
+		a.pause = blockedCheckInterval
+	}
 }

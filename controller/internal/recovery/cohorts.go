@@ -1,8 +1,8 @@
 package recovery
 
 // This file stores when each wait began, as configs of a broker that does not exist. Otherwise each new active controller
-// would begin anew, and controllers that keep failing would keep a partition offline for ever. Keys and values are a
-// stored format; docs/internals/formats.md describes them.
+// would begin anew, and controllers that keep failing would keep a partition offline for ever. For the same reason
+// each last call lists its outage once more. Keys and values are a stored format; docs/internals/formats.md describes them.
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func (o outage) lasts(img *image.Image) bool {
 	return p != nil && !p.HasLeader() && p.LeaderEpoch == o.leaderEpoch
 }
 
-// cohort has outages whose waits began at the same time.
+// cohort has outages whose waits or last calls began at the same time.
 type cohort struct {
 	// key is the name of its config, which ends with MILLISECONDS.NUMBER.
 	key     string
@@ -48,7 +48,7 @@ type cohort struct {
 type cohorts []*cohort
 
 // join adds an outage to a cohort that begins now.
-func (all *cohorts) join(o outage, now time.Time) *cohort {
+func (all *cohorts) join(o outage, now time.Time) {
 	var c *cohort
 	if n := len(*all); n > 0 {
 		c = (*all)[n-1]
@@ -58,7 +58,11 @@ func (all *cohorts) join(o outage, now time.Time) *cohort {
 		*all = append(*all, c)
 	}
 	c.members = append(c.members, o)
-	return c
+}
+
+// anyToStore reports whether some wait lasts, and is old enough to be stored.
+func (all cohorts) anyToStore(now time.Time) bool {
+	return slices.ContainsFunc(all, func(c *cohort) bool { return len(c.members) > 0 && now.Sub(c.began) >= storeAfter })
 }
 
 // records returns the records that store the cohorts which an image lacks, and delete those whose outages are all over.
@@ -100,7 +104,7 @@ func (c *cohort) record() *records.Config {
 	return r
 }
 
-// readCohorts returns the cohorts that an image has. It skips what it does not understand.
+// readCohorts returns the cohorts that an image has, the earliest first. It skips what it does not understand.
 func readCohorts(img *image.Image) (all cohorts) {
 	for key, value := range img.Configs(image.ConfigBroker, goals.Resource) {
 		var millis, number int64
@@ -108,6 +112,7 @@ func readCohorts(img *image.Image) (all cohorts) {
 			all = append(all, &cohort{key: key, began: time.UnixMilli(millis), members: decodeMembers(value)})
 		}
 	}
+	slices.SortStableFunc(all, func(a, b *cohort) int { return a.began.Compare(b.began) })
 	return all
 }
 

@@ -5,16 +5,15 @@
 // All that happens in rounds beside the writer, on the published image. No round waits for a broker.
 //
 //	recovery.go   the rounds
-//	questions.go  asks the brokers, and asks again
-//	access.go     which brokers can be asked at all
-//	absences.go   which brokers have been fenced for too long to be waited for
+//	brokers.go    whether an election waits for a broker; access.go, absences.go and startups.go gather the evidence
+//	limits.go     how long it waits
 //	cohorts.go    stores when each wait began, so that a failover does not prolong it
+//	questions.go  asks the brokers, and asks again
 //	requests.go   holds an unclean ElectLeaders request until the replicas have answered
 package recovery
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,22 +26,23 @@ import (
 	"yakt/records"
 )
 
-const (
-	// lastCall is the time that running brokers get to answer when an election becomes due again after its wait has ended.
-	// The wait may have passed while the favorite or the controllers were down, so that nobody was asked.
-	lastCall = 5 * time.Second
-	// maxLastCalls keeps a favorite that crashes every few seconds from renewing that time for ever.
-	maxLastCalls = 3
-	// maxListed limits the partitions in a Report, which travels between controllers.
-	maxListed = 500
-)
+// maxListed limits the partitions in a Report, which travels between controllers.
+const maxListed = 500
+
+// Config has what a Recovery needs of the controller. Any goroutine may call its functions.
+type Config struct {
+	Limits
+	Collector *brokerinfo.Collector
+	// Condition says whether a broker serves.
+	Condition func(*image.Broker, time.Time) query.Condition
+	// CanAsk returns an error if the settings allow no question to a broker.
+	CanAsk func(*image.Broker) error
+}
 
 // Recovery has the waits of one term of the active controller. Calls of Round must not overlap. Any goroutine may call the
 // other methods.
 type Recovery struct {
-	timeout   time.Duration
-	collector *brokerinfo.Collector
-	access    *Access
+	cfg Config
 	// turns has an element for each broker whose turn it is to be asked.
 	turns chan struct{}
 
@@ -52,21 +52,23 @@ type Recovery struct {
 	waits    map[goals.Partition]*wait
 	cohorts  cohorts
 	absences absences
-	// asking has the brokers whose reply is outstanding.
-	asking map[int32]bool
+	// asking has the processes whose last reply is outstanding.
+	asking map[process]bool
 	// rounds counts the calls of Round.
 	rounds int
 
-	// mu guards the fields below.
-	mu sync.Mutex
+	// mu guards the fields below. Only Round changes access and startups, so it may read them without mu.
+	mu       sync.Mutex
+	access   map[int32]*access
+	startups startups
 	// replies has those that no round has read yet.
 	replies []reply
 	// requests has the ElectLeaders requests that are held.
 	requests []*request
 	// closed says that the term has ended.
 	closed bool
-	// undecided describes the first contests that the latest round has left without a leader, and numUndecided counts all.
-	undecided    []query.Recovery
+	// undecided has the first contests that the latest round has left without a leader, and numUndecided counts all.
+	undecided    []undecided
 	numUndecided int
 }
 
@@ -77,67 +79,74 @@ type wait struct {
 	seenInRound int
 	evidence    bestlog.Evidence
 	questions   []question
-	// cohort says when the wait began. It is nil until the metadata alone would have elected a leader.
-	cohort *cohort
-	// dueSince is since when that has been so in each round, for the same state of the partition.
-	// dueInRound is the latest such round.
-	dueSince   time.Time
-	dueInRound int
-	// lastCalls counts how often the election has become due after the end of the wait.
-	lastCalls int
+	clock
+}
+
+// undecided is a contest without a winner, for a Report.
+type undecided struct {
+	at       goals.Partition
+	contest  *bestlog.Contest
+	verdict  bestlog.Verdict
+	deadline time.Time
 }
 
 // New returns the state of a term that begins with an image. It goes on with the waits that are stored there.
-func New(img *image.Image, timeout time.Duration, collector *brokerinfo.Collector, access *Access) *Recovery {
+func New(cfg Config, img *image.Image, now time.Time) *Recovery {
 	r := &Recovery{
-		timeout:   timeout,
-		collector: collector,
-		access:    access,
-		turns:     make(chan struct{}, maxTurns),
-		waits:     map[goals.Partition]*wait{},
-		cohorts:   readCohorts(img),
-		absences:  absences{},
-		asking:    map[int32]bool{},
+		cfg:      cfg,
+		turns:    make(chan struct{}, maxTurns),
+		waits:    map[goals.Partition]*wait{},
+		cohorts:  readCohorts(img),
+		absences: absences{},
+		asking:   map[process]bool{},
+		access:   map[int32]*access{},
+		startups: readStartups(img, now),
 	}
 	for _, c := range r.cohorts {
 		for _, m := range c.members {
-			// An outage is listed twice if a clock was ahead. The earlier time comes first.
-			if m.lasts(img) && r.waits[m.Partition] == nil {
-				_, p := m.Lookup(img)
-				r.waitOf(m.Partition, p).cohort = c
+			if !m.lasts(img) {
+				continue
+			}
+			// The earliest cohort of an outage has the start of its wait. Each later one stands for a last call.
+			if w := r.waitOf(m); w.began.IsZero() {
+				w.began = c.began
+			} else {
+				w.lastCalls++
 			}
 		}
 	}
 	return r
 }
 
-// waitOf returns the wait of a partition without a leader. Each outage gets a new one, and so has its whole time.
-func (r *Recovery) waitOf(at goals.Partition, p *image.Partition) *wait {
-	present := outage{at, p.LeaderEpoch}
-	w := r.waits[at]
-	if w == nil || w.outage != present {
-		w = &wait{outage: present}
-		r.waits[at] = w
+// waitOf returns the wait of an outage. Each outage of a partition gets a new one, and so has its whole time.
+func (r *Recovery) waitOf(o outage) *wait {
+	w := r.waits[o.Partition]
+	if w == nil || w.outage != o {
+		w = &wait{outage: o}
+		r.waits[o.Partition] = w
 	}
 	w.seenInRound = r.rounds
 	return w
 }
 
-// evidenceOf returns what is known about the logs of a partition with a contest, which has a wait from now on.
-func (r *Recovery) evidenceOf(at goals.Partition, p *image.Partition) bestlog.Evidence {
-	w := r.waitOf(at, p)
-	w.evidence.LongGone = r.absences.before(w.outage, p.Replicas)
-	return w.evidence
+// eachContest is plan.EachContest with the evidence of the waits. Each partition with a contest has a wait from now on.
+func (r *Recovery) eachContest(v *plan.View, requested func(image.Place) bool, yield func(*wait, bestlog.Contested)) {
+	var current *wait // The plan asks for the evidence of a partition just before it yields its contest.
+	evidenceOf := func(at goals.Partition, p *image.Partition) bestlog.Evidence {
+		current = r.waitOf(outage{at, p.LeaderEpoch})
+		current.evidence.LongGone = r.absences.before(current.outage, p.Replicas)
+		return current.evidence
+	}
+	plan.EachContest(withEvidence(v, evidenceOf), requested, func(p bestlog.Contested) { yield(current, p) })
 }
 
 // Round reads the brokers' replies and sends the questions that are due. It returns the plan that elects the winners and
 // stores the new waits, or nil if there is nothing to write. The next round must see the outcome of that plan.
-func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
+func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.rounds++
-	r.absences.update(published.Image, published.Now)
-	r.readReplies(published)
+	r.observeBrokers(v.Image, v.Now)
+	r.readReplies(v.Now)
 
-	v := withEvidence(published, r.evidenceOf)
 	due := dueQuestions{}
 	winners, evidence := r.judge(v, due)
 	r.judgeRequests(v, due)
@@ -145,6 +154,9 @@ func (r *Recovery) Round(published *plan.View) func(*plan.View) plan.Result {
 	r.forgetEndedWaits(v.Image)
 
 	stored := r.cohorts.records(v.Image, v.Now)
+	if record := r.startups.record(v.Image, r.cohorts.anyToStore(v.Now)); record != nil {
+		stored = append(stored, record)
+	}
 	if len(winners) == 0 && len(stored) == 0 {
 		return nil
 	}
@@ -167,37 +179,35 @@ func (r *Recovery) forgetEndedWaits(img *image.Image) {
 // judge returns the partitions whose contests have a winner, with their evidence. It collects the questions for the others.
 func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place, evidence evidenceCopy) {
 	evidence = evidenceCopy{}
-	var listed []query.Recovery
+	var listed []undecided
 	total := 0
-	plan.EachContest(v, nil, func(p bestlog.Contested) {
-		w := r.waits[p.At] // EachContest has called evidenceOf through the view.
-		contest := p.Contest
-
+	r.eachContest(v, nil, func(w *wait, p bestlog.Contested) {
+		var verdict bestlog.Verdict
 		var deadline time.Time
-		if contest.Favorite != records.NoLeader {
+		if p.Contest.Favorite == records.NoLeader {
+			verdict = p.Contest.Decide()
+		} else {
+			verdict, deadline = r.decideInTime(w, p, v.Now)
 			if w.evidence.FirstFavorite == nil {
-				w.evidence.FirstFavorite = new(contest.Favorite)
+				w.evidence.FirstFavorite = new(p.Contest.Favorite)
 			}
-			deadline = r.keepTime(w, p.State, v.Now)
-
-			// A controller that is overloaded must not take its own delay for the silence of a broker.
-			if w.evidence.Patience == bestlog.ForNone && w.lastCalls < maxLastCalls && w.owesAttempt(v.Image, contest) {
-				w.evidence.Patience = bestlog.ForRunning
-				deadline = v.Now.Add(lastCall) // An estimate, for the report.
-			}
-			contest.Patience = w.evidence.Patience
 		}
-		verdict := contest.Decide()
+
 		if verdict.Leader != records.NoLeader {
 			winners = append(winners, image.Place{Topic: p.Topic.Name, Partition: p.At.ID})
 			evidence[p.At] = w.evidence
 			return
 		}
 
-		r.collectQuestions(v, w, p, due)
+		longestPause := maxRetryPause
+		if verdict.Indefinite {
+			deadline = time.Time{}
+			longestPause = maxIdleRetryPause
+		}
+		r.collectQuestions(v, w, p, longestPause, due)
 		total++
 		if len(listed) < maxListed {
-			listed = append(listed, describe(p, verdict, deadline))
+			listed = append(listed, undecided{at: p.At, contest: p.Contest.Clone(), verdict: verdict, deadline: deadline})
 		}
 	})
 
@@ -206,47 +216,6 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place,
 	r.undecided = listed
 	r.numUndecided = total
 	return winners, evidence
-}
-
-// describe says for a Report what an election waits for.
-func describe(p bestlog.Contested, verdict bestlog.Verdict, deadline time.Time) query.Recovery {
-	described := query.Recovery{TopicID: p.At.Topic, Partition: p.At.ID, Awaited: verdict.Awaited, Logs: p.Contest.DescribeLogs()}
-	if !verdict.Indefinite {
-		described.Until = deadline
-	}
-	return described
-}
-
-// keepTime notes that the metadata alone would elect a leader now. It sets the patience of the wait, and returns its end.
-// The wait begins once for each outage, so a favorite that keeps crashing does not prolong it.
-func (r *Recovery) keepTime(w *wait, p *image.Partition, now time.Time) (deadline time.Time) {
-	// A time in the future comes from a clock that is or was wrong, and must not prolong the wait either.
-	if w.cohort == nil || w.cohort.began.After(now) {
-		w.cohort = r.cohorts.join(w.outage, now)
-	}
-	deadline = w.cohort.began.Add(r.timeout)
-
-	wasDue := w.dueInRound > 0 && w.dueInRound == r.rounds-1 && w.evidence.PartitionEpoch == p.PartitionEpoch
-	if (!wasDue && w.lastCalls < maxLastCalls) || w.dueSince.After(now) {
-		w.dueSince = now
-		if now.After(deadline) {
-			w.lastCalls++
-		}
-	}
-	w.dueInRound = r.rounds
-	w.evidence.PartitionEpoch = p.PartitionEpoch
-
-	endOfLastCall := w.dueSince.Add(min(lastCall, r.timeout))
-	switch {
-	case now.Before(deadline):
-		w.evidence.Patience = bestlog.ForAll
-	case now.Before(endOfLastCall):
-		w.evidence.Patience = bestlog.ForRunning
-		deadline = endOfLastCall
-	default:
-		w.evidence.Patience = bestlog.ForNone
-	}
-	return deadline
 }
 
 // evidenceCopy has the evidence about some partitions for the writer. Later rounds replace its lists, and never change them.
@@ -278,11 +247,27 @@ func withEvidence(v *plan.View, evidence func(goals.Partition, *image.Partition)
 // Report returns what the elections wait for, and which brokers of an image cannot be asked.
 // The caller must not change the lists of awaited brokers.
 func (r *Recovery) Report(img *image.Image) *query.Recoveries {
-	report := &query.Recoveries{Unaskable: r.access.obstacles(img)}
-
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	report.Total = r.numUndecided
-	report.Partitions = slices.Clone(r.undecided)
+	report := &query.Recoveries{Total: r.numUndecided, Unaskable: r.obstacles(img)}
+	listed := r.undecided
+	r.mu.Unlock()
+
+	for _, u := range listed {
+		report.Partitions = append(report.Partitions, u.describe())
+	}
 	return report
+}
+
+// describe says what an election waits for.
+func (u undecided) describe() query.Recovery {
+	described := query.Recovery{
+		TopicID: u.at.Topic, Partition: u.at.ID, Awaited: u.verdict.Awaited, Until: u.deadline, Logs: u.contest.DescribeLogs(),
+	}
+	described.ForStartup = u.verdict.LastStage == bestlog.ForStarting
+	for _, replica := range u.contest.Replicas {
+		if replica.Log == nil && !replica.Expected {
+			described.Skipped = append(described.Skipped, replica.Broker)
+		}
+	}
+	return described
 }

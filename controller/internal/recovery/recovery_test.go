@@ -11,8 +11,16 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/records"
 )
+
+// withoutQuestions is the config of a controller that sends no checks, since it has no collector.
+var withoutQuestions = Config{
+	Limits:    Limits{Timeout: time.Minute},
+	Condition: func(*image.Broker, time.Time) query.Condition { return query.Serving },
+	CanAsk:    func(*image.Broker) error { return brokerinfo.ErrNotAsked },
+}
 
 func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {
 	topic := records.UUID{1}
@@ -29,7 +37,7 @@ func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			edit := new(image.Image).Edit()
 			published := viewAfter(edit, append(offlineTopic(topic), registration(1, 1), registration(2, 2)))
-			r := New(published.Image, time.Minute, nil, new(Access))
+			r := New(withoutQuestions, published.Image, published.Now)
 			answerWithBrokerIDs(r, published.Image, goals.Partition{Topic: topic})
 
 			elections := r.Round(published)
@@ -74,6 +82,32 @@ func viewAfter(edit *image.Edit, recs []records.Record) *plan.View {
 func answerWithBrokerIDs(r *Recovery, img *image.Image, at goals.Partition) {
 	_, p := at.Lookup(img)
 	for b := range img.Brokers() {
-		r.waitOf(at, p).addAnswer(b, p.PartitionEpoch, &brokerinfo.LogAnswer{Log: bestlog.Log{End: int64(b.ID)}})
+		answer := bestlog.Answer{Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch}
+		answer.SetLog(bestlog.Log{End: int64(b.ID)})
+		r.waitOf(outage{at, p.LeaderEpoch}).setAnswer(answer)
+	}
+}
+
+// These keys and values are as 826f6e6c has stored them. It lists an outage twice only after its clock was wrong.
+func TestStoredWaitsOfEarlierReleasesGoOn(t *testing.T) {
+	topic := records.UUID{1}
+	stored := func(key, value string) records.Record {
+		return &records.Config{ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: key, Value: &value}
+	}
+	v := viewAfter(new(image.Image).Edit(), append(offlineTopic(topic), registration(1, 1), registration(2, 2),
+		stored("yakt.balance.policy.recovery.1700000000000.0", topic.String()+":0/1,1/1"),
+		stored("yakt.balance.policy.recovery.1700000900000.1", topic.String()+":0/1"),
+	))
+	v.Now = time.UnixMilli(1700000030000)
+
+	r := New(withoutQuestions, v.Image, v.Now)
+	for id := range int32(3) {
+		r.asking[process{id, int64(id)}] = true // Both brokers have yet to answer.
+	}
+	r.Round(v)
+
+	want := time.UnixMilli(1700000120000)
+	if listed := r.Report(v.Image).Partitions; len(listed) != 1 || !listed[0].Until.Equal(want) {
+		t.Errorf("the report has %+v, expected a wait until %v", listed, want)
 	}
 }

@@ -18,10 +18,9 @@ import (
 const (
 	// uncleanElection is the ElectionType of such a request.
 	uncleanElection = 1
-	// maxHold is well below the 30 s after which a broker gives up a request that it has forwarded.
+	// maxHold is well below the 30 s after which a broker gives up a request that it has forwarded. The request's own timeout
+	// does not shorten it, since a short one would make the election a blind one.
 	maxHold = 15 * time.Second
-	// minHold lets the brokers answer even for a request without a timeout.
-	minHold = 2 * time.Second
 	// maxRequests limits the requests that are held, since each round looks at the partitions of each.
 	maxRequests = 32
 )
@@ -90,28 +89,19 @@ func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
 
 	for _, held := range requests {
 		var contested []goals.Partition
-		waits, owesAttempt := false, false
-		plan.EachContest(v, held.covers, func(p bestlog.Contested) {
-			w := r.waits[p.At] // EachContest has called evidenceOf through the view.
+		waits := false
+		r.eachContest(v, held.covers, func(w *wait, p bestlog.Contested) {
 			contested = append(contested, p.At)
 			if awaitsAnswer(p.Contest) {
 				waits = true
-				owesAttempt = owesAttempt || w.owesAttempt(v.Image, p.Contest)
-				r.collectQuestions(v, w, p, due)
+				r.collectQuestions(v, w, p, maxRetryPause, due)
 			}
 		})
 
-		// Half of the request's timeout is left for the commit and the response. But a short timeout must not make the
-		// election a blind one, just because an overloaded controller has yet to finish its first questions.
-		limit := min(maxHold, r.timeout)
-		if !owesAttempt {
-			half := time.Duration(held.TimeoutMillis) * time.Millisecond / 2
-			limit = min(limit, max(half, minHold))
-		}
 		switch {
 		case !waits:
 			r.release(v.Image, held, contested, bestlog.ForRunning)
-		case v.Now.Sub(held.arrived).Abs() >= limit:
+		case v.Now.Sub(held.arrived).Abs() >= min(maxHold, r.cfg.Timeout):
 			r.release(v.Image, held, contested, bestlog.ForNone)
 		}
 	}

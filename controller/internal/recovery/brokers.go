@@ -1,0 +1,87 @@
+package recovery
+
+// This file says what an election may expect of each broker. By default it waits for an answer. It does without one only on
+// evidence, and nothing that an earlier term has believed counts:
+//   - The broker is a dummy, or the controller has no credentials for it.
+//   - The controller has never reached it, although it has served for a minute (access.go).
+//   - It keeps refusing the questions of this outage (questions.go).
+//   - It was fenced long before the outage (absences.go).
+
+import (
+	"maps"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+// Standing says what an election may expect of a broker, without the evidence that a term gathers.
+func (cfg *Config) Standing(b *image.Broker, now time.Time) bestlog.Standing {
+	condition := cfg.Condition(b, now)
+	standing := bestlog.Standing{Askable: !b.Manual() && cfg.CanAsk(b) == nil, Starting: isRecovering(b, condition)}
+	switch condition {
+	case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
+		standing.Runs = true
+	}
+	return standing
+}
+
+// Standing says what an election may expect of a broker.
+func (r *Recovery) Standing(b *image.Broker, now time.Time) bestlog.Standing {
+	standing := r.cfg.Standing(b, now)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := r.access[b.ID]; a != nil && a.unreachable {
+		standing.Askable = false
+	}
+	standing.Starting = standing.Starting || r.startups.has(b)
+	return standing
+}
+
+// observeBrokers updates what the term knows about the brokers of an image.
+func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
+	r.absences.update(img, now)
+
+	for b := range img.Brokers() {
+		condition := r.cfg.Condition(b, now)
+
+		r.mu.Lock()
+		if r.access[b.ID] == nil {
+			r.access[b.ID] = new(access)
+		}
+		r.access[b.ID].observe(img, b, condition, now)
+		r.startups.observe(b, condition, r.cfg.Limits, now)
+		r.mu.Unlock()
+	}
+
+	isUnregistered := func(id int32) bool {
+		_, registered := img.Broker(id)
+		return !registered
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.access, func(id int32, _ *access) bool { return isUnregistered(id) })
+	maps.DeleteFunc(r.startups, func(id int32, _ startup) bool { return isUnregistered(id) })
+}
+
+// obstacles says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter
+// most in an outage. The caller holds mu.
+func (r *Recovery) obstacles(img *image.Image) (reasons map[int32]string) {
+	if img.NumBrokers() < 2 {
+		return nil // No logs will ever be compared.
+	}
+	for b := range img.Brokers() {
+		if replicas, _ := img.NumReplicas(b.ID); replicas == 0 || b.Manual() {
+			continue
+		}
+		if err := r.cfg.CanAsk(b); err != nil {
+			goals.Put(&reasons, b.ID, err.Error())
+		} else if a := r.access[b.ID]; a != nil && a.obstacle != nil {
+			goals.Put(&reasons, b.ID, a.obstacle.Error())
+		}
+	}
+	return reasons
+}

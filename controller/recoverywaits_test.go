@@ -1,0 +1,290 @@
+package controller
+
+// These tests are about whether and how long an election waits for the replicas' logs. recovery_test.go has their set-up.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+type failedLogin struct{}
+
+func (failedLogin) Error() string { return "wrong password" }
+func (failedLogin) Refused() bool { return true }
+
+// beginRecovering registers a broker after a crash. It then sends heartbeats, and stays fenced.
+func (o *blackout) beginRecovering(id int32) {
+	b := o.brokers[id]
+	b.registration.IncarnationID[0]++
+	if err := b.register(); err != nil {
+		o.t.Fatal(err)
+	}
+	b.beats, b.endBeats = context.WithCancel(o.t.Context())
+	o.recovering = append(o.recovering, b)
+}
+
+// endRecovering lets such a broker be unfenced, with a log of some length.
+func (o *blackout) endRecovering(id int32, end int64) {
+	o.change(func() { o.ends[id] = end })
+	o.recovering = nil
+	o.brokers[id].listen(nil)
+	o.brokers[id].connect()
+	o.running = append(o.running, o.brokers[id])
+}
+
+// wantObstacle checks that the report gives a reason why each broker cannot be asked.
+func (o *blackout) wantObstacle(reason string) {
+	o.t.Helper()
+	if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
+		o.t.Errorf("the report has %v, expected %q for each broker", shown, reason)
+	}
+}
+
+func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
+	for _, first := range []int32{11, 12} { // Broker 13 leaves an ISR that is large enough, so it is not eligible.
+		inBlackout(t, nil, func(o *blackout) {
+			o.fail(context.DeadlineExceeded, 11, 12, 13)
+			for _, id := range []int32{13, 12, 11} {
+				b := o.brokers[id]
+				b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.WantShutdown = true })
+				b.registration.PreviousBrokerEpoch = b.epoch
+				o.kill(id)
+			}
+			o.failOver()
+			o.boot(first, 100)
+			o.wantLeader(first)
+		})
+	}
+}
+
+func TestClusterWithoutCredentialsDoesNotWait(t *testing.T) {
+	noCredentials := func(cfg *Config) { cfg.CanAsk = func(*image.Broker) error { return errors.New("no such listener") } }
+	inBlackout(t, noCredentials, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.failOver()
+		o.wantObstacle("no such listener")
+		o.boot(12, 90)
+		o.boot(11, 80)
+		o.wantLeader(11)
+	})
+}
+
+func TestBrokersThatWereAlwaysBehindAFirewallCostNoWait(t *testing.T) {
+	for _, failure := range []error{syscall.ECONNREFUSED, context.DeadlineExceeded} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.fail(failure, 11, 12, 13)
+			o.wait(65)
+			o.kill(13, 12, 11)
+			o.wantObstacle(failure.Error())
+			o.boot(12, 90)
+			o.boot(11, 80)
+			o.wantLeader(11)
+
+			o.fail(nil, 11)
+			o.wait(65)
+			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
+				t.Errorf("the report still says: %s", shown)
+			}
+		})
+	}
+}
+
+func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
+	block := func(o *blackout) { o.fail(syscall.EHOSTUNREACH, 11, 12, 13) }
+	for name, before := range map[string]func(*blackout){
+		"half a minute":        func(o *blackout) { block(o); o.wait(30); o.kill(13, 12, 11) },
+		"an earlier term":      func(o *blackout) { block(o); o.wait(90); o.kill(13, 12, 11); o.failOver() },
+		"an earlier answer":    func(o *blackout) { o.wait(3); block(o); o.wait(600); o.kill(13, 12, 11) },
+		"refusals before":      func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13); o.wait(90); o.kill(13, 12, 11); block(o) },
+		"all go down together": func(o *blackout) { o.wait(3); o.failOver(); block(o); o.kill(13, 12, 11) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBlackout(t, nil, func(o *blackout) {
+				before(o)
+				o.boot(13, 100)
+				o.boot(12, 90)
+				o.wait(90) // Silence in an outage is no evidence, however long it lasts.
+				o.boot(11, 80)
+				o.wantLeaderAfter(110, records.NoLeader)
+				o.fail(nil, 11, 12, 13)
+				o.wantLeaderAfter(3, 13)
+			})
+		})
+	}
+}
+
+func TestWrongCredentialsCostTenSeconds(t *testing.T) {
+	for reason, obstruct := range map[string]func(*blackout){
+		"wrong password": func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13) },
+		"allow Describe": func(o *blackout) { o.change(func() { o.denied = true }) },
+	} {
+		inBlackout(t, nil, func(o *blackout) {
+			obstruct(o)
+			o.wait(90)
+			o.kill(13, 12, 11)
+			o.wantObstacle(reason)
+			o.boot(12, 90)
+			o.boot(11, 80)
+			o.wantLeaderAfter(9, records.NoLeader)
+			o.wantLeaderAfter(3, 11)
+		})
+	}
+}
+
+func TestRefusalsWithBreaksDoNotEndTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.fail(failedLogin{}, 13)
+		o.boot(13, 100)
+		for _, failure := range slices.Repeat([]error{failedLogin{}, syscall.ECONNREFUSED}, 3) {
+			o.fail(failure, 13)
+			o.wantLeaderAfter(7, records.NoLeader)
+		}
+		o.fail(nil, 13)
+		o.wantLeaderAfter(3, 13)
+	})
+}
+
+func TestSilentBrokerGetsTwoTimeoutsWhateverTheFailovers(t *testing.T) {
+	for _, term := range []time.Duration{3, 17} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.beginWait()
+			o.fail(context.DeadlineExceeded, 13)
+			o.boot(13, 100)
+			for range 119 / term {
+				o.wantLeaderAfter(term, records.NoLeader)
+				o.failOver()
+			}
+
+			// Terms that are shorter than a last call use up all of those.
+			for range 5 {
+				o.wait(term)
+				o.failOver()
+			}
+			if p := o.partition(); !p.HasLeader() {
+				t.Errorf("with terms of %d s the partition is still offline", term)
+			}
+		})
+	}
+}
+
+func TestNewControllerAsksRunningBrokersAfterTheLimit(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.wait(2)
+		o.kill(11)
+		o.wait(700)
+		o.fail(syscall.ECONNREFUSED, 11)
+		o.boot(11, 80)
+		o.wantLeaderAfter(3, records.NoLeader)
+		o.failOver()
+		o.wantLeaderAfter(3, records.NoLeader)
+		o.fail(nil, 11)
+		o.wantLeaderAfter(1, 12)
+	})
+}
+
+func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
+	needsEightSeconds := func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			select {
+			case <-time.After(8 * time.Second):
+				return ask(ctx, b, req)
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+	inBlackout(t, needsEightSeconds, func(o *blackout) {
+		o.wait(90) // The checks in calm times must not take it for unreachable either.
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(60, 13)
+	})
+}
+
+func TestBrokerThatRecoversItsLogsIsAwaitedAcrossFailovers(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		deadline := time.Now().Add(10 * time.Minute)
+		o.beginRecovering(13)
+		for range 10 {
+			o.wantLeaderAfter(30, records.NoLeader)
+			if shown := o.c.Recoveries().Partitions[0]; !shown.ForStartup || shown.Until.Sub(deadline).Abs() > time.Second {
+				t.Errorf("the report is %+v, expected a wait for a start until %v", shown, deadline)
+			}
+			o.failOver()
+			o.run(6*time.Second, o.running...) // Broker 13 is slow to find the new controller.
+		}
+
+		o.wait(2)
+		o.fail(syscall.ECONNREFUSED, 13) // It opens its port only later.
+		o.endRecovering(13, 100)
+		o.wantLeaderAfter(30, records.NoLeader)
+		o.fail(nil, 13)
+		o.wantLeaderAfter(3, 13)
+
+		o.wait(3)
+		for key := range o.c.Image().Configs(image.ConfigBroker, goals.Resource) {
+			t.Errorf("%s is still stored", key)
+		}
+	})
+}
+
+func TestEachWaitForARecoveringBrokerEnds(t *testing.T) {
+	for name, test := range map[string]struct {
+		afterThreeMinutes func(*blackout)
+		secondsLeft       time.Duration
+	}{
+		"it never finishes": {func(*blackout) {}, 420},
+		"it dies":           {func(o *blackout) { o.recovering = nil; o.brokers[13].endBeats() }, 14},
+		"it never answers":  {func(o *blackout) { o.fail(syscall.ECONNREFUSED, 13); o.endRecovering(13, 100) }, 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBlackout(t, nil, func(o *blackout) {
+				o.beginWait()
+				o.beginRecovering(13)
+				o.wait(180)
+				test.afterThreeMinutes(o)
+				o.wantLeaderAfter(test.secondsLeft-7, records.NoLeader)
+				o.wantLeaderAfter(8, 12)
+			})
+		})
+	}
+}
+
+func TestUncleanElectionGivesARecoveringBrokerNoExtraTime(t *testing.T) {
+	inBlackout(t, allowUnclean, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.beginRecovering(13)
+		o.wait(2)
+		o.boot(12, 90)
+		o.wantLeaderAfter(119, records.NoLeader)
+		o.wantLeaderAfter(2, 12)
+	})
+}
+
+func TestLastLeaderWithoutRecordsYieldsOnlyToALaterEnd(t *testing.T) {
+	for end, leader := range map[int64]int32{300: 11, 200: 13} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.kill(11, 12, 13) // Broker 13 leads last, in a later epoch than that of the records.
+			o.change(func() { o.starts[13] = 200 })
+			o.boot(11, end)
+			o.boot(12, 200)
+			o.boot(13, 200)
+			o.wantLeaderAfter(1, leader)
+		})
+	}
+}
