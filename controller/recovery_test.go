@@ -110,6 +110,9 @@ func (o *blackout) fail(err error, brokers ...int32) {
 func (o *blackout) wait(seconds time.Duration) {
 	for range seconds {
 		o.run(time.Second, o.running...)
+		for _, b := range o.running {
+			b.fetch(b.l.EndOffset())
+		}
 		for _, b := range o.recovering {
 			b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.WantFence, req.CurrentMetadataOffset = true, b.epoch })
 		}

@@ -105,7 +105,7 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 	for name, before := range map[string]func(*blackout){
 		"half a minute":        func(o *blackout) { block(o); o.wait(30); o.kill(13, 12, 11) },
 		"an earlier term":      func(o *blackout) { block(o); o.wait(90); o.kill(13, 12, 11); o.failOver() },
-		"an earlier answer":    func(o *blackout) { o.wait(3); block(o); o.wait(600); o.kill(13, 12, 11) },
+		"an earlier answer":    func(o *blackout) { o.wait(3); block(o); o.wait(370); o.kill(13, 12, 11) },
 		"refusals before":      func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13); o.wait(90); o.kill(13, 12, 11); block(o) },
 		"all go down together": func(o *blackout) { o.wait(3); o.failOver(); block(o); o.kill(13, 12, 11) },
 	} {
@@ -184,7 +184,7 @@ func TestNewControllerAsksRunningBrokersAfterTheLimit(t *testing.T) {
 		o.beginWait()
 		o.wait(2)
 		o.kill(11)
-		o.wait(700)
+		o.wait(130)
 		o.fail(syscall.ECONNREFUSED, 11)
 		o.boot(11, 80)
 		o.wantLeaderAfter(3, records.NoLeader)

@@ -21,8 +21,8 @@ import (
 
 // scriptedLog is what a broker answers about its replica.
 type scriptedLog struct {
-	end, newest int64
-	epoch       int32
+	start, end, newest int64
+	epoch              int32
 	// refusal is the broker's answer instead of the offsets.
 	refusal *kerr.Error
 	// closedFor is how long its port refuses connections.
@@ -101,6 +101,9 @@ func (c uncleanCase) answer(began time.Time, broker int32, req *kmsg.ListOffsets
 	if req.Topics[0].Partitions[0].Timestamp == brokerinfo.NewestRecord {
 		p.Offset = log.newest
 		p.LeaderEpoch = log.epoch
+	}
+	if req.Topics[0].Partitions[0].Timestamp == brokerinfo.LogStart {
+		p.Offset = log.start
 	}
 	if log.refusal != nil {
 		p.ErrorCode = log.refusal.Code
@@ -181,6 +184,9 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 		},
 		"doubt does not help a last leader that is provably behind": {
 			logs: logs{logOf(500, 50, 2), staleLog, logOf(1000, 50, 2)}, want: 3, says: "longest",
+		},
+		"retention has emptied the last leader": {
+			logs: logs{logOf(300, 250, 6), {start: 200, end: 200, newest: -1}, staleLog}, want: 1, says: "has no records",
 		},
 		"a new directory with the copied files": {
 			logs: logs{staleLog, completeLog, emptyLog}, prepare: replaceDirectory, want: 2,
