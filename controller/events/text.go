@@ -143,11 +143,13 @@ var fencingClauses = map[Cause]string{
 // the sentence has the first.
 func (e *Event) partitionsUncleanSentence() string {
 	risk := "Records of " + e.namePartitions("partition") + " may be lost"
-	if len(e.Values) == 0 {
-		return risk + e.causeClause() + e.describeChanges() + "."
+	for _, v := range e.Values {
+		if v.Name != logsCompared {
+			return fmt.Sprintf("%s in an election by the logs%s. The %s: %s.%s",
+				risk, e.describeChanges(), v.Name, e.valueAfter(v.Name), e.describeComparison())
+		}
 	}
-	name := e.Values[0].Name
-	return fmt.Sprintf("%s in an election by the logs%s. The %s: %s.", risk, e.describeChanges(), name, e.valueAfter(name))
+	return risk + e.causeClause() + e.describeChanges() + "." + e.describeComparison()
 }
 
 // partitionsChangedSentence says whether ISRs grew or shrank if it can, and otherwise only that partitions changed.

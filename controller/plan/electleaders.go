@@ -277,6 +277,8 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	}
 	if c.contest != nil {
 		e.compared.Add(len(e.recs), c.contest, r.Leader)
+	} else if e.unclean {
+		e.compared.Mark(len(e.recs), choice.AllCompared)
 	}
 	e.recs = append(e.recs, r)
 	return nil

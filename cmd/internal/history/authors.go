@@ -40,6 +40,18 @@ type author struct {
 	Unclean bool `json:"unclean"`
 	// Logs describes the logs on which elections rest, by the index of their records among those of this author.
 	Logs map[int]string `json:"logs"`
+	// Compared has a character for each of the first records: y if its election has compared all logs, and n if not.
+	Compared string `json:"compared"`
+}
+
+// comparedAllLogs reports whether the unclean election in one of the author's records has compared the logs of all replicas.
+// Only two operations ever compare any, and earlier releases have not noted their results.
+func (a *author) comparedAllLogs(record int) (all, known bool) {
+	if record < len(a.Compared) {
+		return a.Compared[record] == 'y', true
+	}
+	mayCompare := a.API == "UncleanRecovery" || a.API == "ElectLeaders" || a.API == ""
+	return false, !mayCompare
 }
 
 // authorCache has decoded authors by their JSON. Under load the same few send most requests, and

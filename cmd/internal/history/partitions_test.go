@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,9 +63,9 @@ var onlyUnclean = events.Query{Types: []events.Type{events.PartitionsUnclean}}
 func TestUncleanElectionsStandOutOfABrokersEvent(t *testing.T) {
 	for topics, want := range map[int]string{
 		1: "Records of partition t0-0 may be lost in an unclean election of a replica that was out of sync: " +
-			"leader none → 3, ISR 1 → 3.",
+			"leader none → 3, ISR 1 → 3. Not all replicas' logs were compared.",
 		500: "Records of 500 partitions may be lost in an unclean election of a replica that was out of sync: " +
-			"500 got a new leader.",
+			"500 got a new leader. Not all replicas' logs were compared.",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := open(t, t.TempDir(), new(image.Image))
@@ -129,6 +130,36 @@ func TestElectionNamesTheLogsThatItHasCompared(t *testing.T) {
 	})
 }
 
+func TestEventSaysWhetherAllLogsWereCompared(t *testing.T) {
+	const topics = 500 // They get one summary.
+	for marks, want := range map[string][2]bool{
+		strings.Repeat("y", topics):                  {true, true},
+		"yn" + strings.Repeat("y", topics-len("yn")): {false, true},
+		"": {false, false}, // An earlier release has written the elections.
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := open(t, t.TempDir(), new(image.Image))
+			l.createReplicated(topics, 1)
+			var offline, elected []records.Record
+			for i := range topics {
+				offline = append(offline, setISR(fmt.Sprint("t", i), records.NoLeader, 1))
+				elected = append(elected, setISR(fmt.Sprint("t", i), 3, 3))
+			}
+			l.by("BrokerHeartbeat", "", offline...)
+			l.by("UncleanRecovery", `,"compared":"`+marks+`"`, elected...)
+			synctest.Wait()
+
+			found, err := events.UncleanElections(t.Context(), l, time.Now().Add(-time.Hour))
+			if err != nil || len(found) != 1 {
+				t.Fatalf("the lookup finds %+v, %v", found, err)
+			}
+			if all, known := found[0].LogsCompared(); [2]bool{all, known} != want {
+				t.Errorf("after the marks %.5q: %s", marks, found[0].Text)
+			}
+		})
+	}
+}
+
 // TestLastReplicaInSyncReturnsFromAnUncleanShutdown has no ELR, so the election itself looks clean.
 func TestLastReplicaInSyncReturnsFromAnUncleanShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -144,7 +175,7 @@ func TestLastReplicaInSyncReturnsFromAnUncleanShutdown(t *testing.T) {
 			if author != "" {
 				l.wantLast(events.Query{}, "Broker 1 registered after an unclean shutdown.",
 					"Records of partition t0-0 may be lost because the last in-sync replica leads again after an "+
-						"unclean shutdown: leader none → 1.",
+						"unclean shutdown: leader none → 1. Not all replicas' logs were compared.",
 					"Broker 1 was unfenced; 1 partition changed, 1 got a new leader.")
 			}
 		}

@@ -171,6 +171,10 @@ func (op *operation) topicEvents(broker *int32, cause events.Cause) (numUnclean 
 		if logs, compared := op.by.Logs[c.record]; compared {
 			r.Values = append(r.Values, events.Value{Name: "logs of partition " + decimal(p.ID), After: new(logs)})
 		}
+		hadChoice := p.Before.Leader != p.After.Leader && p.After.Leader != records.NoLeader && len(p.After.Replicas) > 1
+		if all, known := op.by.comparedAllLogs(c.record); known && c.risk != "" && hadChoice {
+			r.NoteLogsCompared(all)
+		}
 	}
 	return numUnclean
 }
@@ -345,4 +349,7 @@ func include(sum, e *events.Event) {
 	sum.Shrank += e.Shrank
 	sum.Grew += e.Grew
 	sum.Brokers = union(sum.Brokers, e.Brokers...)
+	if all, known := e.LogsCompared(); known {
+		sum.NoteLogsCompared(all)
+	}
 }

@@ -186,6 +186,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.Goals = n.controller.GoalProgress()
 	facts.Watch = n.controller.Watched()
 	facts.Recoveries = n.controller.Recoveries()
+	facts.RecoveryOff = !n.settings.UncleanRecovery
 
 	n.log.Progress(func(id int32, _ records.UUID, isVoter bool, _ int64, _, _ time.Time) {
 		if !isVoter {

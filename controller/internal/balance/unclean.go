@@ -217,6 +217,8 @@ func (p offlinePartition) lacksAnswers() bool {
 // choose returns the leader to elect, or an objection. why says on what that rests, unless the logs show it.
 func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string) {
 	choice.Change = goals.Change{Partition: p.at, Epoch: p.PartitionEpoch, Leader: goals.None}
+	inDoubt := func(c candidate) bool { return !c.known() || c.answer.Err != nil || c.answer.Log.InDoubt() }
+	choice.AllCompared = len(p.outOfReach) == 0 && !slices.ContainsFunc(p.candidates, inDoubt)
 	if p.contested() {
 		choice.Objection = p.whyIncomparable()
 		if choice.Objection == "" {

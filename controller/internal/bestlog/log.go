@@ -33,6 +33,9 @@ type Log struct {
 	AllDeleted bool
 }
 
+// InDoubt reports whether the log has records, and the last one could be from several epochs.
+func (l Log) InDoubt() bool { return l.MinEpoch < l.MaxEpoch && !l.AllDeleted }
+
 // Beats reports whether l is provably better than another log: whichever epochs within their ranges the two have.
 func (l Log) Beats(other Log) bool {
 	return l.Outlasts(other) || cmp.Or(cmp.Compare(l.MinEpoch, other.MaxEpoch), cmp.Compare(l.End, other.End)) > 0

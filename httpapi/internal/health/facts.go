@@ -166,6 +166,8 @@ type Node struct {
 	Watch *query.Watch `json:"watch"`
 	// Recoveries has the elections that go by the replicas' logs. It is nil if the node holds no such elections.
 	Recoveries *query.Recoveries `json:"recoveries"`
+	// RecoveryOff says that the node's settings turn those elections off.
+	RecoveryOff bool `json:"recoveryOff,omitempty"`
 }
 
 // Stranger is a process that has the ids of a member, but is refused at its address. It may be that member after a

@@ -108,5 +108,6 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 	summary := fmt.Sprintf("Acknowledged records may have been lost in %s of partition leaders "+
 		"within the last %.0f hours; see `yakt events --type partitions.unclean`.",
 		counted(partitions, "election"), lossReportPeriod.Hours())
+	summary += describeComparisons(elections)
 	checks.add("RECORDS_MAY_BE_LOST", Note, found, summary, remedy{})
 }

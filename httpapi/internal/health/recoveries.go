@@ -5,7 +5,9 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
+	"yakt/controller/events"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -38,7 +40,9 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 	var clauses []string
 	for _, broker := range atMost(maxNamed, r.Awaited) {
 		state := "is being asked"
-		if !c.brokerConditions[broker].Serves() {
+		if r.ForStartup && c.isRecoveringLogs(broker) {
+			state = "has registered and is still recovering its logs"
+		} else if !c.brokerConditions[broker].Serves() {
 			state = c.describeReplica(p, broker)
 		}
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
@@ -48,8 +52,23 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 	if r.Until.IsZero() {
 		limit = "without a time limit,"
 	}
-	return fmt.Sprintf("No replica is known to have all acknowledged records. The election waits for %s %s to compare the logs: %s.",
+	text := fmt.Sprintf("No replica is known to have all acknowledged records. The election waits for %s %s to compare the logs: %s.",
 		nameAll(kindBroker, r.Awaited), limit, joined(clauses, "and"))
+
+	if r.ForStartup {
+		text += " A starting broker gets up to yakt.unclean.recovery.startup.timeout.ms; an unclean election by hand ends the wait sooner."
+	}
+	if len(r.Skipped) > 0 {
+		text += " Not all logs will be compared: it does not wait for " + nameAll(kindBroker, r.Skipped) + "."
+	}
+	return text
+}
+
+// isRecoveringLogs reports whether a broker sends heartbeats and stays fenced. It applies no metadata meanwhile, so it may lag.
+func (c *cluster) isRecoveringLogs(broker int32) bool {
+	b, registered := c.img.Broker(broker)
+	condition := c.brokerConditions[broker]
+	return registered && b.Fenced && (condition == query.Starting || condition == query.Lagging)
 }
 
 // describeEarlyElection says what an operator risks by ending the wait of an election.
@@ -64,7 +83,19 @@ func describeEarlyElection(p *partition, r query.Recovery) string {
 // mayCompareLogs reports whether the return of the replicas that may lead can begin an election by the logs. The controller
 // learns only then whether they have stopped cleanly.
 func (c *cluster) mayCompareLogs(p *partition, candidates []int32) bool {
-	return c.active.Recoveries != nil && len(p.ISR) == 0 && len(candidates) > 0 && len(p.Replicas) > 1
+	if c.active.Recoveries == nil || len(p.ISR) > 0 || len(candidates) == 0 {
+		return false
+	}
+	isAskable := func(broker int32) bool { return !c.isUnaskable(broker) }
+	return slices.ContainsFunc(candidates, isAskable) && len(filter(p.Replicas, isAskable)) > 1
+}
+
+// isUnaskable reports whether the active controller knows that it cannot fully ask a broker about its logs.
+func (c *cluster) isUnaskable(broker int32) bool {
+	if b, registered := c.img.Broker(broker); !registered || b.Manual() {
+		return true
+	}
+	return c.active.Recoveries != nil && c.active.Recoveries.Unaskable[broker] != ""
 }
 
 // otherReplicasHint names the brokers for which such an election would wait, and which a remedy does not start yet.
@@ -78,12 +109,27 @@ func (c *cluster) otherReplicasHint(p *partition, candidates []int32, fix remedy
 	return "After a crash, start " + nameAll(kindBroker, others) + " too, so that all logs can be compared."
 }
 
-// announceRecovery returns a sentence about such an election, after a space, if one may follow.
+// announceRecovery says whether the election after a crash will compare the logs, in sentences after a space, or returns "".
 func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
-	if !c.mayCompareLogs(p, candidates) {
+	isKnown := c.active.Recoveries != nil || c.active.RecoveryOff
+	if !isKnown || len(candidates) == 0 || len(p.Replicas) < 2 || !c.hasRealReplicas() {
 		return ""
 	}
-	return " A broker that has crashed may have lost records. The election then compares the logs of all replicas, so all should run."
+
+	const risk = " A broker that has crashed may have lost records."
+	const advice = " Copy the other replicas' log directories before you start their brokers."
+	switch unaskable := filter(p.Replicas, c.isUnaskable); {
+	case !c.img.ELREnabled():
+		return risk + " ELR is off, so it leads again without a comparison of the logs (ELR_OFF)." + advice
+	case len(p.ISR) > 0:
+		return ""
+	case c.active.RecoveryOff:
+		return risk + " Unclean recovery is off, so the election compares no logs (BROKER_LOGS_UNCHECKED)." + advice
+	case len(unaskable) > 0:
+		return risk + " The controller cannot check the logs of " + nameAll(kindBroker, unaskable) +
+			", so the election may pass over the best one (BROKER_LOGS_UNCHECKED)." + advice
+	}
+	return risk + " The election then compares the logs of all replicas, so all should run."
 }
 
 // describeLogs returns a sentence on what the replicas have told about their logs, after a space, or "".
@@ -99,7 +145,8 @@ func (c *cluster) explainDueElection() string {
 	report := c.active.Recoveries
 	if report != nil && report.Total > len(report.Partitions) {
 		return fmt.Sprintf("A replica that may lead is running. The elections of %s, too many to list, wait for the logs "+
-			"of their other replicas, each for at most yakt.unclean.recovery.timeout.ms.", counted(report.Total, "partition"))
+			"of their other replicas, within the limits of yakt.unclean.recovery.timeout.ms and "+
+			"yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
 	}
 	return "A replica that may lead is running, and its election is due."
 }
@@ -107,7 +154,7 @@ func (c *cluster) explainDueElection() string {
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.
 func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r query.Recovery) {
 	for _, broker := range r.Awaited {
-		if c.brokerConditions[broker].Serves() {
+		if c.brokerConditions[broker].Serves() || c.isRecoveringLogs(broker) {
 			fix.add(Wait, kindBroker, broker)
 		} else {
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
@@ -115,17 +162,63 @@ func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r query.Recovery)
 	}
 }
 
-// checkLogsUnchecked notes the brokers that the active controller cannot ask for their logs.
-func (c *cluster) checkLogsUnchecked(checks *checkList) {
-	if c.active.Recoveries == nil {
+// describeComparisons says whether some unclean elections have compared all logs, in a sentence after a space, or returns "".
+func describeComparisons(elections []events.Event) string {
+	sentence := " The logs of all replicas were compared first."
+	for _, election := range elections {
+		switch all, known := election.LogsCompared(); {
+		case !known:
+			sentence = ""
+		case !all:
+			return " Not all replicas' logs were compared first."
+		}
+	}
+	return sentence
+}
+
+// hasRealReplicas reports whether several brokers with a process have replicas. Otherwise there are no logs to compare.
+func (c *cluster) hasRealReplicas() bool {
+	brokers := 0
+	for b := range c.img.Brokers() {
+		if replicas, _ := c.img.NumReplicas(b.ID); replicas > 0 && !b.Manual() {
+			brokers++
+		}
+		if brokers > 1 {
+			return true
+		}
+	}
+	return false
+}
+
+// checkELROff notes that the guarantee does not apply, for lack of eligible leader replicas.
+func (c *cluster) checkELROff(checks *checkList) {
+	if c.img.ELREnabled() || c.facts.Shadow || !c.hasRealReplicas() {
 		return
 	}
 
 	var found finding
-	for id, reason := range byNode(c.active.Recoveries.Unaskable) {
-		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
+	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
+	fix := newRemedy(UpgradeFeatures, noNode)
+	fix.hint = "For ELR, its arguments are `upgrade --feature eligible.leader.replicas.version=1`; see ELR_OFF in docs/health.md."
+	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so the guarantee does not apply: the last in-sync "+
+		"replica leads again after a crash, even if it has lost acknowledged records.", fix)
+}
+
+// checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that it cannot ask for them.
+func (c *cluster) checkLogsUnchecked(checks *checkList) {
+	const code = "BROKER_LOGS_UNCHECKED"
+	const effect = ", so after a crash of all replicas an election could pass over the one with most records."
+
+	var found finding
+	switch {
+	case c.active.RecoveryOff && c.hasRealReplicas():
+		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
+		checks.add(code, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
+	case c.active.Recoveries != nil:
+		for id, reason := range byNode(c.active.Recoveries.Unaskable) {
+			found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
+		}
+		summary := "The logs of " + counted(found.total, "broker") + " cannot be compared" + effect
+		checks.add(code, Note, found, summary, newRemedy(AllowSizes, noNode))
 	}
-	summary := "The logs of " + counted(found.total, "broker") + " cannot be compared, so after a crash of all replicas " +
-		"an election could pass over the one with most records."
-	checks.add("BROKER_LOGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }

@@ -56,6 +56,68 @@ func TestRemedyNamesAllBrokersThatAnElectionMayAwait(t *testing.T) {
 	}
 }
 
+func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
+	unaskable := &query.Recoveries{Unaskable: map[int32]string{101: "no listener", 102: "no listener", 103: "no listener"}}
+	for name, test := range map[string]struct {
+		elr  bool
+		node Node
+		note string
+	}{
+		"all is well":     {true, Node{Recoveries: new(query.Recoveries)}, ""},
+		"no credentials":  {true, Node{Recoveries: unaskable}, "BROKER_LOGS_UNCHECKED"},
+		"recovery is off": {true, Node{RecoveryOff: true}, "BROKER_LOGS_UNCHECKED"},
+		"ELR is off":      {false, Node{Recoveries: new(query.Recoveries)}, "ELR_OFF"},
+	} {
+		w := newWorld(test.elr)
+		w.add(allThree, allThree)
+		w.Members[0].Node.Recoveries, w.Members[0].Node.RecoveryOff = test.node.Recoveries, test.node.RecoveryOff
+		if report := w.Status(w.img); report.Verdict != OK || codes(report.Checks) != test.note {
+			t.Errorf("%s: the status is %s [%s]", name, report.Verdict, codes(report.Checks))
+		}
+
+		w.fence(true, allThree...)
+		why := w.why()
+		promises := strings.Contains(why.Reason, "then compares") || strings.Contains(why.Remedy, "can be compared")
+		if promises != (test.note == "") || !strings.Contains(why.Reason, test.note) {
+			t.Errorf("%s: %s %s", name, why.Reason, why.Remedy)
+		}
+		if found := codes(w.Status(w.img).Checks); !strings.Contains(found, test.note) {
+			t.Errorf("%s: in the outage, the status has %s", name, found)
+		}
+	}
+}
+
+func TestWhySaysHowToEndTheWaitForAStartingBroker(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, allThree...)
+	w.seen(query.Lagging, 101)
+	wait := query.Recovery{TopicID: topicID, Awaited: []int32{101}, Until: now, ForStartup: true, Skipped: []int32{102}}
+	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+
+	why := w.why()
+	for _, want := range []string{"recovering its logs", "startup.timeout.ms", "not wait for broker 102", "--unclean --yes"} {
+		if text := why.Reason + why.UncleanElection; !strings.Contains(text, want) {
+			t.Errorf("expected %q in: %s", want, text)
+		}
+	}
+	if got := fmt.Sprint(why.Steps); got != "[{wait broker [101]}]" {
+		t.Errorf("a restart would only begin the recovery anew, but the steps are %s", got)
+	}
+}
+
+func TestNoteOfALossSaysWhetherAllLogsWereCompared(t *testing.T) {
+	for all, want := range map[bool]string{true: "The logs of all replicas were", false: "Not all"} {
+		election := &events.Event{Time: now, Type: events.PartitionsUnclean, Count: 1}
+		election.NoteLogsCompared(all)
+		w := newWorld(true)
+		w.History = past{election}
+		if summary := w.Status(w.img).Checks[0].Summary; !strings.Contains(summary, want) {
+			t.Errorf("expected %q in: %s", want, summary)
+		}
+	}
+}
+
 func TestRemedySavesTheLogThatAnUncleanElectionHasPassedOver(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree, allThree)

@@ -83,6 +83,7 @@ const (
 	Rebalance        Action = "rebalance"
 	MakeRoom         Action = "make-room"
 	AllowSizes       Action = "allow-sizes"
+	EnableRecovery   Action = "enable-recovery"
 	HoldPolicies     Action = "hold-policies"
 )
 
@@ -171,6 +172,8 @@ var sentences = []struct {
 		"as `yakt rebalance` and the policy relieve.above do."},
 	{AllowSizes, `Let the controllers ask each broker at an address of its own; ` +
 		`see "Connect the controllers to the brokers" in docs/security.md.`},
+	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
+		"and restart them one at a time."},
 	{HoldPolicies, "If the broker is only away for planned work, run `yakt policy hold 2h`."},
 	{RenewCertificate, "Replace the certificate of NODES. A node loads a changed key store file by itself. " +
 		"Restart it if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},

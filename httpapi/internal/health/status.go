@@ -97,6 +97,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkUnfencedBrokers(&checks)
 	c.checkFailedDisks(&checks)
 	c.checkEarlyFencing(&checks)
+	c.checkELROff(&checks)
 	c.checkLogsUnchecked(&checks)
 	c.checkNoBrokers(&checks)
 
