@@ -232,6 +232,8 @@ func TestBrokerThatRecoversItsLogsIsAwaitedAcrossFailovers(t *testing.T) {
 		o.wait(2)
 		o.fail(syscall.ECONNREFUSED, 13) // It opens its port only later.
 		o.endRecovering(13, 100)
+		o.wait(2)
+		o.failOver()
 		o.wantLeaderAfter(30, records.NoLeader)
 		o.fail(nil, 13)
 		o.wantLeaderAfter(3, 13)
@@ -250,7 +252,13 @@ func TestEachWaitForARecoveringBrokerEnds(t *testing.T) {
 	}{
 		"it never finishes": {func(*blackout) {}, 420},
 		"it dies":           {func(o *blackout) { o.recovering = nil; o.brokers[13].endBeats() }, 14},
-		"it never answers":  {func(o *blackout) { o.fail(syscall.ECONNREFUSED, 13); o.endRecovering(13, 100) }, 60},
+		"it never answers, and a failover follows": {func(o *blackout) {
+			o.fail(syscall.ECONNREFUSED, 13)
+			o.endRecovering(13, 100)
+			o.wait(30)
+			o.failOver()
+		}, 30},
+		"it never answers": {func(o *blackout) { o.fail(syscall.ECONNREFUSED, 13); o.endRecovering(13, 100) }, 60},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBlackout(t, nil, func(o *blackout) {

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// startingKey is the config that lists the brokers, as in "ID/EPOCH ID/EPOCH". Older releases ignore it.
+	// startingKey is the config that lists the brokers, as docs/internals/formats.md describes. Older releases ignore it.
 	startingKey = goals.RecoveryPrefix + "starting"
-	// maxStoredStartups limits the list. Each broker takes up to 31 bytes, and the value of a config must not exceed 32,767.
-	maxStoredStartups = 1000
+	// maxStoredStartups limits the list. Each broker takes up to 45 bytes, and the value of a config must not exceed 32,767.
+	maxStoredStartups = 700
 )
 
 // startups has the brokers that are recovering their logs, or have only just finished that, by id.
@@ -77,9 +77,15 @@ func (all startups) has(b *image.Broker) bool {
 func (all startups) record(img *image.Image, needed bool) *records.Config {
 	var entries []string
 	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if s := all[id]; needed && !s.finished && len(entries) < maxStoredStartups {
-			entries = append(entries, fmt.Sprintf("%d/%d", id, s.epoch))
+		if !needed || len(entries) == maxStoredStartups {
+			break
 		}
+		s := all[id]
+		var finishedAt int64
+		if s.finished {
+			finishedAt = s.heardAt.UnixMilli()
+		}
+		entries = append(entries, fmt.Sprintf("%d/%d/%d", id, s.epoch, finishedAt))
 	}
 
 	value := strings.Join(entries, " ")
@@ -93,16 +99,19 @@ func (all startups) record(img *image.Image, needed bool) *records.Config {
 	return r
 }
 
-// readStartups returns the startups that an image has, as if each broker had been heard now.
+// readStartups returns the startups that an image has, as if each broker that has not finished had been heard now.
 func readStartups(img *image.Image, now time.Time) startups {
 	all := startups{}
 	value, _ := img.Config(image.ConfigBroker, goals.Resource, startingKey)
 	for entry := range strings.FieldsSeq(value) {
 		var id int32
-		s := startup{heardAt: now}
-		_, err := fmt.Sscanf(entry, "%d/%d", &id, &s.epoch)
-		if _, registered := img.Broker(id); err == nil && registered {
-			all[id] = s
+		var epoch, finishedAt int64
+		if _, err := fmt.Sscanf(entry, "%d/%d/%d", &id, &epoch, &finishedAt); err != nil {
+			continue
+		}
+		all[id] = startup{epoch: epoch, heardAt: now}
+		if finishedAt > 0 {
+			all[id] = startup{epoch: epoch, heardAt: time.UnixMilli(finishedAt), finished: true}
 		}
 	}
 	return all
