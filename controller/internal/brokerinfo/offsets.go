@@ -160,7 +160,8 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 	switch {
 	case p.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 		answer.Unreachable = true
-		answer.Err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user that asks for sizes", broker)
+		answer.Err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user in "+
+			"yakt.broker.client.config", broker)
 	case p.ErrorCode != 0:
 		return failedPosition(broker, p.ErrorCode)
 	case p.Offset < 0 && what != NewestRecord:
