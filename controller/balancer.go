@@ -38,6 +38,8 @@ type balancing struct {
 	collector brokerinfo.Collector
 	// rounds runs the rounds of the balancer, and those of unclean recovery.
 	rounds interface{ Go(func()) }
+	// startQuestion is Config.StartQuestion.
+	startQuestion func(func())
 	// previewSlot is full while an operator's preview is under way. The plan of a large cluster takes much memory, so
 	// only one preview runs at a time.
 	previewSlot chan struct{}
@@ -59,6 +61,7 @@ func (b *balancing) configure(cfg *Config, configs *brokerinfo.ConfigCache) {
 	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
 		b.collector.Configs = configs
 	}
+	b.startQuestion = cfg.StartQuestion
 	b.previewSlot = make(chan struct{}, 1)
 }
 
@@ -66,6 +69,9 @@ func (b *balancing) configure(cfg *Config, configs *brokerinfo.ConfigCache) {
 func (b *balancing) runInline() {
 	b.rounds = inlineRunner{}
 	b.collector.Runner = inlineRunner{}
+	if b.startQuestion != nil {
+		b.collector.Runner = simulatedRunner(b.startQuestion)
+	}
 }
 
 // runInBackground gives the balancer's work goroutines of its own, whose questions to brokers end with ctx. The rounds
@@ -80,6 +86,12 @@ type inlineRunner struct{}
 
 func (inlineRunner) Context() context.Context { return context.Background() }
 func (inlineRunner) Go(work func())           { work() }
+
+// simulatedRunner is the brokerinfo.Runner that leaves each function to Config.StartQuestion.
+type simulatedRunner func(func())
+
+func (simulatedRunner) Context() context.Context { return context.Background() }
+func (start simulatedRunner) Go(work func())     { start(work) }
 
 // backgroundRunner is the brokerinfo.Runner that starts a goroutine for each function.
 type backgroundRunner struct{ ctx context.Context }

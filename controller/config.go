@@ -118,6 +118,9 @@ type Config struct {
 	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
 	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
 	CanAsk func(b *image.Broker) error
+	// StartQuestion lets a simulator decide when the questions to brokers run, so that an answer can take simulated time. It
+	// applies only to a controller that is driven through Attach. With nil, a question ends before its caller goes on.
+	StartQuestion func(ask func())
 
 	// RecoveryTimeout is how long an election waits for a broker that is down, if no replica is known to have all acknowledged
 	// records. One that runs gets twice as long. With 0, or without AskOffsets, such elections go by the metadata alone.
