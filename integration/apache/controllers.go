@@ -147,6 +147,12 @@ func (a Apache) Start(t testing.TB) *Controllers {
 // Process returns the latest process of node i+1.
 func (c *Controllers) Process(i int) *harness.Process { return c.process(i) }
 
+// Restart kills node i+1, and starts it again.
+func (c *Controllers) Restart(i int) {
+	c.process(i).Kill()
+	c.start(i)
+}
+
 // Describe returns the progress of each voter, as the active controller reports it.
 func (c *Controllers) Describe(ctx context.Context) (kmsg.DescribeQuorumResponseTopicPartition, error) {
 	q := &harness.Quorum{} // its Describe also works with Apache's controllers

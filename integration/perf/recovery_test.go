@@ -4,6 +4,7 @@ package perf
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net"
 	"slices"
@@ -17,14 +18,18 @@ import (
 	"yakt/wire"
 )
 
+var failoverFlag = flag.Duration("failover", 0, "interval at which Recovery kills the active controller; 0 is never")
+
 // BenchmarkRecovery kills all brokers of a storm's cluster and starts them again, in turn without and with elections by the
-// logs. -fleet sets the number of brokers. It prints a table, described in docs/performance.md.
+// logs. -fleet sets the number of brokers, and -failover kills the active controller at an interval meanwhile. It prints
+// a table, described in docs/performance.md.
 func BenchmarkRecovery(b *testing.B) {
 	if *fleetFlag < racks {
 		b.Skipf("set -fleet to at least %d brokers", racks)
 	}
 
 	seconds, memory, longest := map[bool]figures{}, map[bool]figures{}, map[bool]figures{}
+	failovers := map[bool]figures{}
 	for range *runsFlag {
 		for _, enabled := range []bool{false, true} {
 			setting := fmt.Sprint("yakt.unclean.recovery.enable=", enabled)
@@ -32,13 +37,10 @@ func BenchmarkRecovery(b *testing.B) {
 			b.Run(setting, func(b *testing.B) {
 				s := newStorm(b, system{name: "yakt", start: start})
 				s.profile(setting)
-				began := time.Now()
-				s.deadline = began.Add(*limitFlag)
-				if err := s.restartAll(); err != nil {
-					b.Fatal(err)
-				}
+				took, killed := s.restartAllWithFailovers(*failoverFlag)
 
-				seconds[enabled] = append(seconds[enabled], time.Since(began).Seconds())
+				seconds[enabled] = append(seconds[enabled], took.Seconds())
+				failovers[enabled] = append(failovers[enabled], float64(killed))
 				memory[enabled] = append(memory[enabled], float64(s.peakResidentBytes(b)>>20))
 				longest[enabled] = append(longest[enabled], percentLedByLongestLog(s.witness.image()))
 			})
@@ -53,6 +55,38 @@ func BenchmarkRecovery(b *testing.B) {
 	printRow(allRestart, seconds)
 	printRow(peakMemory, memory)
 	printRow("partitions that their longest log leads, %", longest)
+	if *failoverFlag > 0 {
+		printRow("failovers", failovers)
+	}
+}
+
+// restartAllWithFailovers runs restartAll, and restarts the active controller at an interval until that has ended.
+// With an interval of 0, it restarts none.
+func (s *storm) restartAllWithFailovers(interval time.Duration) (took time.Duration, failovers int) {
+	began := time.Now()
+	s.deadline = began.Add(*limitFlag)
+
+	var err error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = s.restartAll()
+		took = time.Since(began)
+	}()
+
+	ticks := time.Tick(interval) // It is nil for 0.
+	for {
+		select {
+		case <-ticks:
+			s.Restart(int(s.describe(s.b).LeaderID) - 1)
+			failovers++
+		case <-ended:
+			if err != nil {
+				s.b.Fatalf("after %d failovers: %v", failovers, err)
+			}
+			return took, failovers
+		}
+	}
 }
 
 func percentLedByLongestLog(metadata *image.Image) float64 {
