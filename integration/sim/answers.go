@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +12,8 @@ import (
 
 // Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
 // request returns the epoch of the last record, and a broker forgets the epochs of records that retention has deleted.
-// Several goroutines ask while the simulation waits, so an answer changes nothing and draws nothing.
+// Several goroutines may ask while the simulation waits, so an answer changes nothing and draws nothing. questions.go has
+// the way of a request to its broker.
 
 // listenDelay is the time from the first unfencing of a process until it opens its listener.
 const listenDelay = 300 * time.Millisecond
@@ -24,19 +24,12 @@ const (
 	maxTimestamp      = -3
 )
 
-var errNoBroker = errors.New("connection refused")
-
-// obstacles make it harder to compare the logs of a run.
-type obstacles struct {
-	unorderedTimestamps bool // producers choose them at random
-	noFetch             bool // the controller can send only ListOffsets
-	shortRetention      bool // each flush deletes the acknowledged records
-}
+// opened reports whether the process has opened its listener.
+func (b *broker) opened() bool { return b.listensFrom > 0 && b.w.now >= b.listensFrom }
 
 // listens reports whether a request of a controller gets a response.
 func (b *broker) listens() bool {
-	opened := b.listensFrom > 0 && b.w.now >= b.listensFrom
-	return b.serves() && opened && !b.refusesControllers()
+	return b.serves() && b.opened() && !b.refusesControllers() && !b.lacksRoute()
 }
 
 // pinger returns controller.Config.PingRegistered.
@@ -60,10 +53,14 @@ func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsets
 	if w.scenario == Chaos && w.recoveryTimeout == 0 {
 		return nil
 	}
-	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	return func(ctx context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		b := w.broker(asked.ID)
-		if !b.listens() {
-			return nil, errNoBroker
+		work := b.handicaps.overload
+		if readsLogs(req) {
+			work += b.handicaps.coldDisk
+		}
+		if err := b.receive(ctx, work); err != nil {
+			return nil, err
 		}
 
 		resp := new(kmsg.ListOffsetsResponse)
@@ -82,6 +79,18 @@ func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsets
 	}
 }
 
+// readsLogs reports whether a request needs the disk. A broker has the starts, ends and epochs of its logs in memory.
+func readsLogs(req *kmsg.ListOffsetsRequest) bool {
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			if p.Timestamp == maxTimestamp {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // listOffset answers ListOffsets for one log.
 func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
 	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
@@ -93,7 +102,7 @@ func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopic
 	case asked.Timestamp != maxTimestamp:
 		answer.Offset = int64(len(r.log))
 		answer.LeaderEpoch = r.state.LeaderEpoch // It is that of the partition, and says nothing about the log.
-	case r.retainsRecords():
+	case b.w.firstOnDisk(r) < len(r.log):
 		answer.Offset = int64(b.w.newestOffset(r))
 		answer.LeaderEpoch = r.log[answer.Offset].leaderEpoch
 	}
@@ -105,10 +114,10 @@ func (w *world) epochs() func(context.Context, *image.Broker, *kmsg.FetchRequest
 	if w.obstacles.noFetch {
 		return nil
 	}
-	return func(_ context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	return func(ctx context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		b := w.broker(asked.ID)
-		if !b.listens() {
-			return nil, errNoBroker
+		if err := b.receive(ctx, b.handicaps.overload); err != nil {
+			return nil, err
 		}
 
 		resp := new(kmsg.FetchResponse)
@@ -126,7 +135,7 @@ func (w *world) epochs() func(context.Context, *image.Broker, *kmsg.FetchRequest
 // endOfEpoch answers a Fetch beyond the end of a log, with the offset at which the sender's last epoch ends.
 func (b *broker) endOfEpoch(key partitionKey, asked kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
 	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
-	if code == 0 && asked.LastFetchedEpoch > r.lastEpoch() {
+	if code == 0 && (asked.LastFetchedEpoch > r.lastEpoch() || r.openedEmpty && !r.retainsRecords()) {
 		code = kerr.OffsetOutOfRange.Code
 	}
 	answer := kmsg.NewFetchResponseTopicPartition()
@@ -180,7 +189,16 @@ func (b *broker) inventReplica(key partitionKey) *replica {
 	return &replica{state: p, log: make([]record, length)}
 }
 
-// newestOffset returns the offset of the record with the highest timestamp. The log must retain a record.
+// firstOnDisk returns the offset of the first record in the segments of a log. The search for the highest timestamp
+// covers all of them, even if they are below the start of the log.
+func (w *world) firstOnDisk(r *replica) int {
+	if w.obstacles.segmentsStay {
+		return 0
+	}
+	return r.start
+}
+
+// newestOffset returns the offset of the record with the highest timestamp. The log must have a record on disk.
 func (w *world) newestOffset(r *replica) int {
 	newest := len(r.log) - 1
 	if !w.obstacles.unorderedTimestamps {
@@ -189,7 +207,7 @@ func (w *world) newestOffset(r *replica) int {
 
 	const scatter = 2654435761 // Knuth's multiplicative hash
 	timestamp := func(offset int) uint32 { return uint32(r.log[offset].round) * scatter }
-	for offset := r.start; offset < len(r.log); offset++ {
+	for offset := w.firstOnDisk(r); offset < len(r.log); offset++ {
 		if timestamp(offset) > timestamp(newest) {
 			newest = offset
 		}

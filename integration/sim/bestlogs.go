@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,25 +12,10 @@ import (
 )
 
 // An election by the logs must be no worse than one by the metadata alone, as Apache's controller holds it: its winner
-// has no worse log, and it comes at most the recovery timeout later.
+// has no worse log. waits.go checks how much later it comes.
 
 // recoveryAPI is the name of the operation that elects by the logs.
 const recoveryAPI = "UncleanRecovery"
-
-// lastChance is what an election may take after the timeout, if it becomes possible anew or another controller takes
-// over. Running brokers then get five seconds to answer.
-const lastChance = 7 * time.Second
-
-// electionWait is the time for which a partition without a leader could have had one. A time of 0 has not come yet.
-type electionWait struct {
-	// firstDue is when the metadata first allowed an election.
-	firstDue time.Duration
-	// deadline is set once a controller has had the time to store the start of the wait.
-	deadline time.Duration
-	// dueSince is since when the election has been possible without a break, for the controller of one term.
-	dueSince time.Duration
-	term     int32
-}
 
 // leaderByMetadata returns the replica that would win an election without a clean claim, if nobody looked at the logs.
 func leaderByMetadata(img *image.Image, p *image.Partition, rules topicRules) int32 {
@@ -41,59 +25,6 @@ func leaderByMetadata(img *image.Image, p *image.Partition, rules topicRules) in
 		}
 	}
 	return records.NoLeader
-}
-
-// watchOfflinePartitions counts the partitions without a leader in a round, and checks that their waits end.
-func (w *world) watchOfflinePartitions() {
-	img := w.oracle.head.Stable()
-	img.EachPartitionOfBroker(records.NoLeader, func(t *image.Topic, id int32, p *image.Partition) bool {
-		w.count("rounds of offline partitions")
-		w.checkWait(img, partitionKey{t.ID, id}, p, w.oracle.rulesOf(img, t.Name))
-		return true
-	})
-}
-
-func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition, rules topicRules) {
-	wait := &w.pastOf(key).wait
-	n := w.leader()
-	working := n != nil && n.ctl.Active() && w.now >= n.pausedUntil
-
-	// Unclean elections also wait for a broker that seems to have crashed, and pass over copies of the balancer.
-	rules.unclean = rules.unclean && working && n.guesses.awaitsUntil == 0 && w.moves == nil
-	due := leaderByMetadata(img, p, rules) != records.NoLeader
-	if due {
-		wait.firstDue = cmp.Or(wait.firstDue, w.now)
-	}
-	if !due || !working {
-		wait.dueSince = 0
-		return
-	}
-
-	if wait.dueSince == 0 || wait.term != n.term {
-		wait.dueSince = w.now
-		wait.term = n.term
-	}
-	if wait.deadline == 0 && w.now-wait.dueSince >= 2*time.Second {
-		wait.deadline = wait.dueSince + w.recoveryTimeout
-	}
-	if w.now-wait.dueSince > lastChance && w.now > wait.deadline+lastChance {
-		violate("waits-for-logs-end", "%s could have had a leader at %v, and has none at %v", w.describePartition(key), wait.firstDue, w.now)
-	}
-}
-
-// endWait counts the wait that an election ends.
-func (c *changeCheck) endWait() {
-	w := c.o.w
-	wait := &w.pastOf(c.key()).wait
-	if c.api == recoveryAPI {
-		waited := w.now - cmp.Or(wait.firstDue, w.now)
-		w.count("elections by the logs")
-		w.stats["rounds waited for logs"] += int(waited / round)
-		if waited >= w.recoveryTimeout-time.Second {
-			w.count("waits that ran out")
-		}
-	}
-	*wait = electionWait{}
 }
 
 // checkNoWorseLog compares the winner of an election without a clean claim with the choice by the metadata.
@@ -112,15 +43,30 @@ func (c *changeCheck) checkNoWorseLog(now *image.Image) {
 	if !hasClaim && (w.moves != nil || w.now < displaced.troubledUntil) {
 		return // Any unclean election may pass over a broker that is impaired or demoted.
 	}
+	if !hasClaim && displaced.listensFrom > max(winner.listensFrom, w.pastOf(c.key()).wait.offlineSince+listenDelay) {
+		return // By the metadata alone, the winner would have led before the other one was back.
+	}
 	if c.client == electCommand && (displaced.hidesLastEpoch(c.key()) || winner.hidesLastEpoch(c.key())) {
 		return // That command then takes the likeliest log, and tells the operator so.
 	}
 
 	w.count("leaders displaced by better logs")
 	was, is := displaced.storage.replica(c.key()), winner.storage.replica(c.key())
-	if was != nil && (is == nil || compareLogs(is, was) < 0) {
+	if was != nil && (is == nil || isWorse(is, was)) {
 		c.fail("no-worse-log-wins", fmt.Sprintf("broker %d, with %d records up to epoch %d", id, len(was.log), was.lastEpoch()))
 	}
+}
+
+// isWorse reports whether log a is worse than b. A log without records has nothing to lose, so whatever its epoch, it is
+// worse than one that ends later.
+func isWorse(a, b *replica) bool {
+	switch {
+	case !a.retainsRecords() && len(a.log) < len(b.log):
+		return true
+	case !b.retainsRecords() && len(b.log) < len(a.log):
+		return false
+	}
+	return compareLogs(a, b) < 0
 }
 
 // compareLogs orders logs by their last epochs, and then by their lengths.

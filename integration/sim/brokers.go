@@ -43,8 +43,7 @@ type broker struct {
 	onlyOutboundCut bool
 	// troubledUntil is the time until which a fault may make the running broker look like a bad leader.
 	troubledUntil time.Duration
-	// lastDeaf is the latest round in which it could not have told a controller about its logs.
-	lastDeaf time.Duration
+	last          availability
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -64,6 +63,12 @@ type broker struct {
 	connection  *connection // nil: the next Fetch opens one
 	busy        bool        // a request on changes has no response yet
 	node        int32
+
+	registeredAt time.Duration
+	handicaps    handicaps
+	// recoversUntil is the end of a slow recovery of its logs, or 0. Until then it applies no metadata beyond recoversAtOffset.
+	recoversUntil    time.Duration
+	recoversAtOffset int64
 }
 
 type brokerState int8
@@ -111,6 +116,7 @@ func (b *broker) start() {
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
 	b.powerless, b.downtime = false, 0
 	b.listensFrom = 0
+	b.handicaps, b.recoversUntil = b.drawHandicaps(), 0
 	b.changeDisks()
 	b.dirs.mount(w)
 	b.storage.reopen()
@@ -202,6 +208,7 @@ func (b *broker) register() {
 	c.done = b.ifRunning(func(resp kmsg.Response) {
 		if r, ok := resp.(*kmsg.BrokerRegistrationResponse); ok && r.ErrorCode == 0 {
 			b.epoch, b.state = r.BrokerEpoch, brokerRunning
+			b.registeredAt = w.now
 			b.heartbeat()
 			return
 		}
@@ -222,6 +229,9 @@ func (b *broker) heartbeat() {
 		req.Version = 2
 		req.BrokerID, req.BrokerEpoch = b.id, b.reportedEpoch()
 		req.CurrentMetadataOffset = b.follower.image.EndOffset() - 1
+		if b.recoversLogs() {
+			req.CurrentMetadataOffset = b.recoversAtOffset
+		}
 		req.WantFence, req.WantShutdown = !b.caughtUp, b.stopping
 		req.OfflineLogDirs = dirIDs(b.dirs.failed)
 		if b.caughtUp {
@@ -250,10 +260,10 @@ func (b *broker) heartbeat() {
 		if !b.fenced && b.listensFrom == 0 {
 			b.listensFrom = w.now + listenDelay
 		}
-		if r.IsCaughtUp && !b.cannotLoadLogs {
+		if r.IsCaughtUp && !b.cannotLoadLogs && b.recoverLogs() {
 			b.caughtUp = true
 		}
-		waits := b.fenced && !b.cannotLoadLogs
+		waits := b.fenced && !b.cannotLoadLogs && !b.recoversLogs()
 		if waits || b.stopping {
 			pause = w.around(w.pace.fastHeartbeat)
 		}

@@ -138,7 +138,7 @@ func (n *node) prober() func(context.Context, string, func(string, error)) {
 			switch {
 			case w.ledger == nil && !w.faultsOver && w.chance(0.5):
 				err = []error{nil, os.ErrDeadlineExceeded, syscall.ECONNREFUSED, syscall.ECONNREFUSED}[w.rand.IntN(4)]
-			case b.powerless:
+			case b.powerless, b.lacksRoute():
 				err = os.ErrDeadlineExceeded
 			case b.state == brokerDown, b.refusesControllers():
 				err = syscall.ECONNREFUSED

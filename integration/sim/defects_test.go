@@ -232,14 +232,14 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "ask-only-running-replicas", // an election does not wait for a broker that has yet to start
 		File: "controller/internal/bestlog/contest.go",
-		Old:  "return c.Patience == ForAll && ",
-		New:  "return false && ",
+		Old:  "return c.Patience <= c.lastStageFor(r) && ",
+		New:  "return r.Runs && c.Patience <= c.lastStageFor(r) && ",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
 		Name: "prefer-earlier-epochs", // the log of a deposed leader beats that of its successor
-		File: "controller/internal/brokerinfo/logs.go",
-		Old:  "q.searchEpochs()\n",
-		New:  "for i, a := range q.answers { e := 99 - a.Log.MinEpoch; q.answers[i].Log.MinEpoch, q.answers[i].Log.MaxEpoch = e, e }\n",
+		File: "controller/internal/recovery/questions.go",
+		Old:  "answer.SetLog(told.Log)\n",
+		New:  "e := 99 - told.Log.MinEpoch; answer.SetLog(bestlog.Log{End: told.Log.End, MinEpoch: e, MaxEpoch: e})\n",
 	}, "no-worse-log-wins"},
 	{harness.Defect{
 		Name: "restart-waits", // each new active controller waits for the whole timeout again
@@ -247,6 +247,12 @@ var defects = []struct {
 		Old:  "readCohorts(img),",
 		New:  "nil,",
 	}, "waits-for-logs-end"},
+	{harness.Defect{
+		Name: "trust-empty-logs", // a log without records may be from the last epoch, so no other beats it
+		File: "controller/internal/bestlog/log.go",
+		Old:  "return other.AllDeleted && ",
+		New:  "return false && ",
+	}, "surviving-records-are-found"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.

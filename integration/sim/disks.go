@@ -74,7 +74,7 @@ func (w *world) replaceSomeDisks() {
 		w.startNode(w.brokers[i].id)
 		w.pauseBetweenOutages()
 		if w.plot.IntN(4) == 0 {
-			w.failOver()
+			w.failOver(w.pace.session)
 		}
 	}
 }

@@ -24,17 +24,23 @@ func (w *world) runElections() {
 
 	if w.plot.IntN(4) == 0 {
 		w.brokers[w.plot.IntN(len(w.brokers))].blockOutbound(w.upToOneOf(longestAbsence))
-		w.failOver()
+		w.failOver(w.pace.session)
 		w.runFor(w.upToOneOf(3 * w.pace.session))
 	}
-	w.takeBrokersDown()
+	w.beginHardTimes()
+	if w.obstacles.blackout {
+		w.blackOut()
+	} else {
+		w.takeBrokersDown()
+	}
 	for range w.plot.IntN(4) {
 		w.runFor(w.upToOneOf(w.pace.session, 4*w.pace.session))
 		w.disturbElections()
 	}
 
 	w.runFor(w.pace.session + w.pace.heartbeat) // The latest fault has shown by then.
-	w.within(longestAbsence, w.missingBroker)   // A broker that is cut off begins its shutdown only afterwards.
+	w.outlastHardTimes()
+	w.within(longestAbsence, w.missingBroker) // A broker that is cut off begins its shutdown only afterwards.
 	w.await("brokers are unfenced", w.missingBroker)
 	if w.within(2*w.pace.session, w.missingLeader) != "" {
 		w.checkLeftToOperator()
@@ -63,25 +69,27 @@ func (w *world) takeBrokersDown() {
 
 // disturbElections causes one more event while partitions may be waiting for their replicas.
 func (w *world) disturbElections() {
-	switch w.plot.IntN(10) {
+	switch w.plot.IntN(11) {
 	case 0, 1, 2:
-		w.failOver()
+		w.failOver(w.pace.session)
 	case 3, 4, 5:
 		w.beginOutage(w.drawOutage())
 	case 6, 7, 8:
 		w.changeMinISR()
+	case 9:
+		w.blackOut()
 	default:
 		w.tell("an operator asks for unclean elections with Kafka's tool")
 		w.do("elect-unclean", nil)
 	}
 }
 
-// failOver crashes the active controller, if the others can go on.
-func (w *world) failOver() {
+// failOver crashes the active controller for some time, if the others can go on.
+func (w *world) failOver(down time.Duration) {
 	if n := w.leader(); n != nil && w.unavailable() == 0 {
 		w.tell("controller %d crashes", n.id)
 		n.crash()
-		n.bootAfter(w.pace.session)
+		n.bootAfter(down)
 	}
 }
 
@@ -145,7 +153,8 @@ func (w *world) checkLeftToOperator() {
 			own := w.broker(claimant).storage.replica(key)
 			mayBeBetter := func(other int32) bool {
 				b := w.broker(other)
-				return compareLogs(b.storage.replica(key), own) > 0 || b.hidesLastEpoch(key)
+				r := b.storage.replica(key)
+				return compareLogs(r, own) > 0 || isWorse(own, r) || b.hidesLastEpoch(key)
 			}
 			return lacksDirectory(img, p, claimant) && (w.recoveryTimeout == 0 || slices.ContainsFunc(p.Replicas, mayBeBetter))
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"yakt/controller/image"
 )
@@ -34,9 +33,6 @@ const (
 	answeredTooLate    lossCause = "a replica did not answer within the wait"
 	answersUndecided   lossCause = "the answers did not show the best log"
 )
-
-// answerTime is how long a broker must have listened before the controller is expected to have its answer.
-const answerTime = 4 * time.Second
 
 // exposure has the facts that decide whether the guarantee covers a partition.
 type exposure struct {
@@ -107,16 +103,16 @@ func (c *changeCheck) doubtAboutLogs() (doubt lossCause) {
 		return ""
 	}
 
-	dueSince := w.pastOf(key).wait.firstDue
-	waitIsOver := dueSince > 0 && w.now-dueSince >= w.recoveryTimeout-time.Second
-	late := func(b *broker) bool { return waitIsOver && w.now-b.lastDeaf < answerTime }
+	wait := &w.pastOf(key).wait
+	own := winner.storage.replica(key)
+	hasRecords := own != nil && own.retainsRecords() // If not, the ends show the better log without any epoch.
 
 	for _, id := range c.before.Replicas {
 		switch other := w.broker(id); {
 		case len(other.unexplainedLosses(key, c.before.LeaderEpoch)) > 0:
-		case late(winner) || late(other):
+		case winner.missedTheWait(wait) || other.missedTheWait(wait):
 			doubt = answeredTooLate
-		case winner.hidesLastEpoch(key) || other.hidesLastEpoch(key):
+		case hasRecords && (winner.hidesLastEpoch(key) || other.hidesLastEpoch(key)):
 			doubt = answersUndecided
 		default:
 			return ""

@@ -63,8 +63,10 @@ func (n *node) boot() {
 		AskOffsets:   w.offsets(),
 		AskEpochs:    w.epochs(),
 
-		PingRegistered:  n.pinger(),
-		RecoveryTimeout: w.recoveryTimeout,
+		StartQuestion:          n.questionStarter(),
+		PingRegistered:         n.pinger(),
+		RecoveryTimeout:        w.recoveryTimeout,
+		RecoveryStartupTimeout: w.logRecoveryTimeout,
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))

@@ -195,10 +195,16 @@ func (w *world) carryOut(req kmsg.Request, done func() bool) {
 // runOutages runs the scenario.
 func (w *world) runOutages() {
 	w.startWithRecords(0)
+	w.beginHardTimes()
+	if w.obstacles.blackout {
+		w.blackOut()
+		w.runFor(w.upToOneOf(6 * w.pace.session))
+	}
 	for range 2 + w.plot.IntN(4) {
 		w.beginOutage(w.drawOutage())
 		w.pauseBetweenOutages()
 	}
+	w.outlastHardTimes()
 	w.awaitRecovery()
 	w.countRecords()
 }

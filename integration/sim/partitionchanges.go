@@ -98,6 +98,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		c.checkNoWorseLog(now)
 		c.endWait()
 	}
+	if o.w.ledger != nil && before.HasLeader() && r.Leader == records.NoLeader {
+		o.w.pastOf(c.key()).wait.offlineSince = o.w.now
+	}
 	if clean {
 		c.checkELR(now)
 	} else {

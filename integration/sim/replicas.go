@@ -42,6 +42,8 @@ type replica struct {
 	// Of the process.
 	state  image.Partition // the latest that the broker knows; without replicas at first
 	minISR int
+	// openedEmpty says that the log had no record when the process loaded it. A broker then drops all its epochs.
+	openedEmpty bool
 	// Of a leader.
 	highWatermark int // begins at the end of the log, since nobody waits for an earlier leader's records
 	followers     map[int32]progress
@@ -123,6 +125,7 @@ func (s *storage) reopen() {
 	s.applied = nil
 	for _, r := range s.replicas {
 		*r = replica{key: r.key, dir: r.dir, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned}
+		r.openedEmpty = !r.retainsRecords()
 	}
 }
 
@@ -146,12 +149,13 @@ func (w *world) replicateRecords() {
 			b.applyMetadata()
 		}
 		if rounds := int(writeback / round); number%rounds == i*rounds/len(w.brokers) {
-			b.storage.flush()
-			b.expireRecords()
+			if w.obstacles.shortRetention && b.serves() {
+				b.expireRecords()
+			} else {
+				b.storage.flush()
+			}
 		}
-		if !b.listens() || b.fenced || b.starved || w.now < b.cutUntil {
-			b.lastDeaf = w.now
-		}
+		b.noteAvailability()
 	}
 	w.watchOfflinePartitions()
 	each((*broker).follow)
@@ -163,17 +167,17 @@ func (w *world) replicateRecords() {
 	w.after(round, w.replicateRecords)
 }
 
-// expireRecords deletes all acknowledged records of a broker, if the run has a short retention.
+// expireRecords deletes all acknowledged records of a broker. Later ones stay in the page cache, so a power failure leaves
+// a log without any record.
 func (b *broker) expireRecords() {
-	if !b.w.obstacles.shortRetention || !b.serves() {
-		return
-	}
 	for _, r := range b.storage.replicas {
-		for _, a := range b.w.ledger[r.key] {
+		for i, a := range b.w.ledger[r.key] {
 			if r.has(a) {
 				r.start = max(r.start, a.offset+1)
+				b.w.ledger[r.key][i].expired = true
 			}
 		}
+		r.flushed = max(r.flushed, r.start)
 	}
 }
 
@@ -372,10 +376,12 @@ type ledger map[partitionKey][]acknowledged
 type acknowledged struct {
 	record
 	offset int
+	// expired says that retention has deleted the record from some replica, so nobody may expect to read it.
+	expired bool
 }
 
 func (l ledger) acknowledge(key partitionKey, offset int, r record) {
-	l[key] = append(l[key], acknowledged{r, offset})
+	l[key] = append(l[key], acknowledged{record: r, offset: offset})
 }
 
 // takesRecords reports whether a partition has acknowledged a record that was sent after a time.
@@ -384,14 +390,14 @@ func (l ledger) takesRecords(key partitionKey, since time.Duration) bool {
 	return len(all) > 0 && time.Duration(all[len(all)-1].round)*round > since
 }
 
-// lostRecords returns the acknowledged records that the leader of a partition lacks.
+// lostRecords returns the acknowledged records that the leader of a partition lacks, unless they have expired.
 func (w *world) lostRecords(key partitionKey, leader int32) (lost []acknowledged) {
 	if leader == records.NoLeader {
 		return nil
 	}
 	r := w.broker(leader).storage.replica(key)
 	for _, a := range w.ledger[key] {
-		if r == nil || !r.has(a) {
+		if !a.expired && (r == nil || !r.has(a)) {
 			lost = append(lost, a)
 		}
 	}

@@ -14,6 +14,7 @@
 //	clients.go      connections, timeouts and retries
 //	brokers.go      brokers, with their log directories (directories.go)
 //	answers.go      what brokers tell a controller about their logs
+//	questions.go    the time that such an answer takes
 //	follower.go     the copy of the metadata log on a broker
 //	goals.go        an operator who sets goals of the balancer, and their invariants
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
@@ -41,8 +42,10 @@
 //	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
 //	disks.go       the scenario Disks: brokers that return with empty disks
 //	elections.go   the scenario Elections: all replicas go down, and return in any order
+//	hardships.go   slow starts, late routes, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
 //	bestlogs.go    elections by the logs are no worse than those by the metadata
+//	waits.go       they wait long enough, and no longer
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -182,8 +185,12 @@ type world struct {
 	lateFencing bool
 	scenario    Scenario
 
-	recoveryTimeout time.Duration // see controller.Config
-	obstacles       obstacles
+	recoveryTimeout    time.Duration // see controller.Config
+	logRecoveryTimeout time.Duration // the same
+	obstacles          obstacles
+	hardTimes          bool          // brokers that start get handicaps
+	questioners        []*questioner // those that have not ended
+	asking             *questioner   // the one that runs, or nil
 
 	// Only where brokers store records.
 	ledger        ledger
@@ -220,6 +227,7 @@ func Run(o Options) Report {
 
 func run(o Options) (report Report) {
 	w := newWorld(o)
+	defer w.stopQuestioners()
 	defer func() {
 		report = Report{Options: o, Hash: w.trace.hash.Sum64(), Events: w.step, Elapsed: w.now, Stats: w.stats}
 		report.Records, report.Story = w.records, w.story
@@ -350,16 +358,21 @@ func (w *world) chooseElections(o Options) {
 	w.obstacles = obstacles{
 		unorderedTimestamps: choices.IntN(2) == 0,
 		noFetch:             choices.IntN(4) == 0,
-		shortRetention:      choices.IntN(6) == 0 && (o.Scenario == Outages || o.Scenario == Elections),
+		shortRetention:      choices.IntN(6) == 0 && w.hasHardships(),
+	}
+	if w.hasHardships() {
+		w.chooseHardships(choices)
 	}
 
 	switch {
 	case o.IgnoreLogs || o.Goals: // The balancer would believe the logs that brokers invent in Chaos.
 	case o.Scenario == Disks && choices.IntN(3) == 0: // Its promise holds without the logs too.
+	case o.Scenario == Elections && choices.IntN(2) == 0: // The hardships often outlast these.
+		w.recoveryTimeout, w.logRecoveryTimeout = 15*time.Second, time.Minute
 	case o.Scenario != Chaos:
-		w.recoveryTimeout = time.Minute
+		w.recoveryTimeout, w.logRecoveryTimeout = time.Minute, 10*time.Minute
 	case choices.IntN(2) == 0:
-		w.recoveryTimeout = w.pace.session
+		w.recoveryTimeout, w.logRecoveryTimeout = w.pace.session, 2*w.pace.session
 	}
 }
 

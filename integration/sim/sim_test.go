@@ -233,6 +233,7 @@ var mustHappen = map[Scenario][]string{
 	Elections: {
 		"elections by the logs", "leaders displaced by better logs", "waits that ran out", "starts with moved files",
 		"changes of min.insync.replicas", "deferred assignments acknowledged", "pings answered",
+		"blackouts", "slow log recoveries", "slow answers", "questions timed out", "logins rejected",
 	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
