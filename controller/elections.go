@@ -52,7 +52,7 @@ func (c *Controller) elect(
 		if dryRun {
 			return plan.ManualResponse{}, plan.Result{}
 		}
-		return plan.ManualResponse{}, plan.Result{Records: planned.Records, Compared: planned.Compared}
+		return plan.ManualResponse{}, plan.Result{Records: planned.Records, Compared: planned.Compared, Marks: planned.Marks}
 	})
 	if err != nil {
 		return Elections{}, err

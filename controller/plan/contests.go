@@ -167,6 +167,7 @@ func ElectByLogs(v *View, partitions []image.Place) Result {
 		r := c.buildRecord()
 		if r != nil && r.Leader >= 0 && c.contest != nil {
 			result.Compared.Add(len(result.Records), c.contest, r.Leader)
+			result.Marks.Add(len(result.Records), c.contest.KnowsAllLogs())
 			result.Records = append(result.Records, r)
 		}
 		return true

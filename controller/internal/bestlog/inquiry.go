@@ -117,13 +117,8 @@ func (e *Evidence) AnswerOf(b *image.Broker, partitionEpoch int32) *Answer {
 	return &silence
 }
 
-// Comparisons says on what the elections of one operation rest, by the index of their records.
-type Comparisons struct {
-	// Logs describes the logs behind some of the elections.
-	Logs map[int]string
-	// Marks has one of the marks below for each record, up to the last such election.
-	Marks []byte
-}
+// Marks says for each record of an operation, up to its last election without a clean claim, whether all logs were compared.
+type Marks []byte
 
 // The marks are a stored format; docs/internals/formats.md describes them.
 const (
@@ -132,17 +127,26 @@ const (
 	markPartial  = 'n'
 )
 
-// Mark notes whether all logs were compared for the election in a record. Records must come in their order.
-func (all *Comparisons) Mark(record int, complete bool) {
-	for len(all.Marks) < record {
-		all.Marks = append(all.Marks, markOther)
+// Add notes whether all logs were compared for the election in a record. Records must come in their order.
+func (all *Marks) Add(record int, complete bool) {
+	for len(*all) < record {
+		*all = append(*all, markOther)
 	}
 	if complete {
-		all.Marks = append(all.Marks, markComplete)
+		*all = append(*all, markComplete)
 	} else {
-		all.Marks = append(all.Marks, markPartial)
+		*all = append(*all, markPartial)
 	}
 }
+
+// KnowsAllLogs reports whether each replica has described its log exactly.
+func (c *Contest) KnowsAllLogs() bool {
+	isInDoubt := func(r Replica) bool { return r.Log == nil || r.Unfinished || r.Log.InDoubt() }
+	return !slices.ContainsFunc(c.Replicas, isInDoubt)
+}
+
+// Comparisons describes the logs on which the elections of one operation rest, by the index of their records.
+type Comparisons map[int]string
 
 // The descriptions travel in the raft entry, and one operation may hold 10,000 elections. So it has room for some only, and
 // most of that is for the elections that the logs have turned.
@@ -151,17 +155,19 @@ const (
 	maxComparisons   = 1000
 )
 
-// Add marks the record with which a contest elects a leader. It also describes the logs, if any is known and there is room.
+// Add describes the contest behind a record that elects a leader, if any log is known and there is room.
 func (all *Comparisons) Add(record int, c *Contest, leader int32) {
-	isInDoubt := func(r Replica) bool { return r.Log == nil || r.Unfinished || r.Log.InDoubt() }
-	all.Mark(record, !slices.ContainsFunc(c.Replicas, isInDoubt))
-
 	limit := maxComparisons
 	if leader == c.Favorite {
 		limit = maxConfirmations
 	}
 	someKnown := slices.ContainsFunc(c.Replicas, func(r Replica) bool { return r.Log != nil })
-	if len(all.Logs) < limit && someKnown {
-		goals.Put(&all.Logs, record, c.DescribeLogs())
+	if len(*all) >= limit || !someKnown {
+		return
 	}
+
+	if *all == nil {
+		*all = Comparisons{}
+	}
+	(*all)[record] = c.DescribeLogs()
 }

@@ -63,8 +63,8 @@ func (op *Operation) author(numRecords int) author {
 // partitions that this one changes, for the author of the last. before is the image without the step.
 func (op *Operation) noteStep(step plan.Result, before *image.Image) author {
 	a := op.author(len(step.Records))
-	a.Logs = step.Compared.Logs
-	a.Compared = string(step.Compared.Marks)
+	a.Logs = step.Compared
+	a.Compared = string(step.Marks)
 	if step.Rest != nil {
 		a.More = true
 		op.earlierChanges.add(step.Records, before)
