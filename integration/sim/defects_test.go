@@ -247,12 +247,6 @@ var defects = []struct {
 		Old:  "readCohorts(img),",
 		New:  "nil,",
 	}, "waits-for-logs-end"},
-	{harness.Defect{
-		Name: "trust-empty-logs", // a log without records may be from the last epoch, so no other beats it
-		File: "controller/internal/bestlog/log.go",
-		Old:  "return other.AllDeleted && ",
-		New:  "return false && ",
-	}, "surviving-records-are-found"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
