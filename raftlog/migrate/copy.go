@@ -45,8 +45,9 @@ type Copy struct {
 	end int64
 	// epoch is the leader epoch of the last batch, or of the checkpoint if no batch follows that.
 	epoch int32
-	// lastBatch is the last batch after the checkpoint, or nil.
-	lastBatch records.Batch
+	// lastBatch has the bytes of the last batch after the checkpoint, or is empty. With a slice here, Copy would no
+	// longer be a comparable type, which it is in all releases.
+	lastBatch string
 	// epochBeforeLast is the leader epoch of the record before lastBatch.
 	epochBeforeLast int32
 }
@@ -175,7 +176,7 @@ func (c *Copy) repairAndFindEnd() error {
 
 	c.end = log.End
 	c.epoch = log.LastEpoch
-	c.lastBatch = log.lastBatch
+	c.lastBatch = string(log.lastBatch)
 	c.epochBeforeLast = log.epochBeforeLast
 
 	// The scan accepts a last batch that is cut short. Its bytes must go, or they would be damage in the middle of the
@@ -223,7 +224,10 @@ func (c *Copy) End() (offset int64, epoch int32) { return c.end, c.epoch }
 // only a checkpoint. Before a copy is continued, the leader must show the same bytes, because it may have another log
 // with the same cluster id, offsets and epochs.
 func (c *Copy) LastBatch() (batch records.Batch, epochBefore int32) {
-	return c.lastBatch, c.epochBeforeLast
+	if c.lastBatch == "" {
+		return nil, 0
+	}
+	return records.Batch(c.lastBatch), c.epochBeforeLast
 }
 
 // Append adds the batches in a response to a Fetch. They must continue the log, and are durable after Sync or Close.
@@ -253,7 +257,7 @@ func (c *Copy) Append(batches []byte) error {
 		if err := c.writer.write(batch); err != nil {
 			return err
 		}
-		c.lastBatch = slices.Clone(batch) // The caller may use its buffer again.
+		c.lastBatch = string(batch)
 		c.epochBeforeLast = c.epoch
 		c.end = batch.EndOffset()
 		c.epoch = batch.LeaderEpoch()
@@ -309,7 +313,7 @@ func (c *Copy) Replace(offset int64, epoch int32, size int64, file io.Reader) er
 	}
 	c.end = offset
 	c.epoch = epoch
-	c.lastBatch = nil
+	c.lastBatch = ""
 	return store.SyncDir(c.fs, c.logDir)
 }
 
@@ -337,7 +341,7 @@ func checkBatches(file io.Reader, size int64) error {
 func (c *Copy) startOver() error {
 	c.end = 0
 	c.epoch = 0
-	c.lastBatch = nil
+	c.lastBatch = ""
 	return c.removeLog()
 }
 
