@@ -15,6 +15,7 @@ package cow
 import (
 	"cmp"
 	"iter"
+	"unsafe"
 
 	"github.com/tidwall/btree"
 )
@@ -33,15 +34,15 @@ const degree = 16
 // a version of the map: the next write under another owner copies the nodes that it changes.
 type Map[K cmp.Ordered, V any] struct {
 	// tree is a *btree.Map[K, V], or nil until the first write. The package comment says why its type is hidden.
-	tree any
+	// An interface would be twice as large, and each new image copies more than a dozen maps.
+	tree unsafe.Pointer
 	// owner marks the edit that has written to the map last. Only that edit may change the tree in place.
 	owner *Owner
 }
 
 // readable returns the tree of a map, or nil if the map has never been written.
 func readable[K cmp.Ordered, V any](m *Map[K, V]) *btree.Map[K, V] {
-	tree, _ := m.tree.(*btree.Map[K, V])
-	return tree
+	return (*btree.Map[K, V])(m.tree) // Only writable sets the field, and always to this type.
 }
 
 // writable returns a tree that o may change. Several goroutines can do this at once with their own copies of the map.
@@ -59,7 +60,7 @@ func writable[K cmp.Ordered, V any](m *Map[K, V], o *Owner) *btree.Map[K, V] {
 		private := *tree
 		tree = private.Copy()
 	}
-	m.tree = tree
+	m.tree = unsafe.Pointer(tree)
 	m.owner = o
 	return tree
 }
