@@ -1,0 +1,220 @@
+package health
+
+// brokerCodes is the part of codeTable about the state of brokers.
+var brokerCodes = []codeEntry{
+	{
+		code: "BROKER_FENCED", severity: Warning,
+		meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
+			or is still starting. {yakt events --broker ID} shows which.`,
+		action: `Start it with its data, or [decommission it](balancing.md#remove-a-broker). If it is running, check its log and its
+			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
+			{BROKER_LOGIN_FAILED}, follow that check instead.`,
+	},
+	{
+		code: "BROKER_CRASHED", severity: Warning, except: exception{Failure, "if it leads a partition"},
+		meaning: `A broker process has exited, but could not be [fenced early](reference/failures.md#when-a-broker-crashes). The
+			partitions that it leads are unavailable, but not counted as offline, until its session expires and it is fenced.`,
+		action: `Find the cause in the broker or kernel log, and start the broker with its data.`,
+	},
+	{
+		code: "BROKER_SILENT", severity: Warning, except: exception{Failure, "if no usable broker remains"},
+		meaning: `A broker has sent no heartbeat for half a session or five seconds, whichever is shorter. A broker with a long
+			heartbeat interval gets more time. It keeps leading its partitions until its session expires, which
+			[can be extended](reference/failures.md#when-brokers-cannot-reach-the-active-controller).
+
+			If all brokers are silent after a failover, they may not have found the active controller. They still serve their
+			partitions, but cannot forward changes.`,
+		action: `Check the machine, the process (for example, long GC pauses) and the network. Make sure that the broker's
+			{controller.quorum.bootstrap.servers} lists every controller.`,
+	},
+	{
+		code: "BROKER_LAGGING", severity: Warning,
+		meaning: `A broker does not fetch or apply the metadata log, so its new partitions accept no messages and other brokers
+			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced.`,
+		action: `Read its log. Look for a wrong MTU that drops large packets, a slow disk or an overloaded process.`,
+	},
+	{
+		code: "BROKER_STOPPING", severity: Warning,
+		meaning: `A broker is in controlled shutdown, which finishes once all other brokers know the new leaders.`,
+		action:  `Wait, then start it again. If the shutdown hangs, look for {BROKER_LAGGING}.`,
+	},
+	{
+		code: "BROKER_UNKNOWN", severity: Warning,
+		meaning: `A broker's state is unknown: the active controller has not heard enough from it yet, or it has closed its
+			connections. After a failover, this clears within two heartbeats. A broker that stays away is fenced when
+			[its session](reference/failures.md#when-brokers-cannot-reach-the-active-controller) expires.`,
+		action: `If the warning persists, check the process and its network path to the controllers.`,
+	},
+	{
+		code: "BROKER_ADDRESS_SHARED", severity: Warning,
+		meaning: `A broker advertises the same host and port as another node, often because of a copied properties file. Clients and
+			followers reach only one of the two.`,
+		action: `Give each broker its own {advertised.listeners}, and restart the changed brokers.`,
+	},
+	{
+		code: "BROKER_DISK_FAILED", severity: Warning,
+		meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.`,
+		action: `Repair or replace the disk, and restart the broker; an empty disk is refilled from the leaders. If
+			{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
+			[those partitions stay offline](offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
+
+			The check also reports an in-sync replica that cannot lead because it is assigned to a directory that the broker no longer
+			has. Older releases and Apache's controller can leave such assignments. The active controller corrects them once it has heard
+			from all brokers, unless a disk has failed. In that case, restart the broker while the partitions have a leader.`,
+	},
+	{
+		code: "BROKER_REFUSED", severity: Warning,
+		meaning: `A controller rejected a broker's registration within the last minute, or keeps rejecting its requests. The warning
+			clears when the broker registers or the rejections stop.`,
+		action: `| reason | what to do |
+			| --- | --- |
+			| different cluster id | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
+			| Kafka release too old | Upgrade the broker. |
+			| duplicate broker id | Stop one of the two processes. After a crash, this clears when the previous session expires. |
+			| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process. Restart the broker, or stop it permanently. |
+			| {CLUSTER_AUTHORIZATION_FAILED} | [Grant](reference/security.md#authorization) its principal {ClusterAction}. |
+			| {PRINCIPAL_DESERIALIZATION_FAILURE} | The broker cannot forward requests. Its {principal.builder.class} must serialize principals as Kafka's default builder does. |`,
+	},
+	{
+		code: "BROKER_ONLY_FETCHES", severity: Warning,
+		meaning: `A broker has fetched metadata for 15 seconds without a registration or heartbeat. Brokers fetch from the address in
+			their static config, but send other requests to the active controller's advertised address. That address is often
+			{localhost}, from Kafka's sample file.`,
+		action: `Put a reachable address into the controller's {advertised.listeners} and its entry in {controller.quorum.voters}.
+			Restart the controller, then any brokers that still try the old address. If the address is correct, check DNS and firewalls
+			on the broker's machine.`,
+	},
+	{
+		code: "BROKER_LOGIN_FAILED", severity: Warning,
+		meaning: `A broker keeps failing to authenticate with a controller, because of its password, certificate, SASL mechanism or
+			security protocol. The check [may identify only the host](reference/status.md#whose-login-has-failed). It clears after a
+			successful login, or 20 seconds after the last failure.`,
+		action: `[Correct the broker's settings](security.md#change-the-brokers-password) for the controller listener, and restart it.`,
+	},
+	{
+		code: "BROKER_LOGIN_OUTDATED", severity: Note, except: exception{Warning, "if the user was deleted"},
+		meaning: `Since a broker connected, its SCRAM password was reset, its user was deleted, or its certificate expired or lost
+			its CA. If it cannot authenticate again, the next controller failover fences it.`,
+		action: `Give the broker the current credential, and restart it. If you set the same password again, or the broker has
+			reloaded its key store, nothing is wrong; the controller cannot see that until the broker reconnects.`,
+	},
+	{
+		code: "BROKER_KNOWS_LOST_RECORDS", severity: Failure,
+		meaning: `A broker's metadata log is ahead of the quorum's, for example after a restore from a backup or a start on empty
+			volumes. The broker receives no more metadata and counts as unhealthy. It keeps serving clients, but hangs if restarted.
+
+			The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
+			broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
+		action: `**Do not restart the broker yet**: it may hold the only copy of that metadata. Other checks withhold remedies that
+			would restart it. [Decide whether to keep the metadata](recovery.md#brokers-that-know-lost-metadata).`,
+	},
+	{
+		code: "NEXT_BROKER_FAILURE", severity: Warning, except: exception{Note, "if only the replication factor is too low"},
+		meaning: `If one of the listed brokers fails, partitions go offline or fall below {min.insync.replicas}.`,
+		action: `Do not stop these brokers, and bring back the missing replicas. Give each topic more replicas than its
+			{min.insync.replicas}, for example with [{yakt replicas TOPIC 3}](balancing.md#change-the-replication-factor).`,
+	},
+	{
+		code: "EARLY_FENCING_OFF", severity: Note,
+		meaning: `The active controller cannot reach any listener of a broker, so it would detect a crash only when the session expires.`,
+		action: `For a [faster failover](reference/failures.md#what-early-fencing-needs), let the controllers connect to one of the
+			broker's {advertised.listeners}.`,
+	},
+	{
+		code: "ELR_OFF", severity: Note,
+		meaning: `[Eligible leader replicas](reference/configuration.md#eligible-leader-replicas) (ELR) are disabled, so
+			[the guarantee](../README.md#the-guarantee) does not apply. After a crash, the last in-sync replica leads again even if it
+			has lost acknowledged messages.`,
+		action: `Once all brokers support ELR, [enable the feature](upgrade.md#raise-kafkas-features).`,
+	},
+	{
+		code: "BROKER_LOGS_UNCHECKED", severity: Note,
+		meaning: `The active controller cannot query a broker's log end offsets and leader epochs, or
+			{yakt.unclean.recovery.enable} is false. If all replicas crash, [unclean recovery](reference/failures.md#elections-by-the-logs)
+			may then skip the most complete replica, as Apache's controller can. Logs moved to a new disk would need a manual election.
+
+			The controller tests one topic per broker, so it misses permission problems on other topics. After a failover, it detects
+			a firewall or wrong credentials only once the broker is running.`,
+		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). The note clears in
+			about a minute, but stays while the brokers are down. If you cannot fix it during an outage, copy the replicas' log
+			directories before you start the brokers.`,
+	},
+	{
+		code: "NO_BROKERS", severity: Note,
+		meaning: `No broker has registered, as in a new cluster.`,
+		action: `Format a broker with the cluster id from {yakt status}, and list the controllers in its
+			{controller.quorum.bootstrap.servers}.`,
+	},
+}
+
+// clientCodes is the part of codeTable about problems of clients in a cluster whose brokers are healthy.
+var clientCodes = []codeEntry{
+	{
+		code: "INTERNAL_TOPIC_REFUSED", severity: Failure,
+		meaning: `The controller keeps refusing to create an internal topic, so clients wait for a coordinator indefinitely. Usually
+			fewer than three brokers are running and [uncordoned](#brokers_cordoned). The check clears when the topic exists, or a minute
+			after the last refusal.`,
+		action: `Start more brokers, or lower the replication factor below and restart the brokers. For other causes, such as a
+			missing permission, follow the error message.
+
+			| topic | needed by | broker config |
+			| --- | --- | --- |
+			| {__consumer_offsets} | consumer groups | {offsets.topic.replication.factor} |
+			| {__transaction_state} | transactions | {transaction.state.log.replication.factor} |
+			| {__share_group_state} | share groups | {share.coordinator.state.topic.replication.factor} |
+			| {__remote_log_metadata} | tiered storage | {rlmm.config.remote.log.metadata.topic.replication.factor} |`,
+	},
+	{
+		code: "TOPIC_NEEDS_BROKERS", severity: Note,
+		meaning: `Clients keep requesting a topic with more replicas than there are available brokers. Producers that rely on
+			auto-creation time out. The note clears when the topic exists, or a minute after the last refusal.`,
+		action: `Start more brokers, or lower {default.replication.factor}. The broker's value takes precedence over the active
+			controller's.`,
+	},
+	{
+		code: "BROKERS_MIXED", severity: Warning,
+		meaning: `The cluster has both real brokers and dummies from [{--dummy-brokers}](testing.md) or {POST /register_broker}. An
+			unfenced dummy counts as healthy, but accepts no writes and stores no messages. Dummies registered over HTTP even get
+			replicas of new topics.`,
+		action: `Run {yakt unregister ID} for each dummy. The command fails while a partition has only dummies in sync, because no
+			real broker can catch up with them. Delete the topic in the error, unless you need its other partitions, and retry.`,
+	},
+	{
+		code: "LISTENERS_DIFFER", severity: Note,
+		meaning: `A broker is missing a listener that other brokers have, or uses another security protocol for it. Clients of that
+			listener cannot use the partitions that the broker leads. This is normal while you roll out a new listener.`,
+		action: `Correct {listeners}, {advertised.listeners} and {listener.security.protocol.map}, and restart the broker.`,
+	},
+	{
+		code: "BROKER_ADDRESS_LOCAL", severity: Note,
+		meaning: `A broker advertises a loopback or wildcard address on a listener where other brokers have real addresses. Remote
+			clients and followers connect to themselves instead.`,
+		action: `Correct its {advertised.listeners}, and restart it.`,
+	},
+	{
+		code: "BROKER_ADDRESS_REUSED", severity: Note,
+		meaning: `A broker with a new {node.id} runs at the address of a fenced broker, for example after a machine was rebuilt. It
+			does not inherit the replicas.`,
+		action: `[Decommission the old id](balancing.md#remove-a-broker) to move them.`,
+	},
+	{
+		code: "BROKERS_CORDONED", severity: Note,
+		meaning: `All of a broker's log directories are in {cordoned.log.dirs}, so it gets no new replicas. A topic that needs more
+			brokers than remain cannot be created. If all running brokers are cordoned, the first line of the status says so.`,
+		action: `Remove the key from the static config and restart the broker, or delete the dynamic config with {kafka-configs.sh}.`,
+	},
+	{
+		code: "FEATURES_BEHIND", severity: Note,
+		meaning: `A feature is below the default level for this {metadata.version}, although all brokers support that level. This
+			happens when an upgrade raises only {metadata.version}. For example, consumers with {group.protocol=consumer} are rejected
+			without {group.version}.`,
+		action: `Unless that is intended, run the {kafka-features.sh} command in the remedy. {yakt status --json} lists all levels
+			in {features}.`,
+	},
+	{
+		code: "LOGINS_FAILING", severity: Note,
+		meaning: `Logins or TLS handshakes from a host keep failing at a controller, but [no broker](#broker_login_failed) appears to
+			be affected. HTTP logins are not covered. The note clears 20 seconds after the last failure.`,
+		action: `Correct or stop the client, or block its host.`,
+	},
+}

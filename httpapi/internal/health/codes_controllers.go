@@ -1,0 +1,197 @@
+package health
+
+// controllerCodes is the part of codeTable about the controllers and their quorum.
+var controllerCodes = []codeEntry{
+	{
+		code: "NO_QUORUM", severity: Failure,
+		meaning: `Quorum loss: there is no active controller, usually because a majority of the voters is down. Brokers keep
+			serving their partitions, but topics, leaders and ISRs cannot change, and no broker can start.`,
+		action: `Leave the brokers running. Start the listed controllers **with their data directories**, or repair their network.
+			If a majority is reachable, an election takes seconds; if it takes longer, read the controllers' logs.
+
+			Voters with an empty or different data directory do not count, because only an active controller can admit them. Mount
+			their original volumes. Use [Recovery](recovery.md) only if most directories are damaged, lost or quarantined.`,
+	},
+	{
+		code: "CONTROLLER_NOT_ADMITTED", severity: Warning, except: exception{Failure, "on that controller itself"},
+		meaning: `A controller runs at a new address that the quorum has not accepted. It knows only the old addresses of its peers,
+			so if it is a clone, the rest of its status describes the original cluster.`,
+		action: `In a [cloned cluster](quorum.md#run-a-copy-of-a-cluster), or if all controllers have moved, configure only the
+			new addresses and restart the controllers. If only one has moved, see {CONTROLLER_MOVED}.`,
+	},
+	{
+		code: "CONTROLLER_FILES_LOST", severity: Failure,
+		meaning: `A data file of a running controller was deleted, emptied or replaced. Within a minute, the controller stops
+			leading, voting and answering Kafka clients. It fails {/readyz} but passes {/livez}.`,
+		action: `**Do not stop it while there is no active controller**: its memory may hold the only copy of the metadata. See
+			[A controller has lost files](recovery.md#a-controller-has-lost-files).`,
+	},
+	{
+		code: "CONTROLLER_SET_ASIDE", severity: Failure,
+		meaning: `A controller has quarantined itself. It runs, but does not lead, vote or answer clients, even after a restart.`,
+		action: `**Keep its data directory until you know which log is right**, because the majority may be the damaged side.
+			{/readyz} and the log give the reason:
+
+			| reason | what to do |
+			| --- | --- |
+			| Its committed log has diverged from the majority's, or the leader is missing changes that it committed. | [Choose a side](recovery.md#after-volumes-have-gone-back-in-time). |
+			| A backup was restored on several controllers, and another one runs the cluster. | Choose a side in the same way. |
+			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](quorum.md#run-a-copy-of-a-cluster). If it is the real voter, [readmit it](quorum.md#readmit-a-voter). |`,
+	},
+	{
+		code: "LOGS_DIFFER", severity: Failure,
+		meaning: `Split brain: the committed logs of two controllers have diverged, and neither has a majority. Both keep running
+			and may give different answers. A standby that differs from the active controller fails {/readyz}.`,
+		action: `Run {yakt backup}, and start the controllers that are down so that a majority can decide. If all are running and
+			still disagree, stop them, copy each directory, and [recover the quorum](recovery.md#restore-a-quorum) from the one you trust.`,
+	},
+	{
+		code: "OTHER_CLUSTER", severity: Failure,
+		meaning: `A controller in this node's configuration has a different cluster id. For example, each node was first started
+			without the voter list and formed its own cluster. A controller whose cluster has no brokers also fails {/readyz}.`,
+		action: `If the address is a mistake, correct it. Otherwise keep the cluster whose id is in the brokers' {meta.properties}.
+			Stop the other controllers, move their data directories away, and start them with empty directories and {-e}.`,
+	},
+	{
+		code: "CONTROLLER_DOWN", severity: Warning,
+		meaning: `A voter did not respond within three seconds, or is still starting. The cluster still has a majority.`,
+		action: `Start it with its data, or repair the network. If it is running, {curl HOST:PORT/readyz} shows what it is waiting
+			for. If authentication fails, compare {sasl.jaas.config}, key stores and trust stores with those of the reporting controller.
+
+			If its disk or machine is lost, [start it on an empty directory](quorum.md#replace-a-disk-or-a-machine). To use a new id
+			instead, run {yakt quorum remove ID} and add another controller.`,
+	},
+	{
+		code: "CONTROLLER_STUCK", severity: Warning, except: exception{Failure, "for the active controller"},
+		meaning: `A disk write or a queued change has been blocked for five seconds. The controller fails {/readyz}, and {can-stop}
+			does not count it. If a majority is healthy, another controller takes over; a hanging disk triggers that after two seconds.`,
+		action: `Check its disk and load. It resumes automatically.`,
+	},
+	{
+		code: "CONTROLLER_CUT_OFF", severity: Warning,
+		meaning: `A controller cannot open a connection to another one. Existing connections may still work, but the next election
+			may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.
+
+			The related alert {KafkaControllerCutOff} is critical, because it fires only once a controller has stopped receiving metadata.`,
+		action: `Check credentials, DNS, firewalls and the MTU, and do not stop another controller meanwhile. After a pod gets a new
+			IP address, the warning lasts until DNS has caught up.`,
+	},
+	{
+		code: "CONTROLLER_OTHER_DIRECTORY", severity: Warning,
+		meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
+			[rejoins automatically](quorum.md#return-to-an-older-volume) if the leader can verify that the quorum has all of its
+			changes. If it has not rejoined after a minute, the leader's log says why, for example compaction.`,
+		action: `Start the controller on its original volume, or move the directory away and
+			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
+			you may need it to [recover the quorum](recovery.md#restore-a-quorum).`,
+	},
+	{
+		code: "CONTROLLER_OUTDATED", severity: Warning,
+		meaning: `A controller's log is too old to contain the current members and their addresses, so the controller rejects them.`,
+		action:  `Add the members to its configuration as the check describes, and restart only this controller, with the same data.`,
+	},
+	{
+		code: "CONTROLLER_MOVED", severity: Warning,
+		meaning: `A voter is missing at its old address, and a controller with its ids runs at a new one. The quorum cannot tell a
+			move from a clone.`,
+		action: `[Confirm the new address](quorum.md#move-a-controller), or stop the clone.`,
+	},
+	{
+		code: "CONTROLLER_COPY", severity: Note,
+		meaning: `The quorum rejected a clone of a voter, because the voter is still running or the clone is missing acknowledged
+			changes. The clone does no harm.`,
+		action: `Stop or isolate the clone. To replace the voter with it, move its directory away and start it with an empty one.`,
+	},
+	{
+		code: "CREDENTIAL_REFUSED", severity: Warning, except: exception{Note, "while all other voters accept the credential"},
+		meaning: `A controller connects to its peers with a credential that its own configuration rejects, such as a server-only
+			certificate or an unlisted password.`,
+		action: `Correct the key store or {sasl.jaas.config}. Do not restart more controllers with this configuration, because none
+			of them could be elected.`,
+	},
+	{
+		code: "CERTIFICATE_NOT_LOADED", severity: Warning,
+		meaning: `A controller rejected a changed key store or trust store, and keeps its previous certificates. A restart would
+			load the changed files.`,
+		action: `Correct the files, unless the reported reason asks for a restart.`,
+	},
+	{
+		code: "NAME_UNRESOLVED", severity: Warning,
+		meaning: `A controller cannot resolve a peer's host name. It uses the last working IP address until it restarts. An
+			unreachable peer is reported as {CONTROLLER_DOWN} instead, because stopped containers lose their names.`,
+		action: `Fix the name or DNS before you restart a controller.`,
+	},
+	{
+		code: "CONTROLLER_BEHIND", severity: Warning,
+		meaning: `A voter has lagged for over five seconds, or has just won an election and is not active yet. {can-stop} does not
+			count it. This is normal briefly after a restart.`,
+		action: `If the lag in {yakt quorum status} does not shrink, check its disk and its connection to the active controller.`,
+	},
+	{
+		code: "CONTROLLER_JOINING", severity: Warning,
+		meaning: `A new member, or one with a new directory, is replicating the log. It becomes a voter once it has caught up.`,
+		action:  `Wait, or cancel with {yakt quorum remove ID}.`,
+	},
+	{
+		code: "CONTROLLER_UNCHECKED", severity: Warning,
+		meaning: `A working voter does not report its disk and certificate status, so other checks may miss problems.`,
+		action: `If it runs an older YAKt, [finish the upgrade](upgrade.md). If it denies the request, grant the controllers'
+			principal Describe on the cluster.`,
+	},
+	{
+		code: "NEXT_CONTROLLER_FAILURE", severity: Warning, except: exception{Note, "if only one controller is configured"},
+		meaning: `One more controller failure would cause {NO_QUORUM}.`,
+		action:  `Do not stop any controller. Bring back the missing ones, or add controllers until there are three or five voters.`,
+	},
+	{
+		code: "STALE_ANSWER", severity: Warning,
+		meaning: `The command could not reach the active controller. The responding node is behind or was removed from the quorum,
+			so the result may be out of date. A [shadow](shadow.md) reports why it is behind.`,
+		action: `Retry with the active controller's address in {--server}.`,
+	},
+	{
+		code: "SHADOW_UNCHECKED", severity: Note,
+		meaning: `The result comes from a [shadow](shadow.md#what-a-shadow-cannot-see), which cannot check heartbeats, disks,
+			certificates, logins, settings or the connections between Apache's controllers.`,
+		action: `Keep your existing monitoring for these.`,
+	},
+	{
+		code: "DISK_FULL", severity: Failure,
+		meaning: `A controller has less than 64 MiB free, and gives up leadership if it can. While active, it rejects users' changes
+			except topic deletions. Below 4 MiB it rejects all changes, including the fencing of dead brokers. If all controllers are
+			that full, leadership keeps moving and a dead broker may show as unknown.`,
+		action: `Free space or [grow the volume](reference/deployment.md#sizing); the controller resumes automatically.
+			**Never delete its log or snapshots.**`,
+	},
+	{
+		code: "DISK_LOW", severity: Warning,
+		meaning: `A controller has less than 1 GiB free.`,
+		action:  `Free space as for {DISK_FULL}.`,
+	},
+	{
+		code: "CERTIFICATE_EXPIRED", severity: Failure,
+		meaning: `The certificate of a controller's listener, or an intermediate CA in its chain, has expired. Only new connections
+			fail, so the cluster degrades as nodes reconnect.`,
+		action: `[Renew the certificate](security.md#renew-certificates).`,
+	},
+	{
+		code: "CERTIFICATE_EXPIRING", severity: Warning,
+		meaning: `The certificate of a controller's listener, an intermediate CA or the root CA expires within a week.`,
+		action:  `[Renew it](security.md#renew-certificates).`,
+	},
+	{
+		code: "OLD_CONTROLLER", severity: Warning,
+		meaning: `An Apache controller [is running after the migration](migration-by-hand.md#when-an-old-controller-starts-again).
+			Changes that reach it succeed but have no effect.`,
+		action: `Stop it. Then run {yakt server --config FILE --take-over} on its host, or {yakt migrate seal DIR} if you no longer
+			need the host.`,
+	},
+	{
+		code: "REQUEST_PANICKED", severity: Warning,
+		meaning: `A request hit a controller bug within the last hour. Only that request failed: with UNKNOWN_SERVER_ERROR for a
+			change or forwarded request, with status 500 over HTTP, and otherwise with a closed connection. Earlier steps of a
+			multi-step change stay applied. If a broker sent the request, it may be unable to change its ISRs.`,
+		action: `Find {request panicked} in the controller's log, stop the sender from repeating the request, and
+			[report the bug](troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
+	},
+}

@@ -1,0 +1,149 @@
+package health
+
+// partitionCodes is the part of codeTable about the state of partitions.
+var partitionCodes = []codeEntry{
+	{
+		code: "PARTITIONS_OFFLINE", severity: Failure,
+		meaning: `Partitions have no leader, so clients cannot read or write them. The replicas with all acknowledged messages are
+			down, and electing another replica could lose messages.`,
+		action: `Start **all** brokers in the remedy, with their data. One may not be enough, because the controller learns whether a
+			shutdown was clean only when the broker registers. Then see [Bring back an offline partition](offline-partitions.md).`,
+	},
+	{
+		code: "PARTITIONS_BELOW_MIN_ISR", severity: Failure,
+		meaning: `Partitions have fewer in-sync replicas than {min.insync.replicas}. Producers with {acks=all} fail, and consumers see
+			no new messages.`,
+		action: `Bring back the listed brokers, and let them catch up. Lowering {min.insync.replicas} also restores writes, but with
+			fewer replicas. That change clears the ELR of every partition that has a leader, and is rejected if it affects about 200,000
+			or more offline partitions.`,
+	},
+	{
+		code: "PARTITIONS_UNDER_REPLICATED", severity: Warning,
+		meaning: `A replica is out of sync. The partition is available, but tolerates fewer failures.`,
+		action: `| the replica's broker | what to do |
+			| --- | --- |
+			| is down | Start it. |
+			| has just started | Wait for it to catch up. |
+			| is running, but no follower of that leader is in sync | Check the *leader's* listener, certificate and firewall. |
+			| has lost a log directory | See {BROKER_DISK_FAILED}. |
+			| was unregistered | Run {yakt drain ID}, or start a new broker with that id. |`,
+	},
+	{
+		code: "REASSIGNMENT_STUCK", severity: Warning,
+		meaning: `A reassignment is waiting for a broker or disk that is down, or has run for over an hour. A large partition may
+			just be slow. The hour does not apply to the [balancer's](balancing.md) moves while it knows the partition sizes.`,
+		action: `Bring back the broker, raise the replication throttle, or run {kafka-reassign-partitions.sh --cancel}. For the
+			balancer's moves, use {yakt goals --rate} or {--undo} instead; the balancer replaces a target broker that stays down.`,
+	},
+	{
+		code: "REASSIGNMENT_RUNNING", severity: Note,
+		meaning: `Partitions are moving to other brokers.`,
+		action:  `Wait until the new replicas are in sync.`,
+	},
+	{
+		code: "RECORDS_MAY_BE_LOST", severity: Note,
+		meaning: `Within the last 12 hours, an [unclean election](reference/failures.md#unclean-elections) chose a leader that may be
+			missing acknowledged messages. If the note says that all logs were compared, only messages that no replica had kept are lost,
+			with [a few exceptions](decisions/0038-elections-by-the-logs.md).`,
+		action: `The cluster cannot recover the messages, but a broker that has been down since the election may still have them.
+			**Copy its log directories before you start it**, because it truncates its logs to the new leader's.
+			Find the topics with {yakt events --type partitions.unclean}, and inform their owners.`,
+	},
+}
+
+// balancerCodes is the part of codeTable about the balancer and the placement of replicas.
+var balancerCodes = []codeEntry{
+	{
+		code: "GOALS_RUNNING", severity: Note,
+		meaning: `The balancer is working.`,
+		action:  `Follow its progress with {yakt goals --wait}.`,
+	},
+	{
+		code: "GOALS_BLOCKED", severity: Warning,
+		meaning: `The balancer cannot move some or all partitions, for example because of a full disk or a missing leader. Other
+			partitions keep moving.`,
+		action: `Fix the cause, and the balancer resumes automatically. To cancel your goal, repeat its command with {--undo}.`,
+	},
+	{
+		code: "GOALS_SLOW", severity: Note,
+		meaning: `A move is much slower than its throttle allows, or is waiting to remove the old replica. A move with no progress
+			appears under {GOALS_BLOCKED}.`,
+		action: `If the check lists throttles left by another tool, delete them with {kafka-configs.sh}.`,
+	},
+	{
+		code: "GOALS_RATE_TOO_LOW", severity: Warning,
+		meaning: `A new replica cannot catch up, because producers write faster than the replication throttle allows.`,
+		action:  `Run {yakt goals --rate} with the suggested rate, or wait for less traffic.`,
+	},
+	{
+		code: "GOALS_PAUSED", severity: Note, except: exception{Warning, "after a restore, recovery or migration"},
+		meaning: `The balancer is paused and starts no moves.`,
+		action:  `Review the goals with {yakt goals}, then undo them or run {yakt goals --resume}.`,
+	},
+	{
+		code: "GOALS_REACHED", severity: Note,
+		meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
+		action: `Stop and unregister the broker, or repeat the goal's command with {--undo}. A
+			[policy's drain](reference/policies.md#repairs) cannot be undone, but ends automatically if the broker returns.`,
+	},
+	{
+		code: "BROKERS_UNEVEN", severity: Note,
+		meaning: `A broker, usually a new one, has at least 20% and ten replicas fewer than another in its rack. The check compares
+			only counts, and is skipped while replicas are moving or a broker is not healthy.`,
+		action: `Preview a rebalance with {yakt rebalance}.`,
+	},
+	{
+		code: "BROKER_WITHOUT_RACK", severity: Note,
+		meaning: `Only some brokers have a rack. As with Apache's controller, the others count as one more rack, so they can get a
+			replica of every new partition. {yakt rebalance} refuses to run.`,
+		action: `Set their {broker.rack}, and restart them.`,
+	},
+}
+
+// policyCodes is the part of codeTable about the brokers' disks and the policies.
+var policyCodes = []codeEntry{
+	{
+		code: "BROKER_DISK_FILLING", severity: Warning,
+		meaning: `A broker's disk is at least 85% full, or has reached the policy {warn.above}. A large disk that mostly holds other
+			files [can be exempt](reference/policies.md#disks). A full log directory fails, and a broker stops when it has none left.`,
+		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance} or the policy
+			{relieve.above}.`,
+	},
+	{
+		code: "BROKER_DISKS_UNCHECKED", severity: Note,
+		meaning: `The controller cannot get the disk usage of some brokers, so it cannot warn of full disks there, and no policy
+			moves replicas.`,
+		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). If
+			[the wrong broker responds](reference/security.md#who-answers-at-a-brokers-address), give each broker its own address in
+			{advertised.listeners}, or select such a listener with {yakt.broker.client.listener.name}.`,
+	},
+	{
+		code: "REPAIR_PENDING", severity: Note,
+		meaning: `A broker is down, and the policy {repair.after} will drain it after a countdown. The countdown pauses while the
+			broker is starting.`,
+		action: `For planned work, open a maintenance window with {yakt policy hold}.`,
+	},
+	{
+		code: "RELIEF_PENDING", severity: Note,
+		meaning: `A disk is above {relieve.above}, but pending deletions or moves should free enough space.`,
+		action:  `No action is needed. Disk balancing waits [for a limited time](reference/policies.md#waits-that-end-by-themselves).`,
+	},
+	{
+		code: "POLICY_HELD_BACK", severity: Warning,
+		meaning: `A broker is down or its disk is full, but the policy is blocked or has waited too long. Typical causes are a second
+			broker that is down, too little free space, or a stuck move.`,
+		action: `Fix the reported cause, and the policy resumes automatically.`,
+	},
+	{
+		code: "POLICIES_PAUSED", severity: Note,
+		meaning: `The policies start no moves, because of a maintenance window, {yakt goals --pause}, or a restore, recovery or migration.`,
+		action:  `End a maintenance window early with {yakt policy hold off}. End a pause with {yakt goals --resume}.`,
+	},
+	{
+		code: "POLICIES_UNKNOWN", severity: Warning,
+		meaning: `A voter has not registered with a release that supports the stored policies. As the active controller, it would
+			ignore topic protection and limits. If it supports policies but not [exemptions](policies.md#exempt-topics), it would pause all
+			automatic moves.`,
+		action: `Upgrade the voter, or turn off those policies or exemptions.`,
+	},
+}

@@ -1,0 +1,80 @@
+package health
+
+// settingCodes is the part of codeTable about settings, ACLs and quotas.
+var settingCodes = []codeEntry{
+	{
+		code: "MIN_ISR_NOT_APPLIED", severity: Warning,
+		meaning: `A broker applies a lower {min.insync.replicas} than the cluster stores. As leader, it can acknowledge {acks=all}
+			writes with too few replicas, so one failed disk can lose them. Topics with their own value are not affected.
+
+			The active controller reads a broker's configs at its start and then once a minute. Brokers get ten seconds to apply a
+			changed value.`,
+		action: `Set the stored value in the broker's properties file, and restart it. This warning does not make {can-stop} refuse
+			that restart.`,
+	},
+	{
+		code: "BROKER_CONFIGS_UNCHECKED", severity: Note,
+		meaning: `The cluster stores a {min.insync.replicas} above 1, but the active controller cannot read a broker's configs to
+			verify it. This does not affect {can-stop}.`,
+		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers), with DescribeConfigs
+			on the cluster. The controller retries at least every five minutes.`,
+	},
+	{
+		code: "SETTINGS_DIFFER", severity: Note,
+		meaning: `The controllers have different values for a setting, so a failover can change behavior, for example enable unclean
+			elections. The check covers elections, sessions, topic and group defaults, authorization, delegation tokens and the first
+			listener's authentication, among others. It skips controllers that are down or too old to report their settings.`,
+		action: `Use the same value everywhere, and restart the changed controllers. {yakt config} shows where a value comes from.`,
+	},
+	{
+		code: "SETTING_OVERRIDDEN", severity: Note,
+		meaning: `A setting has no effect because the cluster stores another value. This includes a higher {min.insync.replicas} in a
+			broker's static config, if the controller [can query the broker](security.md#connect-the-controllers-to-the-brokers).`,
+		action: `Correct or remove the setting, or change the stored value. A stored value applies to all brokers at once: a shorter
+			retention deletes records, and a higher {min.insync.replicas} stops {acks=all} producers on topics with too few in-sync
+			replicas. The check prints a command only if the change loses nothing; add {--bootstrap-server} to it.
+
+			| setting | overridden by | change it with |
+			| --- | --- | --- |
+			| {min.insync.replicas} | the cluster-wide default, which a new cluster with ELR stores at its first start | {kafka-configs.sh} |
+			| other topic and group defaults, connection limits | a dynamic config | {kafka-configs.sh} |
+			| {--metadata-version}, {--feature} | the cluster's feature levels | {kafka-features.sh} |
+			| {--add-scram} for a user that does not exist | the cluster's users | {kafka-configs.sh} |
+			| the ids in {controller.quorum.voters} | the quorum's voters | [{yakt quorum}](quorum.md) |`,
+	},
+	{
+		code: "BROKERS_WITHOUT_ACL", severity: Note,
+		meaning: `Brokers are authorized only by {allow.everyone.if.no.acl.found=true}. The first ACL on the cluster resource, even
+			{IdempotentWrite} for an application, would halt every broker without its own permission.`,
+		action: `Add the brokers' principals to {super.users} on all controllers and brokers. Alternatively, list all brokers and
+			administrators in the first cluster ACL:
+
+			    kafka-acls.sh --bootstrap-server BROKER --add --cluster --operation All \
+			      --allow-principal User:broker --allow-principal User:admin`,
+	},
+	{
+		code: "RULES_WITHOUT_EFFECT", severity: Note,
+		meaning: `Some stored ACLs, quotas or dynamic broker configs never apply, whichever tool created them. Kafka accepts them
+			silently, so a DENY may protect nothing.
+
+			| rule | mistake | example | correct form |
+			| --- | --- | --- | --- |
+			| ACL | a resource name that ends with {*}, or the prefix {*} | {orders-*} | the {PREFIXED} pattern {orders-} |
+			| ACL | an invalid topic name | {orders,bills} | one ACL per topic |
+			| ACL | a misspelled principal | {user:alice}, {User: alice}, {User:CN=a, OU=b} | {User:alice}, {User:CN=a,OU=b} |
+			| ACL | a wildcard principal other than {User:*} | {User:app-*} | one ACL per principal |
+			| ACL | a host that is not {*}, a CIDR range, or an IP address in Java's format | {localhost}, {10.0.0.*}, {::1} | {127.0.0.1}, {10.0.0.0/24}, {0:0:0:0:0:0:0:1} |
+			| quota | a principal as the user, or a misspelled user | {User:alice} | {alice} |
+			| quota | a wildcard user or client id | {*}, {app-*}, {<default>} | the exact name, or the default entity |
+			| broker config | the name of a topic or group config | {retention.ms} | {log.retention.ms} |
+			| broker config | a typo | {min.insync.replica} | {min.insync.replicas} |
+			| broker config | an upper-case listener name | {listener.name.INTERNAL.max.connections} | {listener.name.internal.max.connections} |
+			| broker config | a static config, or a per-broker config as a cluster default | {log.retention.hours} | the properties file, or the broker's id |
+
+			Other unknown configs and principal types pass, because a plug-in may use them. The check does not verify that a user, topic
+			or listener exists.`,
+		action: `Create the corrected rule first, with Kafka's tools or the [HTTP API](reference/http.md#acls), and then delete the old
+			one. With {allow.everyone.if.no.acl.found=true}, deleting a resource's last ACL opens it to everyone. The corrected rule applies
+			immediately; for example, a shorter retention deletes records. If a group or user really has such a name, ignore the note.`,
+	},
+}
