@@ -31,9 +31,11 @@ func documents(t *testing.T) []document {
 var (
 	link         = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingPunct = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	// namedAnchor keeps the links to a section working after its heading has changed.
+	namedAnchor = regexp.MustCompile(`<a id="([\w-]+)"></a>`)
 )
 
-// anchors returns the link targets of the headings, as GitHub names them.
+// anchors returns the link targets of the page: its headings, as GitHub names them, and its named anchors.
 func (d document) anchors() map[string]bool {
 	names := map[string]bool{}
 	fenced := false
@@ -44,6 +46,9 @@ func (d document) anchors() map[string]bool {
 		if heading := strings.TrimLeft(line, "#"); !fenced && heading != line {
 			plain := headingPunct.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")
 			names[strings.ReplaceAll(plain, " ", "-")] = true
+		}
+		for _, match := range namedAnchor.FindAllStringSubmatch(line, -1) {
+			names[match[1]] = true
 		}
 	}
 	return names
