@@ -1,87 +1,129 @@
-# Alert rules for Prometheus. docs/monitoring.md sets them up, and docs/reference/metrics.md explains each.
-# All controllers of one cluster must have the same job, and no other target may have it.
+# Alert rules for Prometheus. docs/monitoring.md explains how to load them, and docs/reference/metrics.md lists them.
+# All controllers of one cluster must have the same job, and no other target may have it. A shadow needs its own job.
+#
+# The rules work with scrape intervals of up to a minute. A sample stays visible until the next scrape, so a critical
+# alert must wait longer than a minute. Otherwise a single scrape during an election would page someone.
 groups:
-  # The first two rules cover every check of yakt status. Like that command, they only use a stale report if no node has
-  # a better one. So a lost majority alerts, and a restarted node that is catching up does not.
   - name: yakt-health
     rules:
+      # The checks of yakt status. Like that command, this uses a stale report only if no node has a current one.
+      # Quorum loss therefore counts, but the view of a restarting or removed controller does not.
+      - record: job:yakt_health_check:max
+        expr: >
+          max by (job, code, severity) (
+          yakt_health_check
+          unless on (job, instance) (yakt_health_report_stale == 1 and on (job) yakt_health_report_stale == 0)
+          )
+      # 1 while any check fails, and otherwise 0.
+      - record: job:yakt_health_failing:max
+        expr: max by (job) (job:yakt_health_check:max{severity="failure"}) or 0 * max by (job) (yakt_health_verdict)
+      # The wait is in the expression because "for" would start over each time that the code of the failure changes.
       - alert: YaktCheckFails
         expr: >
-          max by (job, code) (
-          yakt_health_check{severity="failure"}
-          unless on (job, instance) (yakt_health_report_stale == 1 and on (job) yakt_health_report_stale == 0)
-          )
-        for: 1m
+          max by (job, code) (job:yakt_health_check:max{severity="failure"})
+          and on (job) min_over_time(job:yakt_health_failing:max[2m]) == 1
+          and on (job) job:yakt_health_failing:max offset 2m == 1
         labels: {severity: critical}
         annotations:
-          summary: The check {{ $labels.code }} reports a failure
-          description: yakt status names the cause and the remedy.
+          summary: Health check {{ $labels.code }} is failing
+          description: The cluster has reported a failure for at least two minutes. Run yakt status for the cause and the remedy.
           runbook: docs/health.md#{{ $labels.code | toLower }}
       - alert: YaktCheckWarns
-        expr: >
-          max by (job, code) (
-          yakt_health_check{severity="warning"}
-          unless on (job, instance) (yakt_health_report_stale == 1 and on (job) yakt_health_report_stale == 0)
-          )
+        expr: max by (job, code) (job:yakt_health_check:max{severity="warning"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The check {{ $labels.code }} reports a warning
-          description: yakt status names the cause and the remedy.
+          summary: Health check {{ $labels.code }} reports a warning
+          description: Run yakt status for the cause and the remedy.
           runbook: docs/health.md#{{ $labels.code | toLower }}
+      # "up" disappears when a target leaves service discovery, so this looks for a job that had reports in the last day.
+      # A job with an active controller but no reports has been rolled back to Apache's controllers.
       - alert: YaktHealthUnknown
         expr: >
-          min by (job) (yakt_health_report_age_seconds) >= 120
-          or (max by (job) (up) == 0 and on (job) last_over_time(yakt_health_verdict[1d]))
-        for: 1m
+          min by (job) (yakt_health_report_age_seconds unless on (job, instance) yakt_shadow_offset) >= 120
+          or (
+          group by (job) (last_over_time(yakt_health_verdict[1d]) unless on (job, instance) last_over_time(yakt_shadow_offset[1d]))
+          unless on (job) yakt_health_verdict
+          unless on (job) kafka_controller_kafkacontroller_activecontrollercount == 1
+          )
+        for: 2m
         labels: {severity: critical}
         annotations:
-          summary: No node has a recent report on the health of the cluster
-          description: All nodes are down, unreachable or stuck, so a failure would go unnoticed. Run yakt status.
-          runbook: docs/reference/metrics.md#alerts
+          summary: No controller reports the health of the cluster
+          description: All controllers are down, stuck or missing from Prometheus. Run yakt status, and check the scrape targets.
+          runbook: docs/monitoring.md#when-a-cluster-disappears
+      - alert: YaktShadowDown
+        expr: group by (job) (last_over_time(yakt_shadow_offset[1d])) unless on (job) yakt_health_verdict
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The shadow does not report the health of the cluster
+          description: The shadow is stopped, or has not caught up since its start. Kafka is not affected. Check the shadow's log.
+          runbook: docs/shadow.md
       - alert: YaktHealthReportOld
         expr: yakt_health_report_age_seconds >= 120
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The health checks of {{ $labels.instance }} have stopped
-          description: Read its log, and check its disk and its load.
-          runbook: docs/reference/metrics.md#alerts
-  - name: kafka-controllers # these work with Apache's controllers too, under the names of both schemes
+          summary: The health checks on {{ $labels.instance }} have stopped
+          description: The node's latest report is over two minutes old. Check its log, its disk and its CPU load.
+          runbook: docs/reference/metrics.md#health
+  - name: kafka-controllers # These also work with Apache's controllers, under both of Strimzi's naming schemes.
     rules:
+      # Each controller is scraped at a different moment, so after a failover the latest samples can add up to 0 or 2.
+      # The three cases are: no active controller, two active controllers, and Apache's controllers have all disappeared.
+      # A current health report proves that there is an active controller, even if Prometheus cannot scrape it.
       - alert: KafkaNoActiveController
         expr: >
-          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
-          or (absent(kafka_controller_kafkacontroller_activecontrollercount) unless on () yakt_health_verdict)
-        for: 30s
+          (
+          max by (job) (max_over_time(kafka_controller_kafkacontroller_activecontrollercount[90s])) == 0
+          unless on (job) yakt_health_report_stale == 0
+          ) or sum by (job) (
+          min_over_time(kafka_controller_kafkacontroller_activecontrollercount[2m])
+          and kafka_controller_kafkacontroller_activecontrollercount
+          ) > 1 or (
+          group by (job) (last_over_time(kafka_controller_kafkacontroller_activecontrollercount[1d]))
+          unless on (job) kafka_controller_kafkacontroller_activecontrollercount
+          unless on (job) last_over_time(yakt_health_verdict[1d])
+          )
+        for: 90s
         labels: {severity: critical}
         annotations:
-          summary: No single controller is active
-          description: Topics, leaders and ISRs cannot change. Running partitions continue.
+          summary: The cluster does not have exactly one active controller
+          description: Without an active controller, topics, leaders and ISRs cannot change. Check that a majority of the controllers is running and connected.
           runbook: docs/health.md#no_quorum
+      # A removed or disconnected controller keeps reporting the numbers that it saw last, so it is ignored.
       - alert: KafkaOfflinePartitions
-        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
-        for: 1m
+        expr: >
+          max by (job) (
+          kafka_controller_kafkacontroller_offlinepartitionscount
+          unless on (job, instance) (yakt_health_report_stale == 1 and on (job) yakt_health_report_stale == 0)
+          ) > 0
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader"
-          description: Clients cannot read or write these partitions.
+          description: Clients cannot read or write these partitions. Start the brokers that host them.
           runbook: docs/health.md#partitions_offline
       - alert: KafkaControllerCutOff
         expr: max by (job, instance) (kafka_controller_kafkacontroller_lastappliedrecordlagms) > 10000
-        for: 1m
-        labels: {severity: critical}
+        for: 2m
+        labels: {severity: warning}
         annotations:
           summary: Controller {{ $labels.instance }} is cut off from the quorum
-          description: The process runs, but it has received no metadata for {{ $value }} ms.
+          description: It has received no metadata for {{ $value }} ms. Check its network and its disk, or stop it if it was removed from the quorum.
           runbook: docs/health.md#controller_cut_off
       - alert: KafkaFencedBrokers
-        expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+        expr: >
+          max by (job) (
+          kafka_controller_kafkacontroller_fencedbrokercount
+          unless on (job, instance) (yakt_health_report_stale == 1 and on (job) yakt_health_report_stale == 0)
+          ) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers are fenced"
-          description: They send no heartbeats. The next failure can take partitions offline.
+          description: Another broker failure can take partitions offline. Restart the fenced brokers.
           runbook: docs/health.md#broker_fenced
       - alert: KafkaMetadataErrors
         expr: >
@@ -101,8 +143,8 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          summary: Partitions got leaders that were not in sync
-          description: Records may be lost.
+          summary: Out-of-sync replicas were elected as partition leaders
+          description: Acknowledged records may be lost. List the partitions with yakt events --type partitions.unclean.
           runbook: docs/health.md#records_may_be_lost
       - alert: KafkaRepeatedElections
         expr: >
@@ -112,8 +154,8 @@ groups:
           ) > 3
         labels: {severity: warning}
         annotations:
-          summary: The controllers elect leaders again and again
-          description: The disk or the network of a controller is the usual cause.
+          summary: The controllers have held more than three elections in ten minutes
+          description: Unless you are restarting the controllers, check their disks and their network.
           runbook: docs/reference/metrics.md#alerts
   - name: yakt
     rules:
@@ -122,8 +164,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Controller {{ $labels.instance }} runs but is not ready
-          description: Its /readyz has the reason, such as the peers that it waits for.
+          summary: Controller {{ $labels.instance }} is running but not ready
+          description: Request /readyz from the controller to see the reason.
           runbook: docs/reference/metrics.md#alerts
       - alert: YaktSlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(yakt_log_sync_seconds_bucket[5m]))) > 0.5
@@ -131,17 +173,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of controller {{ $labels.instance }} is slow
-          description: One in 100 synced writes takes {{ $value }} s or more. Each change waits for them.
+          description: The 99th percentile of its fsync latency is {{ $value }} s, which delays metadata changes. Move the data directory to a faster disk.
           runbook: docs/reference/metrics.md#alerts
       - alert: YaktBrokerDiskSoonFull
         expr: max by (job, broker, dir) (yakt_broker_disk_full_in_seconds < 3600 and yakt_broker_disk_filling == 1)
-        for: 1m
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} will be full within an hour
-          description: Enlarge it, shorten the retention of large topics, or move replicas away.
+          description: Grow the disk, shorten the retention of large topics, or move replicas to other brokers.
           runbook: docs/health.md#broker_disk_filling
-  - name: yakt-details # optional: these repeat some checks under names of their own, most with the node or the disk
+  - name: yakt-details # Optional. These repeat some health checks under their own names, mostly with node or disk labels.
     rules:
       - alert: YaktNoSpareController
         expr: >
@@ -150,16 +192,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The next failure of a controller stops all changes
-          description: A controller is down or missing from the quorum. See yakt quorum status.
+          summary: One more controller failure would cause quorum loss
+          description: A controller is down or missing from the quorum. Run yakt quorum status to find it.
           runbook: docs/health.md#next_controller_failure
       - alert: YaktDiskNearlyFull
         expr: yakt_log_free_bytes < 1073741824
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The disk of controller {{ $labels.instance }} is nearly full
-          description: The node refuses changes when less than 64 MiB are free.
+          summary: Controller {{ $labels.instance }} has less than 1 GiB of free disk space
+          description: It rejects changes below 64 MiB. Free some space, or grow the volume.
           runbook: docs/health.md#disk_low
       - alert: YaktBrokerDiskFilling
         expr: max by (job, broker, dir) (yakt_broker_disk_filling) == 1
@@ -167,15 +209,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} is filling up
-          description: A broker stops when its last disk is full. yakt status says when that will be.
+          description: A broker stops when its last disk is full. Run yakt status to see how much time is left.
           runbook: docs/health.md#broker_disk_filling
       - alert: YaktPolicyHeldBack
         expr: max by (job) (yakt_policy_held_back) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A policy should repair or relieve a broker, but holds back
-          description: yakt status has the reason.
+          summary: Automatic repair or disk balancing is blocked
+          description: Run yakt status for the reason.
           runbook: docs/health.md#policy_held_back
       - alert: YaktGoalsBlocked
         expr: >
@@ -185,7 +227,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The balancer cannot reach its goals
-          description: yakt goals names the partitions that cannot move, and says why.
+          description: Run yakt goals to see which partitions cannot move, and why.
           runbook: docs/health.md#goals_blocked
       - alert: YaktCertificateExpires
         expr: yakt_certificate_expiry_timestamp_seconds - time() < 7 * 86400
@@ -193,20 +235,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within a week
-          description: Replace its key store. If you already have, the node's log says why it was refused.
+          description: Replace the key store. If you already have, the controller's log says why it rejected the new one.
           runbook: docs/health.md#certificate_expiring
       - alert: YaktRequestPanics
         expr: increase(yakt_request_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: A request has met a bug on {{ $labels.instance }} in the last hour
-          description: Find "request panicked" in its log, stop the client that it names, and report the stack.
+          summary: A request has failed on {{ $labels.instance }} in the last hour because of a bug
+          description: Find "request panicked" in its log, stop the client listed there, and report the stack trace.
           runbook: docs/health.md#request_panicked
       - alert: YaktOldControllerRuns
         expr: yakt_old_controllers > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: One of Apache's controllers runs again after the migration
-          description: The log of {{ $labels.instance }} has its address. Stop it and seal its directory.
+          summary: An Apache controller is running again after the migration
+          description: The log of {{ $labels.instance }} has its address. Stop that controller and seal its directory.
           runbook: docs/health.md#old_controller

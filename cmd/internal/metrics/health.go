@@ -38,9 +38,9 @@ func (p *page) addHealth(health monitor.Result) {
 	if health.At.IsZero() {
 		return // The node still waits for its log, as it may for days before a take-over.
 	}
-	p.gauge("yakt_health_report_age_seconds", "Time since the checks of yakt status last ran on this node.",
+	p.gauge("yakt_health_report_age_seconds", "Time since the health checks last ran on this node.",
 		time.Since(health.At).Seconds())
-	p.flag("yakt_health_report_stale", "1 if that report is old, or this node may have lacked the newest metadata.",
+	p.flag("yakt_health_report_stale", "1 if the health report is over two minutes old, or may not reflect the latest metadata.",
 		health.Stale())
 	if health.Report == nil {
 		return
@@ -50,9 +50,9 @@ func (p *page) addHealth(health monitor.Result) {
 		verdictValues[string(health.Report.Verdict)])
 	for _, check := range health.Checks {
 		labels := []string{"code", check.Code, "severity", string(check.Severity)}
-		p.gauge("yakt_health_check", "1 while a check of yakt status finds something. Otherwise it is absent.",
+		p.gauge("yakt_health_check", "1 for each check that yakt status reports. The series is absent once the check clears.",
 			1, labels...)
-		p.gauge("yakt_health_check_objects", "Nodes, partitions or other things that a check has found.",
+		p.gauge("yakt_health_check_objects", "Number of nodes, partitions or other objects that a check reports.",
 			float64(check.Total), labels...)
 	}
 }
@@ -65,11 +65,11 @@ func (s *scrape) addClusterHealth() {
 		return
 	}
 
-	s.gauge("yakt_quorum_spare_controllers", "Controllers that may fail before no change is possible. "+
-		"Only the active controller reports it.", float64(report.Counts.SpareControllers))
-	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not tell how full their disks are.",
+	s.gauge("yakt_quorum_spare_controllers", "Number of controllers that can fail without quorum loss. "+
+		"A controller that is behind, stuck or out of disk space counts as failed.", float64(report.Counts.SpareControllers))
+	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not report their disk usage.",
 		foundBy(report, "BROKER_DISKS_UNCHECKED"))
-	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.",
+	s.gauge("yakt_policy_held_back", "Brokers for which automatic repair or disk balancing is blocked.",
 		foundBy(report, "POLICY_HELD_BACK"))
 }
 

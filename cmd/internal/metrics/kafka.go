@@ -63,9 +63,9 @@ func (s *scrape) addQueue() {
 	s.gauge(kafkaController+"eventqueueoperationstimedoutcount",
 		"Changes that this node refused because too many were waiting.", float64(now.Overloaded))
 	s.gauge(kafkaController+"newactivecontrollerscount",
-		"Elected controllers that this node has heard of since its start.", float64(s.log.Leaders))
+		"Active controller changes that this node has seen since its start.", float64(s.log.Leaders))
 	s.gauge(kafkaController+"timedoutbrokerheartbeatcount",
-		"Brokers that this node has fenced because they were silent.", float64(now.Expired))
+		"Brokers that this node has fenced because their heartbeats timed out.", float64(now.Expired))
 	s.flag(kafkaController+"ignoredstaticvoters",
 		"1 if this node was started with a list of voters. It only counts when a quorum starts for the first time.",
 		s.node.ListedVoters)
@@ -85,7 +85,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 	s.gauge(kafkaController+"offlinepartitionscount", "Partitions without a leader. Clients cannot use them. "+
 		"Every controller reports them, so use the maximum instead of the sum.", float64(img.NumLeaderless()))
 	s.gauge(kafkaController+"preferredreplicaimbalancecount",
-		"Partitions that their preferred broker does not lead, unless it is demoted.", float64(countUnpreferred(img)))
+		"Partitions not led by their preferred replica, unless that broker is demoted.", float64(countUnpreferred(img)))
 	s.gauge(kafkaController+"metadataerrorcount", "Errors that this node has logged since its start, "+
 		"such as a damaged snapshot or a change that cannot be written.", float64(s.node.LoggedErrors))
 
@@ -101,8 +101,8 @@ func (s *scrape) addMetadata(img *image.Image) {
 		s.lagMillis(img, s.node.Log.Member()))
 
 	const stats = "kafka_controller_controllerstats_"
-	s.meter(stats+"uncleanleaderelections", "New leaders that may lack records, as Apache counts them. "+
-		"This node counts them since its start.", s.controller.Elections.Unclean)
+	s.meter(stats+"uncleanleaderelections", "Unclean leader elections since the start of this node, "+
+		"counted as Apache counts them.", s.controller.Elections.Unclean)
 	s.meter(stats+"electionfromeligibleleaderreplicas",
 		"New leaders from the eligible leader replicas. They have all committed records.",
 		s.controller.Elections.FromELR)
@@ -172,7 +172,7 @@ func (s *scrape) addBrokers(img *image.Image) {
 	s.gauge(kafkaController+"fencedbrokercount", "Brokers that are registered but fenced. They lead no partition.",
 		fenced)
 	s.gauge(kafkaController+"controlledshutdownbrokercount", "Brokers that are stopping, or were shut down cleanly. "+
-		"Those that have stopped are fenced too.", stopping)
+		"Stopped brokers also count as fenced.", stopping)
 }
 
 // registrationState returns the value of BrokerRegistrationState for a broker.

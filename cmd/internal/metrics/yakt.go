@@ -1,7 +1,7 @@
 package metrics
 
 // This file adds the metrics that Apache's controllers do not have. Their names begin with yakt_, and they use seconds
-// and bytes. docs/reference/metrics.md lists the most useful ones.
+// and bytes. docs/reference/metrics.md is generated from their help texts.
 
 import (
 	"cmp"
@@ -28,10 +28,10 @@ func (s *scrape) addYakt() {
 func (s *scrape) addWritePath() {
 	s.histogram("yakt_queue_seconds", "Time that changes waited in the queue of the active controller.",
 		s.controller.Queued)
-	s.histogram("yakt_log_sync_seconds", "Time of each synced write to the disk.", s.log.SyncTimes)
+	s.histogram("yakt_log_sync_seconds", "Fsync latency of the metadata log.", s.log.SyncTimes)
 	s.histogram("yakt_log_commit_seconds",
-		"Time from writing a batch as the leader until it was committed and applied.", s.log.Commits)
-	s.histogram("yakt_log_apply_seconds", "Time to apply the batches that were committed together.", s.log.Applies)
+		"Commit latency on the active controller, from writing a batch to applying it.", s.log.Commits)
+	s.histogram("yakt_log_apply_seconds", "Time to apply a group of committed batches.", s.log.Applies)
 
 	if s.log.FreeBytes != nil { // It is nil if the free space is unknown.
 		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.",
@@ -42,14 +42,14 @@ func (s *scrape) addWritePath() {
 // addServers adds the requests of Kafka's protocol and of HTTP.
 func (s *scrape) addServers() {
 	for key, api := range s.wire.APIs {
-		s.histogram("yakt_request_seconds", "Time from the arrival of a request until its response was sent.",
+		s.histogram("yakt_request_seconds", "Latency of Kafka requests, from arrival to the end of the response.",
 			api.Total, "api", apiName(key))
 	}
-	s.gauge("yakt_unread_response_bytes", "Memory of the responses that brokers and clients have not read yet.",
+	s.gauge("yakt_unread_response_bytes", "Memory held by responses that brokers and clients have not read yet.",
 		float64(s.wire.UnreadBytes))
 
 	http := s.node.HTTP.Metrics()
-	s.histogram("yakt_http_request_seconds", "Time from the header of an HTTP request to the end of its response.",
+	s.histogram("yakt_http_request_seconds", "Latency of HTTP requests, from the header to the end of the response.",
 		http.Times)
 	for status, count := range http.Responses {
 		s.counter("yakt_http_responses_total", "HTTP responses by status.", float64(count),
@@ -60,16 +60,16 @@ func (s *scrape) addServers() {
 // addQuorum adds how many controllers there should be, and should not be.
 func (s *scrape) addQuorum() {
 	members := s.log.Voters + s.log.Learners
-	s.gauge("yakt_quorum_expected_voters", "Controllers that the quorum is meant to have: "+
-		"its members, or those in this node's settings if they are more.", float64(max(members, s.node.NamedVoters)))
+	s.gauge("yakt_quorum_expected_voters", "Intended quorum size: the number of members "+
+		"or of configured controllers, whichever is higher.", float64(max(members, s.node.NamedVoters)))
 
-	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
+	s.gauge("yakt_old_controllers", "Apache controllers that are running again after a migration.",
 		float64(s.node.OldControllers))
 }
 
 // addFencings adds how often this node has fenced a broker, by the reason.
 func (s *scrape) addFencings() {
-	const help = "Brokers that this node has fenced: early after a crash, or at the timeout of their session."
+	const help = "Brokers fenced by this node. The reason is crash for early fencing, or timeout for an expired session."
 	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Crashed), "reason", "crash")
 	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Expired), "reason", "timeout")
 }
@@ -101,14 +101,14 @@ func (s *scrape) addGoals() {
 			progress.State == state, "state", string(state))
 	}
 
-	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer has yet to copy.", float64(progress.MovesLeft))
+	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer still has to move.", float64(progress.MovesLeft))
 	bytesKnown := progress.Sized || progress.State == query.GoalsReached
 	if bytesKnown {
 		s.gauge("yakt_balancer_remaining_bytes",
-			"Bytes that the balancer has yet to copy. It is absent while the sizes of the replicas are unknown.",
+			"Bytes that the balancer still has to move. Absent while replica sizes are unknown.",
 			float64(progress.BytesLeft))
 	}
-	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(progress.Running)))
+	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is moving.", float64(len(progress.Running)))
 	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.",
 		float64(progress.Blocked.Count))
 }
@@ -130,7 +130,7 @@ func (s *scrape) addDisks() {
 			disk.Filling, labels...)
 		if disk.FullInSeconds > 0 {
 			s.gauge("yakt_broker_disk_full_in_seconds",
-				"Time until the disk of a broker's log directory is full, at its recent growth. It is absent without growth.",
+				"Time until the disk of a broker's log directory is full, at its recent growth rate. Absent without growth.",
 				float64(disk.FullInSeconds), labels...)
 		}
 	}
@@ -139,14 +139,14 @@ func (s *scrape) addDisks() {
 // addProcess adds the metrics that need no metadata log, so that a node has them in each phase.
 func (s *scrape) addProcess() {
 	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.Ready)
-	s.counter("yakt_dropped_log_lines_total", "Lines that are missing in the log, because its reader has stalled.",
+	s.counter("yakt_dropped_log_lines_total", "Log lines dropped because standard error was blocked and its 4 MiB buffer was full.",
 		float64(s.node.DroppedLines))
-	s.counter("yakt_request_panics_total", "Requests that have failed because of a bug. The log has the stack.",
+	s.counter("yakt_request_panics_total", "Requests that have failed because of a bug. The log has the stack trace.",
 		float64(s.node.Panics))
 
 	for listener, expiry := range s.node.Certificates {
 		s.gauge("yakt_certificate_expiry_timestamp_seconds",
-			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)
+			"Earliest expiry time in a listener's certificate chain.", float64(expiry.Unix()), "listener", listener)
 	}
 
 	s.addHealth(s.node.Health)

@@ -17,8 +17,8 @@ const (
 	minPause = 5 * time.Second
 	// pausePerPartition is over 100 times what a report spends on a healthy partition that is like no other.
 	pausePerPartition = 30 * time.Microsecond
-	// maxPause is half of the time for which a failure must last before its alert fires. So a single report that has
-	// met an election pages nobody.
+	// maxPause is far below the two minutes for which a failure must last before its alert fires. So a single report
+	// that has met an election pages nobody.
 	maxPause = 30 * time.Second
 )
 

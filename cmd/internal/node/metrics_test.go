@@ -258,7 +258,10 @@ func queriedSeries(t *testing.T) map[string]map[string]string {
 			}
 		})
 	}
-	delete(found, "up") // Prometheus's own
+	maps.DeleteFunc(found, func(name string, _ map[string]string) bool {
+		fromPrometheus := name == "up" || strings.HasPrefix(name, "job:")
+		return fromPrometheus || name == "yakt_shadow_offset" // cli/shadow tests that a shadow has this one.
+	})
 	if len(found) < 30 {
 		t.Fatalf("found only %d series in docs/monitoring", len(found))
 	}

@@ -124,11 +124,11 @@ func (r reader) Handle(_ context.Context, _ access.Caller, request kmsg.Request)
 
 var (
 	decisionsMetric = prometheus.NewDesc("yakt_shadow_decisions_total",
-		"Decisions of Apache's controllers, by how YAKt's plan compares.", []string{"kind", "verdict"}, nil)
+		"Decisions of Apache's controllers that a shadow has seen. The verdict is same, differs-by-design, differs or not-judged.", []string{"kind", "verdict"}, nil)
 	missedMetric = prometheus.NewDesc("yakt_shadow_missed_records_total",
-		"Metadata records whose decisions are not counted.", nil, nil)
+		"Metadata records that a shadow has missed or skipped.", nil, nil)
 	offsetMetric = prometheus.NewDesc("yakt_shadow_offset",
-		"Offset after the last record that the counts cover.", nil, nil)
+		"Offset after the last record that a shadow has processed.", nil, nil)
 )
 
 // collect sends the metrics of the comparison. Each series exists from the start, so that its first increase shows.

@@ -45,6 +45,7 @@ func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	expect("GET", "/v1/health", "The cluster is healthy")
 	expect("GET", "/v1/health", "SHADOW_UNCHECKED")
 	expect("GET", "/metrics", `yakt_shadow_decisions_total{kind="fencing",verdict="differs"} 0`)
+	expect("GET", "/metrics", "\nyakt_shadow_offset ") // The alert rules recognize a shadow by this series.
 	expect("GET", "/v1/goals", "This is a shadow")
 	for _, path := range strings.Fields("topics brokers acls quotas policies events can-stop?ids=1") {
 		expect("GET", "/v1/"+path, "200 OK")
