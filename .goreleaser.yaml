@@ -34,7 +34,7 @@ archives:
       mode: 0755
       mtime: &time '{{ if ne .FullCommit "none" }}{{ .CommitDate }}{{ else }}2026-01-01T00:00:00Z{{ end }}'
     files:
-      - src: "{LICENSE,README.md,SECURITY.md,docs/**}"
+      - src: "{LICENSE,README.md,SECURITY.md,CONTRIBUTING.md,compose.yaml,docs/**}"
         info: &archived {owner: root, group: root, mode: 0644, mtime: *time}
       - {src: dist/THIRD-PARTY.txt, strip_parent: true, info: *archived}
       - {src: cmd/internal/cli/completion/scripts/*, dst: completion, strip_parent: true, info: *archived}
@@ -80,7 +80,15 @@ nfpms:
       - {src: docs/deploy/yakt-backup.timer, dst: /usr/lib/systemd/system/yakt-backup.timer, file_info: *packaged}
       - {src: LICENSE, dst: /usr/share/doc/yakt/copyright, file_info: *packaged}
       - {src: dist/THIRD-PARTY.txt, dst: /usr/share/doc/yakt/THIRD-PARTY.txt, file_info: *packaged}
-      - {src: docs/, dst: /usr/share/doc/yakt, file_info: *packaged}
+      # The manual has the layout of the repository, so that its relative links resolve.
+      - {src: docs/, dst: /usr/share/doc/yakt/docs, file_info: *packaged}
+      - {src: README.md, dst: /usr/share/doc/yakt/README.md, file_info: *packaged}
+      - {src: SECURITY.md, dst: /usr/share/doc/yakt/SECURITY.md, file_info: *packaged}
+      - {src: CONTRIBUTING.md, dst: /usr/share/doc/yakt/CONTRIBUTING.md, file_info: *packaged}
+      - {src: LICENSE, dst: /usr/share/doc/yakt/LICENSE, file_info: *packaged}
+      - {src: compose.yaml, dst: /usr/share/doc/yakt/compose.yaml, file_info: *packaged}
+      # Playbooks copy the drop-in from this path.
+      - {src: docs/deploy/take-over.conf, dst: /usr/share/doc/yakt/deploy/take-over.conf, file_info: *packaged}
       - src: cmd/internal/cli/completion/scripts/yakt.bash
         dst: /usr/share/bash-completion/completions/yakt
         file_info: *packaged

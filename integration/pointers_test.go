@@ -15,9 +15,9 @@ import (
 )
 
 // pointer matches the path of a page. A quoted title or the code of a check may come before it, and an anchor or a
-// quoted title after it. The package installs the manual in /usr/share/doc/yakt.
+// quoted title after it. The package installs the manual in /usr/share/doc/yakt/docs.
 var pointer = regexp.MustCompile(
-	`(?:(?:"([^"]+)"|([A-Z]+_[A-Z_]+)) in )?(?:docs|/usr/share/doc/yakt)/([\w/-]+\.md)(?:#([\w-]+)|, "([^"]+)")?`)
+	`(?:(?:"([^"]+)"|([A-Z]+_[A-Z_]+)) in )?(?:/usr/share/doc/yakt/)?docs/([\w/-]+\.md)(?:#([\w-]+)|, "([^"]+)")?`)
 
 // releasedPointers has what earlier releases print. They cannot change, so these must keep leading somewhere.
 const releasedPointers = `
@@ -83,7 +83,7 @@ func TestDeadPointersAreFound(t *testing.T) {
 		`NO_SUCH_CHECK in docs/health.md`,
 		`"No such section" in docs/recovery.md`,
 		`docs/recovery.md, "No such section"`,
-		`/usr/share/doc/yakt/missing.md`,
+		`/usr/share/doc/yakt/docs/missing.md`,
 	} {
 		if dead := deadPointers("see " + text + "."); !slices.Equal(dead, []string{text}) {
 			t.Errorf("found %q, want %q", dead, text)

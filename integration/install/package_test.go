@@ -19,6 +19,9 @@ const (
 	unitFile     = "/usr/lib/systemd/system/yakt.service"
 	dropIns      = "/etc/systemd/system/yakt.service.d"
 	settingsFile = "/etc/yakt/controller.properties"
+
+	// dpkgInstall also installs the manual, which the dpkg of a slim system leaves out.
+	dpkgInstall = "dpkg --no-triggers --path-include='/usr/share/doc/*' --install "
 )
 
 // machine is a view of this machine whose changes to the system's folders end with the test.
@@ -98,6 +101,16 @@ func (m machine) checkTimer(t *testing.T) {
 	}
 }
 
+// checkManual follows the links of the installed manual, and the units' pointers to it.
+func (m machine) checkManual(t *testing.T) {
+	t.Helper()
+	m.sh(t, `for page in $(sed -n 's#^Documentation=file://##p' /usr/lib/systemd/system/yakt*); do ls "$page"; done`)
+
+	dir := harness.TempDir(t)
+	m.sh(t, "cp -R /usr/share/doc/yakt/. "+dir)
+	checkLinks(t, dir)
+}
+
 // startService runs the unit's command as the unit's user, and waits until it reports readiness.
 func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
 	t.Helper()
@@ -142,6 +155,7 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 	}
 	m.checkUnit(t)
 	m.checkBoot(t)
+	m.checkManual(t)
 
 	addr := harness.FreeAddr(t)
 	m.sh(t, "sed -i s/127.0.0.1:5010/"+addr+"/ "+settingsFile)
@@ -171,7 +185,7 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 
 func TestDebServesABrokerAndKeepsItsData(t *testing.T) {
 	inCI(t)
-	install := "dpkg --no-triggers --install " + artifact(t, platform+".deb")
+	install := dpkgInstall + artifact(t, platform+".deb")
 	checkPackage(t, install, install, "dpkg --no-triggers --purge yakt")
 }
 
@@ -186,7 +200,7 @@ func TestRPMServesABrokerAndKeepsItsData(t *testing.T) {
 func TestDropInTakesOverAsKafkasUser(t *testing.T) {
 	onDemand(t)
 	m := newMachine(t)
-	m.sh(t, "dpkg --no-triggers --path-include='/usr/share/doc/*' --install "+artifact(t, platform+".deb"))
+	m.sh(t, dpkgInstall+artifact(t, platform+".deb"))
 	old := apache.Apache{Version: apache.Current, Voters: 1}.Start(t)
 	old.WaitInSync(t)
 	if err := old.Process(0).Stop(patience); err != nil && !strings.Contains(err.Error(), "exit status 143") {

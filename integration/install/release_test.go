@@ -62,6 +62,11 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	}
 }
 
+func TestLinksResolveInTheArchive(t *testing.T) {
+	inCI(t)
+	checkLinks(t, unpack(t))
+}
+
 func TestArchiveInstallsAsTheManualSays(t *testing.T) {
 	inCI(t)
 	m := newMachine(t)
