@@ -194,6 +194,9 @@ func (n contactNode) HasBatch(index uint64) bool { return n.log.offsets.has(inde
 // Removed implements contact.Node. It reports whether a leader has said that this node is no longer a member.
 func (n contactNode) Removed() bool { return n.log.quorum.Removed() }
 
+// HasLeader implements contact.Node.
+func (n contactNode) HasLeader() bool { return n.log.HasLeader() }
+
 // Transfer implements contact.Node. It hands this node's leadership to another voter.
 func (n contactNode) Transfer(to raft.ServerID) error {
 	successor, err := records.ParseReplicaKey(string(to))

@@ -409,6 +409,11 @@ func (l *Log) start() {
 	l.running.Go(l.watchFiles)
 	l.running.Go(func() { l.contacts.WatchRivals(l.ctx) })
 	l.quorum.Run(l.running.Go)
+
+	// With the default timeout, raft itself ends a time without a leader within seconds.
+	if l.config.LeaderTimeout > defaultLeaderTimeout {
+		l.running.Go(func() { l.contacts.WatchLeaderless(l.ctx, l.config.LeaderTimeout) })
+	}
 }
 
 // enterQuorum returns when this node may serve: as a member, or as a node that waits to be added.

@@ -34,8 +34,8 @@ const (
 	turnLength = 200 * time.Millisecond
 )
 
-// detectLoop stands for election each time the leader's process has ended, or a majority finds the leader silent.
-// It runs until Close.
+// detectLoop stands for election each time the leader's process has ended, a majority finds the leader silent, or
+// ProposeElection asks for it. It runs until Close.
 func (t *Transport) detectLoop() {
 	// There are several signs that a leader is gone, and only the first may start an election. If that fails,
 	// raft's own timeouts take over.
@@ -65,10 +65,48 @@ func (t *Transport) detectLoop() {
 				t.Elect()
 			}
 
+		case newestTerm := <-t.proposedElection:
+			t.standIfSupported(newestTerm)
+
 		case <-t.done:
 			return
 		}
 	}
+}
+
+// ProposeElection lets this node stand for election if a majority would vote for it. The caller must have found that
+// no voter leads, and that none knows a term above newestTerm. It does not wait, and has no effect while the detector
+// is busy with another election.
+func (t *Transport) ProposeElection(newestTerm uint64) {
+	select {
+	case t.proposedElection <- newestTerm:
+	default:
+	}
+}
+
+// standIfSupported does the work of ProposeElection.
+func (t *Transport) standIfSupported(newestTerm uint64) {
+	const noLeader = raft.ServerID("")
+	if _, mayStand := t.placeInTurns(noLeader); !mayStand {
+		return
+	}
+
+	termBefore := t.node.Term()
+	if !t.majorityGrantsPreVote(noLeader, int32(newestTerm)) {
+		return
+	}
+
+	// A new term would depose a voter that has stood or won meanwhile.
+	_, epoch := t.node.LastLeader()
+	_, leads := t.node.Leading()
+	hasLeader := leads || uint64(epoch) > newestTerm
+	if hasLeader || t.node.Term() != termBefore {
+		return
+	}
+
+	t.logger.Info("raftlog: no voter is the leader; standing for election", "epoch", termBefore)
+	t.becomeFollower(newestTerm + 1)
+	t.Elect()
 }
 
 // leaderProcessEnded dials the port of the leader of an epoch up to a number of times, with pauses, and reports

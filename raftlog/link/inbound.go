@@ -157,8 +157,19 @@ func leaderOf(request, response any) (leader raft.RPCHeader, term uint64, ok boo
 // as a leader does that transfers its leadership.
 func (t *Transport) Elect() {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	t.passOwnRequest(&raft.TimeoutNowRequest{RPCHeader: header})
+}
+
+// becomeFollower makes raft a follower in a later term, unless it knows a leader. Elect has no effect on a candidate, so
+// this must come first if an earlier election has failed. raft gets a request for a vote, which it refuses for its empty log.
+func (t *Transport) becomeFollower(term uint64) {
+	t.passOwnRequest(&raft.RequestVoteRequest{RPCHeader: t.rpcHeader(), Term: term})
+}
+
+// passOwnRequest passes raft a request that this node has made itself.
+func (t *Transport) passOwnRequest(request any) {
 	rpc := raft.RPC{
-		Command:  &raft.TimeoutNowRequest{RPCHeader: header},
+		Command:  request,
 		RespChan: make(chan raft.RPCResponse, 1), // Nobody reads the response.
 	}
 

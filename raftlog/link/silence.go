@@ -118,6 +118,17 @@ func (t *Transport) silentLeader() (leader raft.ServerID, epoch int32, silent bo
 // leader of an epoch. That must come before Elect, which skips raft's own pre-vote. Its new term would depose a leader
 // that the others still hear.
 func (t *Transport) collectPreVotes(leader raft.ServerID, epoch int32) bool {
+	if !t.majorityGrantsPreVote(leader, epoch) {
+		return false
+	}
+
+	// The leader may have been heard meanwhile, or another election may have begun.
+	_, currentEpoch, silent := t.silentLeader()
+	return silent && currentEpoch == epoch
+}
+
+// majorityGrantsPreVote asks all other voters except a leader for their pre-votes in the term after an epoch.
+func (t *Transport) majorityGrantsPreVote(leader raft.ServerID, epoch int32) bool {
 	req := t.preVoteRequest(epoch)
 	servers := t.node.Servers()
 
@@ -143,13 +154,7 @@ func (t *Transport) collectPreVotes(leader raft.ServerID, epoch int32) bool {
 	}
 
 	needed := voters / 2 // These make a majority together with this node.
-	if !t.awaitGrants(answers, asked, needed) {
-		return false
-	}
-
-	// The leader may have been heard meanwhile, or another election may have begun.
-	_, currentEpoch, silent := t.silentLeader()
-	return silent && currentEpoch == epoch
+	return t.awaitGrants(answers, asked, needed)
 }
 
 // awaitGrants reads the answers to a number of pending requests, and reports whether as many as needed grant a

@@ -114,6 +114,8 @@ type Transport struct {
 	silence leaderSilence
 	// latestCandidacy describes the latest request for a vote or a pre-vote that this node has received.
 	latestCandidacy atomic.Pointer[candidacy]
+	// proposedElection passes the argument of ProposeElection to the detector.
+	proposedElection chan uint64
 
 	// toRaft passes the checked requests of other nodes to raft.
 	toRaft chan raft.RPC
@@ -160,6 +162,8 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		toRaft:        make(chan raft.RPC),
 		started:       make(chan struct{}),
 		done:          make(chan struct{}),
+
+		proposedElection: make(chan uint64),
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  streamLayer{Connections: conns, transport: t},

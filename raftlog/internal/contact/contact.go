@@ -9,6 +9,7 @@
 //
 //	contact.go    the Monitor, and what it needs from the local node
 //	calls.go      the periodic calls, and the transfer of leadership away from a leader that is cut off
+//	leaderless.go starts an election before raft's timeout, if no voter can be the leader
 //	record.go     what the calls have shown about one member
 //	standing.go   the summary of all records, for health checks
 //	messages.go   what two nodes tell each other in a call
@@ -56,6 +57,8 @@ type Node interface {
 	State() NodeState
 	// Removed reports whether a leader has said that this node is no longer a member.
 	Removed() bool
+	// HasLeader reports whether raft counts on a leader, which may be this node.
+	HasLeader() bool
 
 	// Checksum returns the checksum of the part of a range that the committed log has.
 	Checksum(Range) Checksum
