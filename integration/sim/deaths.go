@@ -19,6 +19,7 @@ type life struct {
 	vanished  time.Duration // it ended, or lost its connection and has not been heard since
 	heartbeat time.Duration // the latest one that has reached an active controller
 	reachedIn int32         // the latest term in which a probe has reached its listener
+	expiredIn int32         // the term in which its expired session has cost it an ISR; a heartbeat resets it
 }
 
 // life returns that of a process. One that only faults have made up never ends.
@@ -40,6 +41,37 @@ func (b *broker) noteFetch(n *node) {
 	idle := n == b.w.leader() && n.ctl.Active() && len(n.unreported) == 0 && len(n.log) == len(b.w.committed)
 	if idle && b.connection != nil {
 		b.w.life(b.processID).vanished = 0
+	}
+}
+
+// checkOrderOfExpiries checks a change that takes a broker out of an ISR. It must not leave the partition to brokers
+// that have died before, and that the same controller has already begun to fence because their sessions have ended.
+func (c *changeCheck) checkOrderOfExpiries(now *image.Image) {
+	w := c.o.w
+	term := now.Epoch()
+	lifeOf := func(id int32) *life {
+		if b, ok := now.Broker(id); ok {
+			return w.life(b.IncarnationID)
+		}
+		return new(life)
+	}
+
+	for _, id := range without(c.before.ISR, c.isr) {
+		leaves := lifeOf(id)
+		mayHaveOutlived := func(other int32) bool {
+			stays := lifeOf(other)
+			diedFirst := stays.ended != 0 && (leaves.ended == 0 || stays.ended < leaves.ended)
+			return !diedFirst || stays.expiredIn != term
+		}
+
+		// A leader's own request may have been on its way since before its death.
+		if len(c.isr) > 0 && c.api != "AlterPartition" && !slices.ContainsFunc(c.isr, mayHaveOutlived) {
+			c.fail("steps-keep-the-order-of-deaths",
+				fmt.Sprintf("broker %d stays, because %v died before it, and their fencing has begun", id, c.isr))
+		}
+		if c.api == "BrokerSessionExpiry" && w.now-leaves.heartbeat >= w.pace.session {
+			leaves.expiredIn = term
+		}
 	}
 }
 

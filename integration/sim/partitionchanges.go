@@ -90,6 +90,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	c.checkISR()
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
+		c.checkOrderOfExpiries(now)
 		c.notePast()
 		c.noteExposure(now, clean)
 		c.checkHeirsAreHeard()

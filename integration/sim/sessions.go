@@ -36,7 +36,9 @@ func (n *node) noteHeartbeat(h *kmsg.BrokerHeartbeatRequest) {
 	s.lastHeartbeat[key] = n.clock()
 	delete(s.expired, key)
 	if b, ok := n.ctl.Image().Broker(h.BrokerID); ok && b.Epoch == h.BrokerEpoch && n == n.w.leader() {
-		n.w.life(b.IncarnationID).heartbeat = n.w.now
+		process := n.w.life(b.IncarnationID)
+		process.heartbeat = n.w.now
+		process.expiredIn = 0
 	}
 }
 

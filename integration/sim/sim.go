@@ -89,6 +89,7 @@ type Options struct {
 	Scenario    Scenario
 	LateFencing bool // only the end of its session fences a broker, as with Apache's controller
 	IgnoreLogs  bool // elections go by the metadata alone, as with Apache's controller
+	StepRecords int  // partitions in one step of a mass change; with 0, even seeds have 1 to 3 and odd seeds the default
 
 	// For Chaos.
 	Steps int           // events before the faults stop, at the fast pace
@@ -334,6 +335,9 @@ func newWorld(o Options) *world {
 	}
 	if o.Seed%2 == 0 { // without a draw, so that odd seeds keep the histories they had before this setting
 		w.settings.StepRecords = 1 + int(o.Seed/2%3)
+	}
+	if o.StepRecords > 0 {
+		w.settings.StepRecords = o.StepRecords
 	}
 	if w.calm() {
 		w.settings.UncleanElection = w.chance(0.5)

@@ -25,7 +25,8 @@ var (
 	fromFlag  = flag.Uint64("from", 1, "the first of several seeds")
 	stepsFlag = flag.Int("steps", 5000, "events with faults in each simulation, at the fast pace")
 
-	ignoreLogsFlag = flag.Bool("ignore-logs", false, "elect by the metadata alone, as Apache's controller does")
+	ignoreLogsFlag  = flag.Bool("ignore-logs", false, "elect by the metadata alone, as Apache's controller does")
+	stepRecordsFlag = flag.Int("step-records", 0, "partitions in one step of a mass change; 0 lets the seed choose")
 
 	minutesFlag = flag.Int("minutes", 0, "simulated minutes with faults, at the normal pace, instead of -steps")
 	hoursFlag   = flag.Int("hours", 0, "simulated hours with faults, at the normal pace, instead of -steps")
@@ -149,6 +150,10 @@ func (o Options) command() string {
 		o.IgnoreLogs = false
 		return o.command() + " -ignore-logs"
 	}
+	if step := o.StepRecords; step > 0 {
+		o.StepRecords = 0
+		return fmt.Sprintf("%s -step-records %d", o.command(), step)
+	}
 	if o.Scenario != Chaos {
 		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
 	}
@@ -209,6 +214,7 @@ func reports[R any](first uint64, count int, run func(seed uint64) R) iter.Seq[R
 // options returns the options of one seed, as the flags say.
 func options(scenario Scenario, seed uint64) Options {
 	o := Options{Seed: seed, Scenario: scenario, IgnoreLogs: *ignoreLogsFlag, Trace: *seedFlag != 0}
+	o.StepRecords = *stepRecordsFlag
 	o.Time = time.Duration(*minutesFlag)*time.Minute + time.Duration(*hoursFlag)*time.Hour
 	if o.Time == 0 {
 		o.Steps = *stepsFlag
