@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 // longTimeout is a controller.quorum.fetch.timeout.ms from the file of a real cluster. It is longer than
@@ -79,6 +81,7 @@ func TestRestartedMajorityElectsDespiteALongTimeout(t *testing.T) {
 }
 
 func TestRestartedFollowersLeaveTheirLeaderInOffice(t *testing.T) {
+	harness.Slow(t)
 	for _, followers := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			c, l := clusterWithLongTimeout(t)
@@ -99,6 +102,7 @@ func TestRestartedFollowersLeaveTheirLeaderInOffice(t *testing.T) {
 // TestNoEarlyElectionBesideALeaderThatIsCutOff restarts both followers, which then know no leader and are a majority.
 // The leader cannot be asked, and has its lease.
 func TestNoEarlyElectionBesideALeaderThatIsCutOff(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := clusterWithLongTimeout(t)
 		term, _ := l.Leading()

@@ -38,7 +38,7 @@ func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
 // could be fenced early, and the new one has its log directories.
 //
 // A new process first leaves the ISRs that its predecessor was in. After an unclean stop (v3,
-// KIP-966) it leaves the ELRs too. If that takes more than 10,000 records, the plan takes several
+// KIP-966) it leaves the ELRs too. If the broker has many partitions, the plan takes several
 // steps, and the last one registers the process.
 func RegisterBroker(v *View, req *kmsg.BrokerRegistrationRequest) Result {
 	return registerBroker(v, req, image.Place{})
@@ -145,7 +145,7 @@ func (v *View) removeIncarnation(
 		filter = inSyncOrEligible(broker)
 	}
 
-	recs, next = v.appendTransition(nil, maxRecords, transition, v.partitionsFrom(from, broker, filter))
+	recs, next = v.appendTransition(nil, v.stepRecords(), transition, v.partitionsFrom(from, broker, filter))
 	if next == nil && len(recs) == maxRecords {
 		next = &from // There is no room for the registration, so it takes one more step.
 	}

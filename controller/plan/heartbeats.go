@@ -51,7 +51,7 @@ const (
 //
 // In all other cases the state stays. A controlled shutdown cannot be cancelled.
 //
-// A broker may stop, be fenced or lose a directory in several steps of 10,000 records. The response
+// A broker may stop, be fenced or lose a directory in several steps. The response
 // leaves after the last step. Brokers wait two seconds between heartbeats, so one step for each
 // heartbeat would be too slow.
 func Heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) Result {
@@ -300,7 +300,7 @@ func (v *View) leavePartitions(
 // of all the others.
 func (v *View) unfence(b *image.Broker) []records.Record {
 	recs := []records.Record{unfenceRecord(b)}
-	recs, _ = v.appendElections(recs, brokerReturning(b.ID), v.leaderlessOf(b.ID))
+	recs, _ = v.inLongSteps().appendElections(recs, brokerReturning(b.ID), v.leaderlessOf(b.ID))
 	return recs
 }
 
@@ -373,7 +373,8 @@ func (v *View) takeOffline(
 	}
 	affected := after.partitionsFrom(from, b.ID, inFailedDir)
 
-	recs, next = after.appendTransition(recs, maxRecords, brokerLeaving(b.ID), affected)
+	limit := min(len(recs)+v.stepRecords(), maxRecords)
+	recs, next = after.appendTransition(recs, limit, brokerLeaving(b.ID), affected)
 	if next != nil {
 		return recs, next
 	}

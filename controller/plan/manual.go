@@ -102,7 +102,7 @@ func UnregisterManually(v *View, broker int32) (ManualResponse, Result) {
 	tooManyPartitions := result.Refusal != nil && result.Refusal.Err == kerr.PolicyViolation
 	b, registered := v.Image.Broker(broker)
 	if tooManyPartitions && registered && !b.Fenced {
-		recs, _ := v.fence(b, image.Place{})
+		recs, _ := v.inLongSteps().fence(b, image.Place{})
 		rest := func(v *View) (ManualResponse, Result) { return UnregisterManually(v, broker) }
 		return ManualResponse{Rest: rest}, Result{Records: recs}
 	}

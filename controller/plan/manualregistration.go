@@ -60,7 +60,7 @@ func RegisterManually(v *View, m ManualBroker) (ManualResponse, Result) {
 		// Nothing shows that an earlier process has stopped cleanly. Only a manual broker counts as if it had.
 		clean := old.Manual()
 		var next *image.Place
-		recs, next = v.removeIncarnation(m.BrokerID, clean, image.Place{})
+		recs, next = v.inLongSteps().removeIncarnation(m.BrokerID, clean, image.Place{})
 		if next != nil {
 			rest := func(v *View) (ManualResponse, Result) { return RegisterManually(v, m) }
 			return ManualResponse{Rest: rest}, Result{Records: recs}

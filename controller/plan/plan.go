@@ -109,6 +109,13 @@ type View struct {
 	// BrokerFile has the thread counts that the properties file of a broker sets. Nil means that they are not known.
 	BrokerFile map[string]string
 
+	// StepRecords is the number of partitions that one step of a mass change should change now. With 0 it is 10,000.
+	// Settings.StepRecords overrides it.
+	StepRecords int
+	// OnLeave is called if the plan takes a broker out of a partition because the broker or its log directory is
+	// gone or stops. The writer runs only one such operation at a time. It may be nil.
+	OnLeave func(broker int32)
+
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 
@@ -204,8 +211,8 @@ type Settings struct {
 	// TokenCheckInterval is delegation.token.expiry.check.interval.ms. If it is 0, the check never runs.
 	TokenCheckInterval time.Duration
 
-	// StepRecords is the number of partitions that one step of fencing or of elections changes, by
-	// default 10,000. The simulator sets it, because its clusters are small.
+	// StepRecords is the number of partitions that one step of fencing or of elections changes. With 0,
+	// View.StepRecords decides. The simulator sets it, because its clusters are small.
 	StepRecords int
 
 	// Self is the request that registers this node as a controller. Nil means that it does not

@@ -8,6 +8,7 @@ package plan
 // the work is done.
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -142,6 +143,7 @@ func (v *View) appendTransition(
 		if r == nil {
 			return true
 		}
+		v.reportLeaving(transition)
 		if len(recs) >= limit {
 			next = &image.Place{Topic: t.Name, Partition: c.partition}
 			return false
@@ -157,12 +159,24 @@ func (v *View) appendTransition(
 	return recs, next
 }
 
-// stepRecords returns the number of records in one step of fencing or of elections.
-func (v *View) stepRecords() int {
-	if v.Settings.StepRecords != 0 {
-		return v.Settings.StepRecords
+// reportLeaving calls OnLeave if a broker leaves in the transition.
+func (v *View) reportLeaving(t transition) {
+	for _, broker := range [...]int32{t.leaving, t.lost} {
+		if broker != records.NoLeader && v.OnLeave != nil {
+			v.OnLeave(broker)
+		}
 	}
-	return maxRecords
+}
+
+// stepRecords returns the number of records in one step of a mass change.
+func (v *View) stepRecords() int { return cmp.Or(v.Settings.StepRecords, v.StepRecords, maxRecords) }
+
+// inLongSteps returns a copy of the view whose steps are as long as possible. It is for plans in which each further step
+// would search all partitions again.
+func (v *View) inLongSteps() *View {
+	long := *v
+	long.StepRecords = maxRecords
+	return &long
 }
 
 // ElectLeaderless elects leaders for partitions that have none but could have one.

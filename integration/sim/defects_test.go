@@ -247,6 +247,12 @@ var defects = []struct {
 		Old:  "readCohorts(img),",
 		New:  "nil,",
 	}, "waits-for-logs-end"},
+	{harness.Defect{
+		Name: "interleave-fencings", // a fencing begins after the first step of the one before it
+		File: "controller/internal/writer/departures.go",
+		Old:  "continues := op.continuesAfter(step)",
+		New:  "continues := false",
+	}, "steps-keep-the-order-of-deaths"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -261,6 +267,7 @@ var testOf = map[string]string{
 	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
+	"steps-keep-the-order-of-deaths": tests[Outages],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

@@ -18,8 +18,9 @@ const (
 	maintenanceInterval = time.Second
 
 	// largeBatch is the size from which a batch counts as a part of a large operation, such as the fencing of a
-	// broker. Clients wait for those, so the follower leaves them the processors.
-	largeBatch = 128 << 10
+	// broker. Clients wait for those, so the follower leaves them the processors. The shortest step of such an
+	// operation has 1,000 records of about 40 bytes.
+	largeBatch = 32 << 10
 	// quietPeriod is how long no large batch must have arrived before the follower goes on.
 	quietPeriod = 250 * time.Millisecond
 	// maxQuietPeriods is how often in a row the follower waits for that.

@@ -93,6 +93,8 @@ type Queue[T any] struct {
 	// serving is the connection whose turn it is: that of the item that Next returned last. It is nil if that item was
 	// urgent, or if there was none.
 	serving *lane[T]
+	// suspended has the connections that get no turn until ResumeAll, in the order of their suspension.
+	suspended []*lane[T]
 }
 
 // entry is the place of an item on its connection.
@@ -130,6 +132,8 @@ type lane[T any] struct {
 	arrival int64
 	// inLine says that the lane waits for a turn of its parent, or has it.
 	inLine bool
+	// isSuspended says that the lane is among Queue.suspended.
+	isSuspended bool
 }
 
 // NewQueue returns an empty queue with that many shares.
@@ -183,6 +187,23 @@ func (q *Queue[T]) PushStep(item *T, from Source) {
 	}
 	e.next = conn.first
 	conn.first = e
+}
+
+// Suspend puts back the item that Next returned last, which must not be an urgent one. Its connection keeps its order,
+// and gets no turn until ResumeAll. Len still counts its items.
+func (q *Queue[T]) Suspend(item *T, from Source) {
+	q.PushStep(item, from)
+	q.serving.isSuspended = true
+	q.suspended = append(q.suspended, q.serving)
+}
+
+// ResumeAll lets the suspended connections take turns again.
+func (q *Queue[T]) ResumeAll() {
+	for _, conn := range q.suspended {
+		conn.isSuspended = false
+		q.joinLine(conn)
+	}
+	q.suspended = nil
 }
 
 // newEntry counts an item against its client and its share, and returns its entry.
@@ -240,7 +261,7 @@ func (q *Queue[T]) removeLane(l *lane[T]) {
 
 // joinLine lets a lane wait for its next turn, and its parents too. It stops at the first that is in line already.
 func (q *Queue[T]) joinLine(l *lane[T]) {
-	for l.parent != nil && !l.inLine {
+	for l.parent != nil && !l.inLine && !l.isSuspended {
 		q.arrivals++
 		l.arrival = q.arrivals
 		l.inLine = true

@@ -177,7 +177,7 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 	}
 
 	record := t.brokers[b.ID]
-	alreadyLeaving := !b.Active() || record.fencingQueued // An active broker is neither fenced nor shutting down.
+	alreadyLeaving := !b.Active() || record.fencings > 0 // An active broker is neither fenced nor shutting down.
 	if alreadyLeaving {
 		return nil, false
 	}

@@ -5,11 +5,14 @@ package liveness
 // the broker has many partitions. The broker can return at any point, so each step first checks the reason again.
 //
 // Brokers must leave their ISRs in the order of their deaths, because the last member is trusted to have all records.
-// So if the log loses a batch, which may have fenced one that died earlier, all queued fencings are called off.
+// So fencings are queued in that order, and the writer runs one at a time (writer/departures.go).
+// If the log loses a batch, which may have fenced one that died earlier, all queued fencings are called off.
 // A later tick decides on them anew.
 
 import (
+	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"yakt/controller/image"
@@ -36,7 +39,9 @@ func (t *Tracker) FenceDue(now time.Time) {
 
 	t.resumeEndedSessions(head)
 	t.excuseSilence(head, now)
-	for _, due := range t.updateSessions(head, now) {
+	expired := t.updateSessions(head, now)
+	sortByDeath(expired, head)
+	for _, due := range expired {
 		t.fenceExpired(due, now)
 	}
 }
@@ -57,7 +62,9 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	}
 
 	f := t.expiryFencing(b.ID, b.Epoch)
+	t.setExpiryQueued(b.ID, true)
 	settled := func(result fencingResult) {
+		t.setExpiryQueued(b.ID, false)
 		if result == committed && !b.Fenced {
 			t.Expired.Add(1)
 		}
@@ -66,6 +73,13 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 		}
 	}
 	t.queueFencing("BrokerSessionExpiry", f, settled)
+}
+
+// setExpiryQueued notes whether the fencing for the end of a broker's session is in the writer.
+func (t *Tracker) setExpiryQueued(id int32, queued bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.ensureRecord(id).expiryQueued = queued
 }
 
 // sweepRecords forgets the processes of brokers that are not registered. It also stops waiting for brokers that were
@@ -105,7 +119,7 @@ type expiry struct {
 }
 
 // updateSessions begins a session for each unfenced broker that has none, and pings those that may be unable to
-// reach this node. It returns the brokers to fence because their sessions have ended, the longest silent first. A broker that
+// reach this node. It returns the brokers to fence because their sessions have ended. A broker that
 // was fenced for its shutdown is fenced again then, as in Apache Kafka. One that waits for its unfencing is not (see Hold).
 func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []expiry) {
 	t.mu.Lock()
@@ -116,8 +130,10 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 		if b.Manual() { // It was registered over HTTP, and has no process that could send heartbeats.
 			continue
 		}
+		// An early fencing in the queue does not count. It may yet be called off, and the broker would then have lost its
+		// place before those that died later.
 		record := t.brokers[b.ID]
-		if record != nil && record.fencingQueued {
+		if record != nil && record.expiryQueued {
 			continue
 		}
 
@@ -140,9 +156,36 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 			s.expired = true
 		}
 	}
-
-	slices.SortStableFunc(expired, func(a, b expiry) int { return a.lastContact.Compare(b.lastContact) })
 	return expired
+}
+
+// sortByDeath sorts expiries by their last heartbeats, the longest silent first.
+//
+// After a failover, the sessions of all dead brokers end at the same time. The previous active controller may have been
+// between two steps of a fencing, and that broker had died first. The ISRs show it, so among equal times the broker that
+// has left more of them comes first.
+func sortByDeath(expired []expiry, head *image.Image) {
+	outOfSync := sync.OnceValue(func() map[int32]int { return countOutOfSync(head) })
+	slices.SortStableFunc(expired, func(a, b expiry) int {
+		if !a.lastContact.Equal(b.lastContact) {
+			return a.lastContact.Compare(b.lastContact)
+		}
+		return cmp.Compare(outOfSync()[b.broker.ID], outOfSync()[a.broker.ID])
+	})
+}
+
+// countOutOfSync returns how many replicas of each broker are not in their ISR.
+func countOutOfSync(head *image.Image) map[int32]int {
+	counts := map[int32]int{}
+	head.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		for _, broker := range p.Replicas {
+			if !p.InISR(broker) {
+				counts[broker]++
+			}
+		}
+		return true
+	})
+	return counts
 }
 
 // A planStep decides on the records of one step of an operation. The Rest of its result is the next step, if any.
@@ -189,7 +232,7 @@ func (t *Tracker) expiryFencing(id int32, epoch int64) *fencing {
 func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResult)) {
 	t.mu.Lock()
 	record := t.ensureRecord(f.id)
-	record.fencingQueued = true
+	record.fencings++
 	record.holds++
 	t.mu.Unlock()
 
@@ -203,13 +246,13 @@ func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResu
 		}
 
 		t.mu.Lock()
-		record.fencingQueued = false
+		record.fencings--
 		record.holds--
 		t.mu.Unlock()
 
 		settled(f.result)
 	}
-	t.writer.Schedule(&writer.Operation{Name: name, Plan: f.guardedPlan(firstStep, false), Done: done})
+	t.writer.ScheduleFencing(&writer.Operation{Name: name, Plan: f.guardedPlan(firstStep, false), Done: done})
 }
 
 // guardedPlan returns a plan that runs a step, and the steps after it, only while the fencing is still due.

@@ -128,8 +128,10 @@ type brokerRecord struct {
 
 	// holds counts the operations in the writer that may change the state of the broker.
 	holds int
-	// fencingQueued says that one of these operations fences the broker.
-	fencingQueued bool
+	// fencings counts those of these operations that fence the broker. There can be an early one and an expiry.
+	fencings int
+	// expiryQueued says that one of the fencings is for the end of the session.
+	expiryQueued bool
 	// fencedEarlyEpoch is the broker epoch of the latest early fencing. It is nil if there was none.
 	fencedEarlyEpoch *int64
 }

@@ -22,13 +22,15 @@ type flight struct {
 	operations []*Operation
 	// hasBatch says that the flight waits for a commit, and not for a confirmation of the leadership.
 	hasBatch bool
-	// hasQuickChange says that the flight has a batch, and an operation that took less than slowPlan.
+	// hasQuickChange says that the flight has a batch, and an operation without steps that took less than slowPlan.
 	hasQuickChange bool
 	// urgentEnd is the end offset of the last operation that brokers must learn of at once. It is 0 if
 	// there is none.
 	urgentEnd int64
 	// plannedAt is when the round of the operations began. It is zero if the flight comes from no round.
 	plannedAt time.Time
+	// proposedAt is when the batch went to the log.
+	proposedAt time.Time
 
 	// settled says that the log has reported the outcome.
 	settled bool
@@ -79,6 +81,7 @@ func (w *Writer) propose(batch records.Batch, parent, result *image.Image, autho
 	w.flights = append(w.flights, f)
 	w.noteTimestamp(batch.Timestamp())
 	w.lastProposedAt = w.cfg.Clock()
+	f.proposedAt = w.lastProposedAt
 
 	// The publisher comes first, so that it knows the batch by the time that the log applies it.
 	w.publisher.propose(proposal{
@@ -153,7 +156,12 @@ func (w *Writer) finishOldestFlight() {
 		oldest.err = errAbandoned
 	}
 
-	w.Counters.observeProcessingTimes(oldest, w.cfg.Clock())
+	now := w.cfg.Clock()
+	if oldest.err == nil && oldest.hasBatch {
+		w.commits.note(now.Sub(oldest.proposedAt), now)
+	}
+
+	w.Counters.observeProcessingTimes(oldest, now)
 	for _, op := range oldest.operations {
 		op.finish(oldest.err)
 	}

@@ -14,17 +14,20 @@ import (
 // The shares of the writer's time. No kind of work can take the share of another.
 const (
 	// ShareClients is for all requests that belong to no other share. As the first share, it gets turns even while
-	// many fencings wait. Those of brokers must not, or a later death could leave an ISR before an earlier one.
+	// many fencings wait.
 	ShareClients fair.Share = iota
 	// ShareBrokers is for the requests of registered brokers.
 	ShareBrokers
 	// ShareJoining is for registrations, and for the requests of brokers that are not registered.
 	ShareJoining
-	// ShareSteps is for the later steps of the controller's own operations.
+	// ShareSteps is for the later steps of the controller's own operations, and of departures.
 	ShareSteps
 
 	numShares = iota
 )
+
+// ownSource is the source of the controller's own operations. Its host is no address, so no caller shares its connection.
+var ownSource = fair.Source{Share: ShareSteps, Client: fair.Client{Host: "this controller"}}
 
 // Post lets the run loop call a function at the beginning of its next Step.
 func (w *Writer) Post(event func()) {
@@ -49,7 +52,7 @@ func (w *Writer) Submit(op *Operation) {
 // Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
 // take turns, and only a long run of such operations lets clients in between.
 func (w *Writer) Schedule(op *Operation) {
-	op.Source = fair.Source{Share: ShareSteps}
+	op.Source = ownSource
 	w.mailbox.pushUrgent(op)
 	w.mailbox.signal()
 }
@@ -57,8 +60,8 @@ func (w *Writer) Schedule(op *Operation) {
 // Woken returns a channel that is ready after a new operation or event. The run loop calls Step then.
 func (w *Writer) Woken() <-chan struct{} { return w.mailbox.wake }
 
-// Waiting returns the number of operations in the queue.
-func (w *Writer) Waiting() int { return w.mailbox.queueLen() }
+// Waiting returns the number of operations that wait for their plan. Any goroutine may call it.
+func (w *Writer) Waiting() int { return w.mailbox.queueLen() + int(w.waitingDepartures.Load()) }
 
 // mailbox holds the work that waits for the writer. Any goroutine may add to it, and the run loop
 // empties it.
@@ -120,6 +123,20 @@ func (m *mailbox) queueStep(op *Operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.queue.PushStep(op, op.Source)
+}
+
+// suspend returns the operation that next has returned last to the queue. It and the later operations of its connection
+// get no turn until resumeAll.
+func (m *mailbox) suspend(op *Operation) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.queue.Suspend(op, op.Source)
+}
+
+func (m *mailbox) resumeAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.queue.ResumeAll()
 }
 
 func (m *mailbox) queueLen() int {

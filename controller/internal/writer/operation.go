@@ -61,6 +61,12 @@ type Operation struct {
 	// fromSlowClient says that the latest plan for the same client or connection was slow. See
 	// yieldsToQuickChange.
 	fromSlowClient bool
+	// lastPlanTime is how long the writer needed for the latest step.
+	lastPlanTime time.Duration
+	// isDeparture says that a plan of the operation has taken a broker out of an ISR (departures.go).
+	isDeparture bool
+	// leavingReplicas is the number of replicas that this broker had then.
+	leavingReplicas int
 }
 
 // Outcome is how an operation has ended.

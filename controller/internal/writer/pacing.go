@@ -41,14 +41,14 @@ func (w *Writer) batchMayStart(waiting int) bool {
 	return waiting >= inFlight
 }
 
-// yieldsToQuickChange reports whether an operation comes from a slow client, and has to wait until
+// yieldsToQuickChange reports whether an operation comes from a slow client or has long steps, and has to wait until
 // quick changes are committed. filling is the flight of the present round, or nil between rounds.
 //
 // The writer neither appends nor settles while it plans. Without this rule, a quick change would
 // wait for three slow plans: before its own, before its append, and before its response. No other
 // operation passes the waiting one, so it waits for one commit.
 func (w *Writer) yieldsToQuickChange(op *Operation, filling *flight) bool {
-	if !op.fromSlowClient {
+	if !op.fromSlowClient && !w.stepOutlastsCommit(op) {
 		return false
 	}
 	if filling != nil && filling.hasQuickChange {

@@ -35,6 +35,8 @@ type round struct {
 	edit *image.Edit
 	// view is the input of the plans. One serves them all, because they do not keep it.
 	view plan.View
+	// planning is the operation of the latest plan.
+	planning *Operation
 	// batch collects the records. It is nil until there are some.
 	batch *records.BatchBuilder
 	// authors names who caused the records of the batch, in their order.
@@ -73,6 +75,7 @@ func (w *Writer) runRound() bool {
 		flight: &flight{plannedAt: now},
 		view:   w.View(now),
 	}
+	r.view.OnLeave = r.noteLeaving
 	w.fillRound(r, first)
 	if len(r.flight.operations) > 0 {
 		w.endRound(r)
@@ -114,7 +117,8 @@ func (w *Writer) fillRound(r *round, first *Operation) {
 		took := planEnd.Sub(planStart)
 		planStart = planEnd
 		w.planTime += took // A postponed operation is planned twice, and both plans count.
-		if r.batch != nil && took < slowPlan {
+		op.lastPlanTime = took
+		if r.batch != nil && took < slowPlan && !op.begun {
 			r.flight.hasQuickChange = true
 		}
 
@@ -133,8 +137,18 @@ func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 		return false
 	}
 
+	// Only its plan shows that a request is a departure. That plan is discarded, and the request is not planned again
+	// before its turn.
+	var result plan.Result
+	if !w.waitsForDepartures(op) {
+		result = w.decide(r, op)
+	}
+	if w.waitsForDepartures(op) && op.refusal == nil {
+		w.holdDeparture(op)
+		return true
+	}
+
 	leaderlessBefore := r.edit.View().NumLeaderless()
-	result := w.decide(r, op)
 	if w.deniesReserve(op, result) {
 		op.refusal = ErrDiskFull
 		result = plan.Result{}
@@ -193,6 +207,7 @@ func (w *Writer) addControlOperation(r *round, op *Operation) {
 // and reports a denial or a refusal. The records are not part of the round yet.
 func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	head := r.edit.View()
+	r.planning = op
 	r.view.Caller = op.Caller
 	r.view.Image = head
 	r.view.NextOffset = head.EndOffset()
@@ -253,13 +268,19 @@ func (w *Writer) applySoftState(result plan.Result, end int64) {
 // queueNextStep queues the next step of an operation, if it has one. It does not wait for the commit
 // of this step. If this one is lost, the next one finds its work undone and does it.
 func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
+	w.noteDepartureStep(op, step)
 	if !op.continuesAfter(step) {
 		return
 	}
+
 	op.Plan = step.Rest
 	op.begun = true
 	op.unsettledSteps++
-	w.mailbox.queueStep(op)
+	if op.isBeingUndone() {
+		w.mailbox.pushUrgent(op)
+	} else {
+		w.mailbox.queueStep(op)
+	}
 }
 
 // endRound appends the batch of the round, and makes the round's image the head.

@@ -11,7 +11,8 @@
 //	                     └────────────── flights ◄───────────────┘ settle in order: responses leave
 //
 // mailbox.go has the queue, round.go the rounds, flights.go the wait for the log, and commit.go the
-// images of committed records that readers get.
+// images of committed records that readers get. Large work takes several steps: steps.go paces them, and
+// departures.go orders those that take brokers out of ISRs.
 //
 // An operation that is too large for one batch becomes a metadata transaction (transactions.go).
 // The writer plans nothing else until it has appended the last batch of the transaction.
@@ -91,6 +92,8 @@ type Writer struct {
 	tokensMu sync.Mutex
 	// progress shows whether the writer is stuck.
 	progress progress
+	// waitingDepartures counts the departures after the first, for Waiting.
+	waitingDepartures atomic.Int32
 
 	// Only the run loop uses the fields below.
 
@@ -120,6 +123,11 @@ type Writer struct {
 	lastProposedAt time.Time
 	// search decides when to look for partitions without a leader that could have one.
 	search leaderSearch
+	// departures has the departure that may run now, followed by those of the controller itself that wait for it
+	// (departures.go). Only the first is in the queue.
+	departures []*Operation
+	// commits knows how fast the log is.
+	commits commitTimes
 }
 
 // New returns a writer on a standby. Call Attach next.
@@ -166,6 +174,7 @@ func (w *Writer) View(now time.Time) plan.View {
 	view.Mutations = w.mutations.byKey
 	view.Rand = w.cfg.Rand
 	view.Settings = w.cfg.Settings
+	view.StepRecords = w.stepRecords()
 	return view
 }
 
@@ -208,6 +217,7 @@ func (w *Writer) startNextBatch() bool {
 // controller.
 func (w *Writer) refuseWaiting() {
 	clear(w.search.vacating) // The next steps of these operations are among those that end here.
+	w.refuseDepartures()
 
 	if w.postponed != nil {
 		w.postponed.finish(errNotActive)

@@ -1,0 +1,156 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/records"
+)
+
+// slowCommit makes a fencing in steps of one partition last for some seconds.
+const slowCommit = 200 * time.Millisecond
+
+func stepsOfOne(cfg *Config) { cfg.Settings.StepRecords = 1 }
+
+// slowDown lets each commit take some virtual time. With 0, the log is quick again.
+func (l *fakeLog) slowDown(commit time.Duration) {
+	l.hook(func(records.Batch) error {
+		time.Sleep(commit)
+		return nil
+	}, nil)
+}
+
+// numInSync counts the partitions of the topic "orders" that have a broker in their ISR.
+func (s *site) numInSync(broker int32) (count int) {
+	topic, _ := s.c.Image().TopicByName("orders")
+	for id := range int32(outagePartitions) {
+		if p, _ := topic.Partition(id); p.InISR(broker) {
+			count++
+		}
+	}
+	return count
+}
+
+// beginFencingInSteps lets 12 lose power, and returns when the first steps of its fencing are committed. 11 shares all
+// partitions with it, and has sent its last heartbeat some time after that of 12.
+func (s *site) beginFencingInSteps(outlivesBy time.Duration) (first, last *brokerProcess) {
+	last, first = s.startFollower(11, ""), s.startFollower(12, "")
+	createOn(s.t, s.c, "orders", 11, 12)
+	first.losePower()
+	s.run(outlivesBy, last)
+
+	s.l.slowDown(slowCommit)
+	for s.numInSync(12) == outagePartitions {
+		s.pass(tickInterval)
+	}
+	return first, last
+}
+
+// wantLastToLead ends all fencings and restarts both brokers in the worse order. No partition may go to the first.
+func (s *site) wantLastToLead(first, last *brokerProcess) {
+	s.t.Helper()
+	s.pass(3 * testSession)
+	s.l.slowDown(0)
+
+	first.restart()
+	if led := s.c.Image().NumLed(first.id); led > 0 {
+		s.t.Errorf("the broker that died first leads %d partitions", led)
+	}
+	last.restart()
+	if led := s.c.Image().NumLed(last.id); led != outagePartitions {
+		s.t.Errorf("the broker that died last leads %d of %d partitions", led, outagePartitions)
+	}
+}
+
+func TestBrokersLeaveInTheOrderOfTheirDeathsInAnySteps(t *testing.T) {
+	const untilTheFencing = testSession - time.Second
+	for name, test := range map[string]struct {
+		outlivesBy time.Duration
+		leave      func(last *brokerProcess)
+	}{
+		"its session ends": {time.Second, (*brokerProcess).losePower},
+		"it crashes":       {untilTheFencing, (*brokerProcess).crash},
+		"it asks for a fence": {untilTheFencing, func(b *brokerProcess) {
+			b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		}},
+		"it shuts down": {untilTheFencing, func(b *brokerProcess) {
+			b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+		}},
+		"it is unregistered": {untilTheFencing, func(b *brokerProcess) {
+			handle[*kmsg.UnregisterBrokerResponse](b.t, b.c, unregisterRequest(b.id))
+		}},
+		"it dies with the controller": {untilTheFencing, func(b *brokerProcess) {
+			b.losePower()
+			b.failOver()
+		}},
+	} {
+		for _, level := range []records.MetadataVersion{21, records.DefaultMetadataVersion} {
+			t.Run(fmt.Sprintf("%s, metadata.version %d", name, level), func(t *testing.T) {
+				change := func(cfg *Config) {
+					stepsOfOne(cfg)
+					cfg.Settings.MetadataVersion = level
+				}
+				inSite(t, change, func(s *site) {
+					first, last := s.beginFencingInSteps(test.outlivesBy)
+					test.leave(last)
+					s.wantLastToLead(first, last)
+				})
+			})
+		}
+	}
+}
+
+// TestWaitingDepartureHoldsUpOnlyItsOwnConnection sends an unregistration between the steps of a fencing, and then a
+// change on the same connection and one on another.
+func TestWaitingDepartureHoldsUpOnlyItsOwnConnection(t *testing.T) {
+	inSite(t, stepsOfOne, func(s *site) {
+		s.beginFencingInSteps(testSession - time.Second)
+
+		answered := make(chan string, 3)
+		send := func(name string, port uint16, req kmsg.Request) {
+			if err := s.c.Submit(access.Caller{Port: port}, req, func(kmsg.Response) { answered <- name }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		send("unregistration", 1, unregisterRequest(11))
+		send("same connection", 1, createTopics("a"))
+		send("other connection", 2, createTopics("b"))
+
+		order := []string{<-answered}
+		if s.numInSync(12) == 0 {
+			t.Error("no request was answered between the steps")
+		}
+		order = append(order, <-answered, <-answered)
+		if want := []string{"other connection", "unregistration", "same connection"}; !slices.Equal(order, want) {
+			t.Errorf("the order of the responses is %q, want %q", order, want)
+		}
+		s.l.slowDown(0)
+		s.pass(testSession)
+	})
+}
+
+func TestWaitingDeparturesEndWithTheTerm(t *testing.T) {
+	inSite(t, stepsOfOne, func(s *site) {
+		s.beginFencingInSteps(time.Second)
+		answered := make(chan kmsg.Response, 1)
+		if err := s.c.Submit(access.Caller{}, unregisterRequest(11), func(r kmsg.Response) { answered <- r }); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(time.Second) // The session of 11 ends too.
+
+		s.l.depose()
+		onLoop(s.c, s.c.leadershipChanged)
+		if code := (<-answered).(*kmsg.UnregisterBrokerResponse).ErrorCode; code == 0 {
+			t.Error("a standby has accepted the unregistration")
+		}
+		s.pass(testSession)
+		if waiting := s.c.writer.Waiting(); waiting != 0 {
+			t.Errorf("%d operations wait on a standby", waiting)
+		}
+	})
+}
