@@ -343,6 +343,7 @@ var mayImport = map[string][]string{
 	"integration/linear/hunt":  {"integration/apache", "integration/harness"},
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 
+	"integration/harness/allocations": {},
 	"integration/harness/replication": {},
 	"integration/oddrequests":         {"records", "integration/harness", "integration/harness/replay"},
 	"integration/harness/generator":   {"records", "controller/configs", "controller/image"},
