@@ -247,13 +247,13 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 }
 
 // noteChanges shows the balancer the records that the writer has planned for a request, so that it knows which ISRs have
-// changed lately. before is the head before those records.
-func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) {
+// changed lately. before is the head before those records. They count once the result is called.
+func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func()) {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
-		return
+		return func() {}
 	}
 	_, fromLeader := req.(*kmsg.AlterPartitionRequest)
 	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR)}
-	balancer.Note(cluster, recs, fromLeader)
+	return balancer.PrepareNote(cluster, recs, fromLeader)
 }

@@ -41,7 +41,7 @@ const maxRecords = 10_000
 const maxAtomicRecords = 200_000
 
 // View is the input of a plan: the state of the cluster and everything else that it may use.
-// A plan must not keep it, because the writer uses it again for the next plan.
+// A plan must not keep it, its Image or a Topic of that image, because the writer changes them in place for the next plan.
 //
 // Several fields take a broker epoch. That number identifies one registration, and so one process, of a broker.
 type View struct {

@@ -52,13 +52,31 @@ func newISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *isrH
 	}
 }
 
-// Note tells the balancer the records that follow the image of a cluster. fromLeader says that they result from an
-// AlterPartition request, with which a partition's leader changes its ISR. The writer calls it.
-func (b *Balancer) Note(before Cluster, recs []records.Record, fromLeader bool) {
+// PrepareNote returns a function that tells the balancer the records that follow the image of a cluster. That function
+// does not read the image, so the writer can call it after it has replayed the records. fromLeader says that they result
+// from an AlterPartition request, with which a partition's leader changes its ISR.
+func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
 	h := b.isrHistory
+	healthy := h.healthyEndings(&before, recs)
+	now := before.Now
+	return func() { h.note(recs, fromLeader, healthy, now) }
+}
+
+// healthyEndings returns the changes among some records for which endsHealthyReassignment is true.
+func (h *isrHistory) healthyEndings(before *Cluster, recs []records.Record) (healthy map[*records.PartitionChange]bool) {
+	for _, record := range recs {
+		if change, ok := record.(*records.PartitionChange); ok && h.endsHealthyReassignment(before, change) {
+			goals.Put(&healthy, change, true)
+		}
+	}
+	return healthy
+}
+
+// note marks the partitions that some records unsettle. healthy is the result of healthyEndings.
+func (h *isrHistory) note(recs []records.Record, fromLeader bool, healthy map[*records.PartitionChange]bool, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.rotateIfDue(before.Now)
+	h.rotateIfDue(now)
 
 	for _, record := range recs {
 		change, ok := record.(*records.PartitionChange)
@@ -69,9 +87,9 @@ func (b *Balancer) Note(before Cluster, recs []records.Record, fromLeader bool) 
 		// Only a leader adds followers to the ISR, so only its change unsettles a partition. But any change of one that
 		// is unsettled begins the wait again: it may bring a new leader, which measures the followers' lag afresh.
 		at := goals.Partition{Topic: change.TopicID, ID: change.PartitionID}
-		unsettles := fromLeader && !h.endsHealthyReassignment(&before, at, change)
-		if unsettles || h.timeToSettleLocked(at, before.Now) > 0 {
-			goals.Put(&h.newer, at, before.Now)
+		unsettles := fromLeader && !healthy[change]
+		if unsettles || h.timeToSettleLocked(at, now) > 0 {
+			goals.Put(&h.newer, at, now)
 		}
 	}
 }
@@ -90,13 +108,13 @@ func (h *isrHistory) rotateIfDue(now time.Time) {
 // endsHealthyReassignment reports whether a change ends a reassignment during which the high watermark could move:
 // all old replicas were in sync, and are known to be enough for min.insync.replicas. The new replica has then joined
 // at a current high watermark, so a healthy drain need not wait.
-func (h *isrHistory) endsHealthyReassignment(before *Cluster, at goals.Partition, change *records.PartitionChange) bool {
+func (h *isrHistory) endsHealthyReassignment(before *Cluster, change *records.PartitionChange) bool {
 	// In a record, nil means "unchanged". A leader's request changes this list only by completing the reassignment.
 	endsReassignment := change.AddingReplicas != nil
 	if !endsReassignment {
 		return false
 	}
-	t, p := before.Partition(at)
+	t, p := before.Partition(goals.Partition{Topic: change.TopicID, ID: change.PartitionID})
 	if p == nil {
 		return false
 	}

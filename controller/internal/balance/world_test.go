@@ -115,7 +115,8 @@ func (w *world) write(recs ...records.Record) { w.writeFor(false, recs) }
 // writeFor commits records. reported marks those of a partition's leader.
 func (w *world) writeFor(reported bool, recs []records.Record) {
 	if w.balancer != nil {
-		w.balancer.Note(w.cluster(), recs, reported)
+		note := w.balancer.PrepareNote(w.cluster(), recs, reported)
+		note()
 	}
 	edit := w.img.Edit()
 	for i, r := range recs {

@@ -54,7 +54,7 @@ func start(t *testing.T, change func(*Config)) *fixture {
 		Sessions:      func(*image.Image, time.Time) plan.View { return plan.View{} },
 		ChangeSession: func(*plan.SessionChange, int64) {},
 		Refused:       func(access.Caller, kmsg.Request, *plan.Refusal) {},
-		Planned:       func(kmsg.Request, []records.Record, *image.Image) {},
+		Planned:       func(kmsg.Request, []records.Record, *image.Image) func() { return func() {} },
 		Hurry:         func(int64) {},
 	}
 	if change != nil {

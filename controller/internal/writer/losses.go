@@ -39,16 +39,39 @@ func (a *partitionsAtRisk) add(topic *image.Topic, partitionID int32) {
 	}
 }
 
-// warnOfLosses logs the changes of a step that may lose records, with one line for each cause. before
-// is the image without the step.
-func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Image) {
-	for _, risk := range uncleanElections(step.Records, before) {
+// stepRisks has the changes of one step that may lose records.
+type stepRisks struct {
+	// elections has the partitions with an unclean election, grouped by cause.
+	elections []partitionsAtRisk
+	// restart is nil unless the step registers a broker after an unclean shutdown.
+	restart *uncleanRestart
+}
+
+// uncleanRestart describes a broker that is back from an unclean shutdown.
+type uncleanRestart struct {
+	broker int32
+	// lastInISR has the partitions whose only in-sync replica is on the broker, if the cluster has no ELR.
+	lastInISR partitionsAtRisk
+}
+
+// risksOf returns the changes of a step that may lose records. before is the image without the step.
+func (op *Operation) risksOf(step plan.Result, before *image.Image) stepRisks {
+	risks := stepRisks{elections: uncleanElections(step.Records, before)}
+	if broker, ok := op.afterUncleanShutdown(step, before); ok {
+		risks.restart = &uncleanRestart{broker: broker, lastInISR: withLastMember(broker, before)}
+	}
+	return risks
+}
+
+// warnOfLosses logs the risks of a step, with one line for each cause.
+func (w *Writer) warnOfLosses(op *Operation, risks stepRisks) {
+	for _, risk := range risks.elections {
 		w.cfg.Logger.Warn("unclean election; acknowledged records may be lost",
 			"cause", risk.cause, "count", risk.count, "partitions", risk.names, "operation", op)
 	}
 
-	if broker, ok := op.afterUncleanShutdown(step, before); ok {
-		w.warnOfShutdown(broker, before)
+	if risks.restart != nil {
+		w.warnOfShutdown(risks.restart)
 	}
 }
 
@@ -91,10 +114,10 @@ func mayBeUnclean(change *records.PartitionChange) bool {
 	return len(change.ISR) == 1 || change.Directories != nil
 }
 
-// warnOfShutdown logs that a broker is back from an unclean shutdown. Without ELR it stays the last
-// member of its ISRs. Its election will then look clean, perhaps to another active controller, so
-// the warning about those partitions comes now.
-func (w *Writer) warnOfShutdown(broker int32, before *image.Image) {
+// withLastMember returns the partitions that a broker will lead again after an unclean shutdown, because without ELR
+// it stays the last member of their ISRs. Its election will then look clean, perhaps to another active controller, so
+// the warning about these partitions comes with its registration.
+func withLastMember(broker int32, before *image.Image) partitionsAtRisk {
 	var lastInISR partitionsAtRisk
 	if !before.ELREnabled() {
 		before.EachPartitionOfBroker(broker, func(topic *image.Topic, id int32, p *image.Partition) bool {
@@ -104,13 +127,17 @@ func (w *Writer) warnOfShutdown(broker int32, before *image.Image) {
 			return true
 		})
 	}
+	return lastInISR
+}
 
-	if lastInISR.count == 0 {
-		w.cfg.Logger.Warn("broker is back from an unclean shutdown", "broker", broker)
+// warnOfShutdown logs that a broker is back from an unclean shutdown.
+func (w *Writer) warnOfShutdown(restart *uncleanRestart) {
+	if restart.lastInISR.count == 0 {
+		w.cfg.Logger.Warn("broker is back from an unclean shutdown", "broker", restart.broker)
 		return
 	}
 	w.cfg.Logger.Warn("last in-sync replica is back from an unclean shutdown; acknowledged records may be lost",
-		"broker", broker, "count", lastInISR.count, "partitions", lastInISR.names)
+		"broker", restart.broker, "count", restart.lastInISR.count, "partitions", restart.lastInISR.names)
 }
 
 // afterUncleanShutdown reports whether a step completes the registration of a broker whose new process

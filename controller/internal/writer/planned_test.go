@@ -35,20 +35,20 @@ func TestPlannedIsToldOfTransactions(t *testing.T) {
 	op := &Operation{Request: kmsg.NewPtrAlterPartitionRequest()}
 
 	calls := 0
-	w.cfg.Planned = func(req kmsg.Request, recs []records.Record, before *image.Image) {
-		calls++
+	w.cfg.Planned = func(req kmsg.Request, recs []records.Record, before *image.Image) func() {
 		if req != op.Request || !slices.Equal(recs, result.Records) {
 			t.Errorf("Planned got a %T with %d records, want the operation's request and its one record", req, len(recs))
 		}
 		if before != head {
 			t.Error("Planned did not get the head from before the transaction")
 		}
+		return func() { calls++ }
 	}
 
 	if err := w.prepareTransaction(op, result, time.UnixMilli(1_700_000_000_000)); err != nil {
 		t.Fatal(err)
 	}
 	if calls != 1 {
-		t.Errorf("Planned was called %d times, want once", calls)
+		t.Errorf("the records were accepted %d times, want once", calls)
 	}
 }

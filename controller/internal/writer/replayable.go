@@ -2,7 +2,7 @@ package writer
 
 // A committed record cannot be taken back. If brokers cannot replay it, they skip it, and their
 // metadata differs from the controller's from then on. So the writer replays the records of each
-// plan on a copy of the head first, and keeps that copy only if all of them fit. The head is the
+// plan on an edit of the head first, and proposes them only if all of them fit. The head is the
 // image of the metadata with all records that were planned before.
 
 import (
@@ -17,8 +17,8 @@ import (
 // the plan.
 var errUnreplayable = errors.New("the records cannot be replayed")
 
-// replayOnCopy returns an edit of the head that has the records. The head does not change.
-func replayOnCopy(head *image.Image, recs []records.Record) (edit *image.Edit, err error) {
+// tryReplay adds records to the end of an edit. After an error the edit is unusable.
+func tryReplay(edit *image.Edit, recs []records.Record) (err error) {
 	// Replay panics with a ReplayError if a record contradicts the image. Any other panic goes on.
 	defer func() {
 		recovered := recover()
@@ -31,14 +31,34 @@ func replayOnCopy(head *image.Image, recs []records.Record) (edit *image.Edit, e
 		}
 	}()
 
-	edit = head.Edit()
-	for i, r := range recs {
-		if err := checkDirectories(edit.View(), r); err != nil {
-			return nil, err
+	for _, r := range recs {
+		before := edit.View()
+		if err := checkDirectories(before, r); err != nil {
+			return err
 		}
-		edit.Replay(r, head.EndOffset()+int64(i))
+		edit.Replay(r, before.EndOffset())
 	}
-	return edit, nil
+	return nil
+}
+
+// replay adds the records of a plan to the round's edit. head is the image on which the round began.
+//
+// All plans of a round share one edit, so that they copy each node of the image only once. A failed replay leaves
+// that edit half changed, and it is then built again from the records of the earlier plans.
+func (r *round) replay(head *image.Image, recs []records.Record) error {
+	err := tryReplay(r.edit, recs)
+	if err == nil {
+		r.replayed = append(r.replayed, recs)
+		return nil
+	}
+
+	r.edit = head.Edit()
+	for _, earlier := range r.replayed {
+		if err := tryReplay(r.edit, earlier); err != nil {
+			panic(err) // The same records have fitted the same image before.
+		}
+	}
+	return err
 }
 
 // checkDirectories refuses a change of the number of replicas that does not list their directories.

@@ -1,11 +1,17 @@
 package writer
 
 import (
+	"bytes"
+	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -41,6 +47,58 @@ func TestRecordsThatBrokersCannotReplayAreRefused(t *testing.T) {
 				t.Fatalf("the next request fails too: %v", refused)
 			}
 			checkUntouched(t, f.writer.Image(), orders)
+		})
+	}
+}
+
+// TestFailedReplayHasNoEffectOnItsRound puts a defective plan between two valid ones. Its first records do fit, and
+// one of them is an unclean election.
+func TestFailedReplayHasNoEffectOnItsRound(t *testing.T) {
+	for name, maxBatch := range map[string]int{"in a batch": records.MaxBatchBytes, "as a transaction": 100} {
+		t.Run(name, func(t *testing.T) {
+			var warnings bytes.Buffer
+			accepted := 0
+			f := start(t, func(cfg *Config) {
+				cfg.MaxBatch = maxBatch
+				cfg.Logger = slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+				cfg.Planned = func(kmsg.Request, []records.Record, *image.Image) func() { return func() { accepted++ } }
+			})
+			orders := records.UUID{1}
+			f.write(&records.Topic{Name: "orders", TopicID: orders}, &records.Partition{
+				TopicID: orders, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, Directories: make([]records.UUID, 2),
+			})
+			from := f.endOffset()
+			accepted = 0
+
+			unclean := records.NewPartitionChange(orders, 0)
+			unclean.Leader = 2
+			unclean.ISR = []int32{2}
+			stock := &records.Topic{Name: "stock", TopicID: records.UUID{3}}
+			plans := [][]records.Record{
+				{&records.Topic{Name: "payments", TopicID: records.UUID{2}}},
+				{stock, unclean, &records.RemoveTopic{TopicID: records.UUID{2}}, records.NewPartitionChange(orders, 1)},
+				{stock},
+			}
+			refused := make([]bool, len(plans))
+			for i, recs := range plans {
+				f.writer.Submit(&Operation{
+					Ctx: t.Context(), Name: "test",
+					Plan: func(*plan.View) plan.Result { return plan.Result{Records: recs} },
+					Done: func(o Outcome) { refused[i] = o.Err != nil },
+				})
+			}
+			f.settle()
+
+			if !slices.Equal(refused, []bool{false, true, false}) || accepted != 2 || f.endOffset() != from+2 {
+				t.Errorf("refused %v, accepted %d plans, and wrote %s", refused, accepted, f.written(from))
+			}
+			if topics := f.writer.Head().NumTopics(); topics != 3 {
+				t.Errorf("the head has %d topics, want 3", topics)
+			}
+			if strings.Contains(warnings.String(), "orders-0") {
+				t.Errorf("the log warns of an election that was refused:\n%s", &warnings)
+			}
+			checkUntouched(t, f.writer.Head(), orders)
 		})
 	}
 }

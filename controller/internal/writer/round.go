@@ -32,7 +32,10 @@ type round struct {
 	// now is when the round began. All its plans see this time.
 	now time.Time
 	// edit is the head with the records of the round so far. Plans read its View, which costs nothing.
+	// The next replay changes that view, so nothing may keep it beyond one operation.
 	edit *image.Edit
+	// replayed has the records in the edit, plan by plan.
+	replayed [][]records.Record
 	// view is the input of the plans. One serves them all, because they do not keep it.
 	view plan.View
 	// planning is the operation of the latest plan.
@@ -228,29 +231,39 @@ func (w *Writer) decide(r *round, op *Operation) plan.Result {
 // addToRound adds the records of a plan to the round's batch and image, and applies its soft state.
 // After an error none of that has happened.
 func (w *Writer) addToRound(r *round, op *Operation, result plan.Result) error {
-	head := r.edit.View()
-	end := head.EndOffset() + int64(len(result.Records))
-
 	if len(result.Records) > 0 {
-		changed, err := replayOnCopy(head, result.Records)
-		if err != nil {
+		if err := w.addRecordsToRound(r, op, result); err != nil {
 			return err
 		}
+	}
+	w.applySoftState(result, r.edit.View().EndOffset())
+	return nil
+}
 
-		if r.batch == nil {
-			r.batch = w.newBatch(r.now)
-		}
-		if err := addRecords(r.batch, head.MetadataVersion(), result.Records, w.cfg.MaxBatch); err != nil {
-			return err
-		}
-
-		r.authors = append(r.authors, op.noteStep(result, head))
-		w.warnOfLosses(op, result, head)
-		w.cfg.Planned(op.Request, result.Records, head)
-		r.edit = changed
+// addRecordsToRound is addToRound without the soft state.
+func (w *Writer) addRecordsToRound(r *round, op *Operation, result plan.Result) error {
+	before := r.edit.View()
+	if r.batch == nil {
+		r.batch = w.newBatch(r.now)
+	}
+	mark := r.batch.Mark()
+	if err := addRecords(r.batch, before.MetadataVersion(), result.Records, w.cfg.MaxBatch); err != nil {
+		return err
 	}
 
-	w.applySoftState(result, end)
+	// These read the image without the records, which the replay overwrites. Their effects wait for its success.
+	by := op.noteStep(result, before)
+	risks := op.risksOf(result, before)
+	accepted := w.cfg.Planned(op.Request, result.Records, before)
+
+	if err := r.replay(w.head, result.Records); err != nil {
+		r.batch.Rollback(mark)
+		return err
+	}
+
+	r.authors = append(r.authors, by)
+	w.warnOfLosses(op, risks)
+	accepted()
 	return nil
 }
 

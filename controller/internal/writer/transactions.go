@@ -52,14 +52,19 @@ func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.
 		return records.ErrBatchFull
 	}
 
+	if err := tryReplay(w.head.Edit(), result.Records); err != nil {
+		return err
+	}
+
 	recs := encloseInTransaction(op.api(), result.Records)
 	batches, err := w.splitIntoBatches(recs, level, now)
 	if err != nil {
 		return err
 	}
 
-	w.warnOfLosses(op, result, w.head)
-	w.cfg.Planned(op.Request, result.Records, w.head)
+	w.warnOfLosses(op, op.risksOf(result, w.head))
+	accepted := w.cfg.Planned(op.Request, result.Records, w.head)
+	accepted()
 	by := op.noteStep(result, w.head)
 	by.Begin = w.head.EndOffset()
 	w.head = w.queueTransaction(batches, recs, by)

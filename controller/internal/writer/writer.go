@@ -63,9 +63,9 @@ type Config struct {
 	ChangeSession func(change *plan.SessionChange, end int64)
 	// Refused is told of a plan that refuses its whole request.
 	Refused func(access.Caller, kmsg.Request, *plan.Refusal)
-	// Planned is told of the records of a plan that join a batch or become a metadata transaction. req may be nil.
-	// before is the head without those records.
-	Planned func(req kmsg.Request, recs []records.Record, before *image.Image)
+	// Planned is shown the records of a plan. req may be nil. before is the head without the records, and is valid only
+	// during the call. The writer calls accepted if the records then join a batch or become a metadata transaction.
+	Planned func(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func())
 	// Hurry sends the committed records below end to all brokers at once, even under load.
 	Hurry func(end int64)
 	// OnPanic is told when the plan of a caller's request panics. With nil, that ends the process.
