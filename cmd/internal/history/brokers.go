@@ -46,7 +46,7 @@ func (op *operation) eventOfBroker() *row {
 
 // registration adds the event for the registration of a broker, unless the same process has only repeated its request.
 func (op *operation) registration(r *records.RegisterBroker) {
-	old, known := op.before().Broker(r.BrokerID)
+	old, known := op.state.brokers.Broker(r.BrokerID)
 	if !known {
 		old = new(image.Broker)
 	}
@@ -81,7 +81,7 @@ func hasOtherDirectories(r *records.RegisterBroker, old *image.Broker) bool {
 // brokerChange adds an event for the most important thing that a record changes in a broker, if it changes any.
 func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
 	// In the record, 1 sets a flag, -1 clears it, and 0 leaves it as it is.
-	b, _ := op.before().Broker(r.BrokerID)
+	b, _ := op.state.brokers.Broker(r.BrokerID)
 	fences := r.Fenced > 0 && !b.Fenced
 	unfences := r.Fenced < 0 && b.Fenced
 	beginsShutdown := r.InControlledShutdown > 0 && !b.InControlledShutdown

@@ -62,9 +62,7 @@ func derive(rows []row, s *replayState, entries []entry) (_ []row, taken int) {
 	case !complete:
 		return rows, 0
 	case u.aborted:
-		for _, e := range u.entries {
-			s.skip(e.batch)
-		}
+		s.skipAborted(u.entries)
 	default:
 		rows = appendEventsOf(rows, s, u)
 	}
@@ -181,6 +179,8 @@ type operation struct {
 	changes []change
 	// states has the partition of each of these changes, before and after it.
 	states []events.Partition
+	// brokersAtChanges has the brokers as they were at the last change of a partition.
+	brokersAtChanges *image.Image
 
 	// removedACLs caches the ACLs that the operation removes, by their ids.
 	removedACLs map[records.UUID]*records.AccessControlEntry
@@ -203,7 +203,7 @@ func (op *operation) events() []row {
 			op.partitionChange(change)
 		} else {
 			op.record(r)
-			op.state.forgetPartitions()
+			op.state.pass(r, op.offset())
 		}
 	}
 	op.partitionEvents()

@@ -81,6 +81,7 @@ func (op *operation) partitionChange(r *records.PartitionChange) {
 	if op.states == nil {
 		op.reserveChanges(len(op.records) - op.current)
 	}
+	op.brokersAtChanges = op.state.brokers
 
 	// The partition is large, so it is built in its final place, and removed again if nothing of interest has changed.
 	n := len(op.states)

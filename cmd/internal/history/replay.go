@@ -17,8 +17,8 @@ const maxChangedPartitions = 100_000
 // replayState is the metadata before the next record.
 //
 // It replays records only when an event needs the image. The most frequent records do not: the creation of a topic,
-// and a change of an ISR. And the next pass over the queue starts from the controller's image again. So most batches
-// are never replayed here.
+// a change of an ISR, and the fencing of a broker. And the next pass over the queue starts from the controller's image
+// again. So most batches are never replayed here.
 type replayState struct {
 	// scratch is memory that outlasts the state.
 	*scratch
@@ -32,6 +32,10 @@ type replayState struct {
 	// unreplayed has the batches that follow it, and whose events are done.
 	unreplayed []records.Batch
 
+	// brokers has the present registrations of the brokers. Everything else in it is out of date. The record of a broker
+	// follows thousands of changes of partitions, and this image spares their replay.
+	brokers *image.Image
+
 	// records has those of the batch or transaction whose events are being derived. They follow the unreplayed batches.
 	records []records.Record
 	// base is the offset of the first of these records.
@@ -40,8 +44,8 @@ type replayState struct {
 	replayed int
 
 	// changedPartitions has the partitions that have changed since the edit was last brought up to date for them.
-	// As long as nothing else changes, these and the edit give the present state of any partition without a replay.
-	// It is nil after any other record.
+	// As long as only partitions and brokers change, these and the edit give the present state of any partition without
+	// a replay. It is nil after any other record.
 	changedPartitions map[partitionID]*events.PartitionState
 	// topics has the topics of these partitions.
 	topics map[records.UUID]knownTopic
@@ -85,13 +89,39 @@ func (s *scratch) decode(b records.Batch) []records.Record {
 
 // newState returns a state that starts at an image.
 func (h *History) newState(img *image.Image) *replayState {
-	return &replayState{scratch: &h.scratch, authors: authorCache{}, lastOfBroker: h.lastOfBroker, edit: img.Edit()}
+	return &replayState{
+		scratch: &h.scratch, authors: authorCache{}, lastOfBroker: h.lastOfBroker, edit: img.Edit(), brokers: img,
+	}
 }
 
 // skip moves the state past a batch whose records are not looked at.
 func (s *replayState) skip(b records.Batch) {
 	s.unreplayed = append(s.unreplayed, b)
 	s.forgetPartitions()
+}
+
+// skipAborted moves the state past the batches of an aborted transaction. These can have records before its beginning
+// or after its end, which do count. So only a replay tells the state of the brokers.
+func (s *replayState) skipAborted(entries []entry) {
+	for _, e := range entries {
+		s.skip(e.batch)
+	}
+	s.image()
+	s.brokers = s.edit.Image()
+}
+
+// pass moves the state past a record at an offset, unless that is a PartitionChange, for which there is partitionAt.
+func (s *replayState) pass(r records.Record, offset int64) {
+	switch r.(type) {
+	case *records.RegisterBroker, *records.UnregisterBroker, *records.FenceBroker, *records.UnfenceBroker,
+		*records.BrokerRegistrationChange:
+		edit := s.brokers.Edit()
+		edit.Replay(r, offset)
+		s.brokers = edit.Image()
+	case *records.NoOp:
+	default:
+		s.forgetPartitions()
+	}
 }
 
 // begin takes the records of the next batch or transaction, of which the first has the offset base.
@@ -133,8 +163,7 @@ func (s *replayState) imageAt(offset int64) *image.Image {
 	return s.edit.View()
 }
 
-// forgetPartitions notes a record other than a PartitionChange. It may create or delete partitions, so partitionAt
-// has to bring the image up to date again.
+// forgetPartitions notes a record that may create or delete partitions, so that partitionAt brings the image up to date again.
 func (s *replayState) forgetPartitions() { s.changedPartitions = nil }
 
 // partitionAt returns the name of a topic, and one of its partitions before an offset of the current records. The caller

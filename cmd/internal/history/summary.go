@@ -116,7 +116,7 @@ func (op *operation) causeOfChanges() (broker *int32, cause events.Cause) {
 		return nil, events.Election // The broker has returned before its last step.
 	}
 	if cause == events.Fenced {
-		b, registered := op.state.edit.View().Broker(leaving)
+		b, registered := op.brokersAtChanges.Broker(leaving)
 		if registered && b.InControlledShutdown {
 			cause = events.Shutdown
 		}
