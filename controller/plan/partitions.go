@@ -39,37 +39,63 @@ func AlterPartition(v *View, req *kmsg.AlterPartitionRequest) Result {
 		return Result{Response: resp, Refusal: refusal}
 	}
 
-	var recs []records.Record
-	changed := map[topicPartition]bool{}
+	a := v.newAlteration(req)
+	resp.Topics = make([]kmsg.AlterPartitionResponseTopic, 0, min(len(req.Topics), maxRecords))
 	for i := range req.Topics {
 		reqTopic := &req.Topics[i]
 		respTopic := kmsg.NewAlterPartitionResponseTopic()
 		respTopic.TopidID = reqTopic.TopicID
-		respTopic.Partitions, recs = v.alterPartitionsOfTopic(req, reqTopic, recs, changed)
+		respTopic.Partitions = a.alterTopic(reqTopic)
 
 		allOmitted := len(reqTopic.Partitions) > 0 && len(respTopic.Partitions) == 0
 		if !allOmitted {
 			resp.Topics = append(resp.Topics, respTopic)
 		}
 	}
-	return Result{Response: resp, Records: recs}
+	return Result{Response: resp, Records: a.recs}
 }
 
-// alterPartitionsOfTopic plans the entries of one topic, until the operation is full. It returns their answers, and
-// recs with their records appended. changed has the partitions for which the request has a record, and gets the new ones.
-func (v *View) alterPartitionsOfTopic(
-	req *kmsg.AlterPartitionRequest, reqTopic *kmsg.AlterPartitionRequestTopic,
-	recs []records.Record, changed map[topicPartition]bool,
-) ([]kmsg.AlterPartitionResponseTopicPartition, []records.Record) {
-	t, known := v.Image.Topic(reqTopic.TopicID)
+// alteration has what the partitions of one AlterPartition request share.
+type alteration struct {
+	view *View
+	req  *kmsg.AlterPartitionRequest
+	// recs has the records so far, and changed has their partitions.
+	recs    []records.Record
+	changed map[topicPartition]bool
+
+	// present and change are the memory for the current partition. A request can have thousands.
+	present image.Partition
+	change  partitionChange
+}
+
+func (v *View) newAlteration(req *kmsg.AlterPartitionRequest) *alteration {
+	proposals := 0
+	for i := range req.Topics {
+		proposals += len(req.Topics[i].Partitions)
+	}
+	mostRecords := min(proposals, maxRecords)
+
+	return &alteration{
+		view:    v,
+		req:     req,
+		recs:    make([]records.Record, 0, mostRecords),
+		changed: make(map[topicPartition]bool, mostRecords),
+		change:  partitionChange{view: v, elrEnabled: v.Image.ELREnabled(), level: v.level()},
+	}
+}
+
+// alterTopic plans the entries of one topic, until the operation is full. It returns their answers.
+func (a *alteration) alterTopic(reqTopic *kmsg.AlterPartitionRequestTopic) []kmsg.AlterPartitionResponseTopicPartition {
+	t, known := a.view.Image.Topic(reqTopic.TopicID)
 	var rules topicRules
 	if known {
-		rules = v.topicRules(t)
+		rules = a.view.topicRules(t)
 	}
 
-	var answers []kmsg.AlterPartitionResponseTopicPartition
+	room := maxRecords - len(a.recs)
+	answers := make([]kmsg.AlterPartitionResponseTopicPartition, 0, min(len(reqTopic.Partitions), room))
 	for i := range reqTopic.Partitions {
-		if len(recs) == maxRecords {
+		if len(a.recs) == maxRecords {
 			break
 		}
 		proposal := &reqTopic.Partitions[i]
@@ -80,21 +106,21 @@ func (v *View) alterPartitionsOfTopic(
 		switch {
 		case !known:
 			answer = partitionError(kerr.UnknownTopicID)
-		case changed[key]:
+		case a.changed[key]:
 			// The epochs of a second entry are out of date after the first change, which the image does not show.
 			answer = partitionError(kerr.InvalidRequest)
 		default:
-			answer, r = v.alterPartition(t, rules, req, proposal)
+			answer, r = a.alterPartition(t, rules, proposal)
 		}
 
 		answer.Partition = proposal.Partition
 		answers = append(answers, answer)
 		if r != nil {
-			recs = append(recs, r)
-			changed[key] = true
+			a.recs = append(a.recs, r)
+			a.changed[key] = true
 		}
 	}
-	return answers, recs
+	return answers
 }
 
 // partitionError returns the answer that refuses the change of one partition. The caller sets the partition's id.
@@ -105,20 +131,22 @@ func partitionError(err *kerr.Error) kmsg.AlterPartitionResponseTopicPartition {
 }
 
 // alterPartition returns the answer and the record for one partition. The record is nil if nothing changes.
-func (v *View) alterPartition(
-	t *image.Topic, rules topicRules,
-	req *kmsg.AlterPartitionRequest, proposal *kmsg.AlterPartitionRequestTopicPartition,
+func (a *alteration) alterPartition(
+	t *image.Topic, rules topicRules, proposal *kmsg.AlterPartitionRequestTopicPartition,
 ) (kmsg.AlterPartitionResponseTopicPartition, *records.PartitionChange) {
-	p, exists := t.Partition(proposal.Partition)
+	var exists bool
+	a.present, exists = t.Partition(proposal.Partition)
 	if !exists {
 		return partitionError(kerr.UnknownTopicOrPartition), nil
 	}
-	isr := newISR(req.Version, proposal)
-	if err := v.checkAlterPartition(&p, req.BrokerID, proposal, isr); err != nil {
+	sender := a.req.BrokerID
+	isr := newISR(a.req.Version, proposal)
+	if err := a.view.checkAlterPartition(&a.present, sender, proposal, isr); err != nil {
 		return partitionError(err), nil
 	}
 
-	c := v.newPartitionChange(t, proposal.Partition, &p, rules)
+	c := &a.change
+	c.reset(t, proposal.Partition, &a.present, rules)
 	c.isr = make([]int32, len(isr))
 	for i, member := range isr {
 		c.isr[i] = member.BrokerID
@@ -131,11 +159,11 @@ func (v *View) alterPartition(
 
 	// The end of a reassignment may remove the sender from the replicas. The change is valid,
 	// but the sender gets an error, because it must wait for the new metadata.
-	replacesSender := r != nil && r.Leader != records.LeaderUnchanged && r.Leader != req.BrokerID
+	replacesSender := r != nil && r.Leader != records.LeaderUnchanged && r.Leader != sender
 	if replacesSender {
 		return partitionError(kerr.NewLeaderElected), r
 	}
-	return alteredPartitionAnswer(&p, r), r
+	return alteredPartitionAnswer(&a.present, r), r
 }
 
 // alteredPartitionAnswer returns the answer that tells a leader the state of its partition after a record. The record

@@ -127,6 +127,8 @@ type View struct {
 	deferred deferredCache
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
+	// topicDefaults remembers the configs of a new topic that sets none.
+	topicDefaults *topicDefaults
 }
 
 // level returns the finalized metadata.version, which says what the cluster's records can express.

@@ -5,7 +5,6 @@ package plan
 
 import (
 	"encoding/binary"
-	"maps"
 	"math/rand/v2"
 	"strings"
 
@@ -160,9 +159,6 @@ type topicCreation struct {
 	quota *mutationQuota
 	// limits counts the new partitions against the operator's policies. It may be nil, which allows everything.
 	limits *partitionLimits
-	// defaultConfigs describes the configs of a topic that sets none. The first such topic fills it in, and the answers
-	// of all share it, because a request can have thousands.
-	defaultConfigs []kmsg.CreateTopicsResponseTopicConfig
 }
 
 // create returns the answer and the records for one topic. A refused topic has no records.
@@ -254,35 +250,7 @@ func (c *topicCreation) describeConfigs(answer *kmsg.CreateTopicsResponseTopic, 
 		answer.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		return
 	}
-	if len(topicConfigs) > 0 {
-		answer.Configs = c.view.createdConfigs(topicConfigs)
-		return
-	}
-
-	if c.defaultConfigs == nil {
-		c.defaultConfigs = c.view.createdConfigs(nil)
-	}
-	answer.Configs = c.defaultConfigs
-}
-
-// createdConfigs returns all effective configs of a new topic that sets these, in the form of the response.
-func (v *View) createdConfigs(topicConfigs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-	effective := configs.EffectiveTopic(configs.Layers{
-		Topic:   topicConfigs,
-		Cluster: maps.Collect(v.Image.Configs(image.ConfigBroker, "")),
-		Static:  v.Settings.Properties,
-		Secret:  v.Settings.SecretProperties,
-		Kafka44: v.level().HasKafka44(),
-	})
-
-	described := make([]kmsg.CreateTopicsResponseTopicConfig, len(effective))
-	for i, config := range effective {
-		described[i].Name = config.Def.Name
-		described[i].Value = config.Value
-		described[i].Source = int8(config.Source)
-		described[i].IsSensitive = config.Secret()
-	}
-	return described
+	answer.Configs = c.view.createdConfigs(topicConfigs)
 }
 
 // checkNewTopicName refuses a name that is invalid or in use.
