@@ -94,7 +94,7 @@ func (all *topics) listFor(o *cow.Owner, broker int32, name string) {
 	lacksBroker := func(_ int32, p *partition) bool { return !p.replicas.has(broker) && !p.dependsOn(broker) }
 	var needed *topicList
 	for _, name := range load.topics.sorted() {
-		if t, exists := cow.Get(&all.byName, name); exists && !t.each(lacksBroker) {
+		if t, exists := all.table.named(name); exists && !t.each(lacksBroker) {
 			needed = needed.with(name)
 		}
 	}
@@ -114,15 +114,15 @@ func (all *topics) dropUnneededList(o *cow.Owner, broker int32) {
 // which no partition names the broker. For records.NoLeader it leaves out none.
 func (all *topics) scanOfBroker(broker int32, from string, yield func(name string, t *Topic) bool) {
 	list := all.counts.loadOf(broker).topics
-	if broker == records.NoLeader || list.len() > cow.Len(&all.byName)/fullScanShare {
-		cow.ScanFrom(&all.byName, from, yield)
+	if broker == records.NoLeader || list.len() > all.table.len()/fullScanShare {
+		all.table.scanFrom(from, yield)
 		return
 	}
 
 	names := list.sorted()
 	first, _ := slices.BinarySearch(names, from)
 	for _, name := range names[first:] {
-		if t, exists := cow.Get(&all.byName, name); exists && !yield(name, t) {
+		if t, exists := all.table.named(name); exists && !yield(name, t) {
 			return
 		}
 	}

@@ -5,7 +5,7 @@
 // It belongs to one goroutine. [Edit.Image] returns the new state, and is cheap enough for a call
 // after each operation. Several edits can start from the same image at the same time.
 //
-// All state is in copy-on-write ordered maps (package cow). An edit modifies in place only the nodes
+// All state is in copy-on-write maps and arrays (package cow). An edit modifies in place only the nodes
 // that it has created since its last call of Image. An image shares its slices and pointers with
 // later images, so callers must not write to them.
 //

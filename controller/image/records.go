@@ -82,7 +82,7 @@ func (i *Image) walkFeatures(put func(records.Record) bool) {
 // walkTopics puts the record of each topic, followed by those of its partitions with the fields that the level has.
 func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(records.Record) bool) {
 	record := new(records.Partition)
-	cow.Scan(&i.topics.byName, func(name string, t *Topic) bool {
+	i.topics.table.scan(func(name string, t *Topic) bool {
 		if !put(&records.Topic{Name: name, TopicID: t.ID}) {
 			return false
 		}

@@ -4,16 +4,13 @@ package image
 // again and again, so they allocate nothing for a partition. Those that look for certain partitions know from counts.go
 // how many there are, and end after the last one.
 
-import (
-	"yakt/controller/image/internal/cow"
-	"yakt/records"
-)
+import "yakt/records"
 
 // EachPartition calls yield for each partition, by topic name and id, until yield returns false. It
 // allocates nothing, so use it for large scans. p is valid only until yield returns.
 func (i *Image) EachPartition(yield func(t *Topic, id int32, p *Partition) bool) {
 	var view Partition
-	cow.Scan(&i.topics.byName, func(_ string, t *Topic) bool {
+	i.topics.table.scan(func(_ string, t *Topic) bool {
 		return t.each(func(id int32, p *partition) bool {
 			p.expandInto(&view)
 			return yield(t, id, &view)
@@ -24,7 +21,7 @@ func (i *Image) EachPartition(yield func(t *Topic, id int32, p *Partition) bool)
 // EachPartitionFrom is EachPartition for the partitions from a place on.
 func (i *Image) EachPartitionFrom(from Place, yield func(t *Topic, id int32, p *Partition) bool) {
 	var view Partition
-	cow.ScanFrom(&i.topics.byName, from.Topic, func(name string, t *Topic) bool {
+	i.topics.table.scanFrom(from.Topic, func(name string, t *Topic) bool {
 		first := int32(0)
 		if name == from.Topic {
 			first = from.Partition
@@ -140,7 +137,7 @@ func (i *Image) EachLeaderlessOfBroker(broker int32, yield func(t *Topic, id int
 func (i *Image) EachUnpreferred(from Place, yield func(t *Topic, id int32, p *Partition) bool) {
 	var view Partition
 	remaining := i.topics.counts.unpreferred
-	cow.ScanFrom(&i.topics.byName, from.Topic, func(name string, t *Topic) bool {
+	i.topics.table.scanFrom(from.Topic, func(name string, t *Topic) bool {
 		if remaining <= 0 {
 			return false
 		}

@@ -128,8 +128,7 @@ func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) boo
 
 // topics holds the topics of an image.
 type topics struct {
-	byName cow.Map[string, *Topic]
-	byID   topicIDs
+	table topicTable
 	// byMetric has the names with a '.' or '_', by metricKey. Metrics replace each '.' with a '_', so different topics
 	// can have the same name there.
 	byMetric cow.Map[string, string]
@@ -141,28 +140,25 @@ type topics struct {
 
 // Topic returns the topic with this id.
 func (i *Image) Topic(id records.UUID) (*Topic, bool) {
-	name, ok := i.topics.byID.get(id)
-	if !ok {
-		return nil, false
-	}
-	return cow.Get(&i.topics.byName, name)
+	t, _ := i.topics.table.find(id)
+	return t, t != nil
 }
 
 // TopicByName returns the topic with this name.
-func (i *Image) TopicByName(name string) (*Topic, bool) { return cow.Get(&i.topics.byName, name) }
+func (i *Image) TopicByName(name string) (*Topic, bool) { return i.topics.table.named(name) }
 
 // Topics iterates over the topics by name.
-func (i *Image) Topics() iter.Seq[*Topic] { return cow.Values(&i.topics.byName) }
+func (i *Image) Topics() iter.Seq[*Topic] { return i.TopicsFrom("") }
 
 // TopicsFrom iterates by name over the topics whose names are not less than name.
 func (i *Image) TopicsFrom(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		cow.ScanFrom(&i.topics.byName, name, func(_ string, t *Topic) bool { return yield(t) })
+		i.topics.table.scanFrom(name, func(_ string, t *Topic) bool { return yield(t) })
 	}
 }
 
 // NumTopics returns the number of topics.
-func (i *Image) NumTopics() int { return cow.Len(&i.topics.byName) }
+func (i *Image) NumTopics() int { return i.topics.table.len() }
 
 // CollidingTopics iterates over the other topics that have the same name in metrics, where each '.'
 // is a '_'. Kafka refuses a new topic that collides.
@@ -195,13 +191,13 @@ func (e *Edit) replayTopic(o *cow.Owner, r *records.Topic, offset int64) {
 	all := &e.head.topics
 	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
 
-	// Each write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
-	other, nameTaken := cow.Set(&all.byName, o, t.Name, t)
-	if nameTaken {
+	// The write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
+	other := all.table.add(o, t)
+	if other != nil && other.Name == t.Name {
 		fail(r, offset, "topic %q exists already, with id %v", r.Name, other.ID)
 	}
-	if otherName, idTaken := all.byID.add(o, t.ID, t.Name); idTaken {
-		fail(r, offset, "topic id %v is already that of %q", r.TopicID, otherName)
+	if other != nil {
+		fail(r, offset, "topic id %v is already that of %q", r.TopicID, other.Name)
 	}
 
 	if strings.ContainsAny(t.Name, "._") {
@@ -213,8 +209,8 @@ func (e *Edit) replayTopic(o *cow.Owner, r *records.Topic, offset int64) {
 // replayRemoveTopic removes a topic with its partitions and its configs.
 func (e *Edit) replayRemoveTopic(o *cow.Owner, r *records.RemoveTopic, offset int64) {
 	all := &e.head.topics
-	t, ok := e.head.Topic(r.TopicID)
-	if !ok {
+	t, index := all.table.find(r.TopicID)
+	if t == nil {
 		fail(r, offset, "no topic has id %v", r.TopicID)
 	}
 
@@ -223,8 +219,7 @@ func (e *Edit) replayRemoveTopic(o *cow.Owner, r *records.RemoveTopic, offset in
 		return true
 	})
 
-	cow.Delete(&all.byName, o, t.Name)
-	all.byID.delete(o, r.TopicID)
+	all.table.remove(o, index)
 	cow.Delete(&all.byMetric, o, metricKey(t.Name, t.Name))
 	cow.Delete(&e.head.configs, o, configKey(ConfigTopic, t.Name))
 
@@ -292,23 +287,23 @@ func (e *Edit) replayPartitionChange(o *cow.Owner, r *records.PartitionChange, o
 // replayClearELR removes the eligible leader replicas (KIP-966) of one topic, or of all if the record names none.
 func (e *Edit) replayClearELR(o *cow.Owner, r *records.ClearELR, offset int64) {
 	if r.TopicName != "" {
-		t, ok := cow.Get(&e.head.topics.byName, r.TopicName)
+		t, ok := e.head.topics.table.named(r.TopicName)
 		if !ok {
 			fail(r, offset, "there is no topic %q", r.TopicName)
 		}
-		e.clearELR(o, t)
+		e.clearELR(o, r, t, offset)
 		return
 	}
 
-	// The topics are collected first, because clearELR changes the tree, and a scan does not allow that.
+	// The topics are collected first, because clearELR changes the table, and a scan does not allow that.
 	for _, t := range slices.Collect(e.head.Topics()) {
-		e.clearELR(o, t)
+		e.clearELR(o, r, t, offset)
 	}
 }
 
 // clearELR removes the eligible leader replicas and the last known leaders of a topic. A partition that has neither does
 // not change, and keeps its epoch.
-func (e *Edit) clearELR(o *cow.Owner, t *Topic) {
+func (e *Edit) clearELR(o *cow.Owner, r *records.ClearELR, t *Topic, offset int64) {
 	t.each(func(id int32, p *partition) bool {
 		x := p.getExtras()
 		if x.elr == nil && x.lastKnownELR == nil {
@@ -317,7 +312,7 @@ func (e *Edit) clearELR(o *cow.Owner, t *Topic) {
 
 		// p may belong to an image, so the change goes to the edit's own version of it.
 		before := *p
-		c := e.makeTopicWritable(o, t).writableChunk(o, id)
+		c := e.writableTopic(o, r, t.ID, offset).writableChunk(o, id)
 		after := &c.partitions[id%chunkSize]
 		after.clearELR()
 
@@ -326,37 +321,24 @@ func (e *Edit) clearELR(o *cow.Owner, t *Topic) {
 	})
 }
 
-// writableTopic returns the topic with this id for changes in place. If there is none, the replay of r fails.
+// writableTopic returns the topic with this id for changes in place. If there is none, the replay of r fails. If an image
+// shares the topic, it puts a copy into the head. The copy still shares its chunks.
 func (e *Edit) writableTopic(o *cow.Owner, r records.Record, id records.UUID, offset int64) *Topic {
 	if e.lastTopic != nil && e.lastTopic.ID == id {
 		return e.lastTopic
 	}
 
-	t, ok := e.head.Topic(id)
-	if !ok {
+	table := &e.head.topics.table
+	t, index := table.find(id)
+	if t == nil {
 		fail(r, offset, "no topic has id %v", id)
 	}
-	e.lastTopic = e.makeTopicWritable(o, t)
-	return e.lastTopic
-}
-
-// makeTopicWritable returns the head's version of the topic for changes in place. If an image shares the topic, it puts a
-// copy into the head. The copy still shares its chunks.
-func (e *Edit) makeTopicWritable(o *cow.Owner, t *Topic) *Topic {
-	if t.owner == o {
-		return t
+	if t.owner != o {
+		t = &Topic{ID: t.ID, Name: t.Name, owner: o, numPartitions: t.numPartitions, chunks: slices.Clone(t.chunks)}
+		table.replace(o, index, t)
 	}
-	// clearELR passes the same old version for each partition. A second copy of that would lose the changes of the first.
-	if e.lastTopic != nil && e.lastTopic.ID == t.ID {
-		return e.lastTopic
-	}
-
-	own := *t
-	own.owner = o
-	own.chunks = slices.Clone(t.chunks)
-	cow.Set(&e.head.topics.byName, o, own.Name, &own)
-	e.lastTopic = &own
-	return &own
+	e.lastTopic = t
+	return t
 }
 
 // writableChunk returns the chunk of a partition for changes in place. It creates one that is missing, and copies one that

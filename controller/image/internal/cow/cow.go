@@ -1,4 +1,4 @@
-// Package cow has the ordered copy-on-write map in which a metadata image keeps its state.
+// Package cow has the copy-on-write map and array in which a metadata image keeps its state.
 //
 // Images and edits share the nodes of a [Map]. An edit copies a node before its first change, and from then on changes
 // its own copy in place. A change therefore costs a few nodes however large the cluster is, and no reader of an earlier
