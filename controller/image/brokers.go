@@ -86,7 +86,17 @@ func (b *Broker) HasOnlineDir(dir records.UUID) bool {
 func (i *Image) Broker(id int32) (*Broker, bool) { return cow.Get(&i.brokers, id) }
 
 // Brokers iterates over all registered brokers by id, including fenced ones.
-func (i *Image) Brokers() iter.Seq[*Broker] { return cow.Values(&i.brokers) }
+func (i *Image) Brokers() iter.Seq[*Broker] {
+	return func(yield func(*Broker) bool) { i.eachBroker(yield) }
+}
+
+// eachBroker is the iterator of Brokers. If it were inlined, other packages would call generic code whose escape
+// analysis they lack, and each loop over the brokers would move its variables to the heap.
+//
+//go:noinline
+func (i *Image) eachBroker(yield func(*Broker) bool) {
+	cow.Scan(&i.brokers, func(_ int32, b *Broker) bool { return yield(b) })
+}
 
 // NumBrokers returns the number of registered brokers.
 func (i *Image) NumBrokers() int { return cow.Len(&i.brokers) }

@@ -19,13 +19,19 @@ const (
 	// fullScanShare says that a scan reads all topics if a broker's list has more than this share, as 1 in so many.
 	// Looking them up one by one would then take longer.
 	fullScanShare = 8
+	// namesPerNode makes a node of a list 256 bytes large. With a node for each name, the lists would have more objects
+	// than the topics, and the garbage collector would have to visit them one after another.
+	namesPerNode = 14
 )
 
-// topicList is an immutable linked list of names, so images share all but their newest entries. nil is the empty list.
+// topicList is a linked list of names, so images share all but its first node. nil is the empty list.
 type topicList struct {
-	name string
-	next *topicList
-	// length counts this entry and all after it.
+	// owner marks the edit that has created this node. Only that one may add names to it, see package cow.
+	owner *cow.Owner
+	// names is filled from its beginning. Only the first node of a list has room left.
+	names [namesPerNode]string
+	next  *topicList
+	// length counts the names of this node and of all after it.
 	length int
 }
 
@@ -36,20 +42,37 @@ func (l *topicList) len() int {
 	return l.length
 }
 
-// with returns the list with one more name. The partitions of a new topic follow each other, so it is enough to look
-// for that name at the front.
-func (l *topicList) with(name string) *topicList {
-	if l != nil && l.name == name {
-		return l
+// own returns the names in the list's first node.
+func (l *topicList) own() []string {
+	if l == nil {
+		return nil
 	}
-	return &topicList{name: name, next: l, length: l.len() + 1}
+	return l.names[:l.length-l.next.len()]
+}
+
+// with returns the list with one more name. The partitions of a new topic follow each other, so it is enough to compare
+// with the newest name.
+func (l *topicList) with(o *cow.Owner, name string) *topicList {
+	own := l.own()
+	switch {
+	case len(own) > 0 && own[len(own)-1] == name:
+		return l
+	case l == nil || len(own) == namesPerNode:
+		l = &topicList{owner: o, next: l, length: l.len()}
+	case l.owner != o:
+		l = &topicList{owner: o, names: l.names, next: l.next, length: l.length}
+	}
+
+	l.names[len(l.own())] = name
+	l.length++
+	return l
 }
 
 // sorted returns each name once, in order.
 func (l *topicList) sorted() []string {
 	names := make([]string, 0, l.len())
 	for ; l != nil; l = l.next {
-		names = append(names, l.name)
+		names = append(names, l.own()...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -84,7 +107,7 @@ func (all *topics) listTopic(o *cow.Owner, name string, p *partition, listed *id
 // and deleting topics for years takes no more memory.
 func (all *topics) listFor(o *cow.Owner, broker int32, name string) {
 	load := all.counts.writableLoad(o, broker)
-	load.topics = load.topics.with(name)
+	load.topics = load.topics.with(o, name)
 
 	mostNeeded := int(load.replicas) + int(load.dependent)
 	if load.topics.len() <= 2*mostNeeded+spareEntries {
@@ -95,7 +118,7 @@ func (all *topics) listFor(o *cow.Owner, broker int32, name string) {
 	var needed *topicList
 	for _, name := range load.topics.sorted() {
 		if t, exists := all.table.named(name); exists && !t.each(lacksBroker) {
-			needed = needed.with(name)
+			needed = needed.with(o, name)
 		}
 	}
 	load.topics = needed

@@ -30,14 +30,16 @@ type resourceConfigs struct {
 	// name is the name of the resource.
 	name string
 	// entries are sorted by name. There is at least one.
-	entries []configEntry
+	entries configEntries
 }
+
+type configEntries []configEntry
 
 type configEntry struct{ name, value string }
 
 // find returns the position of a config among the entries. If it is not set, that is the position where it belongs.
-func (r *resourceConfigs) find(name string) (at int, found bool) {
-	return slices.BinarySearchFunc(r.entries, name, func(e configEntry, name string) int {
+func (entries configEntries) find(name string) (at int, found bool) {
+	return slices.BinarySearchFunc(entries, name, func(e configEntry, name string) int {
 		return strings.Compare(e.name, name)
 	})
 }
@@ -50,28 +52,33 @@ func configKey(resourceType int8, name string) string {
 	return string(key)
 }
 
+// configsOf returns the configs of a resource, by name. It is not inlined for the same reason as eachBroker: the key would
+// move to the heap.
+//
+//go:noinline
+func (i *Image) configsOf(resourceType int8, resourceName string) configEntries {
+	r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
+	if !ok {
+		return nil
+	}
+	return r.entries
+}
+
 // Config returns the value of one key of a resource, or false if it is not set. It does not look
 // for defaults, not even in other resources.
 func (i *Image) Config(resourceType int8, resourceName, key string) (string, bool) {
-	r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
+	entries := i.configsOf(resourceType, resourceName)
+	at, ok := entries.find(key)
 	if !ok {
 		return "", false
 	}
-	at, ok := r.find(key)
-	if !ok {
-		return "", false
-	}
-	return r.entries[at].value, true
+	return entries[at].value, true
 }
 
 // Configs iterates over the keys and values of a resource, by key.
 func (i *Image) Configs(resourceType int8, resourceName string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
-		if !ok {
-			return
-		}
-		for _, e := range r.entries {
+		for _, e := range i.configsOf(resourceType, resourceName) {
 			if !yield(e.name, e.value) {
 				return
 			}
@@ -81,11 +88,7 @@ func (i *Image) Configs(resourceType int8, resourceName string) iter.Seq2[string
 
 // NumConfigs returns the number of keys that a resource has.
 func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
-	r, ok := cow.Get(&i.configs, configKey(resourceType, resourceName))
-	if !ok {
-		return 0
-	}
-	return len(r.entries)
+	return len(i.configsOf(resourceType, resourceName))
 }
 
 // ConfigResources iterates over the names of the resources of one type that have configs, by name.
@@ -116,7 +119,7 @@ func (e *Edit) replayConfig(o *cow.Owner, r *records.Config) {
 	}
 
 	resource = e.makeConfigsWritable(o, key, resource)
-	at, found := resource.find(entry.name)
+	at, found := resource.entries.find(entry.name)
 	if found {
 		resource.entries[at].value = entry.value
 	} else {
@@ -130,7 +133,7 @@ func (e *Edit) removeConfig(o *cow.Owner, key, name string) {
 	if !ok {
 		return
 	}
-	at, found := resource.find(name)
+	at, found := resource.entries.find(name)
 	if !found {
 		return
 	}

@@ -189,7 +189,7 @@ func metricKey(topic, suffix string) string {
 // replayTopic adds a topic without partitions.
 func (e *Edit) replayTopic(o *cow.Owner, r *records.Topic, offset int64) {
 	all := &e.head.topics
-	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
+	t := newSmallTopic(o, r.TopicID, r.Name)
 
 	// The write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
 	other := all.table.add(o, t)
@@ -234,6 +234,9 @@ func (e *Edit) replayPartition(o *cow.Owner, r *records.Partition, offset int64)
 	}
 
 	t := e.writableTopic(o, r, r.TopicID, offset)
+	if r.PartitionID > 0 && t.isSmall() {
+		t = e.enlarge(o, t)
+	}
 	c := t.writableChunk(o, r.PartitionID)
 	slot := int(r.PartitionID % chunkSize)
 	p := newPartition(&e.head.topics.lists, o, r, offset)
@@ -322,7 +325,7 @@ func (e *Edit) clearELR(o *cow.Owner, r *records.ClearELR, t *Topic, offset int6
 }
 
 // writableTopic returns the topic with this id for changes in place. If there is none, the replay of r fails. If an image
-// shares the topic, it puts a copy into the head. The copy still shares its chunks.
+// shares the topic, it puts a copy into the head.
 func (e *Edit) writableTopic(o *cow.Owner, r records.Record, id records.UUID, offset int64) *Topic {
 	if e.lastTopic != nil && e.lastTopic.ID == id {
 		return e.lastTopic
@@ -334,11 +337,21 @@ func (e *Edit) writableTopic(o *cow.Owner, r records.Record, id records.UUID, of
 		fail(r, offset, "no topic has id %v", id)
 	}
 	if t.owner != o {
-		t = &Topic{ID: t.ID, Name: t.Name, owner: o, numPartitions: t.numPartitions, chunks: slices.Clone(t.chunks)}
+		t = t.copyFor(o)
 		table.replace(o, index, t)
 	}
 	e.lastTopic = t
 	return t
+}
+
+// copyFor returns a copy of the topic that an owner may change. Unless the topic is small, the copy shares its chunks.
+func (t *Topic) copyFor(o *cow.Owner) *Topic {
+	if !t.isSmall() {
+		return &Topic{ID: t.ID, Name: t.Name, owner: o, numPartitions: t.numPartitions, chunks: slices.Clone(t.chunks)}
+	}
+	small := newSmallTopic(o, t.ID, t.Name)
+	small.copyOnlyChunk(t)
+	return small
 }
 
 // writableChunk returns the chunk of a partition for changes in place. It creates one that is missing, and copies one that
