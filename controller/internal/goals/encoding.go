@@ -40,6 +40,10 @@ func Read(img *image.Image) State {
 // OfBrokers returns a state with only the drains, repairs and demotions of an image. It reads no move, so it is quicker
 // than Read.
 func OfBrokers(img *image.Image) State {
+	if img.NumConfigs(image.ConfigBroker, Resource) == 0 {
+		return State{} // Each CreateTopics asks, and this spares it the allocation of a whole state.
+	}
+
 	var s State
 	for key, value := range img.Configs(image.ConfigBroker, Resource) {
 		// The keys come in alphabetical order, so "demote" and "drain" are over when "even" begins.
