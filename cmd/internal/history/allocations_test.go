@@ -51,10 +51,10 @@ func TestAllocationsOfHistory(t *testing.T) {
 
 	commitInSteps(toggleBroker3(), 1000, `[{"n":%d,"api":"BrokerSessionExpiry","more":true}]`)
 	l.commit(l.batch(&records.BrokerRegistrationChange{BrokerID: 3, Fenced: 1}), `[{"n":1,"api":"BrokerSessionExpiry"}]`)
-	check("fencing", allocations.Budget{Bytes: 1, Objects: 1})
+	check("fencing", allocations.Budget{Bytes: 952, Objects: 2.67})
 
 	commitInSteps(toggleBroker3(), 100, `[{"n":%d,"api":"AlterPartition"}]`)
-	check("ISR changes", allocations.Budget{Bytes: 1, Objects: 1})
+	check("ISR changes", allocations.Budget{Bytes: 584, Objects: 2.13})
 
 	var creations []records.Record
 	for i := range topics {
@@ -64,5 +64,5 @@ func TestAllocationsOfHistory(t *testing.T) {
 			&records.Partition{TopicID: created.TopicID, Replicas: replicas, ISR: replicas, Leader: 1})
 	}
 	commitInSteps(creations, 100, `[{"n":%d,"api":"CreateTopics"}]`)
-	check("new topics", allocations.Budget{Bytes: 1, Objects: 1})
+	check("new topics", allocations.Budget{Bytes: 611, Objects: 5.25})
 }

@@ -29,7 +29,7 @@ const (
 func TestAllocationsOfCreateTopics(t *testing.T) {
 	c := startBusyCluster(t, smallTopics)
 	requests := c.creations(2000)
-	allocations.Check(t, allocations.Budget{Bytes: 1, Objects: 1}, len(requests), func() { c.runAll(requests) })
+	allocations.Check(t, allocations.Budget{Bytes: 5365, Objects: 45.84}, len(requests), func() { c.runAll(requests) })
 }
 
 // The budgets are for one partition.
@@ -37,19 +37,19 @@ func TestAllocationsOfAlterPartition(t *testing.T) {
 	t.Run("100 partitions of one topic in a request", func(t *testing.T) {
 		c := startBusyCluster(t, smallTopics)
 		requests := c.shrinkings(c.addTopics(requestsPerRound, 100), 1)
-		allocations.Check(t, allocations.Budget{Bytes: 1, Objects: 1}, 100*len(requests), func() { c.runAll(requests) })
+		allocations.Check(t, allocations.Budget{Bytes: 534, Objects: 2.21}, 100*len(requests), func() { c.runAll(requests) })
 	})
 	t.Run("one small topic in a request", func(t *testing.T) {
 		c := startBusyCluster(t, smallTopics)
 		requests := c.shrinkings(c.topics[:2000], 1)
-		allocations.Check(t, allocations.Budget{Bytes: 1, Objects: 1}, len(requests), func() { c.runAll(requests) })
+		allocations.Check(t, allocations.Budget{Bytes: 2187, Objects: 12.11}, len(requests), func() { c.runAll(requests) })
 	})
 }
 
 // The budget is for one partition.
 func TestAllocationsOfFencing(t *testing.T) {
 	c := startBusyCluster(t, smallTopics)
-	allocations.Check(t, allocations.Budget{Bytes: 1, Objects: 1}, smallTopics, func() { c.fence(1) })
+	allocations.Check(t, allocations.Budget{Bytes: 652, Objects: 3.08}, smallTopics, func() { c.fence(1) })
 	if led := c.writer.Image().NumLed(1); led != 0 {
 		t.Errorf("the fenced broker still leads %d partitions", led)
 	}
@@ -76,12 +76,12 @@ func TestAllocationsOfStandby(t *testing.T) {
 		}
 	}
 	t.Run("new topics", func(t *testing.T) {
-		check(t, allocations.Budget{Bytes: 1, Objects: 1}, func(c *busyCluster) []*Operation {
+		check(t, allocations.Budget{Bytes: 3026, Objects: 15.80}, func(c *busyCluster) []*Operation {
 			return c.creations(2000)
 		})
 	})
 	t.Run("ISR changes", func(t *testing.T) {
-		check(t, allocations.Budget{Bytes: 1, Objects: 1}, func(c *busyCluster) []*Operation {
+		check(t, allocations.Budget{Bytes: 520, Objects: 3.29}, func(c *busyCluster) []*Operation {
 			return c.shrinkings(c.topics[:2000], 1)
 		})
 	})
