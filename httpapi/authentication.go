@@ -74,7 +74,7 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 
 		if outdated && s.needsCurrentACLs(r, needsLogin) {
 			writeProblem(w, newProblem(http.StatusServiceUnavailable,
-				"This node may lack the newest users and ACLs. Ask another node of the quorum, or retry in a moment."))
+				"This node's users and ACLs may be out of date. Ask another node of the quorum, or retry in a moment."))
 			return
 		}
 
@@ -161,7 +161,7 @@ func (l *Logins) checkCredentials(ctx context.Context, r *http.Request) (princip
 
 	switch {
 	case l.Cleartext && dependsOnPassword:
-		return "", newProblem(http.StatusForbidden, "Others could read a password on this connection. "+
+		return "", newProblem(http.StatusForbidden, "This connection would send the password in cleartext. "+
 			"Use TLS, or set yakt.allow.cleartext.passwords=true on this node.")
 	case hasPassword && l.Password != nil:
 		return l.Password(ctx, name, password)

@@ -193,7 +193,7 @@ func TestOutdatedNodeTrustsNoOldRights(t *testing.T) {
 			})
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, from(test.sender, test.method, test.path, basic("alice:secret")))
-			refused := w.Code == 503 && strings.Contains(w.Body.String(), "newest users")
+			refused := w.Code == 503 && strings.Contains(w.Body.String(), "users and ACLs")
 			if refused != (outdated && test.refused) {
 				t.Errorf("%+v, outdated %v: %d %s", test, outdated, w.Code, w.Body)
 			}

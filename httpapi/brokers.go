@@ -23,10 +23,10 @@ import (
 // brokerJSON is the registration of a broker.
 type brokerJSON struct {
 	BrokerID             int32          `json:"brokerId"`
-	BrokerEpoch          int64          `json:"brokerEpoch" doc:"The number of this registration. Each new one of the broker has a higher number."`
+	BrokerEpoch          int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
 	IncarnationID        records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
-	Fenced               bool           `json:"fenced" doc:"A fenced broker leads no partition, and clients are not told of it."`
-	InControlledShutdown bool           `json:"inControlledShutdown" doc:"Whether the broker has begun to stop, and so gives up the partitions that it leads."`
+	Fenced               bool           `json:"fenced" doc:"A fenced broker leads no partition, and is hidden from clients."`
+	InControlledShutdown bool           `json:"inControlledShutdown" doc:"Whether the broker is in controlled shutdown."`
 	Rack                 *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
 	EndPoints            []endpointJSON `json:"endPoints" doc:"The listeners that the broker advertises."`
 	Features             []featureRange `json:"features" doc:"The feature levels that the broker supports."`
@@ -90,7 +90,7 @@ func toFeatureRanges(features []records.FeatureRange) []featureRange {
 // allBrokersJSON describes the response that getAllBrokers streams, for /openapi.json.
 type allBrokersJSON struct {
 	Offset  int64        `json:"offset" doc:"The response shows the metadata up to this offset."`
-	Brokers []brokerJSON `json:"brokers" doc:"All registered brokers, also the fenced ones, sorted by id."`
+	Brokers []brokerJSON `json:"brokers" doc:"All registered brokers, including fenced brokers, sorted by id."`
 }
 
 // getAllBrokers answers with all registered brokers, also the fenced ones.
@@ -140,7 +140,7 @@ func parseBrokerID(text string) (int32, *problem) {
 // brokerResult is the response to a new or changed registration.
 type brokerResult struct {
 	BrokerID    int32 `json:"brokerId"`
-	BrokerEpoch int64 `json:"brokerEpoch" doc:"The number of the broker's registration."`
+	BrokerEpoch int64 `json:"brokerEpoch" doc:"The broker epoch of the registration."`
 	Offset      int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
 

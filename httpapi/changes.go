@@ -23,7 +23,7 @@ import (
 
 // changeJSON is one committed record.
 type changeJSON struct {
-	Offset    int64           `json:"offset" doc:"The place of the record in the metadata log."`
+	Offset    int64           `json:"offset" doc:"The record's offset in the metadata log."`
 	Timestamp int64           `json:"timestamp" doc:"The time of the record, in milliseconds since 1970."`
 	Type      string          `json:"type" doc:"Kafka's name for the type of the record, such as TopicRecord."`
 	Version   int16           `json:"version" doc:"The version of that type in which the record was written."`
@@ -37,7 +37,7 @@ type clientChangeJSON struct {
 	//
 	// The state may be newer than the record. The records in between follow, so a client that reads all changes ends
 	// with the right state.
-	Broker json.RawMessage `json:"broker,omitempty" doc:"For a record about a broker: its present registration, or null if it is fenced or deleted."`
+	Broker json.RawMessage `json:"broker,omitempty" doc:"For a record about a broker: its current registration, or null if it is fenced or deleted."`
 }
 
 // changesJSON describes the response that writeChanges streams, for /openapi.json.
@@ -45,8 +45,8 @@ type changesJSON[Image, Change any] struct {
 	ClusterID    string      `json:"clusterId"`
 	ControllerID int32       `json:"controllerId" doc:"The id of the controller that has written this node's newest record, or -1 if that is unknown."`
 	Epoch        int32       `json:"epoch" doc:"The leader epoch of that record. It grows with each election of a controller."`
-	Voters       []voterJSON `json:"voters" doc:"The present voters of the quorum."`
-	Full         *Image      `json:"full" doc:"The whole state, if the log lacks some of the changes."`
+	Voters       []voterJSON `json:"voters" doc:"The current voters of the quorum."`
+	Full         *Image      `json:"full" doc:"The full state, if the log no longer has all of the changes."`
 	Changes      []Change    `json:"changes" doc:"The records after the requested time, in the order of the log. Empty if full is set."`
 	Timestamp    int64       `json:"timestamp" doc:"The timestamp to pass in the next request."`
 	More         bool        `json:"more" doc:"Whether further changes can be read at once."`

@@ -45,7 +45,7 @@ type configJSON struct {
 
 // quotaJSON has the quotas of one entity, such as a user together with a client id.
 type quotaJSON struct {
-	Entity []quotaEntityJSON  `json:"entity" doc:"Whom the quotas limit: one part, or a user together with a client id."`
+	Entity []quotaEntityJSON  `json:"entity" doc:"The quota entity: a user, client id or IP address, or a user with a client id."`
 	Quotas map[string]float64 `json:"quotas" doc:"The entity's quotas by key, such as producer_byte_rate."`
 }
 
@@ -88,10 +88,10 @@ type metadataJSON struct {
 	Features             map[string]int16  `json:"features" doc:"The levels of the features that are on, by name."`
 	Voters               []voterJSON       `json:"voters" doc:"The voters of the quorum."`
 	Controllers          []controllerJSON  `json:"controllers" doc:"The registered controllers. One that has left the quorum stays until it is unregistered."`
-	Brokers              []brokerJSON      `json:"brokers" doc:"All registered brokers, also the fenced ones, sorted by id."`
+	Brokers              []brokerJSON      `json:"brokers" doc:"All registered brokers, including fenced brokers, sorted by id."`
 	Topics               []topicJSON       `json:"topics" doc:"The topics that the caller may describe, sorted by name."`
 	ProducerIDs          producerIDsJSON   `json:"producerIds" doc:"The producer ids that have been given to brokers."`
-	Configs              []configJSON      `json:"configs" doc:"The resources with configs of their own, as far as the caller may describe those."`
+	Configs              []configJSON      `json:"configs" doc:"The resources with dynamic configs that the caller may describe."`
 	ClientQuotas         []quotaJSON       `json:"clientQuotas" doc:"The entities with quotas. Empty if the caller lacks DescribeConfigs on the cluster."`
 	ACLs                 []json.RawMessage `json:"acls" doc:"Kafka's AccessControlEntryRecords."`
 	UserScramCredentials []scramJSON       `json:"userScramCredentials" doc:"The SCRAM users, once for each of their mechanisms, without salts and keys."`

@@ -22,7 +22,7 @@ import (
 type problem struct {
 	Title  string `json:"title" doc:"The standard text of the status, such as Bad Request."`
 	Status int    `json:"status" doc:"The HTTP status of the response."`
-	Detail string `json:"detail" doc:"What has failed, and what the client can do."`
+	Detail string `json:"detail" doc:"What failed, and what the client can do."`
 	Name   string `json:"error,omitempty" doc:"The name of Kafka's error, such as NOT_CONTROLLER, if there is one."`
 }
 
@@ -132,7 +132,7 @@ func (s *Server) noMetadata() *problem {
 
 	leader, _ := s.config.Controller.Leader()
 	return newProblem(http.StatusServiceUnavailable,
-		"This node has no metadata yet. Ask node %d, the leader, or retry in a moment.", leader)
+		"This node has no metadata yet. Ask the active controller, node %d, or retry in a moment.", leader)
 }
 
 // unknownOutcome returns the response to a change that was not committed in time.

@@ -35,8 +35,8 @@ func (s *Server) eventRoutes() []route {
 		method:  "GET",
 		pattern: "/v1/events",
 		summary: "Read or follow the history of changes",
-		description: "A page has the newest events, or with `after` or `since` the oldest ones from there. With " +
-			"`Accept: " + eventStreamType + "`, each event is a server-sent message without a name, and the stream " +
+		description: "By default a page has the newest events. With `after` or `since`, it has the oldest events from that " +
+			"point. With `Accept: " + eventStreamType + "`, each event is a server-sent message without a name, and the stream " +
 			"starts now unless `Last-Event-ID`, `after` or `since` say otherwise. A message named `end` has the " +
 			"problem that ends it. Callers see what their ACLs allow; authors need Describe on the cluster.",
 		parameters:      eventParameters(),
@@ -78,7 +78,7 @@ func eventParameters() []param {
 			description: "Only events before this id, such as `previous` of a page. Not for streams.",
 			schema:      id,
 		},
-		{name: "limit", description: "The most events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
+		{name: "limit", description: "The maximum number of events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
 		{
 			name:        lastEventIDHeader,
 			description: "The id of the last event that a stream has delivered. It overrides `after`.",

@@ -105,7 +105,7 @@ var faultsBeforeDelivery = map[string]struct {
 	cause   func(*testing.T, *failoverTest)
 	message string
 }{
-	"no leader":           {func(_ *testing.T, f *failoverTest) { f.nodes[2].elected.Store(-1) }, "No leader is known"},
+	"no leader":           {func(_ *testing.T, f *failoverTest) { f.nodes[2].elected.Store(-1) }, "no active controller"},
 	"leader is no voter":  {func(_ *testing.T, f *failoverTest) { f.nodes[2].elected.Store(9) }, "is not known"},
 	"leader is a standby": {func(_ *testing.T, f *failoverTest) { f.nodes[1].elected.Store(2) }, "has just changed"},
 	"leader is down": {func(_ *testing.T, f *failoverTest) {

@@ -108,16 +108,16 @@ func (s *Server) forwardingTarget(r *http.Request) (leader int32, addr string, p
 	leader, _ = s.config.Controller.Leader()
 	switch {
 	case wasForwarded(r): // A second hop could begin a loop.
-		return 0, "", noLeader("The leader has just changed.")
+		return 0, "", noLeader("The active controller has just changed.")
 	case leader < 0:
-		return 0, "", noLeader("No leader is known; an election is running or a majority of the voters is missing.")
+		return 0, "", noLeader("There is no active controller: an election is in progress, or the quorum is lost.")
 	case leader == s.config.NodeID:
 		return 0, "", noLeader("This node has won the election, but is not active yet.")
 	}
 
 	addr, ok := s.config.Voters().Address(leader)
 	if !ok {
-		return 0, "", noLeader("The address of the leader is not known yet.")
+		return 0, "", noLeader("The address of the active controller is not known yet.")
 	}
 	return leader, addr, nil
 }
@@ -168,7 +168,7 @@ func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry
 		// the client, which would take it to mean that a topic is gone.
 		if !hasKafkaError {
 			return newProblem(http.StatusServiceUnavailable,
-				"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader), false
+				"Node %d, the active controller, runs an older version without this route. Nothing was changed; upgrade it.", leader), false
 		}
 	}
 	return nil, false
@@ -210,12 +210,12 @@ func noLeader(reason string) *problem {
 // notDelivered returns the response to a request on which the leader cannot have acted.
 func notDelivered(leader int32, addr string, err error) *problem {
 	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
-		return noLeader(fmt.Sprintf("Node %d, the leader, cannot be reached at %s.", leader, addr))
+		return noLeader(fmt.Sprintf("Node %d, the active controller, cannot be reached at %s.", leader, addr))
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return noLeader(fmt.Sprintf("Node %d, the leader, does not answer.", leader))
+		return noLeader(fmt.Sprintf("Node %d, the active controller, does not answer.", leader))
 	}
-	return noLeader(fmt.Sprintf("Node %d, the leader, closes connections; it is stopping, or runs with --http=off.", leader))
+	return noLeader(fmt.Sprintf("Node %d, the active controller, closes connections; it is stopping, or runs with --http=off.", leader))
 }
 
 // noResponse returns the response to a change that the leader may have received, but has not answered. A blind retry
@@ -225,7 +225,7 @@ func noResponse(leader int32, err error) *problem {
 		return unknownOutcome()
 	}
 	p := newProblem(http.StatusGatewayTimeout,
-		"The connection to node %d, the leader, was lost during the request. "+checkOutcome, leader)
+		"The connection to node %d, the active controller, was lost during the request. "+checkOutcome, leader)
 	p.Name = kerr.NetworkException.Message
 	return p
 }
@@ -235,7 +235,7 @@ func (s *Server) readOnly(r *http.Request) *problem {
 	// Asking another node would not help the client of a forwarded request: each one sends it here.
 	if wasForwarded(r) {
 		return newProblem(http.StatusForbidden,
-			"Node %d, the leader, runs with --http=read; restart it with --http=full.", s.config.NodeID)
+			"Node %d, the active controller, runs with --http=read; restart it with --http=full.", s.config.NodeID)
 	}
 	return newProblem(http.StatusForbidden,
 		"Node %d runs with --http=read; ask another node, or restart this one with --http=full.", s.config.NodeID)

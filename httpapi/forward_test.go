@@ -130,7 +130,7 @@ func TestFollowerForwardsChangesToTheLeader(t *testing.T) {
 func TestReadOnlyLeaderIsNamed(t *testing.T) {
 	leaderAddr := serving(t, testServer(func(c *Config) { c.ReadOnly = true }))
 	w := send(followerOf(t, leaderAddr), "POST", "/register_producer/101", "")
-	if detail := checkProblem(t, w, 403); !strings.Contains(detail, "Node 1, the leader, runs with --http=read") {
+	if detail := checkProblem(t, w, 403); !strings.Contains(detail, "Node 1, the active controller, runs with --http=read") {
 		t.Errorf("detail %q", detail)
 	}
 }

@@ -173,7 +173,7 @@ func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []s
 	// A page of another site could otherwise change the cluster through an operator's browser.
 	if err := s.crossOrigin.Check(r); err != nil {
 		return newProblem(http.StatusForbidden,
-			"A web page of another site sent this request: %v. Use a tool such as curl instead.", err)
+			"A web page on another site sent this request: %v. Use a tool such as curl instead.", err)
 	}
 	return checkQuery(r, queryNames)
 }

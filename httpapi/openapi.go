@@ -82,10 +82,10 @@ var statusDescriptions = map[int]string{
 	http.StatusForbidden:             "A permission is missing, or this node refuses the request.",
 	http.StatusNotFound:              "The request names something that does not exist.",
 	http.StatusRequestTimeout:        "The body did not arrive in time.",
-	http.StatusConflict:              "The request conflicts with the present state.",
+	http.StatusConflict:              "The request conflicts with the current state.",
 	http.StatusRequestEntityTooLarge: "The body exceeds 1 MiB.",
 	http.StatusTooManyRequests:       "The caller has exceeded a quota.",
-	http.StatusInternalServerError:   "The controller has failed; its log has the cause.",
+	http.StatusInternalServerError:   "Internal error; see the controller's log.",
 	http.StatusServiceUnavailable:    "Nothing was changed. Retry in a moment, or ask another node.",
 	http.StatusGatewayTimeout:        "The outcome is unknown. Check it before a retry.",
 }

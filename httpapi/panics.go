@@ -50,5 +50,5 @@ func (s *Server) failAfterPanic(w middleware.WrapResponseWriter, r *http.Request
 		panic(http.ErrAbortHandler)
 	}
 	writeProblem(w, kafkaProblem(kerr.UnknownServerError,
-		"This node has failed on the request because of a bug; its log has the details. "+checkOutcome))
+		"The request failed because of a bug; this node's log has the details. "+checkOutcome))
 }

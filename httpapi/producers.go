@@ -11,7 +11,7 @@ import (
 
 // producerIDsJSON says which producer ids have been given out.
 type producerIDsJSON struct {
-	NextProducerID int64               `json:"nextProducerId" doc:"The first id that no block has had yet."`
+	NextProducerID int64               `json:"nextProducerId" doc:"The next unallocated producer id."`
 	Blocks         []producerBlockJSON `json:"blocks" doc:"The last block of each broker. Snapshots do not keep these, so a restarted node may know fewer."`
 }
 

@@ -75,7 +75,7 @@ func TestReadsOfAnEmptyCluster(t *testing.T) {
 func TestNodeWithoutMetadataRefusesReads(t *testing.T) {
 	fake := &fakeController{image: new(image.Image), standby: true, leader: 3}
 	for message, ready := range map[string]error{
-		"Ask node 3":                           nil,
+		"node 3":                               nil,
 		"no leader is known. Ask another node": errors.New("no leader is known"),
 	} {
 		s := testServer(func(c *Config) {

@@ -67,7 +67,7 @@ func (s *Server) statusRoutes() []route {
 		method:          "GET",
 		pattern:         "/v1/health",
 		summary:         "Check the health of the cluster",
-		description:     "The status is 200 whatever the verdict, also without a majority.",
+		description:     "The status is 200 for every verdict, even during quorum loss.",
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getHealth),
 		responses:       jsonOf[Health](),
@@ -88,7 +88,7 @@ func (s *Server) statusRoutes() []route {
 		summary: "Ask whether brokers and controllers can stop together",
 		parameters: []param{{
 			name:        "ids",
-			description: "Node ids, with commas between them.",
+			description: "Comma-separated node ids.",
 			required:    true,
 			schema:      commaSeparated(nodeIDPattern),
 		}},
@@ -110,12 +110,12 @@ type healthInput struct {
 }
 
 // gatherHealthInput asks the members of the quorum for their facts, and adds what this node knows.
-func (s *Server) gatherHealthInput(r *http.Request, survey func(context.Context) (Facts, error)) (healthInput, error) {
-	if survey == nil {
+func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Context) (Facts, error)) (healthInput, error) {
+	if collectFacts == nil {
 		return healthInput{}, newProblem(http.StatusServiceUnavailable,
-			"This node is not set up to ask the other controllers for their state, so it cannot judge the cluster.")
+			"This node is not configured to query the other controllers, so it cannot check the cluster's health.")
 	}
-	facts, err := survey(r.Context())
+	facts, err := collectFacts(r.Context())
 	if err != nil {
 		return healthInput{}, err
 	}
@@ -196,7 +196,7 @@ func partitionToExplain(r *http.Request) (int32, *problem) {
 	text := query.Get("partition")
 	partition, ok := parseUnsignedID(text)
 	if !ok {
-		return 0, badRequest("%s is not a partition; use a number from 0 on.", quoted(text))
+		return 0, badRequest("%s is not a partition; use an integer of 0 or more.", quoted(text))
 	}
 	return partition, nil
 }
@@ -207,11 +207,11 @@ func (s *Server) getCanStop(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
-	survey := s.config.Facts
+	collectFacts := s.config.Facts
 	if s.config.Shadow != nil {
-		survey = s.config.Shadow.StopFacts
+		collectFacts = s.config.Shadow.StopFacts
 	}
-	input, err := s.gatherHealthInput(r, survey)
+	input, err := s.gatherHealthInput(r, collectFacts)
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func parseNodeIDs(list string) ([]int32, *problem) {
 	for text := range strings.SplitSeq(list, ",") {
 		id, ok := parseUnsignedID(text)
 		if !ok {
-			return nil, badRequest("%s is not a node id; name brokers and controllers as in ?ids=101,102.", quoted(text))
+			return nil, badRequest("%s is not a node id; list brokers and controllers as in ?ids=101,102.", quoted(text))
 		}
 		ids = append(ids, id)
 	}

@@ -26,8 +26,8 @@ import (
 type partitionJSON struct {
 	PartitionID            int32          `json:"partitionId"`
 	Leader                 int32          `json:"leader" doc:"The broker that leads the partition, or -1 if none does."`
-	LeaderEpoch            int32          `json:"leaderEpoch" doc:"A number that grows with each change that sets the leader."`
-	PartitionEpoch         int32          `json:"partitionEpoch" doc:"A number that grows with each change of the partition."`
+	LeaderEpoch            int32          `json:"leaderEpoch" doc:"The leader epoch. It increases with each change that sets the leader."`
+	PartitionEpoch         int32          `json:"partitionEpoch" doc:"The partition epoch. It increases with each change to the partition."`
 	Replicas               []int32        `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
 	ISR                    []int32        `json:"isr" doc:"The replicas that are in sync with the leader."`
 	AddingReplicas         []int32        `json:"addingReplicas" doc:"The replicas that a running reassignment adds."`

@@ -107,7 +107,7 @@ func topicFilterParameters() []param {
 	statePattern := "(" + strings.Join(stateNames(), "|") + ")"
 	return []param{{
 		name:        "state",
-		description: "Only topics in one of these states, with commas between them.",
+		description: "Only topics in one of these comma-separated states.",
 		schema:      commaSeparated(statePattern),
 	}, {
 		name:        "broker",

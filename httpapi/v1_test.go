@@ -282,7 +282,7 @@ func TestOlderLeaderIsNotAMissingTopic(t *testing.T) {
 	older := httptest.NewServer(http.HandlerFunc(notFound))
 	defer older.Close()
 	w := send(followerOf(t, older.Listener.Addr().String()), "DELETE", "/v1/topics/t", "")
-	if detail := checkProblem(t, w, 503); !strings.Contains(detail, "Node 1, the leader, runs an older version") {
+	if detail := checkProblem(t, w, 503); !strings.Contains(detail, "Node 1, the active controller, runs an older version") {
 		t.Error(detail)
 	}
 }

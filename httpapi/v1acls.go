@@ -115,7 +115,7 @@ type aclBindingJSON struct {
 	ResourceType   string `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
 	ResourceName   string `json:"resourceName" doc:"The name or the prefix of those resources. A literal * stands for all."`
 	PatternType    string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix."`
-	Principal      string `json:"principal" doc:"Whom the ACL applies to, such as User:alice. User:* stands for everybody."`
+	Principal      string `json:"principal" doc:"The principal that the ACL applies to, such as User:alice. User:* stands for everybody."`
 	Host           string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or * for any."`
 	Operation      string `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
 	PermissionType string `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
@@ -261,8 +261,8 @@ type createACLBody struct {
 	ResourceType   string  `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
 	ResourceName   string  `json:"resourceName" doc:"A name or a prefix. A literal * stands for all resources, and the cluster is called kafka-cluster."`
 	PatternType    *string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix. The default is LITERAL."`
-	Principal      string  `json:"principal" doc:"Whom the ACL applies to, such as User:alice. User:* stands for everybody."`
-	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. An IPv6 address matches only as Java writes it, such as 0:0:0:0:0:0:0:1."`
+	Principal      string  `json:"principal" doc:"The principal that the ACL applies to, such as User:alice. User:* stands for everybody."`
+	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. An IPv6 address matches only in Java's format, such as 0:0:0:0:0:0:0:1."`
 	Operation      string  `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
 	PermissionType string  `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
 }

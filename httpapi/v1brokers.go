@@ -27,7 +27,7 @@ func (s *Server) brokerRoutes() []route {
 		method:        "GET",
 		pattern:       "/v1/brokers",
 		summary:       "List brokers",
-		description:   "The list has all registered brokers, also the fenced ones, sorted by id.",
+		description:   "The list has all registered brokers, including fenced brokers, sorted by id.",
 		parameters:    pageParameters("Only brokers with this id, or with this text in their rack or a host.", cursor),
 		needsDescribe: true,
 		read:          s.listBrokers,
@@ -54,8 +54,8 @@ func (s *Server) brokerRoutes() []route {
 // brokerPageJSON is the response to GET /v1/brokers.
 type brokerPageJSON struct {
 	pageJSON
-	TotalReplicas int                 `json:"totalReplicas" doc:"The replicas on the matching brokers of all pages."`
-	TotalLeaders  int                 `json:"totalLeaders" doc:"The partitions that the matching brokers of all pages lead."`
+	TotalReplicas int                 `json:"totalReplicas" doc:"The total replicas on the matching brokers, across all pages."`
+	TotalLeaders  int                 `json:"totalLeaders" doc:"The total partitions that the matching brokers lead, across all pages."`
 	Brokers       []brokerSummaryJSON `json:"brokers" doc:"The brokers of this page."`
 }
 
@@ -223,7 +223,7 @@ func idText(id int32) string { return strconv.Itoa(int(id)) }
 type brokerDetailJSON struct {
 	brokerSummaryJSON
 	Offset          int64          `json:"offset" doc:"The response shows the metadata up to this offset."`
-	BrokerEpoch     int64          `json:"brokerEpoch" doc:"The number of this registration. Each new one of the broker has a higher number."`
+	BrokerEpoch     int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
 	IncarnationID   records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
 	Features        []featureRange `json:"features" doc:"The feature levels that the broker supports."`
 	LogDirs         []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`

@@ -180,7 +180,7 @@ func checkNoPlaceholder(values map[string]*string) *problem {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		placeholder := query.PublicConfig(image.ConfigBroker, name, "") // It stays empty for a config that is no secret.
 		if placeholder != "" && valueOr(values[name], "") == placeholder {
-			return badRequest("The config %s is %s, which only stands for a secret in responses; "+
+			return badRequest("The config %s is %s, which is only a placeholder for secrets in responses; "+
 				"send the real value, or leave the config out.", quoted(name), quoted(placeholder))
 		}
 	}

@@ -32,7 +32,7 @@ func (s *Server) electionRoutes() []route {
 	return []route{{
 		method:      "POST",
 		pattern:     "/v1/elections",
-		summary:     "Elect preferred leaders, or any for offline partitions",
+		summary:     "Run preferred or unclean leader elections",
 		description: "It needs the permission Alter on the cluster. The status is 200 even if some elections fail.",
 		change:      changeOrPreviewBy(s.elect),
 	}}
@@ -54,11 +54,11 @@ func (body electBody) isPreview() bool { return isTrue(body.Unclean) && !isTrue(
 // electionsJSON is the response.
 type electionsJSON struct {
 	DryRun     bool           `json:"dryRun" doc:"If true, nothing has changed, and the other fields say what would happen."`
-	Elected    int            `json:"elected" doc:"The number of partitions that have got a new leader."`
-	Failed     int            `json:"failed" doc:"The number of partitions that needed an election, and have got no new leader."`
+	Elected    int            `json:"elected" doc:"The number of partitions that got a new leader."`
+	Failed     int            `json:"failed" doc:"The number of partitions that needed an election but got no new leader."`
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
 	Waiting    int            `json:"waiting" doc:"The failed elections whose preferred leader may soon have all records."`
-	WaitMillis int64          `json:"waitMillis" doc:"The milliseconds after which to repeat the request for the waiting ones."`
+	WaitMillis int64          `json:"waitMillis" doc:"How many milliseconds to wait before retrying the waiting elections."`
 
 	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
 }
@@ -378,7 +378,7 @@ func describeRisk(before image.Partition, leader int32) string {
 		return ""
 	}
 	if len(complete) == 0 {
-		return "No replica is known to have all acknowledged records. Those that the new leader lacks are lost."
+		return "No replica is known to have all acknowledged records. Records that the new leader does not have are lost."
 	}
 
 	var names []string
@@ -386,5 +386,5 @@ func describeRisk(before image.Partition, leader int32) string {
 		names = append(names, idText(id))
 	}
 	return "The new leader was out of sync, and only broker " + strings.Join(names, " or ") +
-		" is known to have all acknowledged records. Those that the new leader lacks are lost."
+		" is known to have all acknowledged records. Records that the new leader does not have are lost."
 }

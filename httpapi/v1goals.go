@@ -130,9 +130,9 @@ func voterAddresses(img *image.Image) []string {
 
 // goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
-	Add          goalList `json:"add,omitempty" doc:"Goals to set, beside those that are stored."`
+	Add          goalList `json:"add,omitempty" doc:"Goals to add to the stored goals."`
 	Undo         goalList `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
-	Rate         *int64   `json:"rate,omitempty" doc:"Bytes a second that each broker may receive."`
+	Rate         *int64   `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
 	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"The percentage of a log directory that moves may fill."`
 	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that take no writes while they move."`
 	Partial      *bool    `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
@@ -154,7 +154,7 @@ func (body goalsBody) isPreview() bool { return !isTrue(body.Store) }
 func (body goalsBody) toChange() (query.GoalChange, *problem) {
 	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
 	if body.Rate != nil && *body.Rate <= 0 {
-		return query.GoalChange{}, badRequest("The field rate must be positive; it counts bytes a second.")
+		return query.GoalChange{}, badRequest("The field rate must be positive; its unit is bytes/s.")
 	}
 	if body.DiskLimit != nil && *body.DiskLimit <= 0 {
 		return query.GoalChange{}, badRequest("The disk limit must be a percentage, such as 90.")

@@ -75,7 +75,7 @@ func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
 		t.Errorf("status %d with %d moves: %v", w.Code, len(p.Assignments), err)
 	}
 	standby.leader = -1
-	if detail := checkProblem(t, get(s, "/v1/goals"), 503); !strings.Contains(detail, "No leader") {
+	if detail := checkProblem(t, get(s, "/v1/goals"), 503); !strings.Contains(detail, "no active controller") {
 		t.Error(detail)
 	}
 }

@@ -29,7 +29,7 @@ func (s *Server) policyRoutes() []route {
 	}, {
 		method:      "POST",
 		pattern:     "/v1/policies",
-		summary:     "Change policies, protect or exempt topics, or hold automatic moves off",
+		summary:     "Change policies, protect or exempt topics, or set a maintenance window",
 		description: "It needs Alter and AlterConfigs on the cluster. It changes all or nothing, and is safe to repeat.",
 		change:      changeBy(s.changePolicies),
 	}, {
@@ -88,7 +88,7 @@ type policiesBody struct {
 	Unprotect patternList  `json:"unprotect,omitempty" doc:"Names and patterns to remove, written exactly as they were protected."`
 	Exempt    patternList  `json:"exempt,omitempty" doc:"Topics that no policy may move: names, or patterns with * and ?."`
 	Unexempt  patternList  `json:"unexempt,omitempty" doc:"Names and patterns to remove, written exactly as they were exempted."`
-	Hold      *string      `json:"hold,omitempty" doc:"A time such as 2h in which no automatic move starts, or off to end it."`
+	Hold      *string      `json:"hold,omitempty" doc:"The length of a maintenance window, such as 2h, or off to end it. No automatic move starts during the window."`
 }
 
 // toChange returns the change in the controller's terms.
@@ -192,7 +192,7 @@ func (v viewer) policyNotes(body policiesBody, before query.Policies) []string {
 // trialBody is the body of POST /v1/policies/try.
 type trialBody struct {
 	Set  configValues `json:"set,omitempty" doc:"Other values to try, by policy name."`
-	Dead idList       `json:"dead,omitempty" doc:"Brokers that count as dead."`
+	Dead idList       `json:"dead,omitempty" doc:"Brokers to treat as dead in the preview."`
 }
 
 func (trialBody) isPreview() bool { return true }

@@ -69,7 +69,7 @@ func (s *Server) topicRoutes() []route {
 // topicPageJSON is the response to GET /v1/topics.
 type topicPageJSON struct {
 	pageJSON
-	TotalPartitions int                `json:"totalPartitions" doc:"The partitions of the matching topics of all pages."`
+	TotalPartitions int                `json:"totalPartitions" doc:"The total partitions of the matching topics, across all pages."`
 	Topics          []topicSummaryJSON `json:"topics" doc:"The topics of this page."`
 }
 
@@ -81,7 +81,7 @@ type topicSummaryJSON struct {
 	NumPartitions             int          `json:"numPartitions" doc:"The number of its partitions."`
 	ReplicationFactor         int          `json:"replicationFactor" doc:"The replication factor of partition 0."`
 	OfflinePartitions         int          `json:"offlinePartitions" doc:"The partitions without a leader."`
-	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The partitions whose ISR lacks a replica."`
+	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The number of under-replicated partitions."`
 
 	State             health.State `json:"state" doc:"The state of its worst partition, as in /v1/why."`
 	PartitionsInState int          `json:"partitionsInState" doc:"The number of its partitions that are in that state."`

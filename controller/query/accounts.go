@@ -71,6 +71,12 @@ func (c Condition) Known() bool {
 	return false
 }
 
+// IsRecoveringLogs reports whether a broker sends heartbeats and stays fenced. It applies no metadata while it recovers its
+// logs, so it may count as lagging.
+func IsRecoveringLogs(b *image.Broker, condition Condition) bool {
+	return b.Fenced && (condition == Starting || condition == Lagging)
+}
+
 // RefusedBroker is a broker that a controller has lately refused. Controllers exchange it as JSON.
 type RefusedBroker struct {
 	ID     int32  `json:"id"`

@@ -89,7 +89,7 @@ func TestStatusExplainsFaults(t *testing.T) {
 	}, {
 		says{"can-stop 2", 2, "STOP_LOSES_MAJORITY"},
 		q.Nodes[1].Kill,
-		[]says{{"status", 2, "Only 1 of 3 voters answers"}, {"why pair", 1, "The controllers have no leader"}},
+		[]says{{"status", 2, "Only 1 of 3 voters answers"}, {"why pair", 1, "no active controller"}},
 	}} {
 		expect(step.before.command, step.before.code, step.before.fragment)
 		step.fault()

@@ -30,7 +30,7 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 	}
 
 	const cause = "Rack east (10 brokers) and broker 103 (rack north) are down."
-	const cure = "The return of broker 103 (rack north) would end the failure."
+	const cure = "Bring back broker 103 (rack north) to restore writes."
 	out, _ := harness.RunYakt(t, "status", "--server", y.Addr, "--timeout", "2m") // The exit code is that of a failure.
 	t.Log(out)
 	if !strings.HasPrefix(out, "FAILURE: "+cause+"\n"+cure) || strings.Count(out, "Start broker") != 1 {
@@ -42,8 +42,8 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 	c.waitText(t, "#verdict", cause, cure)
 	c.waitFor(t, "document.body.innerText.match(/Start broker/g).length", "1")
 	c.waitText(t, "#history .heading", "GMT+9")
-	c.waitText(t, `#brokers [data-key="rack east"]`, "0 of 10 serving")
-	c.waitText(t, `#brokers [data-key="rack north"]`, "9 of 10 serving")
+	c.waitText(t, `#brokers [data-key="rack east"]`, "0 of 10 healthy")
+	c.waitText(t, `#brokers [data-key="rack north"]`, "9 of 10 healthy")
 
 	const listedTopics = "[...document.querySelectorAll('#topics tbody tr')].map(e => e.dataset.key).join()"
 	for _, step := range []struct{ column, want string }{

@@ -221,10 +221,10 @@ func TestPageFollowsADrain(t *testing.T) {
 
 	yakt("drain", "101", "--yes")
 	c.waitText(t, "#balance", "Drain broker 101", "0 of 3 replicas copied", "Moving now: 2 partitions",
-		"from broker 101 to broker 102", "not told their sizes")
+		"from broker 101 to broker 102", "cannot fetch partition sizes")
 	c.waitText(t, `#balance [data-key="101"]`, "3 →\u00a00")
 	c.waitFor(t, `document.querySelector('#balance [data-key="102"] meter.goal').value`, "1")
-	c.waitText(t, "#checks", "GOALS_RUNNING", "The balancer works on drain 101.") // only #balance has the figures
+	c.waitText(t, "#checks", "GOALS_RUNNING", "drain 101.") // only #balance has the figures
 	c.waitText(t, `#brokers [data-key="101"]`, "Draining")
 	c.waitText(t, `#brokers [data-key="102"]`, "Active")
 	c.waitText(t, "#events", "The goal to drain broker 101 was set")
@@ -331,7 +331,7 @@ func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
 
 			c.open(t, "https://"+y.Addr+"/")
 			c.waitVerdict(t, "No permission")
-			c.waitText(t, "#brokers", "You may not see this")
+			c.waitText(t, "#brokers", "You are not authorized to see this")
 
 			grant := kmsg.NewPtrCreateACLsRequest()
 			grant.Version = 3

@@ -89,7 +89,7 @@ func TestSecretConfigsAreNeverShown(t *testing.T) {
 		{"PATCH", clusterConfigs, `{"configs":{"a/b c%":"hunter2"}}`, 200, hidden},
 		{"GET", brokerConfigs, "", 200, hidden},
 		{"GET", clusterConfigs, "", 200, hidden},
-		{"PATCH", brokerConfigs, `{"configs":{` + hidden + `}}`, 400, "only stands for a secret"},
+		{"PATCH", brokerConfigs, `{"configs":{` + hidden + `}}`, 400, "placeholder for secrets"},
 		{"PATCH", brokerConfigs, `{"configs":{"ssl.key.password":"hunter2"}}`, 400, "Only a broker can check"},
 		{"PATCH", clusterConfigs, `{"configs":{"ssl.key.password":"hunter2"}}`, 400, "cannot be a default"},
 		{"PATCH", "/v1/brokers/1/configs", `{"configs":{"ssl.key.password":"hunter2"}}`, 400, "is a controller"},

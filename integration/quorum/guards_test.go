@@ -193,7 +193,7 @@ func TestStatusSaysWhatToDoAboutCopies(t *testing.T) {
 	copied.Args = []string{"-i", "3", "-e", strings.Join(originalList[:2], ",")}
 	copied.Launch()
 	awaitStatus(t, copied, `CONTROLLER_NOT_ADMITTED(?s:.*)list only the new addresses`)
-	awaitStatus(t, original.Nodes[0], `CONTROLLER_COPY(?s:.*)Stop a node that runs on a copy`)
+	awaitStatus(t, original.Nodes[0], `CONTROLLER_COPY(?s:.*)Stop the clone`)
 
 	copied.Stop(t)
 	copied.Args = ownFile

@@ -20,7 +20,7 @@ import (
 // Standing says what an election may expect of a broker, without the evidence that a term gathers.
 func (cfg *Config) Standing(b *image.Broker, now time.Time) bestlog.Standing {
 	condition := cfg.Condition(b, now)
-	standing := bestlog.Standing{Askable: !b.Manual() && cfg.CanAsk(b) == nil, Starting: isRecovering(b, condition)}
+	standing := bestlog.Standing{Askable: !b.Manual() && cfg.CanAsk(b) == nil, Starting: query.IsRecoveringLogs(b, condition)}
 	switch condition {
 	case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
 		standing.Runs = true

@@ -36,18 +36,12 @@ type startup struct {
 	finished bool
 }
 
-// isRecovering reports whether a broker sends heartbeats and stays fenced. It applies no metadata while it recovers its
-// logs, so it may count as lagging.
-func isRecovering(b *image.Broker, condition query.Condition) bool {
-	return b.Fenced && (condition == query.Starting || condition == query.Lagging)
-}
-
 // observe takes the state of a broker into account. Each round calls it.
 //
 // A start outlasts a silence of up to a session, since a busy disk can delay heartbeats. Once the broker is unfenced, it has
 // yet to open its listeners, so it keeps its standing for one more timeout. The wait for it would otherwise be in vain.
 func (all startups) observe(b *image.Broker, condition query.Condition, limits Limits, now time.Time) {
-	if isRecovering(b, condition) {
+	if query.IsRecoveringLogs(b, condition) {
 		all[b.ID] = startup{epoch: b.Epoch, heardAt: now}
 		return
 	}

@@ -50,9 +50,9 @@ type meaning struct {
 
 // brokerMeanings has each condition of a broker that this release knows.
 var brokerMeanings = map[query.Condition]meaning{
-	query.Serving:          {"serves", noAction},
+	query.Serving:          {"is healthy", noAction},
 	failedDisk:             {"has a failed log directory", RepairDisk},
-	query.Unheard:          {"has not yet shown the active controller that it serves", Wait},
+	query.Unheard:          {"has not been confirmed healthy by the active controller yet", Wait},
 	query.Disconnected:     {"has closed its connections to the active controller", Reconnect},
 	sharedAddress:          {"advertises the address of another node", FixAddress},
 	query.Fenced:           {"is fenced", Start},
@@ -60,28 +60,28 @@ var brokerMeanings = map[query.Condition]meaning{
 	query.Stopping:         {"is shutting down", Start},
 	query.Crashed:          {"has crashed", Start},
 	query.Silent:           {"has stopped sending heartbeats", Reconnect},
-	query.Lagging:          {"sends heartbeats, but lacks current metadata", Reconnect},
-	query.KnowsLostRecords: {"knows records that are lost, and gets no metadata", ResetMetadata},
+	query.Lagging:          {"sends heartbeats, but is behind on metadata", Reconnect},
+	query.KnowsLostRecords: {"has a metadata log that is ahead of the quorum's", ResetMetadata},
 }
 
 // controllerMeanings has each condition of a controller.
 var controllerMeanings = map[query.Condition]meaning{
-	query.Serving:  {"serves", noAction},
+	query.Serving:  {"is healthy", noAction},
 	unreachable:    {"does not answer", Start},
-	loginFails:     {"runs, but the authentication between the controllers fails", MatchCredentials},
-	query.Starting: {"is starting, or waits for its quorum", AskReadiness},
+	loginFails:     {"is running, but authentication between the controllers fails", MatchCredentials},
+	query.Starting: {"is starting or waiting for its quorum", AskReadiness},
 	otherCluster:   {"belongs to another cluster", Rejoin},
 	joining:        {"does not vote yet", Wait},
 	behind:         {"has not caught up", Wait},
-	noLeader:       {"knows no leader", Wait},
+	noLeader:       {"has not found an active controller", Wait},
 	diskFull:       {"has a full disk", FreeDisk},
 	expired:        {"has an expired certificate", RenewCertificate},
-	setAside:       {"is set aside, and takes no part in the quorum", SetAside},
-	stuck:          {"is stuck, and makes no progress", CheckDisk},
-	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
+	setAside:       {"is quarantined and takes no part in the quorum", SetAside},
+	stuck:          {"is stuck and makes no progress", CheckDisk},
+	cutOff:         {"has no working connections to a majority of the voters", RepairCalls},
 	emptyDirectory: {"has an empty data directory", AskReadiness},
-	otherDirectory: {"runs on another data directory", ReplaceDirectory},
-	outdatedLog:    {"has an old log, and does not know the present members", ListMembers},
+	otherDirectory: {"is running on a different data directory", ReplaceDirectory},
+	outdatedLog:    {"has an outdated log that is missing the current members", ListMembers},
 }
 
 // classifyBrokers decides for each registered broker whether it serves, and stores the results in the cluster.
@@ -146,7 +146,7 @@ func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 	}
 
 	// The broker's heartbeats do not show whether clients reach it, or the other node with its address.
-	if observed.Serves() && c.sharedAddresses[b.ID] != "" && c.facts.surveyed() {
+	if observed.Serves() && c.sharedAddresses[b.ID] != "" && c.facts.wereCollected() {
 		return sharedAddress
 	}
 	return observed
@@ -154,9 +154,9 @@ func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 
 // observedCondition returns what the facts say about an unfenced broker, or "" if they say nothing.
 func (c *cluster) observedCondition(b *image.Broker) query.Condition {
-	// A broker that was registered by hand has no process, and without a survey nobody was asked. In both cases
+	// A broker that was registered by hand has no process, and the zero Facts have no evidence. In both cases
 	// the image is all that there is to go by.
-	if b.Manual() || !c.facts.surveyed() {
+	if b.Manual() || !c.facts.wereCollected() {
 		return query.Serving
 	}
 	if c.knowsLostRecords(b.ID) {

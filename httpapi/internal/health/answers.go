@@ -80,49 +80,49 @@ const (
 
 // Source says which node has given an answer, and how current its metadata was.
 type Source struct {
-	NodeID   int32     `json:"nodeId" doc:"This is the id of the node that has answered."`
-	LeaderID int32     `json:"leaderId" doc:"This is the id of the quorum's leader, or -1 if the node has no majority."`
+	NodeID   int32     `json:"nodeId" doc:"The id of the responding node."`
+	LeaderID int32     `json:"leaderId" doc:"The id of the quorum's leader, or -1 if the node cannot reach a majority."`
 	Offset   int64     `json:"offset" doc:"The node's metadata ends at this offset. It is 0 if the node has none."`
-	Time     time.Time `json:"time" doc:"This is when the node has made the answer, by its own clock."`
-	Stale    bool      `json:"stale" doc:"If true, the node may lack the newest metadata."`
+	Time     time.Time `json:"time" doc:"The time of the response, by the node's clock."`
+	Stale    bool      `json:"stale" doc:"If true, the node's metadata may be out of date."`
 	Shadow   bool      `json:"shadow,omitzero" doc:"If true, a shadow of Apache's controllers has answered. Its node id is -1."`
 }
 
 // Report is the health of a cluster, as Status returns it.
 type Report struct {
-	Verdict   Severity `json:"verdict" enum:"ok,warning,failure" doc:"This is the severity of the worst check. Notes leave it ok."`
-	Summary   string   `json:"summary" doc:"This is the summary of the worst check, or says that the cluster is healthy."`
+	Verdict   Severity `json:"verdict" enum:"ok,warning,failure" doc:"The severity of the worst check. Notes count as ok."`
+	Summary   string   `json:"summary" doc:"The summary of the worst check, or a statement that the cluster is healthy."`
 	ClusterID string   `json:"clusterId"`
 	Source
-	Checks      []Check      `json:"checks" doc:"These checks have found something. The worst come first."`
-	Controllers []Controller `json:"controllers" doc:"These are the members of the quorum."`
-	Brokers     []Broker     `json:"brokers" doc:"These are all registered brokers, sorted by id."`
-	Disks       []query.Disk `json:"disks" doc:"These are the log directories that the brokers report, sorted by broker."`
-	Counts      Counts       `json:"counts" doc:"These numbers cover the whole cluster, also topics that the caller may not describe."`
-	Partitions  []Partition  `json:"partitions" doc:"These partitions are in trouble. The worst come first."`
+	Checks      []Check      `json:"checks" doc:"The raised checks, worst first."`
+	Controllers []Controller `json:"controllers" doc:"The members of the quorum."`
+	Brokers     []Broker     `json:"brokers" doc:"All registered brokers, sorted by id."`
+	Disks       []query.Disk `json:"disks" doc:"The log directories that the brokers report, sorted by broker."`
+	Counts      Counts       `json:"counts" doc:"Totals for the whole cluster, including topics that the caller may not describe."`
+	Partitions  []Partition  `json:"partitions" doc:"The unhealthy partitions, worst first."`
 
-	MetadataVersion string           `json:"metadataVersion" doc:"This names the level of metadata.version. It is empty without metadata."`
-	Features        map[string]int16 `json:"features" doc:"These are the levels of the features that are on, by name."`
+	MetadataVersion string           `json:"metadataVersion" doc:"The name of the metadata.version level. Empty if the node has no metadata."`
+	Features        map[string]int16 `json:"features" doc:"The levels of the features that are on, by name."`
 
-	Overview Overview `json:"overview,omitzero" doc:"This arranges the report for people. An earlier release lacks it."`
+	Overview Overview `json:"overview,omitzero" doc:"The report arranged for display. Missing in older releases."`
 }
 
 // Check is what one check has found, with its remedy.
 type Check struct {
-	Code     string   `json:"code" doc:"This stable code names the check, such as PARTITIONS_OFFLINE."`
+	Code     string   `json:"code" doc:"The check's stable code, such as PARTITIONS_OFFLINE."`
 	Severity Severity `json:"severity" enum:"note,warning,failure" doc:"A failure means that some requests fail, a warning that someone should act, and a note neither."`
-	Summary  string   `json:"summary" doc:"This says in words what the check has found."`
-	Objects  []Object `json:"objects" doc:"These are the first 100 things that the check has found."`
-	Total    int      `json:"total" doc:"The check has found this many things, including those that are not listed."`
-	Remedy   string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
-	Steps    []Step   `json:"steps" doc:"These are the steps of the remedy, for programs. All of them are necessary."`
+	Summary  string   `json:"summary" doc:"What the check found."`
+	Objects  []Object `json:"objects" doc:"The first 100 affected objects."`
+	Total    int      `json:"total" doc:"The number of affected objects, including unlisted ones."`
+	Remedy   string   `json:"remedy" doc:"The steps as text. Empty if there is nothing to do."`
+	Steps    []Step   `json:"steps" doc:"The steps of the remedy, for scripts. All are required."`
 }
 
 // Step is a part of a remedy. All steps of a remedy are necessary.
 type Step struct {
-	Action Action  `json:"action" doc:"This stable code says what to do, such as start or wait."`
-	Kind   string  `json:"kind" doc:"The ids are of this kind: broker or controller. It is empty if the step concerns no node."`
-	IDs    []int32 `json:"ids" doc:"The step concerns the nodes with these ids."`
+	Action Action  `json:"action" doc:"The action's stable code, such as start or wait."`
+	Kind   string  `json:"kind" doc:"The kind of node: broker or controller. Empty if the step concerns no node."`
+	IDs    []int32 `json:"ids" doc:"The ids of the nodes that the step applies to."`
 }
 
 // Service says whether a node serves, which means that recent evidence shows it to do its work.
@@ -137,31 +137,31 @@ const (
 
 // Account is all that is known about whether a node serves.
 type Account struct {
-	State  Service         `json:"state" enum:"serves,does-not-serve,unknown" doc:"A node serves if recent evidence shows that it does its work. Without evidence it is unknown."`
-	Reason query.Condition `json:"reason" doc:"This stable code, such as fenced, says why. It is serving if all is well."`
-	Detail string          `json:"detail" doc:"This gives the reason in words."`
+	State  Service         `json:"state" enum:"serves,does-not-serve,unknown" doc:"Whether the node is healthy (serves), unhealthy (does-not-serve) or unknown, based on recent evidence."`
+	Reason query.Condition `json:"reason" doc:"A stable code for the reason, such as fenced. A healthy node has serving."`
+	Detail string          `json:"detail" doc:"The reason as text."`
 }
 
 // Broker is a registered broker.
 type Broker struct {
-	ID int32 `json:"id" doc:"This is the broker's node.id."`
+	ID int32 `json:"id" doc:"The broker's node.id."`
 	Account
 }
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting,acl,quota" doc:"This says what kind of thing the name stands for."`
-	Name   string `json:"name" doc:"The name is a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature, a setting, an ACL or the entity of a quota."`
-	Detail string `json:"detail" doc:"This says what the check has found about it."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting,acl,quota" doc:"The kind of object."`
+	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature, a setting, an ACL or the entity of a quota."`
+	Detail string `json:"detail" doc:"What the check found about the object."`
 }
 
 // Controller is a member of the quorum.
 type Controller struct {
-	ID        int32  `json:"id" doc:"This is the controller's node.id."`
-	Address   string `json:"address" doc:"This is the controller's HOST:PORT."`
-	Role      string `json:"role" enum:"leader,voter,observer" doc:"An observer copies the log, but does not vote yet."`
-	Version   string `json:"version" doc:"This names the controller's release and commit. It is empty if the controller has not told them."`
-	Lag       int64  `json:"lag" doc:"The controller is this many records behind. It is -1 if that is unknown."`
+	ID        int32  `json:"id" doc:"The controller's node.id."`
+	Address   string `json:"address" doc:"The controller's HOST:PORT."`
+	Role      string `json:"role" enum:"leader,voter,observer" doc:"An observer replicates the log, but does not vote yet."`
+	Version   string `json:"version" doc:"The controller's release and commit. Empty if not reported."`
+	Lag       int64  `json:"lag" doc:"The controller's lag in records, or -1 if unknown."`
 	Reachable bool   `json:"reachable" doc:"If true, the controller has just answered."`
 	CaughtUp  bool   `json:"caughtUp" doc:"If true, the controller had the whole log within the last few seconds."`
 	Account
@@ -169,15 +169,15 @@ type Controller struct {
 
 // Counts has the size of a cluster.
 type Counts struct {
-	Brokers        int `json:"brokers" doc:"This many brokers are registered."`
-	ActiveBrokers  int `json:"activeBrokers" doc:"This many brokers are known to serve."`
-	UnknownBrokers int `json:"unknownBrokers" doc:"For this many brokers it is unknown whether they serve."`
-	Topics         int `json:"topics" doc:"The cluster has this many topics."`
-	Partitions     int `json:"partitions" doc:"The cluster has this many partitions."`
-	Troubled       int `json:"troubled" doc:"This many partitions are under-replicated or worse."`
-	Uncertain      int `json:"uncertain" doc:"This many further partitions are in sync on a broker that may not serve."`
+	Brokers        int `json:"brokers" doc:"The number of registered brokers."`
+	ActiveBrokers  int `json:"activeBrokers" doc:"The number of healthy brokers."`
+	UnknownBrokers int `json:"unknownBrokers" doc:"The number of brokers whose state is unknown."`
+	Topics         int `json:"topics" doc:"The number of topics."`
+	Partitions     int `json:"partitions" doc:"The number of partitions."`
+	Troubled       int `json:"troubled" doc:"The number of partitions that are under-replicated or worse."`
+	Uncertain      int `json:"uncertain" doc:"The number of other partitions with an in-sync replica on a broker that may be unhealthy."`
 
-	SpareControllers int `json:"spareControllers" doc:"This many voters that serve may fail before no change is possible. It is negative if no majority serves."`
+	SpareControllers int `json:"spareControllers" doc:"How many more controller failures the quorum tolerates. Negative if no majority is healthy."`
 }
 
 // State says how a partition is doing. If several states apply, the partition has the worst of them.
@@ -205,40 +205,40 @@ const (
 type Partition struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
-	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok" doc:"This is the worst state that applies. The values are listed from the worst to the best."`
+	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok" doc:"The worst state that applies. The values are listed from the worst to the best."`
 	Severity  Severity `json:"severity" enum:"ok,warning,failure" doc:"A failure means that some requests for the partition fail, and a warning that someone should act."`
-	Reason    string   `json:"reason" doc:"This says in words why the partition is in its state."`
-	Remedy    string   `json:"remedy" doc:"This gives the steps in words. It is empty if there is nothing to do."`
-	Steps     []Step   `json:"steps" doc:"These are the steps of the remedy, for programs. All of them are necessary."`
+	Reason    string   `json:"reason" doc:"Why the partition is in this state."`
+	Remedy    string   `json:"remedy" doc:"The steps as text. Empty if there is nothing to do."`
+	Steps     []Step   `json:"steps" doc:"The steps of the remedy, for scripts. All are required."`
 
-	Leader   int32   `json:"leader" doc:"This broker leads the partition. It is -1 if there is no leader."`
-	Replicas []int32 `json:"replicas" doc:"These brokers hold the partition. The first is the preferred leader."`
-	ISR      []int32 `json:"isr" doc:"These replicas are in sync with the leader."`
-	ELR      []int32 `json:"eligibleLeaderReplicas" doc:"These replicas have left the ISR, but still have all records that were acknowledged with acks=all."`
-	MinISR   int     `json:"minIsr,omitzero" doc:"The minimum ISR size is missing if unknown, or if the caller may not describe configs."`
+	Leader   int32   `json:"leader" doc:"The leader's broker id, or -1 if there is none."`
+	Replicas []int32 `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
+	ISR      []int32 `json:"isr" doc:"The in-sync replicas."`
+	ELR      []int32 `json:"eligibleLeaderReplicas" doc:"The replicas that have left the ISR, but still have all records that were acknowledged with acks=all."`
+	MinISR   int     `json:"minIsr,omitzero" doc:"The effective min.insync.replicas. Missing if unknown, or if the caller may not describe configs."`
 
-	WaitsFor        []int32 `json:"waitsFor" doc:"These brokers have to return or catch up. For an offline partition one is enough, if it has shut down cleanly."`
-	UncleanElection string  `json:"uncleanElection,omitzero" doc:"This says what an unclean election would risk. Only offline partitions have it."`
-	LastChange      *Change `json:"lastChange,omitzero" doc:"This change has led to the state. Only /v1/why has it, and only if the history reaches back that far."`
+	WaitsFor        []int32 `json:"waitsFor" doc:"The brokers that must return or catch up. For an offline partition, one is enough if it shut down cleanly."`
+	UncleanElection string  `json:"uncleanElection,omitzero" doc:"What an unclean election would risk. Only for offline partitions."`
+	LastChange      *Change `json:"lastChange,omitzero" doc:"The change that caused the state. Only in /v1/why, and only if the history reaches back that far."`
 }
 
 // Change is an event of the history.
 type Change struct {
-	Time   time.Time `json:"time" doc:"The change was made at this time."`
-	Offset int64     `json:"offset" doc:"This is the place of the change in the metadata log."`
-	Cause  string    `json:"cause" doc:"This gives the cause of the change in words."`
-	Broker int32     `json:"broker" doc:"This broker has caused the change. It is -1 if no broker has."`
+	Time   time.Time `json:"time" doc:"The time of the change."`
+	Offset int64     `json:"offset" doc:"The change's offset in the metadata log."`
+	Cause  string    `json:"cause" doc:"The cause of the change."`
+	Broker int32     `json:"broker" doc:"The broker that caused the change, or -1."`
 }
 
 // Why explains the partitions of a topic, as Explain returns it.
 type Why struct {
-	Verdict Severity `json:"verdict" enum:"ok,warning,failure" doc:"This is the worst severity of the partitions. It is at least a warning if the metadata is stale."`
-	Summary string   `json:"summary" doc:"This says in words how the topic or the partition is doing."`
+	Verdict Severity `json:"verdict" enum:"ok,warning,failure" doc:"The worst severity of the partitions. It is at least a warning if the metadata is stale."`
+	Summary string   `json:"summary" doc:"The state of the topic or partition, as text."`
 	Topic   string   `json:"topic"`
 	Source
-	Partitions    []Partition `json:"partitions" doc:"This has the partition that was asked for. For a whole topic, it has the worst 100 that are not ok."`
-	Total         int         `json:"total" doc:"This counts those partitions, including the ones that are not listed."`
-	HistoryBegins time.Time   `json:"historyBegins,omitzero" doc:"The history reaches back to this time. It is only set if the last change of a partition is older."`
+	Partitions    []Partition `json:"partitions" doc:"The requested partition. For a whole topic, the worst 100 partitions that are not ok."`
+	Total         int         `json:"total" doc:"The number of such partitions, including unlisted ones."`
+	HistoryBegins time.Time   `json:"historyBegins,omitzero" doc:"The start of the event history. Set only if a partition's last change is older."`
 }
 
 // Answer says whether nodes can stop.
@@ -253,12 +253,12 @@ const (
 
 // Stop says what would happen if some nodes stopped together, as CanStop returns it.
 type Stop struct {
-	Answer      Answer  `json:"answer" enum:"yes,no,unknown" doc:"This says whether the nodes can stop together. It is unknown if evidence is missing."`
-	Summary     string  `json:"summary" doc:"This gives the answer in words."`
-	Brokers     []int32 `json:"brokers" doc:"These of the ids belong to brokers."`
-	Controllers []int32 `json:"controllers" doc:"These of the ids belong to controllers."`
+	Answer      Answer  `json:"answer" enum:"yes,no,unknown" doc:"Whether the nodes can stop together. Unknown if evidence is missing."`
+	Summary     string  `json:"summary" doc:"The answer as text."`
+	Brokers     []int32 `json:"brokers" doc:"The requested ids that are brokers."`
+	Controllers []int32 `json:"controllers" doc:"The requested ids that are controllers."`
 	Source
-	Checks []Check `json:"checks" doc:"These are the reasons against the stop. A failure means no, and a warning means unknown."`
+	Checks []Check `json:"checks" doc:"The reasons against the stop. A failure means no, and a warning means unknown."`
 }
 
 // NodeStop is the answer for the stop of one node, in short. Controllers send it as JSON.

@@ -19,10 +19,10 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	c.addFencingTimes(&found)
 
 	fix := c.remedyForBrokers(found.ids)
-	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`. " +
-		"The drain needs --yes, and enough other brokers for all replicas."
+	fix.hint = "If a broker will not return, decommission it with `yakt drain ID --yes` and then `yakt unregister ID`. " +
+		"The drain needs enough other brokers for all replicas."
 	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
-		fix.hint = "If a process runs, it may be the one that BROKER_LOGIN_FAILED finds. " + fix.hint
+		fix.hint = "If the broker is running, see BROKER_LOGIN_FAILED first. " + fix.hint
 	}
 	checks.add("BROKER_FENCED", Warning, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
 }
@@ -58,21 +58,23 @@ var unfencedBrokerChecks = []struct {
 		conditions: []query.Condition{query.Crashed},
 		singular:   "has crashed",
 		plural:     "have crashed",
-		hint:       "A broker is fenced at the end of its session at the latest.",
+		hint:       "A crashed broker is fenced when its session expires, at the latest.",
 	},
 	{
 		code:       "BROKER_SILENT",
 		conditions: []query.Condition{query.Silent},
 		singular:   "has stopped sending heartbeats",
 		plural:     "have stopped sending heartbeats",
-		hint:       "A broker is fenced at the end of its session.",
+		hint: "Make sure that controller.quorum.bootstrap.servers on the broker lists every controller. " +
+			"A silent broker is fenced when its session expires.",
 	},
 	{
 		code:       "BROKER_LAGGING",
 		conditions: []query.Condition{query.Lagging},
-		singular:   "lacks current metadata",
-		plural:     "lack current metadata",
-		hint:       "Heartbeats arrive, so look for a path that drops large packets (MTU), a slow disk or an overloaded process.",
+		singular:   "is behind on metadata",
+		plural:     "are behind on metadata",
+		hint: "Heartbeats still arrive, so look for a network path that drops large packets (MTU), a slow disk or an " +
+			"overloaded process.",
 	},
 	{
 		code:       "BROKER_ADDRESS_SHARED",
@@ -85,14 +87,14 @@ var unfencedBrokerChecks = []struct {
 		conditions: []query.Condition{query.Stopping},
 		singular:   "is shutting down",
 		plural:     "are shutting down",
-		hint:       "Let the shutdown end first; it waits until all other brokers have current metadata.",
+		hint:       "Let the shutdown finish first. It waits until all other brokers have current metadata.",
 	},
 	{
 		code:       "BROKER_UNKNOWN",
 		conditions: []query.Condition{query.Unheard, query.Disconnected},
-		singular:   "is not known to serve",
-		plural:     "are not known to serve",
-		hint:       "After a change of the active controller, this ends within two heartbeats.",
+		singular:   "is in an unknown state",
+		plural:     "are in an unknown state",
+		hint:       "After a controller failover, this clears within two heartbeats.",
 	},
 }
 
@@ -135,13 +137,24 @@ func (c *cluster) checkFailedDisks(checks *checkList) {
 	checks.add("BROKER_DISK_FAILED", Warning, found, summary, found.remedyForAll(RepairDisk))
 }
 
-// checkEarlyFencing notes the brokers whose listeners the active controller cannot reach. It could not tell that such
-// a broker has crashed, and so would not fence it before its session ends.
+// earlyFencingKey is the controller's setting that turns early fencing on or off.
+const earlyFencingKey = "yakt.early.fencing.enable"
+
+// checkEarlyFencing notes that a crashed broker would not be fenced before its session ends. Either the active controller's
+// settings turn that off, or it cannot reach the broker's listeners, and so could not tell that the broker has crashed.
 func (c *cluster) checkEarlyFencing(checks *checkList) {
+	if c.active.Settings[earlyFencingKey] == "false" && c.hasRealBrokers() {
+		var found finding
+		found.add(kindSetting, earlyFencingKey, "it is false")
+		summary := "Early fencing is off, so a crashed broker is fenced only when its session expires."
+		checks.add("EARLY_FENCING_OFF", Note, found, summary, newRemedy(EnableFencing, noNode))
+		return
+	}
+
 	found := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.active.Brokers[b.ID].Unreachable })
 
-	summary := "The active controller reaches no listener of " + nameAll(kindBroker, found.ids) +
-		", so a crash would only be noticed at the end of the session."
+	summary := "The active controller cannot reach any listener of " + nameAll(kindBroker, found.ids) +
+		", so it would detect a crash only when the session expires."
 	checks.add("EARLY_FENCING_OFF", Note, found, summary, found.remedyForAll(OpenListener))
 }
 
@@ -175,11 +188,11 @@ func (c *cluster) checkRefusedBrokers(checks *checkList) {
 
 	var found finding
 	for _, refusal := range refusals {
-		detail := fmt.Sprintf("from %s, last refused at %s with %s", refusal.Host, timeText(refusal.Time), refusal.Reason)
+		detail := fmt.Sprintf("from %s, last rejected at %s with %s", refusal.Host, timeText(refusal.Time), refusal.Reason)
 		found.addNode(kindBroker, refusal.ID, detail)
 	}
 
-	summary := found.subjectWith("is", "are") + " refused by the controllers."
+	summary := found.subjectWith("is", "are") + " being rejected by the controllers."
 	checks.add("BROKER_REFUSED", Warning, found, summary, found.remedyForAll(FixBroker))
 }
 

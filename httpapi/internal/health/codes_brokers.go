@@ -6,7 +6,7 @@ var brokerCodes = []codeEntry{
 		code: "BROKER_FENCED", severity: Warning,
 		meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
 			or is still starting. {yakt events --broker ID} shows which.`,
-		action: `Start it with its data, or [decommission it](balancing.md#remove-a-broker). If it is running, check its log and its
+		action: `Start it with its data, or [decommission it](balancing.md#decommission-a-broker). If it is running, check its log and its
 			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
 			{BROKER_LOGIN_FAILED}, follow that check instead.`,
 	},
@@ -106,7 +106,7 @@ var brokerCodes = []codeEntry{
 			The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
 			broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
 		action: `**Do not restart the broker yet**: it may hold the only copy of that metadata. Other checks withhold remedies that
-			would restart it. [Decide whether to keep the metadata](recovery.md#brokers-that-know-lost-metadata).`,
+			would restart it. [Decide whether to keep the metadata](recovery.md#a-brokers-metadata-log-is-ahead).`,
 	},
 	{
 		code: "NEXT_BROKER_FAILURE", severity: Warning, except: exception{Note, "if only the replication factor is too low"},
@@ -116,9 +116,10 @@ var brokerCodes = []codeEntry{
 	},
 	{
 		code: "EARLY_FENCING_OFF", severity: Note,
-		meaning: `The active controller cannot reach any listener of a broker, so it would detect a crash only when the session expires.`,
-		action: `For a [faster failover](reference/failures.md#what-early-fencing-needs), let the controllers connect to one of the
-			broker's {advertised.listeners}.`,
+		meaning: `A crashed broker would be fenced only when its session expires, because {yakt.early.fencing.enable} is false or the
+			active controller cannot reach any of the broker's listeners.`,
+		action: `For a [faster failover](reference/failures.md#what-early-fencing-needs), enable the setting, and let the controllers
+			connect to one of the broker's {advertised.listeners}.`,
 	},
 	{
 		code: "ELR_OFF", severity: Note,
@@ -195,7 +196,7 @@ var clientCodes = []codeEntry{
 		code: "BROKER_ADDRESS_REUSED", severity: Note,
 		meaning: `A broker with a new {node.id} runs at the address of a fenced broker, for example after a machine was rebuilt. It
 			does not inherit the replicas.`,
-		action: `[Decommission the old id](balancing.md#remove-a-broker) to move them.`,
+		action: `[Decommission the old id](balancing.md#decommission-a-broker) to move them.`,
 	},
 	{
 		code: "BROKERS_CORDONED", severity: Note,

@@ -16,7 +16,7 @@ var controllerCodes = []codeEntry{
 		code: "CONTROLLER_NOT_ADMITTED", severity: Warning, except: exception{Failure, "on that controller itself"},
 		meaning: `A controller runs at a new address that the quorum has not accepted. It knows only the old addresses of its peers,
 			so if it is a clone, the rest of its status describes the original cluster.`,
-		action: `In a [cloned cluster](quorum.md#run-a-copy-of-a-cluster), or if all controllers have moved, configure only the
+		action: `In a [cloned cluster](quorum.md#clone-a-cluster), or if all controllers have moved, configure only the
 			new addresses and restart the controllers. If only one has moved, see {CONTROLLER_MOVED}.`,
 	},
 	{
@@ -34,16 +34,16 @@ var controllerCodes = []codeEntry{
 
 			| reason | what to do |
 			| --- | --- |
-			| Its committed log has diverged from the majority's, or the leader is missing changes that it committed. | [Choose a side](recovery.md#after-volumes-have-gone-back-in-time). |
+			| Its committed log has diverged from the majority's, or the leader is missing changes that it committed. | [Choose a side](recovery.md#resolve-a-split-brain). |
 			| A backup was restored on several controllers, and another one runs the cluster. | Choose a side in the same way. |
-			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](quorum.md#run-a-copy-of-a-cluster). If it is the real voter, [readmit it](quorum.md#readmit-a-voter). |`,
+			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](quorum.md#clone-a-cluster). If it is the real voter, [readmit it](quorum.md#readmit-a-voter). |`,
 	},
 	{
 		code: "LOGS_DIFFER", severity: Failure,
 		meaning: `Split brain: the committed logs of two controllers have diverged, and neither has a majority. Both keep running
 			and may give different answers. A standby that differs from the active controller fails {/readyz}.`,
 		action: `Run {yakt backup}, and start the controllers that are down so that a majority can decide. If all are running and
-			still disagree, stop them, copy each directory, and [recover the quorum](recovery.md#restore-a-quorum) from the one you trust.`,
+			still disagree, stop them, copy each directory, and [recover the quorum](recovery.md#recover-from-quorum-loss) from the one you trust.`,
 	},
 	{
 		code: "OTHER_CLUSTER", severity: Failure,
@@ -70,9 +70,7 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_CUT_OFF", severity: Warning,
 		meaning: `A controller cannot open a connection to another one. Existing connections may still work, but the next election
-			may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.
-
-			The related alert {KafkaControllerCutOff} is critical, because it fires only once a controller has stopped receiving metadata.`,
+			may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.`,
 		action: `Check credentials, DNS, firewalls and the MTU, and do not stop another controller meanwhile. After a pod gets a new
 			IP address, the warning lasts until DNS has caught up.`,
 	},
@@ -83,7 +81,7 @@ var controllerCodes = []codeEntry{
 			changes. If it has not rejoined after a minute, the leader's log says why, for example compaction.`,
 		action: `Start the controller on its original volume, or move the directory away and
 			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
-			you may need it to [recover the quorum](recovery.md#restore-a-quorum).`,
+			you may need it to [recover the quorum](recovery.md#recover-from-quorum-loss).`,
 	},
 	{
 		code: "CONTROLLER_OUTDATED", severity: Warning,
@@ -172,12 +170,12 @@ var controllerCodes = []codeEntry{
 		code: "CERTIFICATE_EXPIRED", severity: Failure,
 		meaning: `The certificate of a controller's listener, or an intermediate CA in its chain, has expired. Only new connections
 			fail, so the cluster degrades as nodes reconnect.`,
-		action: `[Renew the certificate](security.md#renew-certificates).`,
+		action: `[Renew the certificate](security.md#certificate-rotation).`,
 	},
 	{
 		code: "CERTIFICATE_EXPIRING", severity: Warning,
 		meaning: `The certificate of a controller's listener, an intermediate CA or the root CA expires within a week.`,
-		action:  `[Renew it](security.md#renew-certificates).`,
+		action:  `[Renew it](security.md#certificate-rotation).`,
 	},
 	{
 		code: "OLD_CONTROLLER", severity: Warning,

@@ -16,10 +16,10 @@ const (
 )
 
 // removeControllerHint ends the remedy for a controller that may never come back.
-const removeControllerHint = "If a controller is gone for good, run `yakt quorum remove ID`."
+const removeControllerHint = "If a controller will not return, run `yakt quorum remove ID`."
 
 // lostDiskHint is only for a quorum with a leader, from which an empty node gets all records.
-const lostDiskHint = "If a controller's disk is lost, start it on an empty directory, with its id and the list of the others; " +
+const lostDiskHint = "If a controller's disk is lost, start it on an empty directory with the same id and voter list; " +
 	`see "Replace a disk or a machine" in docs/quorum.md.`
 
 // checkControllersDown warns of voters that do not answer, while the others have a leader.
@@ -40,10 +40,10 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	summary := found.subjectWith("does", "do") + " not answer."
 	starting := c.countVoters(func(m Member) bool { return m.Starting })
 	if starting == found.total {
-		summary = found.subjectWith("is starting, or waits", "are starting, or wait") + " for the quorum."
+		summary = found.subjectWith("is", "are") + " starting or waiting for the quorum."
 	}
 	if c.countVoters(func(m Member) bool { return c.controllerCondition(m) == loginFails }) == found.total {
-		summary = found.subjectWith("runs", "run") + ", but the authentication between the controllers fails."
+		summary = found.subjectWith("is", "are") + " running, but authentication between the controllers fails."
 	}
 
 	fix.hint = removeControllerHint
@@ -66,14 +66,14 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		case c.isActivating(m):
 			found.addNode(kindController, m.ID, "it has won the election, but is not active yet")
 		case !m.CaughtUp && m.Lag > 0:
-			found.addNode(kindController, m.ID, "it lacks "+counted(int(m.Lag), "record"))
+			found.addNode(kindController, m.ID, "it is "+counted(int(m.Lag), "record")+" behind")
 		case !m.CaughtUp:
-			found.addNode(kindController, m.ID, "it runs, but the leader has not confirmed its position")
+			found.addNode(kindController, m.ID, "it is running, but the active controller has not confirmed its log position")
 		}
 	}
 
 	summary := found.subjectWith("has", "have") + " not caught up with the log."
-	fix := found.remedyForAll(Wait).withHint("If that takes long, check the disk and the connection to the leader.")
+	fix := found.remedyForAll(Wait).withHint("If the lag does not shrink, check the disk and the connection to the active controller.")
 	checks.add("CONTROLLER_BEHIND", Warning, found, summary, fix)
 }
 
@@ -101,7 +101,7 @@ func (c *cluster) checkControllersUnchecked(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("does", "do") + " not report on disk, certificates and heartbeats."
+	summary := found.subjectWith("does", "do") + " not report disk, certificate and heartbeat status."
 	checks.add("CONTROLLER_UNCHECKED", Warning, found, summary, found.remedyForAll(Upgrade))
 }
 
@@ -154,7 +154,7 @@ func (c *cluster) checkDiskLow(checks *checkList) {
 // describeFreeSpace says how much room a controller has whose disk is full, or nearly so.
 func describeFreeSpace(node *Node) string {
 	if node.FreeBytes == nil {
-		return "only its reserve is left"
+		return "only the reserved space is left"
 	}
 	return fmt.Sprintf("%d MiB are free", *node.FreeBytes/mebibyte)
 }
@@ -171,10 +171,10 @@ func (c *cluster) checkOldControllers(checks *checkList) {
 	// Several nodes may have found the same old controller.
 	var found finding
 	for _, address := range slices.Compact(addresses) {
-		found.add("address", address, "one of Apache's controllers answers")
+		found.add("address", address, "an Apache controller is listening here")
 	}
 
-	summary := counted(found.total, "old Apache controller") + plural(found.total, " runs", " run") + " beside YAKt."
+	summary := counted(found.total, "old Apache controller") + plural(found.total, " is", " are") + " still running alongside YAKt."
 	checks.add("OLD_CONTROLLER", Warning, found, summary, newRemedy(StopOld, noNode))
 }
 
@@ -188,8 +188,8 @@ func (c *cluster) checkPanics(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("has", "have") + " failed on a request because of a bug. Other requests are served."
+	summary := found.subjectWith("has", "have") + " failed on a request because of a bug. Other requests are not affected."
 	fix := found.remedyForAll(ReportPanic)
-	fix.hint = "The warning ends an hour after the last panic, or when the controller restarts."
+	fix.hint = "The warning clears an hour after the last panic, or when the controller restarts."
 	checks.add("REQUEST_PANICKED", Warning, found, summary, fix)
 }

@@ -25,7 +25,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		text    string
 	}{
 		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it differs", false },
-			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete that directory"},
+			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete the old directory"},
 		{func(w *world, _, n *Node) { n.SetAside, n.TakenForCopy, w.Members[2].CaughtUp = "a copy", true, false },
 			Failure, "CONTROLLER_SET_ASIDE" + next, "`yakt quorum readmit 3/"},
 		{func(_ *world, _, n *Node) { n.Differing = map[int32]string{1: "offsets 3 to 9"} },
@@ -33,10 +33,10 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		{func(_ *world, _, n *Node) { n.Stuck = "its disk" }, Warning, "CONTROLLER_STUCK" + next, "its disk"},
 		{func(_ *world, n, _ *Node) { n.Stuck = "its disk" }, Failure, "CONTROLLER_STUCK" + next, "Controller 1"},
 		{func(_ *world, _, n *Node) { cannotCall(n, 1, 2) }, Warning, "CONTROLLER_CUT_OFF" + next, "bad certificate"},
-		{func(_ *world, _, n *Node) { cannotCall(n, 2) }, Warning, "CONTROLLER_CUT_OFF", "cannot call controller 2"},
+		{func(_ *world, _, n *Node) { cannotCall(n, 2) }, Warning, "CONTROLLER_CUT_OFF", "cannot connect to controller 2"},
 		{func(w *world, n, _ *Node) { cannotCall(n, 3); w.down(3) }, Warning, "CONTROLLER_DOWN" + next, "3 does not"},
 		{func(w *world, n, _ *Node) { cannotCall(n, 2, 3); w.down(2, 3); w.Led = true },
-			Warning, "CONTROLLER_CUT_OFF", "Controller 1 cannot call"},
+			Warning, "CONTROLLER_CUT_OFF", "Controller 1 cannot connect"},
 		{func(_ *world, _, n *Node) { n.Credential = "for servers only" }, OK, "CREDENTIAL_REFUSED", "servers only"},
 		{func(_ *world, _, n *Node) { n.Credential = "for servers only"; cannotCall(n, 1, 2) },
 			Warning, "CREDENTIAL_REFUSED CONTROLLER_CUT_OFF" + next, "servers only"},

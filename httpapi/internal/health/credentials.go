@@ -33,7 +33,8 @@ func (c *cluster) checkCredentialRefused(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("calls", "call") + " other controllers with a credential that the same settings refuse."
+	summary := found.subjectWith("connects", "connect") + " to other controllers with a credential that the same configuration " +
+		"would reject."
 	checks.add("CREDENTIAL_REFUSED", severity, found, summary, found.remedyForAll(FixCredential))
 }
 
@@ -47,7 +48,7 @@ func (c *cluster) checkCertificateNotLoaded(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("refuses", "refuse") + " a changed key store or trust store. A restart would use it."
+	summary := found.subjectWith("has", "have") + " rejected a changed key store or trust store. A restart would load it."
 	checks.add("CERTIFICATE_NOT_LOADED", Warning, found, summary, found.remedyForAll(FixCredential))
 }
 

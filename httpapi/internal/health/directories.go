@@ -17,7 +17,7 @@ func (c *cluster) checkOtherDirectories(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("runs", "run") + " on another data directory than the quorum knows."
+	summary := found.subjectWith("is", "are") + " running on a different data directory than the quorum has recorded."
 	checks.add("CONTROLLER_OTHER_DIRECTORY", Warning, found, summary, found.remedyForAll(ReplaceDirectory))
 }
 
@@ -32,7 +32,7 @@ func (c *cluster) checkOutdatedMembers(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("has an old log, and does", "have old logs, and do") + " not know the present members."
+	summary := found.subjectWith("has an outdated log that is", "have outdated logs that are") + " missing the current members."
 	checks.add("CONTROLLER_OUTDATED", Warning, found, summary, found.remedyForAll(ListMembers))
 }
 

@@ -261,6 +261,6 @@ func (f Facts) CanStop(img *image.Image, ids ...int32) Stop {
 	return stop
 }
 
-// surveyed reports whether the controllers have been asked at all. It is false for the zero Facts, with which the
+// wereCollected reports whether the controllers have been asked at all. It is false for the zero Facts, with which the
 // checks judge by the image alone.
-func (f *Facts) surveyed() bool { return f.Members != nil || !f.Time.IsZero() }
+func (f *Facts) wereCollected() bool { return f.Members != nil || !f.Time.IsZero() }

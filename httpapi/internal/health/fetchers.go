@@ -37,7 +37,7 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 			continue
 		}
 
-		detail := fmt.Sprintf("it runs at %s, and controller %d advertises %s:%d",
+		detail := fmt.Sprintf("it is running at %s, and controller %d advertises %s:%d",
 			fetcher.Host, c.active.ID, fetcher.AdvertisedHost, fetcher.AdvertisedPort)
 		if cannotReach {
 			detail += ", which no other machine can reach"

@@ -41,7 +41,7 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 	if query.GoalsContinued(c.img) {
 		severity = Warning
 		// The balancer's own reason would repeat the step.
-		hint = "The goals are from before a restore, a recovery or a migration, and wait for `yakt goals --resume`."
+		hint = "The goals were set before a restore, recovery or migration, and stay paused until you run `yakt goals --resume`."
 	}
 
 	summary := "The balancer is paused: " + nameGoals(progress.Goals) + "."
@@ -52,11 +52,11 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 // checkGoalsReached reports on a balancer that has nothing left to do. It notes the goals that stay in force, such as
 // a drain.
 func checkGoalsReached(checks *checkList, progress *query.Progress) {
-	summary := "The balancer has reached its goals, and keeps them: " + nameGoals(progress.Goals) + "."
+	summary := "The balancer has reached these goals, which remain in effect: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
 	if areAllAutomatic(progress.Goals) {
-		fix = remedy{}.withHint("The drain of a policy ends by itself if its broker returns. " +
-			"If the broker is gone for good, run `yakt unregister ID`.")
+		fix = remedy{}.withHint("A policy's drain ends automatically if the broker returns. " +
+			"If the broker will not return, run `yakt unregister ID`.")
 	}
 	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
@@ -73,7 +73,7 @@ func checkGoalsRunning(checks *checkList, progress *query.Progress) {
 	}
 
 	_, done := progress.Done()
-	summary := fmt.Sprintf("The balancer works on %s: %s.", nameGoals(progress.Goals), done)
+	summary := fmt.Sprintf("The balancer is working on %s: %s.", nameGoals(progress.Goals), done)
 	fix := newRemedy(FollowGoals, noNode).withHint(progress.Reason)
 	checks.add("GOALS_RUNNING", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
@@ -82,7 +82,7 @@ func checkGoalsRunning(checks *checkList, progress *query.Progress) {
 func checkGoalsSlow(checks *checkList, progress *query.Progress) {
 	found := partitionsAsFinding(progress.Slow())
 
-	summary := "The balancer makes little progress with " + counted(found.total, "partition") + "."
+	summary := "The balancer is making slow progress on " + counted(found.total, "partition") + "."
 	checks.add("GOALS_SLOW", Note, found, summary, newRemedy(FollowGoals, noNode))
 }
 
@@ -95,7 +95,7 @@ func checkRateTooLow(checks *checkList, progress *query.Progress) {
 	// The advice is the next whole number above the rate that is needed.
 	advisedMiB := progress.RateNeeded/mebibyte + 1
 	fix := newRemedy(RaiseRate, noNode).withHint(fmt.Sprintf("It needs about --rate %dMiB.", advisedMiB))
-	summary := fmt.Sprintf("A move of the balancer cannot catch up at %s/s.", query.BytesText(progress.Rate))
+	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", query.BytesText(progress.Rate))
 	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
 }
 
@@ -106,24 +106,24 @@ func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
 	summary := "The balancer cannot move " + counted(found.total, "partition") + "."
 	if found.total == 0 && progress.State == query.GoalsBlocked {
 		found = goalsAsFinding(progress.Goals)
-		summary = "The balancer cannot go on with " + nameGoals(progress.Goals) + "."
+		summary = "The balancer cannot continue with " + nameGoals(progress.Goals) + "."
 	}
 
 	summary = strings.TrimSpace(summary + " " + progress.Reason)
 	fix := newRemedy(Unblock, noNode)
 	if areAllAutomatic(progress.Goals) {
-		fix = remedy{}.withHint("Remove the cause, and the policy continues by itself.")
+		fix = remedy{}.withHint("Fix the cause, and the policy resumes automatically.")
 	}
 	checks.add("GOALS_BLOCKED", Warning, found, summary, fix)
 }
 
 // goalMeanings explains each kind of goal to an operator.
 var goalMeanings = map[query.GoalKind]string{
-	query.GoalDrain:     "the broker gives up its replicas, and gets no new ones",
-	query.GoalDemote:    "the broker leads only where no other can",
-	query.GoalRebalance: "replicas, leaders and bytes become even",
-	query.GoalReplicas:  "the topic gets a new replication factor",
-	query.GoalRelieve:   "the broker gives up enough replicas to bring its disk below the threshold",
+	query.GoalDrain:     "move all replicas off the broker, and assign it no new ones",
+	query.GoalDemote:    "make the broker leader only where no other broker can lead",
+	query.GoalRebalance: "spread replicas, leaders and bytes evenly",
+	query.GoalReplicas:  "change the topic's replication factor",
+	query.GoalRelieve:   "move replicas off the broker until its disk usage is below the threshold",
 }
 
 // goalsAsFinding returns some goals as the objects of a check. Without goals, such a check is dropped.
@@ -169,9 +169,9 @@ func (c *cluster) isBalancerMove(p *partition) bool {
 // cancelHint says how to give up the reassignment of a partition.
 func (c *cluster) cancelHint(p *partition) string {
 	if c.isBalancerMove(p) {
-		return "It is a move of the balancer, which replaces a target that stays away; see `yakt goals`."
+		return "The balancer started this move, and replaces a target broker that stays down; see `yakt goals`."
 	}
-	return "To give up the reassignment, run `kafka-reassign-partitions.sh --cancel`."
+	return "To cancel the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 }
 
 // checkRacks finds brokers without a rack, while others have one. It is only a note, because a rolling restart that
@@ -182,7 +182,7 @@ func (c *cluster) checkRacks(checks *checkList) {
 		found.addNode(kindBroker, id, "new topics treat it as a rack of its own, and a rebalance is refused")
 	}
 
-	summary := found.subjectWith("has", "have") + " no rack, although others have one."
+	summary := found.subjectWith("has", "have") + " no broker.rack, although other brokers do."
 	checks.add("BROKER_WITHOUT_RACK", Note, found, summary, found.remedyForAll(SetRack))
 }
 
@@ -222,7 +222,7 @@ func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) 
 		}
 	}
 
-	summary := found.subjectWith("has", "have") + " far fewer replicas than others."
+	summary := found.subjectWith("has", "have") + " far fewer replicas than other brokers."
 	checks.add("BROKERS_UNEVEN", Note, found, summary, newRemedy(Rebalance, noNode))
 }
 

@@ -61,7 +61,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 		{func(w *world) { w.move(101, 102).Sized = false; w.History = past{} },
 			Warning, "REASSIGNMENT_STUCK GOALS_RUNNING", "yakt goals --rate"},
 		{func(w *world) { w.move(101, 102); w.fence(true, 104) },
-			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "move of the balancer"},
+			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "see `yakt goals`"},
 		{func(w *world) { w.move(101, 102).RateNeeded = 5<<20 + 1 }, Warning, "GOALS_RATE_TOO_LOW " + running, "--rate 6MiB"},
 		{func(w *world) {
 			w.move(101, 102).Blocked = query.NamedPartitions{Count: 7, First: []query.NamedPartition{{Topic: "t", Reason: "full"}}}
@@ -82,7 +82,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			racked.Rack = new("own")
 			w.replay(racked)
 			w.balancer(query.GoalsReached)
-		}, OK, "BROKER_WITHOUT_RACK", "Brokers 101, 102, 103 and 104 have no rack"},
+		}, OK, "BROKER_WITHOUT_RACK", "Brokers 101, 102, 103 and 104 have no broker.rack"},
 	} {
 		w := newWorld(true)
 		test.state(w)

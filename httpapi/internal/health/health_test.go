@@ -222,6 +222,9 @@ func TestStatusNamesEachFault(t *testing.T) {
 			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, Unreachable: true}
 		},
 			OK, "EARLY_FENCING_OFF", "healthy"},
+		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "false"} },
+			OK, "EARLY_FENCING_OFF", "healthy"},
+		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "true"} }, OK, "", "healthy"},
 		{func(w *world) {
 			w.Members[0].Node.Recoveries = &query.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
 		},

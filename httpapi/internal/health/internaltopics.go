@@ -51,8 +51,8 @@ func (c *cluster) checkRefusedTopics(checks *checkList) {
 		counted(found.total, "internal topic"), joined(users, "and"))
 	fix := newRemedy(AllowTopic, noNode)
 	if factorKeys != nil {
-		fix.hint = "In a cluster that is to stay this small, lower " + joined(factorKeys, "and") +
-			" in the settings of each broker, and restart them."
+		fix.hint = "If the cluster will stay this small, lower " + joined(factorKeys, "and") +
+			" on each broker, and restart the brokers."
 	}
 	checks.add("INTERNAL_TOPIC_REFUSED", Failure, found, summary, fix)
 }
@@ -70,7 +70,7 @@ func (c *cluster) checkUnplacedTopics(checks *checkList) {
 		}
 	}
 
-	summary := "Clients keep asking for " + counted(found.total, "topic") + " whose replication factor the brokers cannot meet."
+	summary := "Clients keep requesting " + counted(found.total, "topic") + " with more replicas than there are available brokers."
 	checks.add("TOPIC_NEEDS_BROKERS", Note, found, summary, newRemedy(FitReplicas, noNode))
 }
 

@@ -262,13 +262,13 @@ func (c *cluster) checkOutdatedLogins(checks *checkList) {
 	}
 
 	summary := found.subjectWith("is", "are") + " connected with an outdated credential, and may be unable to log in again."
-	fix := found.remedyForAll(FixLogin).withHint("Until then, a change of the active controller may fence a broker.")
+	fix := found.remedyForAll(FixLogin).withHint("Until then, a controller failover may fence the broker.")
 	checks.add("BROKER_LOGIN_OUTDATED", severity, found, summary, fix)
 }
 
 // describeOutdated says what has happened to the credential of a login.
 func (l BrokerLogin) describeOutdated() string {
-	return fmt.Sprintf("since it has logged in as %s: %s", l.Principal, l.Outdated)
+	return fmt.Sprintf("it logged in as %s, but since then: %s", l.Principal, l.Outdated)
 }
 
 // checkClientLoginsFail notes the logins that keep failing, but affect no broker as far as the controllers can tell.

@@ -29,12 +29,12 @@ func (c *cluster) checkFilesLost(checks *checkList) {
 		}
 	}
 
-	fix.hint = "Find out what has removed the file, such as a job that cleans up."
+	fix.hint = "Find out what removed the file, for example a cleanup job."
 	if !c.hasLeader() {
 		command := query.Command("backup", []string{"rescued.backup"}, "--server="+strings.Join(running, ","))
 		fix.hint = fmt.Sprintf("The command is `%s`. %s", command, fix.hint)
 	}
-	summary := found.subjectWith("has lost a file of its data directory, and takes",
-		"have lost files of their data directories, and take") + " no part in the quorum."
+	summary := found.subjectWith("has lost a data file and takes",
+		"have lost data files and take") + " no part in the quorum."
 	checks.add("CONTROLLER_FILES_LOST", Failure, found, summary, fix)
 }

@@ -25,7 +25,7 @@ func (c *cluster) findLostMetadata() map[int32]string {
 	}
 	for _, id := range c.active.WaitingBrokers {
 		// Its fetches show only that it runs. If it has started since the loss, it hangs and serves no client.
-		evidence[id] = "it runs, but gets no metadata"
+		evidence[id] = "it is running, but receives no metadata updates"
 	}
 	return evidence
 }
@@ -68,7 +68,7 @@ func (c *cluster) hasRealBrokers() bool {
 }
 
 func describeAhead(broker query.BrokerAhead) string {
-	text := fmt.Sprintf("it runs at %s, and has metadata up to offset %d of epoch %d",
+	text := fmt.Sprintf("it is running at %s and has metadata up to offset %d of epoch %d",
 		broker.Host, broker.End.EndOffset, broker.End.Epoch)
 	if broker.OtherCluster {
 		text += ", under another cluster id"
@@ -86,13 +86,14 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 		found.addNode(kindBroker, id, evidence)
 	}
 
-	summary := found.subjectWith("knows", "know") + " records that are lost."
+	summary := found.subjectWith("has a metadata log that is", "have metadata logs that are") +
+		" ahead of the quorum's: the controllers have lost metadata."
 	fix := found.remedyForAll(ResetMetadata)
 	if !c.hasRealBrokers() {
-		summary += " The controllers know no broker, so they may have started on empty directories."
-		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on those. " +
-			`If not, see "Start again without controllers" in docs/recovery.md. ` +
-			"If this is meant to be a new cluster, connect such a broker to its own controllers."
+		summary += " No broker is registered, so the controllers may have started on empty directories."
+		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on the old volumes. " +
+			`If not, see "Rebuild the quorum from a broker" in docs/recovery.md. ` +
+			"If this is meant to be a new cluster, point the listed brokers to their own controllers."
 	}
 	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, fix)
 }
@@ -126,8 +127,9 @@ func (c *cluster) protectLastCopies(checks checkList) {
 
 		// Brokers whose users are lost cannot log in, and so cannot show what they know.
 		if fix.has(stopsUnknownBroker) && !c.hasRealBrokers() {
-			fix.hint = strings.TrimSpace(fix.hint + " But if this cluster has had brokers, its controllers have lost their data: " +
-				`leave the brokers running, and see "Start again without controllers" in docs/recovery.md.`)
+			fix.hint = strings.TrimSpace(fix.hint + " However, if this cluster used to have brokers, its controllers have lost " +
+				"their data: " +
+				`leave the brokers running, and see "Rebuild the quorum from a broker" in docs/recovery.md.`)
 		}
 	}
 }

@@ -32,8 +32,8 @@ func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 		}
 	}
 
-	summary := "The configs of " + counted(found.total, "broker") + " cannot be read, " +
-		"so it is unknown whether the stored min.insync.replicas is in effect."
+	summary := "The controller cannot fetch the configs of " + counted(found.total, "broker") + ", so it is unknown whether " +
+		"the stored min.insync.replicas is in effect."
 	checks.add("BROKER_CONFIGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }
 

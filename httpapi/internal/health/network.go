@@ -24,7 +24,7 @@ func (c *cluster) checkNotAdmitted(checks *checkList) {
 	}
 
 	severity := Warning
-	summary := found.subjectWith("has", "have") + " another address than before, and no leader has admitted that."
+	summary := found.subjectWith("has", "have") + " a new address that the quorum has not accepted."
 	if slices.Contains(found.ids, c.facts.NodeID) {
 		severity = Failure
 		summary += " The other checks describe the controllers at the old addresses."
@@ -39,13 +39,15 @@ func (c *cluster) checkMoved(checks *checkList) {
 	var found finding
 	var fix remedy
 	var admitCommands []string
+	var moves []Stranger
 	for id, node := range c.reports() {
 		for _, stranger := range node.Strangers {
 			if c.isHarmlessCopy(id, stranger) || c.refusesPresentMember(id, stranger) {
 				continue
 			}
+			moves = append(moves, stranger)
 			refusal := describeRefusal(id, stranger)
-			detail := fmt.Sprintf("%s; to admit it, %s on controller %d", refusal, stranger.Edit, id)
+			detail := fmt.Sprintf("%s; to accept it, %s on controller %d", refusal, stranger.Edit, id)
 			found.add("address", stranger.Address, detail)
 
 			// A change of the settings needs a restart. With a member missing already, that would cost the
@@ -57,10 +59,19 @@ func (c *cluster) checkMoved(checks *checkList) {
 			}
 		}
 	}
-	fix.hint = admitHint(admitCommands) + "If it runs on a copy of the member's directory, stop it instead. " +
-		"After a move, give the brokers the new address, or run `yakt signpost` at the old one."
+	fix.hint = admitHint(admitCommands) + "If it is a clone, stop it instead. After a move, give the brokers the new address, " +
+		"or run `yakt signpost` at the old one."
 
-	checks.add("CONTROLLER_MOVED", Warning, found, "A controller runs at an address at which it is not admitted.", fix)
+	checks.add("CONTROLLER_MOVED", Warning, found, describeMoves(moves), fix)
+}
+
+// describeMoves returns the summary of CONTROLLER_MOVED. Several controllers may report the same stranger.
+func describeMoves(moves []Stranger) string {
+	moves = slices.CompactFunc(moves, func(a, b Stranger) bool { return a.ID == b.ID && a.Address == b.Address })
+	if len(moves) == 1 {
+		return fmt.Sprintf("Controller %d is running at %s, a new address that the quorum has not accepted.", moves[0].ID, moves[0].Address)
+	}
+	return "Controllers are running at new addresses that the quorum has not accepted."
 }
 
 // admitHint advises the commands that admit strangers, in a sentence that ends with a space. Without commands it
@@ -91,7 +102,7 @@ func (c *cluster) checkCopies(checks *checkList) {
 		}
 	}
 
-	summary := "A node with the ids of a member runs elsewhere, and is refused."
+	summary := "A clone of a controller is running at another address, and the quorum has rejected it."
 	checks.add("CONTROLLER_COPY", Note, found, summary, newRemedy(StopCopy, noNode))
 }
 
@@ -110,7 +121,7 @@ func (c *cluster) isHarmlessCopy(refusedBy int32, stranger Stranger) bool {
 
 // describeRefusal says which controller refuses a stranger, and why.
 func describeRefusal(refusedBy int32, stranger Stranger) string {
-	return fmt.Sprintf("controller %d refuses node %d there: %s", refusedBy, stranger.ID, stranger.Why)
+	return fmt.Sprintf("controller %d rejects node %d at this address: %s", refusedBy, stranger.ID, stranger.Why)
 }
 
 // checkUnresolvedNames warns of controllers that cannot resolve the host name of another one. Such a node uses the
@@ -129,7 +140,7 @@ func (c *cluster) checkUnresolvedNames(checks *checkList) {
 	}
 
 	summary := found.subjectWith("cannot", "cannot") + " resolve the name of another controller."
-	fix := found.remedyForAll(RepairDNS).withHint("Until then, a node uses the last IP address that has worked.")
+	fix := found.remedyForAll(RepairDNS).withHint("Until then, the controller uses the last working IP address.")
 	checks.add("NAME_UNRESOLVED", Warning, found, summary, fix)
 }
 
@@ -152,7 +163,7 @@ func (c *cluster) checkCutOff(checks *checkList) {
 		if c.isOutdated(c.member(caller)) || c.isOutdated(c.member(callee)) {
 			return // The network works, and CONTROLLER_OUTDATED has the cause.
 		}
-		found.addNode(kindController, caller, fmt.Sprintf("it cannot call controller %d: %s", callee, reason))
+		found.addNode(kindController, caller, fmt.Sprintf("it cannot connect to controller %d: %s", callee, reason))
 	}
 
 	for id, node := range c.reports() {
@@ -180,7 +191,7 @@ func (c *cluster) checkCutOff(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("cannot", "cannot") + " call all other controllers."
+	summary := found.subjectWith("cannot", "cannot") + " connect to one or more other controllers."
 	checks.add("CONTROLLER_CUT_OFF", Warning, found, summary, found.remedyForAll(RepairCalls))
 }
 

@@ -13,18 +13,18 @@ import (
 
 // Overview is a report as `yakt status` and the web page show it.
 type Overview struct {
-	Headline        []string  `json:"headline" doc:"These lines say what is wrong, beginning with the cause."`
-	DownControllers []int32   `json:"downControllers,omitempty" doc:"These voters do not answer."`
-	DownBrokers     []int32   `json:"downBrokers,omitempty" doc:"These brokers are fenced, silent or have crashed."`
-	DownRacks       []string  `json:"downRacks,omitempty" doc:"Each of these racks has several brokers, and all of them are down."`
-	NeededBrokers   []int32   `json:"neededBrokers,omitempty" doc:"The failing partitions that wait for brokers would take writes again if these returned."`
-	Sections        []Section `json:"sections" doc:"These are all checks in the order in which to read them."`
+	Headline        []string  `json:"headline" doc:"What is wrong, starting with the cause."`
+	DownControllers []int32   `json:"downControllers,omitempty" doc:"The voters that are unreachable."`
+	DownBrokers     []int32   `json:"downBrokers,omitempty" doc:"The brokers that are fenced, silent or crashed."`
+	DownRacks       []string  `json:"downRacks,omitempty" doc:"The racks with several brokers, all of which are down."`
+	NeededBrokers   []int32   `json:"neededBrokers,omitempty" doc:"The brokers to bring back to restore writes to the partitions that are waiting for brokers."`
+	Sections        []Section `json:"sections" doc:"All checks, in reading order."`
 }
 
 // Section is the place of one check in an Overview.
 type Section struct {
-	Check  int    `json:"check" doc:"This is the index of the check in the report."`
-	Remedy string `json:"remedy" doc:"This is the check's remedy without what earlier sections have said."`
+	Check  int    `json:"check" doc:"The index of the check in the report."`
+	Remedy string `json:"remedy" doc:"The check's remedy, without the steps of earlier sections."`
 }
 
 // overview arranges the checks of a report, which is otherwise complete.
@@ -153,7 +153,7 @@ func (c *cluster) describeNeededControllers(checks []Check) []string {
 	case missing < len(down):
 		names = fmt.Sprintf("any %d of %s", missing, names)
 	}
-	return []string{"The return of " + names + " would restore the majority."}
+	return []string{"Bring back " + names + " to restore the quorum."}
 }
 
 // describeNeededBrokers returns a line on what the return of the needed brokers would achieve, if there are any. It only
@@ -166,15 +166,15 @@ func (c *cluster) describeNeededBrokers(checks []Check, needed []int32, needs *b
 	otherFailure := slices.ContainsFunc(checks, func(check Check) bool {
 		return check.Severity == Failure && !isAboutPartitions(check)
 	})
-	effect := "end the failure"
+	effect := "restore writes"
 	if otherFailure || needs.beyondHelp > 0 {
-		effect = "let " + counted(needs.helped, "partition") + " take writes again, but not end the failure"
+		effect = "restore writes to " + counted(needs.helped, "partition") + ". Other failures will remain"
 	}
 
 	names, _ := c.nameByRack(needed)
-	line := "The return of " + names + " would " + effect + "."
+	line := "Bring back " + names + " to " + effect + "."
 	if needs.mayCompareLogs {
-		line += " After a crash, an election also waits for the other replicas."
+		line += " After a crash, unclean recovery also waits for the other replicas."
 	}
 	return []string{line}
 }

@@ -25,14 +25,14 @@ func newRacks(elr bool) *world {
 }
 
 func TestHeadlineBeginsWithTheCause(t *testing.T) {
-	const rackAndOne = "Rack b (4 brokers) and broker 102 (rack a) are down.\nThe return of broker 102 (rack a) would "
+	const rackAndOne = "Rack b (4 brokers) and broker 102 (rack a) are down.\nBring back broker 102 (rack a) to "
 	for want, breakIt := range map[string]func(*world){
 		"The cluster is healthy":                      func(*world) {},
 		"Rack b (4 brokers) is down.":                 func(w *world) { w.fence(true, 105, 106, 107, 108) },
 		"Rack c (4 brokers) is down.":                 func(w *world) { w.seen(query.Silent, 109, 110, 111, 112) },
 		"Brokers 105, 106 and 107 (rack b) are down.": func(w *world) { w.fence(true, 105, 106, 107) },
-		rackAndOne + "end the failure.\n1 partition":  func(w *world) { w.fence(true, 102, 105, 106, 107, 108) },
-		rackAndOne + "let 1 partition take writes again, but not": func(w *world) {
+		rackAndOne + "restore writes.\n1 partition":   func(w *world) { w.fence(true, 102, 105, 106, 107, 108) },
+		rackAndOne + "restore writes to 1 partition. Other failures": func(w *world) {
 			w.fence(true, 102, 105, 106, 107, 108)
 			w.Members[2].Node.DiskFull = true
 		},
@@ -40,11 +40,11 @@ func TestHeadlineBeginsWithTheCause(t *testing.T) {
 			w.fence(true, 105)
 			w.down(3)
 		},
-		"Controllers 1 and 3 do not answer.\nThe return of controller 1 or 3 would restore": func(w *world) {
+		"Controllers 1 and 3 do not answer.\nBring back controller 1 or 3 to restore": func(w *world) {
 			w.fence(true, 102, 106)
 			w.down(1, 3)
 		},
-		"Broker 101 knows records that are lost.\nBroker 105 (rack b) is down.": func(w *world) {
+		"Broker 101 has a metadata log that is ahead of the quorum's: the controllers have lost metadata.\nBroker 105 (rack b) is down.": func(w *world) {
 			w.fence(true, 105)
 			w.Members[0].Node.WaitingBrokers = []int32{101}
 		},
@@ -96,7 +96,7 @@ func TestReturnOfTheNeededBrokersEndsTheFailure(t *testing.T) {
 
 		report := w.Status(w.img)
 		needed := report.Overview.NeededBrokers
-		promised := strings.Contains(strings.Join(report.Overview.Headline, " "), "would end the failure")
+		promised := strings.Contains(strings.Join(report.Overview.Headline, " "), "to restore writes.")
 		if promised != (report.Verdict == Failure) || w.afterReturnOf(needed) == Failure {
 			t.Fatalf("seed %d: the brokers %v do not end the %s: %q", seed, needed, report.Verdict, report.Overview.Headline)
 		}

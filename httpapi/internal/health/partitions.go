@@ -23,7 +23,7 @@ var partitionStateChecks = []struct {
 	// hint ends the remedy. If it is empty, the remedy keeps the hint that the scan has given it.
 	hint string
 }{
-	{"PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` says what an unclean election would risk."},
+	{"PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` shows what an unclean election would risk."},
 	{"PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure, "Until then, producers with acks=all fail."},
 	{"REASSIGNMENT_STUCK", Stuck, Warning, ""},
 	{"PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, ""},
@@ -61,13 +61,13 @@ func checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 	}
 
 	severity := Note
-	fix := newRemedy(AddReplicas, noNode).withHint("Without that, a cluster is only fit for development.")
+	fix := newRemedy(AddReplicas, noNode).withHint("Until then, the cluster is suitable only for development.")
 	replicasAreMissing := next.remedy.tasks != nil
 	if replicasAreMissing {
 		severity = Warning
 		fix = next.remedy
 	}
-	summary := fmt.Sprintf("If %s fails, partitions go offline or refuse writes.", nameAny(kindBroker, found.ids))
+	summary := fmt.Sprintf("If %s fails, partitions will go offline or reject writes.", nameAny(kindBroker, found.ids))
 	checks.add("NEXT_BROKER_FAILURE", severity, found, summary, fix)
 }
 
@@ -105,9 +105,9 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 		found.add("election", timeText(election.Time), detail)
 	}
 
-	summary := fmt.Sprintf("Acknowledged records may have been lost in %s of partition leaders "+
-		"within the last %.0f hours; see `yakt events --type partitions.unclean`.",
-		counted(partitions, "election"), lossReportPeriod.Hours())
+	summary := fmt.Sprintf("Acknowledged records may have been lost in %s within the last %.0f hours; "+
+		"see `yakt events --type partitions.unclean`.",
+		counted(partitions, "unclean leader election"), lossReportPeriod.Hours())
 	summary += describeComparisons(elections)
 	checks.add("RECORDS_MAY_BE_LOST", Note, found, summary, remedy{})
 }

@@ -52,7 +52,7 @@ func checkDisksFilling(checks *checkList, watch *query.Watch) {
 	summary := fmt.Sprintf("%s a disk that is at least %d %% full.", found.subjectWith("has", "have"), watch.Threshold)
 	fix := found.remedyForAll(MakeRoom)
 	if slices.ContainsFunc(watch.Intents, isPendingRelief) {
-		fix.hint = "A broker that RELIEF_PENDING names is about to get room without your help."
+		fix.hint = "The brokers listed under RELIEF_PENDING should free up space automatically."
 	}
 	checks.add("BROKER_DISK_FILLING", Warning, found, summary, fix)
 }
@@ -63,7 +63,7 @@ func describeDisk(disk query.Disk) string {
 	if disk.FullInSeconds == 0 {
 		return text
 	}
-	return text + "; at its recent growth it is full in about " + query.Roughly(disk.FullInSeconds)
+	return text + "; at its current growth rate it will be full in about " + query.Roughly(disk.FullInSeconds)
 }
 
 // checkDisksUnchecked notes the brokers that do not tell how full their disks are, so that nothing would warn of that.
@@ -73,7 +73,7 @@ func checkDisksUnchecked(checks *checkList, watch *query.Watch) {
 		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
 	}
 
-	summary := "The disks of " + counted(found.total, "broker") + " are unchecked."
+	summary := "The controller cannot fetch the disk usage of " + counted(found.total, "broker") + "."
 	checks.add("BROKER_DISKS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }
 
@@ -84,10 +84,10 @@ func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
 		found.addNode(kindController, id, "as the active controller, it would delete protected topics and ignore limits")
 	}
 	for _, id := range watch.WithoutExemptions {
-		found.addNode(kindController, id, "it knows no exemptions, so as the active controller it would pause all automatic moves")
+		found.addNode(kindController, id, "it does not support exemptions, so as the active controller it would pause all automatic moves")
 	}
 
-	summary := found.subjectWith("runs", "run") + " a release that does not know all stored policies."
+	summary := found.subjectWith("runs", "run") + " a release that does not support all stored policies."
 	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))
 }
 
@@ -121,8 +121,8 @@ func checkReliefPending(checks *checkList, watch *query.Watch) {
 		}
 	}
 
-	summary := "The policy relieve.above waits for space that is about to be freed, before it looks at " +
-		nameAll(kindBroker, found.ids) + " again."
+	summary := "Disk balancing (relieve.above) is waiting for space to be freed on " +
+		nameAll(kindBroker, found.ids) + "."
 	checks.add("RELIEF_PENDING", Note, found, summary, remedy{})
 }
 
@@ -141,7 +141,7 @@ func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
 		}
 	}
 
-	summary := "A policy would move replicas off " + nameAll(kindBroker, found.ids) + ", but holds back."
+	summary := "A policy needs to move replicas off " + nameAll(kindBroker, found.ids) + ", but is blocked."
 	checks.add("POLICY_HELD_BACK", Warning, found, summary, fix)
 }
 
@@ -154,8 +154,9 @@ func (c *cluster) checkPoliciesPaused(checks *checkList) {
 	case policies.Paused:
 		found.add("goal", "automatic moves", "paused until `yakt goals --resume`")
 	case !policies.HeldUntil.IsZero():
-		found.add("goal", "automatic moves", "held off until "+timeText(policies.HeldUntil)+", or `yakt policy hold off`")
+		detail := "paused for a maintenance window until " + timeText(policies.HeldUntil) + "; `yakt policy hold off` ends it early"
+		found.add("goal", "automatic moves", detail)
 	}
 
-	checks.add("POLICIES_PAUSED", Note, found, "No policy repairs or relieves a broker at present.", remedy{})
+	checks.add("POLICIES_PAUSED", Note, found, "Automatic repairs and disk balancing are paused.", remedy{})
 }

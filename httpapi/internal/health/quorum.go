@@ -31,7 +31,7 @@ func (c *cluster) checkStaleAnswer(checks *checkList) {
 	var found finding
 	found.addNode(kindController, c.facts.NodeID, fmt.Sprintf("its metadata ends at offset %d", c.facts.Offset))
 
-	summary := found.subjectWith("has", "have") + " answered from metadata that is out of date."
+	summary := found.subjectWith("has", "have") + " answered with stale metadata."
 	checks.add("STALE_ANSWER", Warning, found, summary, newRemedy(AskLeader, kindController, c.facts.LeaderID))
 }
 
@@ -53,15 +53,15 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	answering := voters - found.total
 
 	// A node that has restarted alone may show no metadata, although its data is intact.
-	caveat := "This node reads its metadata from its data directory once there is a leader."
+	caveat := "This node will load its metadata from disk once a controller is active."
 	if c.facts.Offset != 0 {
-		caveat = "Brokers and partitions are shown as this node last knew them."
-		fix.hint = `Only if their data directories are lost, see "Restore a quorum" in docs/recovery.md.`
+		caveat = "Brokers and partitions are shown as of this node's latest metadata."
+		fix.hint = `Only if their data directories are lost, see "Recover from quorum loss" in docs/recovery.md.`
 	}
 
 	// If no voter is missing, the check names this node.
 	if found.total == 0 && !c.facts.Shadow {
-		found.addNode(kindController, c.facts.NodeID, "it knows no leader")
+		found.addNode(kindController, c.facts.NodeID, "it has not found an active controller")
 		fix = found.remedyForAll(Wait)
 	}
 
@@ -77,9 +77,9 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 			}
 		}
 	case c.needsRecovery():
-		reason = "Too many voters are set aside to elect a leader"
+		reason = "Too many voters are quarantined to elect a leader"
 		if c.countVoters(Member.lacksDirectory) > 0 {
-			reason = "Too many voters run on empty or other data directories to elect a leader"
+			reason = "Too many voters have empty or wrong data directories to elect a leader"
 		}
 		fix = newRemedy(c.recoveryAction(), noNode)
 	case answering >= majority(voters):
@@ -131,14 +131,14 @@ func (c *cluster) checkSetAside(checks *checkList) {
 		if node.TakenForCopy {
 			fix.add(Readmit, kindController, id)
 			command := quorumCommand("quorum readmit", id, c.member(id).Address)
-			hints = append(hints, fmt.Sprintf("For controller %d, that is `%s`.", id, command))
+			hints = append(hints, fmt.Sprintf("For controller %d, run `%s`.", id, command))
 		} else {
 			fix.add(SetAside, kindController, id)
 		}
 	}
 	fix.hint = strings.Join(hints, " ")
 
-	summary := found.subjectWith("is set aside, and takes", "are set aside, and take") + " no part in the quorum."
+	summary := found.subjectWith("is quarantined and takes", "are quarantined and take") + " no part in the quorum."
 	checks.add("CONTROLLER_SET_ASIDE", Failure, found, summary, fix)
 }
 
@@ -165,7 +165,7 @@ func (c *cluster) checkLogsDiffer(checks *checkList) {
 		}
 	}
 
-	summary := "The committed logs of the controllers differ."
+	summary := "Split brain: the controllers' committed logs have diverged."
 	checks.add("LOGS_DIFFER", Failure, found, summary, newRemedy(CompareLogs, noNode))
 }
 
@@ -177,7 +177,7 @@ func (c *cluster) checkOtherClusters(checks *checkList) {
 		found.add("address", address, c.facts.OtherClusters[address])
 	}
 
-	summary := fmt.Sprintf("%s that this node's settings name %s to another cluster.",
+	summary := fmt.Sprintf("%s in this node's configuration %s to another cluster.",
 		counted(found.total, "controller"), plural(found.total, "belongs", "belong"))
 	checks.add("OTHER_CLUSTER", Failure, found, summary, newRemedy(Rejoin, noNode))
 }

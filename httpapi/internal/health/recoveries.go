@@ -39,7 +39,7 @@ func (c *cluster) recoveryOf(p *partition) query.Recovery {
 func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 	var clauses []string
 	for _, broker := range atMost(maxNamed, r.Awaited) {
-		state := "is being asked"
+		state := "is being queried"
 		if r.ForStartup && c.isRecoveringLogs(broker) {
 			state = "has registered and is still recovering its logs"
 		} else if !c.brokerConditions[broker].Serves() {
@@ -48,32 +48,33 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
 	}
 
-	limit := "until " + timeText(r.Until) + ","
+	limit := "until " + timeText(r.Until)
 	if r.Until.IsZero() {
-		limit = "without a time limit,"
+		limit = "with no time limit"
 	}
-	text := fmt.Sprintf("No replica is known to have all acknowledged records. The election waits for %s %s to compare the logs: %s.",
+	text := fmt.Sprintf("No replica is known to have all acknowledged records. "+
+		"Unclean recovery is waiting for %s %s, to compare the logs: %s.",
 		nameAll(kindBroker, r.Awaited), limit, joined(clauses, "and"))
 
 	if r.ForStartup {
-		text += " A starting broker gets up to yakt.unclean.recovery.startup.timeout.ms; an unclean election by hand ends the wait sooner."
+		text += " A starting broker gets up to yakt.unclean.recovery.startup.timeout.ms. A manual unclean election ends the wait sooner."
 	}
 	if len(r.Skipped) > 0 {
-		text += " Not all logs will be compared: it does not wait for " + nameAll(kindBroker, r.Skipped) + "."
+		text += " Not all logs will be compared, because the recovery does not wait for " + nameAll(kindBroker, r.Skipped) + "."
 	}
 	return text
 }
 
-// isRecoveringLogs reports whether a broker sends heartbeats and stays fenced. It applies no metadata meanwhile, so it may lag.
+// isRecoveringLogs is query.IsRecoveringLogs for a broker that may not be registered.
 func (c *cluster) isRecoveringLogs(broker int32) bool {
 	b, registered := c.img.Broker(broker)
-	condition := c.brokerConditions[broker]
-	return registered && b.Fenced && (condition == query.Starting || condition == query.Lagging)
+	return registered && query.IsRecoveringLogs(b, c.brokerConditions[broker])
 }
 
 // describeEarlyElection says what an operator risks by ending the wait of an election.
 func describeEarlyElection(p *partition, r query.Recovery) string {
-	text := "The best log of those that run would lead, and acknowledged records that only another has would be lost for good. "
+	text := "The running replica with the most complete log would lead. Acknowledged records that exist only on other replicas " +
+		"would be lost permanently. "
 	if !r.Until.IsZero() {
 		text += "The election at the end of the wait has the same risk. "
 	}
@@ -127,9 +128,9 @@ func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
 		return risk + " Unclean recovery is off, so the election compares no logs (BROKER_LOGS_UNCHECKED)." + advice
 	case len(unaskable) > 0:
 		return risk + " The controller cannot check the logs of " + nameAll(kindBroker, unaskable) +
-			", so the election may pass over the best one (BROKER_LOGS_UNCHECKED)." + advice
+			", so the election may skip the most complete replica (BROKER_LOGS_UNCHECKED)." + advice
 	}
-	return risk + " The election then compares the logs of all replicas, so all should run."
+	return risk + " Unclean recovery then compares the logs of all replicas, so start all of them."
 }
 
 // describeLogs returns a sentence on what the replicas have told about their logs, after a space, or "".
@@ -144,11 +145,11 @@ func (c *cluster) describeLogs(p *partition) string {
 func (c *cluster) explainDueElection() string {
 	report := c.active.Recoveries
 	if report != nil && report.Total > len(report.Partitions) {
-		return fmt.Sprintf("A replica that may lead is running. The elections of %s, too many to list, wait for the logs "+
-			"of their other replicas, within the limits of yakt.unclean.recovery.timeout.ms and "+
+		return fmt.Sprintf("An eligible leader is running. Unclean recovery is waiting for the other replicas of %s (too many "+
+			"to list), within the limits of yakt.unclean.recovery.timeout.ms and "+
 			"yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
 	}
-	return "A replica that may lead is running, and its election is due."
+	return "An eligible leader is running and is about to be elected."
 }
 
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.
@@ -199,15 +200,15 @@ func (c *cluster) checkELROff(checks *checkList) {
 	var found finding
 	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
 	fix := newRemedy(UpgradeFeatures, noNode)
-	fix.hint = "For ELR, its arguments are `upgrade --feature eligible.leader.replicas.version=1`; see ELR_OFF in docs/health.md."
-	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so the guarantee does not apply: the last in-sync "+
-		"replica leads again after a crash, even if it has lost acknowledged records.", fix)
+	fix.hint = "To enable ELR, pass the arguments `upgrade --feature eligible.leader.replicas.version=1`; see ELR_OFF in docs/health.md."
+	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
+		"the last in-sync replica leads again after a crash, even if it has lost acknowledged records.", fix)
 }
 
 // checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that it cannot ask for them.
 func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	const code = "BROKER_LOGS_UNCHECKED"
-	const effect = ", so after a crash of all replicas an election could pass over the one with most records."
+	const effect = ", so if all replicas crash, the election could skip the most complete one."
 
 	var found finding
 	switch {

@@ -16,12 +16,12 @@ func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
 	w.fence(true, allThree...)
 	topic, _ := w.img.TopicByName("t")
 
-	for until, limit := range map[time.Time]string{time.Unix(60, 0): "until 1970-01-01T00:01:00Z", {}: "without a time limit"} {
+	for until, limit := range map[time.Time]string{time.Unix(60, 0): "until 1970-01-01T00:01:00Z", {}: "with no time limit"} {
 		wait := query.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Until: until, Logs: "that of broker 101 is unknown"}
 		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
 
 		why := w.why()
-		if !strings.Contains(why.Reason, "waits for broker 101 "+limit) || !strings.Contains(why.Reason, wait.Logs) {
+		if !strings.Contains(why.Reason, "waiting for broker 101 "+limit) || !strings.Contains(why.Reason, wait.Logs) {
 			t.Errorf("expected the broker, %q and the logs in %q", limit, why.Reason)
 		}
 		if got := fmt.Sprint(why.WaitsFor, why.Steps); got != "[101] [{start broker [101]}]" {

@@ -89,13 +89,13 @@ func (c *cluster) checkDummies(checks *checkList) {
 			continue
 		}
 		replicas, _ := c.img.NumReplicas(b.ID)
-		found.addNode(kindBroker, b.ID, "it has no process, and "+counted(replicas, "replica"))
+		found.addNode(kindBroker, b.ID, "it has no process, and is assigned "+counted(replicas, "replica"))
 	}
 	if !hasReal {
 		return
 	}
 
-	summary := found.subjectWith("is a dummy", "are dummies") + " beside real brokers. A dummy stores no messages."
+	summary := found.subjectWith("is a dummy", "are dummies") + " in a cluster with real brokers. A dummy stores no messages."
 	checks.add("BROKERS_MIXED", Warning, found, summary, found.remedyForAll(RemoveDummies))
 }
 
@@ -112,15 +112,15 @@ func (c *cluster) checkListenersDiffer(checks *checkList) {
 			endpoint, hasListener := group.ofBroker[b.ID]
 			switch {
 			case !hasListener:
-				found.addNode(kindBroker, b.ID, fmt.Sprintf("it lacks the listener %s of %s", group.name, others))
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("it is missing the listener %s, which is present on %s", group.name, others))
 			case endpoint.SecurityProtocol != protocol:
-				found.addNode(kindBroker, b.ID, fmt.Sprintf("its listener %s uses %s, but that of %s uses %s",
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("its listener %s uses %s, but on %s it uses %s",
 					group.name, securityProtocols[endpoint.SecurityProtocol], others, securityProtocols[protocol]))
 			}
 		}
 	}
 
-	summary := "The brokers' listeners differ. Clients of such a listener cannot use the partitions that " +
+	summary := "The brokers' listeners differ. Clients of an affected listener cannot use the partitions that " +
 		nameAny(kindBroker, found.ids) + " leads."
 	checks.add("LISTENERS_DIFFER", Note, found, summary, found.remedyForAll(AlignListeners))
 }
@@ -135,7 +135,7 @@ func (c *cluster) checkLocalAddresses(checks *checkList) {
 			continue
 		}
 		for _, id := range local {
-			found.addNode(kindBroker, id, fmt.Sprintf("its listener %s has %s", group.name, addressOf(group.ofBroker[id])))
+			found.addNode(kindBroker, id, fmt.Sprintf("its listener %s advertises %s", group.name, addressOf(group.ofBroker[id])))
 		}
 	}
 
@@ -175,13 +175,13 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 		for _, endpoint := range b.EndPoints {
 			address := addressOf(endpoint)
 			if successor, taken := runningAt[normalizeAddress(address)]; taken {
-				found.addNode(kindBroker, b.ID, fmt.Sprintf("broker %d runs at its address %s", successor, address))
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("broker %d is running at its address %s", successor, address))
 				break
 			}
 		}
 	}
 
-	summary := found.subjectWith("seems", "seem") + " to have been replaced under a new id, which inherits no replicas."
+	summary := found.subjectWith("seems", "seem") + " to have been replaced by a broker with a new id, which does not inherit the replicas."
 	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, found.remedyForAll(RemoveBroker))
 }
 
@@ -189,7 +189,7 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 func (c *cluster) checkCordons(checks *checkList) {
 	found := c.findBrokers((*image.Broker).Cordoned)
 
-	summary := found.subjectWith("is cordoned, and gets", "are cordoned, and get") + " no new replicas."
+	summary := found.subjectWith("is cordoned and gets", "are cordoned and get") + " no new replicas."
 	if c.allAreCordoned() {
 		summary = allCordonedSummary
 	}
@@ -231,7 +231,7 @@ func (c *cluster) checkFeaturesBehind(checks *checkList) {
 	summary := fmt.Sprintf("%s %s behind metadata.version %v.",
 		counted(found.total, "feature"), plural(found.total, "lags", "lag"), c.img.MetadataVersion())
 	fix := newRemedy(UpgradeFeatures, noNode)
-	fix.hint = "For all of them, its arguments are `upgrade " + strings.Join(flags, " ") + "`."
+	fix.hint = "To raise all of them, pass the arguments `upgrade " + strings.Join(flags, " ") + "`."
 	checks.add("FEATURES_BEHIND", Note, found, summary, fix)
 }
 

@@ -47,7 +47,7 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 		{func(*world) {}, OK, "", "MetadataVersion:4.4-IV2"},
 		{
 			func(w *world) { w.replay(registration(102, inside, admin)) },
-			OK, "LISTENERS_DIFFER", "Name:102 Detail:it lacks the listener OUTSIDE of brokers 101, 103, 104 and 105",
+			OK, "LISTENERS_DIFFER", "Name:102 Detail:it is missing the listener OUTSIDE, which is present on brokers 101, 103, 104 and 105",
 		},
 		{
 			func(w *world) { w.replay(registration(102, inside, admin)); w.fence(true, 102) },
@@ -55,11 +55,11 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 		},
 		{
 			func(w *world) { w.replay(registration(101, inside, admin, listener("OUTSIDE", "kafka.example", 1))) },
-			OK, "LISTENERS_DIFFER", "Name:101 Detail:its listener OUTSIDE uses SSL, but that of brokers 102, 103",
+			OK, "LISTENERS_DIFFER", "Name:101 Detail:its listener OUTSIDE uses SSL, but on brokers 102, 103",
 		},
 		{
 			func(w *world) { w.replay(registration(103, inside, admin, listener("OUTSIDE", "::1", 3))) },
-			OK, "BROKER_ADDRESS_LOCAL", "Name:103 Detail:its listener OUTSIDE has ::1",
+			OK, "BROKER_ADDRESS_LOCAL", "Name:103 Detail:its listener OUTSIDE advertises ::1",
 		},
 		{
 			func(w *world) {
@@ -69,7 +69,7 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 				w.replay(successor)
 				w.seen("serving", 106)
 			},
-			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "Name:105 Detail:broker 106 runs at its address",
+			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "Name:105 Detail:broker 106 is running at its address",
 		},
 		{func(w *world) { w.cordon(104, dirsOf(104)[:1]) }, OK, "", "healthy"},
 		{func(w *world) { w.cordon(104, dirsOf(104)) }, OK, "BROKERS_CORDONED", "Broker 104 is cordoned"},

@@ -84,6 +84,7 @@ const (
 	MakeRoom         Action = "make-room"
 	AllowSizes       Action = "allow-sizes"
 	EnableRecovery   Action = "enable-recovery"
+	EnableFencing    Action = "enable-early-fencing"
 	HoldPolicies     Action = "hold-policies"
 )
 
@@ -93,120 +94,122 @@ var sentences = []struct {
 	action Action
 	text   string
 }{
-	{SaveMetadata, "Do not stop NODES, whose memory may have the last copy of the metadata. Save it with `yakt backup`, " +
+	{SaveMetadata, "Do not stop NODES: the only copy of the metadata may be in memory. Save it with `yakt backup`, " +
 		`and then see "A controller has lost files" in docs/recovery.md.`},
-	{RestoreQuorum, "Stop all controllers, keep a copy of each data directory, and run `yakt quorum recover` on the " +
-		`one that you trust; see "After volumes have gone back in time" in docs/recovery.md.`},
-	{RecoverQuorum, "Leave the brokers running, and delete no directory. If the voters' own volumes exist, start them on " +
-		"those, which loses nothing. Otherwise stop all controllers, run `yakt quorum recover` on the newest data " +
-		`directory, and start them again; see "Restore a quorum" in docs/recovery.md.`},
-	{KeepBrokers, "Leave the brokers running until the controllers have all metadata again, and then ask again: " +
-		"a broker may have the last copy."},
-	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost metadata" in docs/recovery.md.`},
-	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
-		"directories aside, and start them with empty directories and -e. " +
-		"Keep the old ones: they may have the only copy of some changes."},
-	{ReplaceDirectory, "An old directory rejoins within a minute if the leader can verify its log. If it does not, " +
-		"start NODES on the voter's own volume, or stop the node, move its data directory elsewhere, and start it with " +
-		"an empty one and -e. Never delete the old directory: if the cluster lacks topics, it may have the last copy; " +
+	{RestoreQuorum, "Stop all controllers, back up each data directory, and run `yakt quorum recover` on the " +
+		`one that you trust; see "Resolve a split brain" in docs/recovery.md.`},
+	{RecoverQuorum, "Leave the brokers running, and do not delete any directory. " +
+		"If the controllers' original volumes exist, start the controllers on them; nothing is lost that way. " +
+		"Otherwise stop all controllers, run `yakt quorum recover` on the newest data " +
+		`directory, and start them again; see "Recover from quorum loss" in docs/recovery.md.`},
+	{KeepBrokers, "Leave the brokers running, because one of them may have the only copy of some metadata. " +
+		"Check again once the controllers' metadata is restored."},
+	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recovery.md.`},
+	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, move their data directories " +
+		"elsewhere, and start them with empty directories and -e. Keep the old directories: " +
+		"they may have the only copy of some changes."},
+	{ReplaceDirectory, "An old directory rejoins automatically within a minute if the active controller can verify its log. " +
+		"Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, and start it with " +
+		"an empty one and -e. Never delete the old directory: if topics are missing, it may have the only copy; " +
 		"see docs/recovery.md."},
-	{ListMembers, "Make the changes that CONTROLLER_OUTDATED names in the settings of NODES, and restart only what you " +
-		"change, with the same data."},
-	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
-		"Never delete that directory: it may be the only one with some changes. " +
-		"To keep those instead of the quorum's, see docs/recovery.md."},
-	{Readmit, "If the data directory of NODES is the member's own and no copy, upgrade the node if it runs an older " +
-		"release, and run `yakt quorum readmit ID/HOST:PORT` with its id and address. Stop a node that runs on a copy."},
-	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
-		"Meanwhile run `yakt backup`. If all run and still differ, see LOGS_DIFFER in docs/health.md."},
-	{ListAddresses, "In a copy of a cluster, or if all have moved, list only the new addresses in the settings " +
-		"of each controller, and restart NODES."},
-	{AdmitAddress, "If the node has moved, admit its address with the change of settings that this check names, " +
-		"and restart NODES."},
-	{StopCopy, "Stop a node that runs on a copy of a directory, or keep it away from these controllers. " +
-		"If it is to replace the member, set that directory aside, and start it with an empty one."},
-	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},
-	{FixCredential, "Correct the credential of NODES. " +
-		"A controller's certificate must be valid for servers and for clients."},
-	{MatchCredentials, "Let NODES and the controller that has answered accept each other: compare sasl.jaas.config, or the " +
-		"key stores and trust stores, and correct the side that is wrong. A new password needs a restart."},
-	{RepairCalls, "Let NODES and the other controllers connect to each other in both directions: " +
-		"check credentials, DNS and firewalls. Stop no other controller until then."},
+	{ListMembers, "Change the configuration of NODES as CONTROLLER_OUTDATED describes, and restart only the changed " +
+		"controllers, with the same data."},
+	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, and start the node " +
+		"with an empty one and -e. Never delete the old directory: it may have the only copy of some changes. " +
+		"To keep these changes instead of the quorum's, see docs/recovery.md."},
+	{Readmit, "If the data directory of NODES is the original, run `yakt quorum readmit ID/HOST:PORT`; " +
+		"upgrade the node first if it runs an older release. If the node is a clone, stop it."},
+	{CompareLogs, "Do not stop any controller. Run `yakt backup`, and bring back the controllers that are down so that a " +
+		"majority can decide. If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
+	{ListAddresses, "In a cloned cluster, or if all controllers have moved, list only the new addresses in each controller's " +
+		"configuration, and restart NODES."},
+	{AdmitAddress, "If the node has moved, make the configuration change shown in this check, and restart NODES."},
+	{StopCopy, "Stop the clone, or isolate it from these controllers. If it should replace the member, move its data directory " +
+		"elsewhere and start it with an empty one."},
+	{RepairDNS, "Fix the host name, or DNS resolution on NODES, before you restart a controller."},
+	{FixCredential, "Correct the credential of NODES. A controller's certificate must be valid for both server and client " +
+		"authentication."},
+	{MatchCredentials, "Compare sasl.jaas.config, the key stores and the trust stores of NODES and of the reporting " +
+		"controller, and correct the side that is wrong. A new password needs a restart."},
+	{RepairCalls, "Check credentials, DNS and firewalls between NODES and the other controllers, in both directions. " +
+		"Do not stop another controller until this is fixed."},
 	{CheckDisk, "Check the disk and the load of NODES."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
 		`see "Change the brokers' password" in docs/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
-	{FixBroker, "Correct what the reason names for NODES, or stop the process."},
-	{AllowTopic, "Remove the cause that the reason names. The brokers then create the topic by themselves."},
-	{FixAdvertised, "Give NODES an address that all brokers reach, in advertised.listeners and in its entry of " +
+	{FixBroker, "Fix the reported cause on NODES, or stop the process."},
+	{AllowTopic, "Fix the reported cause. The brokers then create the topic automatically."},
+	{FixAdvertised, "Give NODES an address that all brokers can reach, in advertised.listeners and in its entry of " +
 		"controller.quorum.voters, or with --advertise, and restart it."},
-	{ForgetAddress, "Then restart NODES, if the old address is still being tried."},
-	{FitReplicas, "Start more brokers, or ask for fewer replicas. A topic that is created automatically gets " +
-		"default.replication.factor from the broker's file, or else from the active controller's."},
-	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart those that " +
-		"you change, one at a time. `yakt config` shows where a value comes from."},
-	{StoreSetting, "If the stored value is right, correct or remove the setting. Otherwise change what the cluster stores; " +
+	{ForgetAddress, "Then restart NODES if the old address is still in use there."},
+	{FitReplicas, "Start more brokers, or lower the replication factor. An auto-created topic uses default.replication.factor " +
+		"from the broker's static config, or else from the active controller."},
+	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
+		"controllers one at a time. `yakt config` shows where a value comes from."},
+	{StoreSetting, "If the stored value is right, correct or remove the setting. Otherwise change the stored value; " +
 		"see SETTING_OVERRIDDEN in docs/health.md."},
-	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Or let the first " +
-		"command for the cluster resource allow all brokers and administrators the operation All."},
+	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. " +
+		"Alternatively, grant All to every broker and administrator in the first command that adds a cluster ACL."},
 	{ReplaceRules, "Create each rule in its corrected form, which takes effect at once, and then delete the old one; " +
 		"see RULES_WITHOUT_EFFECT in docs/health.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
-		"listener.security.protocol.map of NODES, and restart what you change."},
-	{RemoveBroker, "If NODES will not return, run `yakt drain ID` and then `yakt unregister ID`. " +
+		"listener.security.protocol.map of NODES, and restart each changed broker."},
+	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID` and then `yakt unregister ID`. " +
 		"Otherwise change advertised.listeners before the next start."},
-	{RemoveDummies, "Remove NODES with `yakt unregister ID`. That names each topic in which only dummies are in sync for a " +
-		"partition; delete such a topic, unless you need its other partitions. No real broker can catch up with a dummy."},
-	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the file and the dynamic configs of NODES. " +
-		"A change of the file needs a restart."},
+	{RemoveDummies, "Remove NODES with `yakt unregister ID`. The command fails while a partition has only dummies in sync, " +
+		"because no real broker can catch up with a dummy. Delete the topic in the error, unless you need its other partitions."},
+	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the static and dynamic configs of NODES. " +
+		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
-	{ReturnDisk, "If the old disk of NODES still exists, restart the process with it and ask again: " +
-		"that disk may have all records. The offline partitions are no reason against this restart, " +
-		"although `yakt can-stop` lists them. Accept an unclean election only if the disk is gone, or has not helped."},
-	{Start, "Start NODES with the same data, or repair the network if the process runs."},
+	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
+		"that disk may have all records. Go ahead even though `yakt can-stop` lists the offline partitions. " +
+		"Accept an unclean election only if the disk is gone or did not help."},
+	{Start, "Start NODES with the same data, or repair the network if the process is running."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
-	{AskReadiness, "Wait for NODES to start; /readyz says what is missing."},
+	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
 	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
-	{MakeRoom, "Make room on NODES: enlarge the disk, shorten the retention of large topics, or move replicas away, " +
-		"as `yakt rebalance` and the policy relieve.above do."},
-	{AllowSizes, `Let the controllers ask each broker at an address of its own; ` +
+	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away with " +
+		"`yakt rebalance` or the policy relieve.above."},
+	{AllowSizes, `Make sure that the controllers can connect and authenticate to each broker at its own address; ` +
 		`see "Connect the controllers to the brokers" in docs/security.md.`},
 	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
 		"and restart them one at a time."},
-	{HoldPolicies, "If the broker is only away for planned work, run `yakt policy hold 2h`."},
-	{RenewCertificate, "Replace the certificate of NODES. A node loads a changed key store file by itself. " +
-		"Restart it if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
-	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart what you change."},
+	{EnableFencing, "Unless it is off on purpose, remove yakt.early.fencing.enable=false from the controllers' settings, and " +
+		"restart them one at a time."},
+	{HoldPolicies, "If the broker is down for planned work, open a maintenance window with `yakt policy hold 2h`."},
+	{RenewCertificate, "Replace the certificate of NODES. A changed key store file is reloaded automatically. " +
+		"Restart the node if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
+	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart each changed broker."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
-	{CheckLeader, "Check that followers can fetch from NODES: no follower is in sync with any partition led there."},
-	{Reassign, "Move the replicas of NODES, which the cluster no longer has, with `yakt drain ID`."},
+	{CheckLeader, "Check that followers can fetch from NODES: none of the partitions led there has an in-sync follower."},
+	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID`."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
 	{Wait, "Wait for NODES to catch up."},
-	{ElectUnclean, "Run `yakt elect --unclean` to see which records an unclean election would lose, " +
-		"and add --yes to accept that."},
-	{AskLeader, "Ask NODES, the leader."},
-	{Upgrade, "Finish the upgrade of NODES, or let the controllers describe the cluster."},
+	{ElectUnclean, "Run `yakt elect --unclean` to see which records an unclean election would lose, and add --yes to " +
+		"accept the loss."},
+	{AskLeader, "Send the request to NODES, which is the active controller."},
+	{Upgrade, "Finish the upgrade of NODES, or grant the controllers' principal Describe on the cluster."},
 	{StopOld, "Stop the old controller. Then run `yakt server --config FILE --take-over` there, " +
 		"or `yakt migrate seal DIR` if the host is no longer needed."},
-	{ReportPanic, `Find "request panicked" in the log of NODES, stop the client that it names from repeating the ` +
-		"request, and report the stack as a bug."},
-	{AddControllers, "Add controllers, so that three or five vote."},
+	{ReportPanic, `Find "request panicked" in the log of NODES, stop the client shown there from repeating the ` +
+		"request, and report the stack trace as a bug."},
+	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
 	{SetMinISR, "Set min.insync.replicas for the cluster with " +
 		"`kafka-configs.sh --entity-type brokers --entity-default`."},
 	{ApplyMinISR, "Set min.insync.replicas to the stored value in the properties file of NODES, and restart one broker at a time."},
-	{SetRack, "Set broker.rack in the settings of NODES, and restart what you change."},
+	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
-	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat your goal's command with --undo."},
-	{PauseGoals, "Run `yakt goals --pause`, let the running moves end, and ask again."},
+	{Unblock, "Fix the cause, and the balancer resumes automatically. To cancel your goal, repeat its command with --undo."},
+	{PauseGoals, "Run `yakt goals --pause`, let the running moves finish, and check again."},
 	{ResumeGoals, "Check the goals with `yakt goals`, and resume or undo them."},
-	{FollowGoals, "To follow it, run `yakt goals --wait`."},
+	{FollowGoals, "To follow the progress, run `yakt goals --wait`."},
 	{EndGoals, "To use the broker again, repeat the goal's command with --undo. " +
-		"To remove a drained one, stop it and run `yakt unregister ID`."},
-	{Rebalance, "Run `yakt rebalance` to see what evening out would move."},
+		"To remove a drained broker, stop it and run `yakt unregister ID`."},
+	{Rebalance, "Run `yakt rebalance` to see which replicas a rebalance would move."},
 }
 
 // The kinds of nodes, as Step.Kind and Object.Kind name them.

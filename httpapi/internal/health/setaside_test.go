@@ -8,8 +8,8 @@ import (
 
 func TestRecoveryIsAdvisedOnlyIfNoMajorityIsLeft(t *testing.T) {
 	for _, test := range []struct {
-		verdicts []string
-		recover  bool
+		reasons []string
+		recover bool
 	}{
 		{[]string{"it differs"}, false},
 		{[]string{"it differs", "it differs"}, true},
@@ -17,19 +17,19 @@ func TestRecoveryIsAdvisedOnlyIfNoMajorityIsLeft(t *testing.T) {
 	} {
 		w := newWorld(true)
 		w.LeaderID = -1
-		for i, why := range test.verdicts {
+		for i, why := range test.reasons {
 			w.Members[i].Node.SetAside = why
 			w.Members[i].Node.TakenForCopy = why == "a copy"
 		}
 
 		text := fmt.Sprint(Status(w.img, w.Facts, seesAll).Checks)
 		if strings.Contains(text, "yakt quorum recover") != test.recover {
-			t.Errorf("with the verdicts %q, the checks are %s", test.verdicts, text)
+			t.Errorf("with the reasons %q, the checks are %s", test.reasons, text)
 		}
 	}
 }
 
-// TestDecidedDifferenceHasOneRemedy asks before the others have heard of a verdict. The remedy of LOGS_DIFFER
+// TestDecidedDifferenceHasOneRemedy asks before the others have heard of the quarantine. The remedy of LOGS_DIFFER
 // would forbid what the other one demands.
 func TestDecidedDifferenceHasOneRemedy(t *testing.T) {
 	w := newWorld(true)
@@ -57,7 +57,7 @@ func TestNodeWithTheLastCopyIsNotToBeStopped(t *testing.T) {
 
 		checks := Status(w.img, w.Facts, seesAll).Checks
 		text := fmt.Sprint(checks)
-		advisesStop := strings.Contains(text, "set the data directory aside") || strings.Contains(text, "Stop all")
+		advisesStop := strings.Contains(text, "move the data directory elsewhere") || strings.Contains(text, "Stop all")
 		if !strings.HasPrefix(codes(checks), "CONTROLLER_FILES_LOST") || !strings.Contains(text, "000007.log") ||
 			advisesStop != hasLeader || strings.Contains(text, "yakt backup") == hasLeader {
 			t.Errorf("with a leader (%v), the checks are %s", hasLeader, text)

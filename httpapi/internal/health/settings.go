@@ -15,7 +15,7 @@ import (
 const kindSetting = "setting"
 
 // valuesHidden replaces the values of a setting for a caller that may not see them.
-const valuesHidden = "its values need the permission DescribeConfigs on the cluster"
+const valuesHidden = "you need DescribeConfigs on the cluster to see the values"
 
 // Override is a setting of a node that has no effect, because the cluster stores something else.
 type Override struct {
@@ -64,7 +64,7 @@ func (c *cluster) checkSettingsDiffer(checks *checkList) {
 		}
 	}
 
-	summary := "The controllers differ in " + nameSettings(found) + ", so a failover can change how the cluster behaves."
+	summary := "The controllers have different values for " + nameSettings(found) + ", so a failover can change how the cluster behaves."
 	checks.add("SETTINGS_DIFFER", Note, found, summary, newRemedy(AlignSettings, noNode))
 }
 
@@ -97,7 +97,7 @@ func (c *cluster) checkSettingsOverridden(checks *checkList) {
 	c.addOverrides(&found, kindController, controllers)
 	c.addOverrides(&found, kindBroker, brokers)
 
-	summary := "What the cluster stores overrides " + nameSettings(found) + " in the settings of some nodes."
+	summary := "Values stored in the cluster override " + nameSettings(found) + " in the static config of some nodes."
 	checks.add("SETTING_OVERRIDDEN", Note, found, summary, newRemedy(StoreSetting, noNode))
 }
 
@@ -107,7 +107,7 @@ func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Overri
 		detail := fmt.Sprintf("%.1000s on %s, but the cluster stores %.1000s",
 			override.Given, nameAll(kind, nodes.ids[override]), override.Stored)
 		if override.Command != "" {
-			detail += "; `" + override.Command + "` changes that"
+			detail += "; `" + override.Command + "` changes the stored value"
 		}
 		found.add(kindSetting, override.Setting, c.ifValuesVisible(detail))
 	}
@@ -140,10 +140,10 @@ func nameSettings(found finding) string {
 func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
 	var found finding
 	for id, principal := range byNode(c.active.BrokersWithoutACL) {
-		found.addNode(kindBroker, id, fmt.Sprintf("it connects as %.200s, which is no super user", principal))
+		found.addNode(kindBroker, id, fmt.Sprintf("it connects as %.200s, which is not a super user", principal))
 	}
 
-	summary := found.subjectWith("gets", "get") + " in only by allow.everyone.if.no.acl.found. " +
-		"The first ACL on the cluster resource halts each broker that it leaves out."
+	summary := found.subjectWith("is", "are") + " authorized only by allow.everyone.if.no.acl.found. " +
+		"The first ACL on the cluster resource will halt every broker that it does not include."
 	checks.add("BROKERS_WITHOUT_ACL", Note, found, summary, found.remedyForAll(AuthorizeBrokers))
 }

@@ -47,7 +47,7 @@ var stateWords = map[State]string{
 	BelowMinISR:     "below min.insync.replicas",
 	Stuck:           "stuck in a reassignment",
 	UnderReplicated: "under-replicated",
-	Uncertain:       "in sync on a broker that may not serve",
+	Uncertain:       "in sync on a broker that may be unhealthy",
 	Reassigning:     "being reassigned",
 	Well:            "healthy",
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const truncationHint = "If a broker has been down since the unclean election, copy its log directories before you start it: " +
-	"it then deletes any records that the new leader lacks."
+	"on startup it deletes any records that the new leader does not have."
 
 // warnOfTruncation adds the hint to the remedy for fenced brokers, if the checks have found a recent unclean election.
 func warnOfTruncation(checks checkList) {

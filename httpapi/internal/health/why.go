@@ -43,11 +43,11 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	}
 	switch {
 	case !c.hasLeader():
-		why.Summary += " The controllers have no leader, so this may be out of date, and no election can happen."
+		why.Summary += " There is no active controller, so this may be out of date, and no leader can be elected."
 	case c.facts.Stale && c.facts.Shadow:
 		why.Summary += " This may be out of date, because the shadow is behind the leader."
 	case c.facts.Stale:
-		why.Summary += fmt.Sprintf(" This may be out of date; ask controller %d, the leader.", c.facts.LeaderID)
+		why.Summary += fmt.Sprintf(" This may be out of date; ask the active controller, node %d.", c.facts.LeaderID)
 	}
 	return why
 }
@@ -241,7 +241,7 @@ func (c *cluster) explainOnline(p *partition, awaited []int32) string {
 	case p.state == UnderReplicated:
 		return fmt.Sprintf("Only %s: %s.", inSync, missing)
 	case p.state == Stuck && c.reassignmentIsBlocked(p):
-		return fmt.Sprintf("The reassignment cannot end: %s.", missing)
+		return fmt.Sprintf("The reassignment cannot finish: %s.", missing)
 	case p.state == Stuck:
 		return fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
 	case p.Reassigning():
@@ -257,7 +257,7 @@ func (c *cluster) describeDoubts(p *partition) string {
 	if len(doubtful) == 0 {
 		return ""
 	}
-	return " But " + c.describeReplicas(p, doubtful) + "."
+	return " However, " + c.describeReplicas(p, doubtful) + "."
 }
 
 // explainOffline says why a partition has no leader, and what an unclean election would risk. candidates has the
@@ -280,15 +280,15 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 	case len(candidates) == 0:
 		reason = "No replica is known to have all acknowledged records."
 	case onlyLastLeaderIsLeft:
-		reason = fmt.Sprintf("No replica is known to have all acknowledged records. Its last leader may lead "+
-			"again, but %s.", c.describeReplicas(p, candidates))
+		reason = fmt.Sprintf("No replica is known to have all acknowledged records. "+
+			"The last leader is eligible to lead again, but %s.", c.describeReplicas(p, candidates))
 	case len(candidates) == 1:
 		holders = nameAll(kindBroker, candidates) + " has"
 		reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.describeReplica(p, candidates[0]))
 	default:
 		holders = nameAll(kindBroker, candidates) + " have"
-		reason = fmt.Sprintf("Only %s all acknowledged records, but %s. One of them is enough only if it has "+
-			"shut down cleanly.", holders, c.describeReplicas(p, candidates))
+		reason = fmt.Sprintf("Only %s all acknowledged records, but %s. "+
+			"One of them is enough only if it shut down cleanly.", holders, c.describeReplicas(p, candidates))
 	}
 
 	// The reason has named the last leader already if that is the only candidate.
@@ -321,7 +321,7 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 	if c.facts.Shadow {
 		how = howToElectWithKafka(p)
 	}
-	return fmt.Sprintf("Broker %s would lead, although %s. Acknowledged records that only %s would be lost for good. %s",
+	return fmt.Sprintf("Broker %s would lead, although %s. Acknowledged records that only %s would be lost permanently. %s",
 		listIDs(winners, "or"), flaw, holders, how)
 }
 
@@ -330,7 +330,7 @@ func howToElectUncleanly(p *partition) string {
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
 	previewCommand := query.Command("elect", args, "--unclean")
 	electCommand := query.Command("elect", args, "--unclean", "--yes")
-	return fmt.Sprintf("`%s` shows the logs; to accept the loss, run `%s`.", previewCommand, electCommand)
+	return fmt.Sprintf("Run `%s` to compare the logs. To accept the loss, run `%s`.", previewCommand, electCommand)
 }
 
 // describeReplicas says what is wrong with each of some replicas, as in "broker 1 is fenced and broker 2 has crashed".

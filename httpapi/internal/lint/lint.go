@@ -64,9 +64,9 @@ func checkPattern(acl *records.AccessControlEntry) string {
 	case name == wildcard && !isPrefix:
 		return ""
 	case name == wildcard:
-		return "A * is no wildcard in a prefix; use the pattern type LITERAL to match all resources."
+		return "A * is not a wildcard in a prefix; use the pattern type LITERAL to match all resources."
 	case strings.HasSuffix(name, wildcard):
-		return "A * at the end of a resource name is no wildcard; remove it, and use the pattern type PREFIXED."
+		return "A * at the end of a resource name is not a wildcard; remove it, and use the pattern type PREFIXED."
 	}
 
 	// Only topics have rules for their names. The prefixes "." and ".." are no names, but can begin one.
@@ -89,7 +89,7 @@ func checkPrincipal(principal string) string {
 	case strings.HasSuffix(name, wildcard):
 		return "A * is a wildcard only in the principal User:*; create one ACL for each principal."
 	case principalType == "" || name == "":
-		return "The principal lacks a type or a name; write it as User:NAME."
+		return "The principal is missing its type or name; write it as User:NAME."
 	case !isUser:
 		return ""
 	case strings.HasPrefix(name, userPrefix):
@@ -132,7 +132,7 @@ func checkHost(host string) string {
 		return "" // The parser accepts only one spelling.
 	}
 	if spelling := access.NewHost(withoutZone).String(); spelling != withoutZone {
-		return "The host matches only as Java writes the address; use " + spelling + "."
+		return "The host matches only in Java's address format; use " + spelling + "."
 	}
 	return ""
 }
@@ -140,7 +140,7 @@ func checkHost(host string) string {
 // checkQuotaUser returns why the user of a quota matches no client, or "".
 func checkQuotaUser(name string) string {
 	if principalType, _, ok := strings.Cut(name, ":"); ok && strings.EqualFold(principalType, "User") {
-		return "A quota names a user without the type of the principal; remove User: from the name."
+		return "A quota takes a user name without the principal type; remove User: from the name."
 	}
 	if slip := checkQuotaName(name); slip != "" {
 		return slip

@@ -251,7 +251,7 @@ func TestDrainIsShownEverywhere(t *testing.T) {
 	first := c.drain(yesWait, 103).shows("moving, 0 of 4 replicas copied")
 	first.cancel()
 	first.ends(false, "stopped waiting")
-	c.serves("/v1/health", "GOALS_RUNNING", "works on drain 103", "REASSIGNMENT_RUNNING")
+	c.serves("/v1/health", "GOALS_RUNNING", "drain 103", "REASSIGNMENT_RUNNING")
 	c.serves("/metrics", `yakt_balancer_goals{kind="drain"} 1`, `yakt_balancer_state{state="moving"} 1`,
 		"yakt_balancer_remaining_moves 4")
 	for _, path := range []string{"/get_metadata", "/broker_mgmt/0", "/broker_mgmt/1", "/v1/events"} {

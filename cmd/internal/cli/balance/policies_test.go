@@ -43,7 +43,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	harness.Eventually(t, patience, "the status", func() error {
 		r := c.start(&status.Status{Flags: c.flags})
 		<-r.ended
-		return lacks(r.text(), []string{"POLICIES_PAUSED", "held off until"})
+		return lacks(r.text(), []string{"POLICIES_PAUSED", "`yakt policy hold off`"})
 	})
 	if err := lacks(query.GoalsLeft(c.image())[0], []string{"does not enforce"}); err != nil {
 		t.Error(err)

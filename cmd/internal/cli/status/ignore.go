@@ -22,7 +22,7 @@ func parseCodes(values []string) ([]string, error) {
 	for _, text := range cli.Entries(values...) {
 		code := strings.ToUpper(text)
 		if !codePattern.MatchString(code) {
-			return nil, fmt.Errorf("--ignore: %q is not the code of a check, such as DISK_LOW; see docs/health.md", text)
+			return nil, fmt.Errorf("--ignore: %q is not a health check code, such as DISK_LOW; see docs/health.md", text)
 		}
 		codes = append(codes, code)
 	}
@@ -49,7 +49,7 @@ func (r *report) ignore(codes []string) {
 	outage := slices.DeleteFunc(r.Overview.Headline, func(line string) bool { return line == r.Summary })
 	if len(counting) == 0 {
 		r.Verdict = "ok"
-		r.Summary = "The cluster has only warnings that you ignore."
+		r.Summary = "The cluster has only ignored warnings."
 	} else {
 		r.Summary = counting[0].Summary
 	}

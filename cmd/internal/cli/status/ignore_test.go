@@ -25,7 +25,7 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101 is down.")
 	expect(t, &Status{Flags: flags, Ignore: known, Wait: true}, 0, "OK: ", "101 is down", "[warning] BROKER_FENCED", "ignored: ")
 	expect(t, &Status{Flags: flags, Ignore: known, Format: cli.Format{JSON: true}}, 0, `"ok"`, `"ignored"`)
-	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all" is not the code of a check`)
+	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all" is not a health check code`)
 
 	fence(t, n, false)
 	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)

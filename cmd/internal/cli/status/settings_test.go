@@ -64,7 +64,7 @@ listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security
 			stop()
 			expect(t, &Status{Flags: flags}, 2, "Start controller 2")
 			startAt(t, dir, second, "-i", "2", "--config", fileWith(properties.wrong))
-			expect(t, &Status{Flags: flags}, 2, "2 (authentication fails)", "Let controller 2 and the controller")
+			expect(t, &Status{Flags: flags}, 2, "2 (authentication fails)", "stores of controller 2")
 		})
 	}
 }

@@ -281,7 +281,7 @@ func (r report) printControllers(w io.Writer) {
 		case controller.Reason == "login-fails":
 			state = "authentication fails"
 		case controller.Reason == "set-aside":
-			state = "set aside"
+			state = "quarantined"
 		case !controller.Reachable:
 			state = "no answer"
 		}
@@ -323,7 +323,7 @@ func (r report) printCounts(w io.Writer) {
 
 	uncertain := ""
 	if counts.Uncertain > 0 {
-		uncertain = fmt.Sprintf(" and %d on a broker that may not serve", counts.Uncertain)
+		uncertain = fmt.Sprintf(" and %d on a broker that may be unhealthy", counts.Uncertain)
 	}
 	cli.Line(w, "partitions:  %d, of which %d in trouble%s", counts.Partitions, counts.Troubled, uncertain)
 }
@@ -345,7 +345,7 @@ func printDisks(w io.Writer, disks []query.Disk) {
 
 	more := len(disks) - len(shown)
 	if more > 0 {
-		cli.Line(w, "%-12s and %d that are less full; --json has all", title, more)
+		cli.Line(w, "%-12s and %d more with lower usage; --json lists all", title, more)
 	}
 }
 
@@ -368,7 +368,7 @@ func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
 		allListedAreShown := len(shown) == len(check.Objects)
 		switch {
 		case more > 0 && allListedAreShown:
-			cli.Line(w, "    %d in topics that you may not describe", more)
+			cli.Line(w, "    %d in topics that you are not authorized to describe", more)
 		case more > 0:
 			cli.Line(w, "    and %d more", more)
 		}

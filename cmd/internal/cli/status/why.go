@@ -72,7 +72,7 @@ func (e explanation) Text(w io.Writer) {
 			changedAt := formatWithAge(p.LastChange.Time, e.Time)
 			since = fmt.Sprintf("%s, offset %d. %s", changedAt, p.LastChange.Offset, p.LastChange.Cause)
 		} else if !e.HistoryBegins.IsZero() {
-			since = "longer than the history, which begins at " + formatWithAge(e.HistoryBegins, e.Time) + "."
+			since = "before the start of the event history at " + formatWithAge(e.HistoryBegins, e.Time) + "."
 		}
 
 		cli.Line(w, "")
@@ -87,7 +87,7 @@ func (e explanation) Text(w io.Writer) {
 	more := e.Total - len(shown)
 	if more > 0 {
 		cli.Line(w, "")
-		cli.Line(w, "and %d more; add the number of a partition, or --json", more)
+		cli.Line(w, "and %d more; pass a partition number, or use --json", more)
 	}
 }
 

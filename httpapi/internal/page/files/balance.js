@@ -38,7 +38,7 @@ function goal({ kind, broker, topic, replicas, topics, except, policy }) {
     return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`), policy && ` by the policy ${policy}`];
   }
   if (kind !== 'replicas') return [capitalized(kind), topics && ` ${topics}`, except && ` except ${except}`];
-  return [`${count(replicas, 'replica')} for `, topic ? topicLink(topic, topic) : 'a topic that you may not describe'];
+  return [`${count(replicas, 'replica')} for `, topic ? topicLink(topic, topic) : 'a topic that you are not authorized to describe'];
 }
 
 function progress(p) {
@@ -46,7 +46,7 @@ function progress(p) {
   const done = 1 - (sized ? p.bytesLeft / p.bytes : p.movesLeft / p.moves);
   const copying = p.state !== 'reached' && p.moves > 0;
   return h('div.goals', { key: 'goals' },
-    h('p.title', null, p.goals.length ? p.goals.map((g, i) => [i > 0 && ' · ', goal(g)]) : 'Ending the last moves'),
+    h('p.title', null, p.goals.length ? p.goals.map((g, i) => [i > 0 && ' · ', goal(g)]) : 'Finishing the last moves'),
     copying && h('meter', { value: done.toFixed(3), 'aria-label': 'Progress' }),
     copying && h('p.faint', null, `${number(p.moves - p.movesLeft)} of ${count(p.moves, 'replica')} copied`,
       sized && ` · ${bytes(p.bytesLeft)} left`, ` · at most ${bytes(p.rate)}/s for each broker`),
@@ -73,7 +73,7 @@ function loads({ brokers }) {
       ...columns.map((cell) => cell(b))])),
     (planned || !sized || shown.length < brokers.length) && h('div.pager', { key: 'legend' },
       h('span.faint', null, planned && [h('i.swatch'), 'now', h('i.swatch.goal'), 'once the goals are reached. '],
-        !sized && 'The brokers have not told their sizes.'),
+        !sized && 'The controller cannot fetch partition sizes from the brokers.'),
       shown.length < brokers.length && button('all', `Show all ${number(brokers.length)}`)),
   ];
 }

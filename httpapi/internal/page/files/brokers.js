@@ -100,7 +100,7 @@ function rackRow(rack, members) {
   const states = members.map((b) => accountOf(b).state);
   const serving = states.filter((state) => state === 'serves').length;
   const out = states.filter((state) => state === 'does-not-serve').length;
-  const text = `${number(serving)} of ${number(members.length)} serving`;
+  const text = `${number(serving)} of ${number(members.length)} healthy`;
   return [`rack ${rack}`, [
     h('strong', null, rack ? ['Rack ', plain(rack)] : 'No rack'),
     out > 0 ? badge(out === members.length ? 'failure' : 'warning', text) : h('span.faint', null, text),
@@ -180,10 +180,10 @@ function describe({ detail: b, stop, topics }) {
       badge({ yes: 'ok', no: 'failure' }[stop.answer] ?? 'unknown', capitalized(stop.answer)),
       h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, visible(summary)))))),
     section('Topics', notice(topics.problem),
-      topics.total === 0 && empty('It has no replica, or none of a topic that you may describe.'),
+      topics.total === 0 && empty('It has no replicas in topics that you are authorized to describe.'),
       topics.total > 0 && [topicTable(topics.topics), topicPager.buttons(topics)]),
     section('Configs', configs.length > 0 ? facts(configs.map(([name, value]) => [plain(name), plain(value)])) :
-      empty(b.configs ? 'The broker has no dynamic configs.' : 'You may not describe the configs of this broker.')),
+      empty(b.configs ? 'The broker has no dynamic configs.' : 'You are not authorized to describe the configs of this broker.')),
   ];
 }
 

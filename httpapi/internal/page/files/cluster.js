@@ -55,7 +55,8 @@ function controllerBadge(c) {
 
 // names has the reasons that would not read well as they are.
 const names = {
-  unheard: 'Not heard yet', unreachable: 'No answer', lagging: 'Lacks metadata', 'knows-lost-records': 'Waiting',
+  unheard: 'No heartbeat yet', unreachable: 'No answer', lagging: 'Metadata lag', 'knows-lost-records': 'Metadata ahead',
+  'set-aside': 'Quarantined',
 };
 const passing = ['starting', 'stopping', 'joining', 'behind', 'no-leader'];
 

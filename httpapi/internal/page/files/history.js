@@ -151,7 +151,7 @@ function draw() {
 
 function end({ events, previous, begins, whole, thinned }) {
   if (previous) return h('div.pager', null, button('earlier', 'Earlier events'));
-  return empty(events.length === 0 && (filters.some(parameter) ? 'No event matches. ' : 'There is no event yet. '),
+  return empty(events.length === 0 && (filters.some(parameter) ? 'No event matches. ' : 'There are no events yet. '),
     whole ? 'The history begins with the cluster.' : ['The history of this node begins at ', time(begins), '.'],
     thinned && [' Changes of ISRs and leaders up to ', time(thinned), ' were dropped to make room.']);
 }

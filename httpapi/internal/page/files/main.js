@@ -67,14 +67,14 @@ function judge(report, problem) {
       return unknown('No answer', `${report && !report.shadow ? `Controller ${report.nodeId}` : 'This node'} does not answer`,
         'The node is down, or this browser cannot reach it. The state of the cluster is unknown.');
     case 401:
-      return unknown('Not signed in', 'You are not signed in', 'The node has not accepted your user and password.');
+      return unknown('Not signed in', 'You are not signed in', 'The node rejected your user name or password.');
     case 403:
-      return unknown('No permission', 'You may not see the health of this cluster', problem.message);
+      return unknown('No permission', 'You are not authorized to see this cluster’s health', problem.message);
     default:
-      return unknown('Unknown', 'This node cannot tell how the cluster is', problem.message);
+      return unknown('Unknown', 'This node cannot report the cluster’s health', problem.message);
   }
   const text = report.overview.headline;
-  if (report.leaderId < 0) return { tone: 'failure', word: 'No majority', title: 'This node has no majority', text };
+  if (report.leaderId < 0) return { tone: 'failure', word: 'No majority', title: 'This node cannot reach a quorum', text };
   switch (report.verdict) {
     case 'ok':
       return { tone: 'ok', word: 'Healthy', title: 'The cluster is healthy', text: 'Nothing needs your attention.' };
@@ -121,8 +121,8 @@ function totals({ controllers, counts }) {
   const total = (name, value, of) => h('div', null, h('dt', null, name),
     h('dd', null, number(value), of !== undefined && h('span', null, ` of ${number(of)}`)));
   return h('dl.totals', null,
-    total('Controllers serving', controllers.filter((c) => c.state === 'serves').length, controllers.length),
-    total('Brokers serving', counts.activeBrokers, counts.brokers),
+    total('Healthy controllers', controllers.filter((c) => c.state === 'serves').length, controllers.length),
+    total('Healthy brokers', counts.activeBrokers, counts.brokers),
     total('Partitions in sync', counts.partitions - counts.troubled - counts.uncertain, counts.partitions),
     total('Topics', counts.topics));
 }

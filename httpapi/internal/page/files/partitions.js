@@ -31,7 +31,7 @@ export function showTrouble(report) {
     rows.length > first && h('details.more', null,
       h('summary', null, `${rows.length - first} more`), h('ul.rows', null, rows.slice(first))),
     total > listed.length && empty(`${number(total - listed.length)} more are not listed here. `,
-      'Open a topic to see its own.'));
+      'Open a topic to see its partitions.'));
 }
 
 // findings returns the rows for some partitions. In full, they include what to do.
@@ -59,6 +59,6 @@ export function findings(partitions, full) {
 
 function lastChange(group, full) {
   const changes = group.map((p) => p.lastChange).filter(Boolean).sort((a, b) => b.offset - a.offset);
-  if (changes.length === 0) return full && h('p.faint', null, 'The history of this node lacks the last change.');
+  if (changes.length === 0) return full && h('p.faint', null, 'The last change is not in this node’s history.');
   return h('p.faint', null, 'Last change at ', time(changes[0].time), full && [': ', changes[0].cause]);
 }

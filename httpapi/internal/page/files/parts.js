@@ -59,7 +59,7 @@ export const empty = (...text) => h('p.empty', null, text);
 // notice says why a section lacks its content or is out of date.
 export function notice(problem, outdated) {
   if (!problem) return null;
-  const cause = { 401: 'You are not signed in.', 403: 'You may not see this.' }[problem.status];
+  const cause = { 401: 'You are not signed in.', 403: 'You are not authorized to see this.' }[problem.status];
   return h('p.notice', { key: 'notice' }, cause && h('strong', null, `${cause} `),
     problem.status !== 401 && plain(problem.message), outdated && ' This is the last known state.');
 }

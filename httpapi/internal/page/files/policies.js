@@ -10,7 +10,7 @@ export const policies = new Poller({
   show({ value: p, problem }) {
     const on = Object.entries(p?.values ?? {}).filter(([, value]) => value !== 'off');
     byId('policies').hidden = on.length === 0 && !p?.protected.length && !p?.exempt?.length;
-    show(byId('policies-state'), p?.paused ? badge('warning', 'Paused') : p?.heldUntil && badge('note', 'Held off'));
+    show(byId('policies-state'), p?.paused ? badge('warning', 'Paused') : p?.heldUntil && badge('note', 'Maintenance window'));
     show(byId('policies-detail'), notice(problem, p), p && h('div.goals', null, facts([
       ...on.map(([name, value]) => [plain(name), plain(value)]),
       ['Protected topics', p.protected.length > 0 && plain(p.protected.join(', '))],

@@ -21,7 +21,7 @@ export const topics = new Poller({
     const searching = parameter('search') + parameter('state') !== '';
     show(byId('topics-total'), page?.total > 0 && `${number(page.total)}${searching ? ' found' : ''}`);
     show(byId('topics-list'), notice(problem, page), page && [
-      page.total === 0 && empty(searching ? 'No topic matches.' : 'There is no topic, or none that you may describe.'),
+      page.total === 0 && empty(searching ? 'No topic matches.' : 'There are no topics that you are authorized to describe.'),
       page.total > 0 && topicTable(page.topics, sorting),
       pager.buttons(page),
     ]);
@@ -91,7 +91,7 @@ function describe({ detail, why }) {
   const { limit, after: first = 0 } = partitionPager.query;
   const total = detail.partitions.length;
   return [
-    why.stale && h('p.notice', null, 'This node may lack the newest metadata.'),
+    why.stale && h('p.notice', null, 'This node’s metadata may be out of date.'),
     facts([
       ['State', stateBadge(detail)], ['Partitions', number(detail.numPartitions)],
       ['Replication factor', detail.replicationFactor], ['Topic id', h('span.code', null, detail.topicId)],
@@ -100,7 +100,7 @@ function describe({ detail, why }) {
       h('ul.rows', null, findings(why.partitions, true)),
       why.total > why.partitions.length && empty(`And ${count(why.total - why.partitions.length, 'more partition')}.`)),
     section('Configs', configs.length > 0 ? facts(configs.map(([name, value]) => [plain(name), plain(value)])) :
-      empty(detail.configs ? 'The topic overrides none.' : 'You may not describe the configs of this topic.')),
+      empty(detail.configs ? 'The topic has no config overrides.' : 'You are not authorized to describe the configs of this topic.')),
     section('Partitions',
       table(['Partition', 'State', 'Leader', 'Replicas.text', 'ISR.text'],
         detail.partitions.slice(first, first + limit).map((p) => [
