@@ -32,10 +32,15 @@ var factFields = []string{
 
 func (a answer) String() string {
 	if a.code == 0 {
-		return "NONE" + a.facts
+		return "success" + a.facts
 	}
-	return kerr.TypedErrorForCode(a.code).Message
+	name := kerr.TypedErrorForCode(a.code).Message
+	return "error: " + strings.ToLower(strings.ReplaceAll(name, "_", " "))
 }
+
+// refuses reports whether the change was not made. NEW_LEADER_ELECTED tells a leader that its change was made, and has ended
+// its leadership.
+func (a answer) refuses() bool { return a.code != 0 && a.code != kerr.NewLeaderElected.Code }
 
 // compareAnswers compares the responses subject by subject, since the order of their entries has no meaning.
 func (c *comparison) compareAnswers() []Difference {
@@ -59,24 +64,25 @@ func (c *comparison) compareAnswers() []Difference {
 		if slices.Equal(apache[subject], yakt[subject]) {
 			continue
 		}
-		differences = append(differences, Difference{
-			Subject: "the answer for " + subject,
-			Apache:  fmt.Sprint(apache[subject]),
-			YAKt:    fmt.Sprint(yakt[subject]),
-			Rules:   c.settle(subject, apache[subject], yakt[subject]),
-		})
+		d := Difference{Subject: "the answer for " + subject, Apache: fmt.Sprint(apache[subject]), YAKt: fmt.Sprint(yakt[subject])}
+		reason := "of a check that this report cannot name"
+		if rule := c.settle(subject, apache[subject], yakt[subject]); rule != nil {
+			d.Rules = []string{rule.name}
+			reason = rule.refusal
+		}
+		if slices.ContainsFunc(yakt[subject], answer.refuses) && !slices.ContainsFunc(apache[subject], answer.refuses) {
+			d.Refusal = reason
+		}
+		differences = append(differences, d)
 	}
 	return differences
 }
 
 // withoutRefusals returns a copy of some answers with a success in the place of each refusal.
 func withoutRefusals(all map[string][]answer) map[string][]answer {
-	// NEW_LEADER_ELECTED tells a leader that its change was made, and has ended its leadership.
-	refuses := func(a answer) bool { return a.code != 0 && a.code != kerr.NewLeaderElected.Code }
-
 	accepted := maps.Clone(all)
 	for subject, list := range all {
-		if slices.ContainsFunc(list, refuses) {
+		if slices.ContainsFunc(list, answer.refuses) {
 			accepted[subject] = []answer{{}}
 		}
 	}
@@ -90,7 +96,7 @@ type settlement struct {
 }
 
 // settle returns the rule that explains different answers, or nil. It remembers the rule for the comparison of the states.
-func (c *comparison) settle(subject string, apache, yakt []answer) []string {
+func (c *comparison) settle(subject string, apache, yakt []answer) *requestRule {
 	if len(apache) != 1 || len(yakt) != 1 {
 		return nil
 	}
@@ -101,14 +107,14 @@ func (c *comparison) settle(subject string, apache, yakt []answer) []string {
 	for _, rule := range requestRules {
 		if rule.applies(d) {
 			c.settled[subject] = settlement{dispute: d, rule: rule.name}
-			return []string{rule.name}
+			return &rule
 		}
 	}
 	return nil
 }
 
 // explainByRefusal returns the rule by which one controller has refused the request or one of these subjects, or nil.
-// That controller must have kept the state as it was.
+// That controller must have kept the state as it was. If only YAKt has accepted the request, the rule has checked YAKt's state.
 func (c *comparison) explainByRefusal(apacheKeeps, yaktKeeps bool, subjects ...string) []string {
 	for _, subject := range append(subjects, wholeRequest) {
 		s := c.settled[subject]

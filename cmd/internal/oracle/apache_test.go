@@ -122,8 +122,8 @@ func (a *apacheController) stop(t *testing.T) {
 	a.do(t, "stop")
 }
 
-// errNoVerdict says that a response has nothing to compare with.
-var errNoVerdict = errors.New("the answer is UNKNOWN_SERVER_ERROR")
+// errNoAnswer says that a response has nothing to compare with.
+var errNoAnswer = errors.New("the answer is UNKNOWN_SERVER_ERROR")
 
 // decide sends a request. The controller responds once its records are in the log.
 func (a *apacheController) decide(req kmsg.Request) (Outcome, error) {
@@ -134,7 +134,7 @@ func (a *apacheController) decide(req kmsg.Request) (Outcome, error) {
 	c := comparison{Decision: Decision{Before: a.image}, apache: a.image, yakt: a.image}
 	for _, answers := range c.answers(resp) {
 		if slices.Contains(answers, answer{code: kerr.UnknownServerError.Code}) {
-			return Outcome{}, errNoVerdict
+			return Outcome{}, errNoAnswer
 		}
 	}
 

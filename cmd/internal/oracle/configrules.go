@@ -4,6 +4,7 @@ package oracle
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,7 +98,32 @@ func cordonsNothing(d dispute) bool {
 	isBlank := func(c records.Config) bool {
 		return c.Name == "cordoned.log.dirs" && c.Value != nil && strings.TrimSpace(*c.Value) == ""
 	}
-	return d.apacheError == kerr.InvalidConfig && d.yaktError == nil && slices.ContainsFunc(d.requestedConfigs(), isBlank)
+	onlyYAKtAccepts := d.apacheError == kerr.InvalidConfig && d.yaktError == nil
+	return onlyYAKtAccepts && slices.ContainsFunc(d.requestedConfigs(), isBlank) && d.storesOnlyRequestedConfigs()
+}
+
+// storesOnlyRequestedConfigs reports whether each config that YAKt writes for the subject has a value from the request. In a
+// list, earlier elements may remain.
+func (d dispute) storesOnlyRequestedConfigs() bool {
+	requested := d.requestedConfigs()
+	for _, record := range d.YAKt.Records {
+		r, isConfig := record.(*records.Config)
+		if !isConfig || configsSubject(r.ResourceType, r.ResourceName) != d.subject {
+			continue
+		}
+
+		earlier, _ := d.Before.Config(r.ResourceType, r.ResourceName, r.Name)
+		explains := func(c records.Config) bool {
+			if c.Name != r.Name || (c.Value == nil) != (r.Value == nil) {
+				return false
+			}
+			return r.Value == nil || len(Without(elementsOf(*r.Value), elementsOf(earlier+","+*c.Value)...)) == 0
+		}
+		if !slices.ContainsFunc(requested, explains) {
+			return false
+		}
+	}
+	return true
 }
 
 func throttlesHugeID(d dispute) bool {
@@ -148,10 +174,8 @@ const ruleSpelling = "replication throttles, numbers in group configs"
 
 // explainConfig returns the rule by which the controllers store a config differently, or nil.
 func (c *comparison) explainConfig(r *records.Config) []string {
-	_, assignsReplicas := c.Request.(*kmsg.AssignReplicasToDirsRequest)
-	_, isOwnState := query.GoalOf(c.Before, r)
-	if assignsReplicas && isOwnState {
-		return []string{ruleNewDisk} // YAKt stores the assignments that wait.
+	if c.storesWaitingAssignments(r) {
+		return []string{ruleNewDisk}
 	}
 
 	apache, inApache := c.apache.Config(r.ResourceType, r.ResourceName, r.Name)
@@ -164,8 +188,26 @@ func (c *comparison) explainConfig(r *records.Config) []string {
 	return nil
 }
 
+// storesWaitingAssignments reports whether a record is the one in which YAKt keeps the sender's assignments until their partitions
+// have leaders. It may only appear if the request has such an assignment.
+func (c *comparison) storesWaitingAssignments(r *records.Config) bool {
+	req, assigns := c.Request.(*kmsg.AssignReplicasToDirsRequest)
+	if !assigns || !isOwnState(c.Before, r) || !strings.Contains(r.Name, fmt.Sprintf(".deferred.%d.%d.", req.BrokerID, req.BrokerEpoch)) {
+		return false
+	}
+	waits := func(place image.Place) bool { return c.assignmentWaits(place, req.BrokerID) }
+	return slices.ContainsFunc(c.assignedPartitions(req), waits)
+}
+
+// isOwnState reports whether a record has state of YAKt that only looks like a config.
+func isOwnState(img *image.Image, r *records.Config) bool {
+	_, own := query.GoalOf(img, r)
+	return own
+}
+
 // withoutBlanks returns a list without spaces and empty elements.
-func withoutBlanks(list string) string {
-	elements := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
-	return strings.Join(elements, ",")
+func withoutBlanks(list string) string { return strings.Join(elementsOf(list), ",") }
+
+func elementsOf(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
 }

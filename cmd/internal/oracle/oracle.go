@@ -9,6 +9,8 @@
 //	requestrules.go     rules for what the controllers answer differently
 //	configrules.go      the same for configs
 //	partitionrules.go   rules for partitions that they change differently
+//	expected.go         the result that those rules expect where Apache's cannot show it
+//	elections.go        rules for elections that no single request shows
 //
 // The long test of this package gets its decisions by sending random requests to a real controller. `yakt shadow`
 // finds them in a metadata log.
@@ -59,10 +61,15 @@ func (o Outcome) stateAfter(before *image.Image) *image.Image {
 type Difference struct {
 	// Subject names the thing, such as "broker 1".
 	Subject string
+	// Place is the partition whose states differ. It is the zero value for all other subjects.
+	Place image.Place
 	// Apache and YAKt describe their results.
 	Apache, YAKt string
 	// Rules names the rules that together explain the whole difference. It is empty if they do not.
 	Rules []string
+	// Refusal says why YAKt refuses what Apache's controller accepts, as a clause that can follow "because". It is empty for
+	// all other differences, and for a request that YAKt only postpones.
+	Refusal string
 }
 
 func (d Difference) String() string {

@@ -2,6 +2,7 @@ package oracle
 
 // This file has the rules for partitions that YAKt changes differently on purpose. A rule does not excuse a partition. It makes
 // one change to Apache's result, and after all rules that must equal YAKt's. So a second difference in the same partition shows.
+// A rule reads YAKt's result only where YAKt has a choice, and then checks that choice.
 
 import (
 	"cmp"
@@ -84,18 +85,20 @@ func (p *partitionCase) takePlacement() {
 	}
 
 	var isr []int32
+	var directories []records.UUID
 	for i, id := range p.got.Replicas {
 		b, registered := p.Before.Broker(id)
 		if !registered || !isUsable(b) || slices.Contains(p.got.Replicas[:i], id) {
 			return
 		}
-		if p.canLead(p.got, id) {
+		directories = append(directories, firstDirectory(b))
+		if b.Active() {
 			isr = append(isr, id)
 		}
 	}
 	if len(isr) > 0 {
 		p.want.Replicas = p.got.Replicas
-		p.want.Directories = p.got.Directories
+		p.want.Directories = directories
 		p.want.ISR = isr
 		p.want.Leader = isr[0]
 	}
@@ -151,13 +154,7 @@ func (p *partitionCase) replaceLostDirectories() {
 	if _, ok := p.Request.(*kmsg.AlterPartitionRequest); !ok {
 		return
 	}
-	p.want.Directories = slices.Clone(p.want.Directories)
-	for i, id := range p.want.Replicas {
-		dir, _ := p.got.Directory(id)
-		if p.want.InISR(id) && LacksDirectory(p.Before, p.old, id) && !LacksDirectory(p.Before, p.got, id) {
-			p.want.Directories[i] = dir
-		}
-	}
+	p.locateInSyncReplicas()
 
 	// If the change also ends a reassignment that removes the leader, such a replica may be its successor.
 	successor := p.firstThatCanLead(p.want.ISR)
@@ -169,47 +166,55 @@ func (p *partitionCase) replaceLostDirectories() {
 	}
 }
 
-// continueReassignment: the replicas that Apache's controller removes may have the only copies. They stay, and so do their claims.
-func (p *partitionCase) continueReassignment() {
-	removed := Without(p.old.Replicas, p.want.Replicas...)
-	hasDirectory := func(id int32) bool { return !LacksDirectory(p.Before, p.old, id) }
-	if len(removed) == 0 || len(p.want.ISR) == 0 || slices.ContainsFunc(Without(p.got.ISR, removed...), hasDirectory) {
-		return
-	}
-
-	sameTarget := len(p.got.Removing) > 0 && slices.Equal(Without(p.got.Replicas, p.got.Removing...), p.want.Replicas)
-	keepsCopies := true
-	for i, id := range p.old.Replicas {
-		dir, stays := p.got.Directory(id)
-		keepsCopies = keepsCopies && stays && (dir == p.old.Directories[i] || p.assignsDirectoryOf(id))
-	}
-	named := slices.Concat(p.got.ISR, p.got.ELR, p.got.Adding, p.got.LastKnownELR)
-	strangers := Without(named, slices.Concat(p.old.Replicas, p.old.LastKnownELR)...)
-	keepsLeader := p.got.Leader == p.old.Leader || !p.canLead(p.got, p.old.Leader)
-	if sameTarget && keepsCopies && len(strangers) == 0 && keepsLeader {
-		p.want = p.got
+// locateInSyncReplicas takes YAKt's directory for each member of the ISR that has lost its own, if its broker has that directory.
+func (p *partitionCase) locateInSyncReplicas() {
+	p.want.Directories = slices.Clone(p.want.Directories)
+	for i, id := range p.want.Replicas {
+		dir, isReplica := p.got.Directory(id)
+		if isReplica && p.want.InISR(id) && LacksDirectory(p.Before, p.old, id) && !LacksDirectory(p.Before, p.got, id) {
+			p.want.Directories[i] = dir
+		}
 	}
 }
 
-// assignsDirectoryOf reports whether the request may give the broker's replica another directory.
-func (p *partitionCase) assignsDirectoryOf(broker int32) bool {
-	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
-	return ok && req.BrokerID == broker || LacksDirectory(p.Before, p.old, broker)
+// continueReassignment: all in-sync replicas that would remain have lost their disks, so the replicas that Apache's controller
+// removes may have the only copies. The request has its other effects, but the reassignment does not end.
+func (p *partitionCase) continueReassignment() {
+	if len(Without(p.old.Replicas, p.want.Replicas...)) == 0 {
+		return
+	}
+	continued := *p
+	continued.want = p.reassigning()
+	_, changesISR := p.Request.(*kmsg.AlterPartitionRequest)
+	if changesISR {
+		continued.locateInSyncReplicas()
+	}
+
+	hasDisk := func(id int32) bool {
+		return !LacksDirectory(p.Before, p.old, id) || changesISR && !LacksDirectory(p.Before, continued.want, id)
+	}
+	remaining := Without(continued.want.ISR, continued.want.Removing...)
+	apacheEndsIt := slices.Equal(p.want.Replicas, Without(continued.want.Replicas, continued.want.Removing...))
+	if !apacheEndsIt || len(remaining) == 0 || slices.ContainsFunc(remaining, hasDisk) {
+		return
+	}
+
+	continued.deriveELR()
+	continued.deriveLeader()
+	p.want = continued.want
 }
 
 // keepFailedDirectory: an assignment to a failed directory holds even if the same request ends a reassignment.
 func (p *partitionCase) keepFailedDirectory() {
 	req, ok := p.Request.(*kmsg.AssignReplicasToDirsRequest)
 	endsReassignment := p.old.Reassigning() && !p.want.Reassigning()
-	if !ok || !endsReassignment || !LacksDirectory(p.Before, p.got, req.BrokerID) {
+	if !ok || !endsReassignment || p.departingBroker() != req.BrokerID {
 		return
 	}
 
-	dir, _ := p.got.Directory(req.BrokerID)
-	requested := slices.ContainsFunc(req.Directories, func(d kmsg.AssignReplicasToDirsRequestDirectory) bool { return d.ID == dir })
-	if i := slices.Index(p.want.Replicas, req.BrokerID); i >= 0 && requested {
+	if i := slices.Index(p.want.Replicas, req.BrokerID); i >= 0 {
 		p.want.Directories = slices.Clone(p.want.Directories)
-		p.want.Directories[i] = dir
+		p.want.Directories[i], _ = p.requestedDirectory(req.BrokerID)
 	}
 }
 
@@ -299,15 +304,6 @@ func (p *partitionCase) electLastKnownLeader() {
 	}
 }
 
-func (p *partitionCase) electUncleanly(leader int32) {
-	p.want.Leader = leader
-	p.want.LeaderEpoch++
-	p.want.ISR = []int32{leader}
-	p.want.ELR = nil
-	p.want.LastKnownELR = nil
-	p.want.RecoveryState = image.Recovering
-}
-
 func (p *partitionCase) emptyELRAtMinimum() {
 	if p.want.Leader != p.old.Leader && len(p.want.ISR) >= p.minISR() {
 		p.want.ELR = nil
@@ -368,8 +364,12 @@ func (p *partitionCase) firstThatCanLead(candidates []int32) int32 {
 
 // canLead reports whether a replica's broker and directory are online after Apache's decision.
 func (p *partitionCase) canLead(state image.Partition, broker int32) bool {
-	b, registered := p.apache.Broker(broker)
-	return registered && b.Active() && state.HasReplica(broker) && !LacksDirectory(p.apache, state, broker)
+	return canLeadIn(p.apache, state, broker)
+}
+
+func canLeadIn(img *image.Image, state image.Partition, broker int32) bool {
+	b, registered := img.Broker(broker)
+	return registered && b.Active() && state.HasReplica(broker) && !LacksDirectory(img, state, broker)
 }
 
 // LacksDirectory reports whether a replica is in a directory that its broker does not register.

@@ -45,7 +45,7 @@ func (c *comparison) comparePartitions() []Difference {
 		if p.want.Replicas == nil || p.got.Replicas == nil || p.same(p.want, p.got) {
 			continue
 		}
-		d := Difference{Subject: placeSubject(place), Apache: p.describe(p.want), YAKt: p.describe(p.got)}
+		d := Difference{Subject: placeSubject(place), Place: place, Apache: p.describe(p.want), YAKt: p.describe(p.got)}
 		d.Rules = p.explain()
 		if d.Rules == nil {
 			d.Rules = p.followsFromRefusal()
@@ -62,19 +62,17 @@ func (p *partitionCase) followsFromRefusal() []string {
 	apacheKeeps := registers && p.old.InISR(registration.BrokerID) && p.same(p.want, p.old)
 
 	// A change of configs can clear the ELR.
-	return p.explainByRefusal(apacheKeeps && p.addsNothing(), p.same(p.got, p.old),
+	return p.explainByRefusal(apacheKeeps && p.leavesISR(), p.same(p.got, p.old),
 		placeSubject(p.place), topicSubject(p.place.Topic), configsSubject(image.ConfigBroker, ""))
 }
 
-// addsNothing reports whether YAKt's result has only brokers and directories that the partition had before. No more can be
-// checked where Apache's controller has refused the request.
-func (p *partitionCase) addsNothing() bool {
-	brokersOf := func(s image.Partition) []int32 {
-		return slices.Concat([]int32{records.NoLeader, s.Leader}, s.Replicas, s.ISR, s.ELR, s.LastKnownELR, s.Adding, s.Removing)
-	}
-	newBrokers := Without(brokersOf(p.got), brokersOf(p.old)...)
-	isNew := func(dir records.UUID) bool { return !slices.Contains(p.old.Directories, dir) }
-	return len(newBrokers) == 0 && !slices.ContainsFunc(p.got.Directories, isNew)
+// leavesISR reports whether YAKt has taken the registering broker out of the ISR, with no other effect than those that follow.
+func (p partitionCase) leavesISR() bool {
+	p.want = p.old
+	p.want.ISR = p.requestedISR()
+	p.deriveELR()
+	p.deriveLeader()
+	return p.same(p.want, p.got)
 }
 
 func (c *comparison) touchedPartitions() []image.Place {

@@ -85,7 +85,7 @@ type cluster struct {
 	yakt   *planner
 	// sent counts the requests that were compared.
 	sent int
-	// ended says that Apache's controller has given no verdict, so its state is uncertain.
+	// ended says that Apache's controller has given no usable answer, so its state is uncertain.
 	ended bool
 	// counts has the statistics of all clusters.
 	counts map[string]int
@@ -154,9 +154,9 @@ func (c *cluster) send(req kmsg.Request) {
 	d.Apache, err = c.apache.decide(req)
 	if err != nil {
 		c.ended = true
-		c.counts["requests without a verdict"]++
+		c.counts["requests without a usable answer"]++
 		c.t.Logf("seed %d: %T: %v", c.seed, req, err)
-		if !errors.Is(err, errNoVerdict) {
+		if !errors.Is(err, errNoAnswer) {
 			c.fail(d, "Apache's controller has not decided")
 		}
 		return

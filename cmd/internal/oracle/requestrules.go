@@ -4,6 +4,7 @@ package oracle
 // what the request or the state must be like. It never asks a plan, because it would then excuse that plan's mistakes.
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -27,31 +28,34 @@ func (d dispute) onlyYAKtRefuses(err *kerr.Error) bool {
 	return d.apacheError == nil && d.yaktError == err
 }
 
-// requestRule explains a dispute. It also explains that only the controller which has accepted changes the subject.
+// requestRule explains a dispute. It also explains that only the controller which has accepted changes the subject. So a rule
+// under which only YAKt accepts must check what YAKt has stored.
 type requestRule struct {
 	name    string
 	applies func(dispute) bool
+	// refusal is the text for Difference.Refusal.
+	refusal string
 }
 
 var requestRules = []requestRule{
-	{"BrokerRegistration", forAPI(registersAfterCleanStop)},
-	{"malformed registrations", forAPI(isMalformedRegistration)},
-	{"AssignReplicasToDirs", forAPI(namesUnknownDirectory)},
-	{ruleNewDisk, forAPI(defersNewReplica)},
-	{ruleLostDirectory, forAPI(addsReplicaOnFailedDisk)},
-	{ruleLostDiskMove, forAPI(cancelsTowardsLostDisk)},
-	{ruleLostDiskMove, forAPI(keepsRemovedLeader)},
-	{ruleNobodyElected, forAPI(electsNobody)},
-	{ruleOnlyRemoved, forAPI(electsDespiteRemovedReplicas)},
-	{"added partitions", forAPI(growsUnevenTopic)},
-	{ruleELROff, forAPI(disablesNeededELR)},
-	{"ACL requests", forAPI(namesRangeWithZone)},
-	{"configs for a controller's id", configuresController},
-	{"`cordoned.log.dirs`", cordonsNothing},
-	{"lists of throttled replicas", throttlesHugeID},
-	{"numbers in configs", hasExoticNumber},
-	{"the node that configs are for", namesNoNode},
-	{"broker configs that no broker has forwarded", needsCheckByBroker},
+	{"BrokerRegistration", forAPI(registersAfterCleanStop), ""},
+	{"malformed registrations", forAPI(isMalformedRegistration), "the broker's id, listeners or features are invalid"},
+	{"AssignReplicasToDirs", forAPI(namesUnknownDirectory), "the broker has never reported that log directory"},
+	{ruleNewDisk, forAPI(defersNewReplica), ""},
+	{ruleLostDirectory, forAPI(addsReplicaOnFailedDisk), "the replica that joins the ISR may be on a failed disk"},
+	{ruleLostDiskMove, forAPI(cancelsTowardsLostDisk), "the replicas that the cancellation deletes may have the only copies of the records"},
+	{ruleLostDiskMove, forAPI(keepsRemovedLeader), ""},
+	{ruleNobodyElected, forAPI(electsNobody), "the election finds no new leader"},
+	{ruleOnlyRemoved, forAPI(electsDespiteRemovedReplicas), ""},
+	{"added partitions", forAPI(growsUnevenTopic), "added partitions need as many replicas as partition 0 will have"},
+	{ruleELROff, forAPI(disablesNeededELR), "an offline partition needs its eligible leader replicas to elect a leader"},
+	{"ACL requests", forAPI(namesRangeWithZone), "the address range has a zone"},
+	{"configs for a controller's id", configuresController, "YAKt would not apply that config to a controller"},
+	{"`cordoned.log.dirs`", cordonsNothing, ""},
+	{"lists of throttled replicas", throttlesHugeID, "an id in the list of throttled replicas has more than 32 bits"},
+	{"numbers in configs", hasExoticNumber, "the value is not a decimal number"},
+	{"the node that configs are for", namesNoNode, "no node would read the config under that id"},
+	{"broker configs that no broker has forwarded", needsCheckByBroker, "the value is invalid, or only a broker can check it"},
 }
 
 // forAPI limits a rule to the requests of one type.
@@ -67,7 +71,66 @@ func forAPI[Req kmsg.Request](applies func(dispute, Req) bool) func(dispute) boo
 func registersAfterCleanStop(d dispute, req *kmsg.BrokerRegistrationRequest) bool {
 	old, registered := d.Before.Broker(req.BrokerID)
 	stoppedCleanly := registered && old.Fenced && req.PreviousBrokerEpoch == old.Epoch
-	return d.apacheError == kerr.DuplicateBrokerRegistration && stoppedCleanly
+	if d.apacheError != kerr.DuplicateBrokerRegistration || !stoppedCleanly {
+		return false
+	}
+
+	switch d.yaktError {
+	case nil:
+		return isRegisteredAnew(d, req)
+	case kerr.BrokerIDNotRegistered:
+		return req.IsMigratingZkBroker
+	case kerr.InvalidRegistration:
+		return isMalformedRegistration(d, req) || hasUnfitDirectories(d.Before, req) || lacksFeature(d.Before, req)
+	case kerr.UnsupportedVersion:
+		return lacksFeature(d.Before, req)
+	}
+	return false
+}
+
+// isRegisteredAnew reports whether YAKt has stored the registration as that of a new process.
+func isRegisteredAnew(d dispute, req *kmsg.BrokerRegistrationRequest) bool {
+	want := &records.RegisterBroker{
+		BrokerID: req.BrokerID, IncarnationID: req.IncarnationID, BrokerEpoch: d.Before.EndOffset(), Rack: req.Rack, Fenced: true,
+	}
+	for _, dir := range req.LogDirs {
+		want.LogDirs = append(want.LogDirs, dir)
+	}
+	for _, l := range req.Listeners {
+		want.EndPoints = append(want.EndPoints, records.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
+	}
+	for _, f := range req.Features {
+		want.Features = append(want.Features, records.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
+	}
+	describe := brokerItem(req.BrokerID).describe
+	return describe(d.yakt) == describe(After(d.Before, []records.Record{want}))
+}
+
+// hasUnfitDirectories reports whether a registration has no directory, or one that is reserved, repeated or another broker's.
+func hasUnfitDirectories(img *image.Image, req *kmsg.BrokerRegistrationRequest) bool {
+	unfit := len(req.LogDirs) == 0
+	for i, dir := range req.LogDirs {
+		const numReserved = 100
+		reserved := [15]byte(dir[:15]) == [15]byte{} && dir[15] < numReserved
+		unfit = unfit || reserved || slices.Contains(req.LogDirs[:i], dir)
+		for other := range img.Brokers() {
+			unfit = unfit || other.ID != req.BrokerID && slices.Contains(other.LogDirs, records.UUID(dir))
+		}
+	}
+	return unfit
+}
+
+// lacksFeature reports whether the broker does not support the cluster's level of some feature.
+func lacksFeature(img *image.Image, req *kmsg.BrokerRegistrationRequest) bool {
+	unnamed := maps.Collect(img.Features())
+	unnamed[records.FeatureKRaftVersion] = img.KRaftVersion()
+	for _, f := range req.Features {
+		if level := unnamed[f.Name]; level < f.MinSupportedVersion || level > f.MaxSupportedVersion {
+			return true
+		}
+		delete(unnamed, f.Name)
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Values(unnamed)), func(level int16) bool { return level > 0 })
 }
 
 func isMalformedRegistration(d dispute, req *kmsg.BrokerRegistrationRequest) bool {
@@ -95,20 +158,31 @@ func namesUnknownDirectory(d dispute, req *kmsg.AssignReplicasToDirsRequest) boo
 // defersNewReplica: a replica leaves a lost directory while its partition has no leader. The whole request fails only if
 // all its replicas do.
 func defersNewReplica(d dispute, req *kmsg.AssignReplicasToDirsRequest) bool {
-	for _, dir := range req.Directories {
-		for _, topic := range dir.Topics {
-			for _, entry := range topic.Partitions {
-				place := image.Place{Topic: d.topicName(topic.TopicID), Partition: entry.Partition}
-				p := partitionAt(d.Before, place)
-				disputed := d.subject == wholeRequest || d.subject == placeSubject(place)
-				waits := !p.HasLeader() && len(p.Replicas) > 1 && LacksDirectory(d.Before, p, req.BrokerID)
-				if disputed && !waits {
-					return false
-				}
-			}
+	for _, place := range d.assignedPartitions(req) {
+		disputed := d.subject == wholeRequest || d.subject == placeSubject(place)
+		if disputed && !d.assignmentWaits(place, req.BrokerID) {
+			return false
 		}
 	}
 	return d.onlyYAKtRefuses(kerr.LeaderNotAvailable)
+}
+
+func (c *comparison) assignedPartitions(req *kmsg.AssignReplicasToDirsRequest) []image.Place {
+	var places []image.Place
+	for _, dir := range req.Directories {
+		for _, topic := range dir.Topics {
+			for _, entry := range topic.Partitions {
+				places = append(places, image.Place{Topic: c.topicName(topic.TopicID), Partition: entry.Partition})
+			}
+		}
+	}
+	return places
+}
+
+// assignmentWaits reports whether a broker's replica may get another directory only once its partition has a leader.
+func (c *comparison) assignmentWaits(place image.Place, broker int32) bool {
+	p := partitionAt(c.Before, place)
+	return !p.HasLeader() && len(p.Replicas) > 1 && LacksDirectory(c.Before, p, broker)
 }
 
 func addsReplicaOnFailedDisk(d dispute, _ *kmsg.AlterPartitionRequest) bool {
@@ -175,11 +249,31 @@ func growsUnevenTopic(d dispute, req *kmsg.CreatePartitionsRequest) bool {
 			fits = factor <= numUsableBrokers(d.Before)
 		}
 		if fits {
-			return d.yaktError == nil && d.apacheError == refusal
+			return d.yaktError == nil && d.apacheError == refusal && (req.ValidateOnly || hasGrown(d, entry, factor))
 		}
 		return d.onlyYAKtRefuses(refusal)
 	}
 	return false
+}
+
+// hasGrown reports whether YAKt has added the requested partitions, each with a leader and this number of replicas.
+func hasGrown(d dispute, entry kmsg.CreatePartitionsRequestTopic, factor int) bool {
+	old, _ := d.Before.TopicByName(entry.Topic) // finalFactor has found the topic.
+	grown, exists := d.yakt.TopicByName(entry.Topic)
+	if !exists || grown.NumPartitions() != int(entry.Count) {
+		return false
+	}
+
+	for id := int32(old.NumPartitions()); id < entry.Count; id++ {
+		p, _ := grown.Partition(id)
+		i := int(id) - old.NumPartitions()
+		asAssigned := entry.Assignment == nil || i < len(entry.Assignment) && slices.Equal(p.Replicas, entry.Assignment[i].Replicas)
+		isr := slices.DeleteFunc(slices.Clone(p.Replicas), func(broker int32) bool { return !canLeadIn(d.Before, p, broker) })
+		if len(p.Replicas) != factor || !asAssigned || len(isr) == 0 || !slices.Equal(p.ISR, isr) || p.Leader != isr[0] {
+			return false
+		}
+	}
+	return true
 }
 
 // finalFactor returns how many replicas partition 0 has after its reassignment, and whether any partition has another number now.

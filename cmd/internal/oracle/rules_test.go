@@ -3,6 +3,7 @@ package oracle
 import (
 	"cmp"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -32,12 +34,15 @@ var (
 
 var examples = []example{
 	{"BrokerRegistration",
-		scene{request: register(4, 4), apacheError: kerr.DuplicateBrokerRegistration},
-		[]scene{{request: register(4, -1)}, {request: register(1, 1)}, {apacheError: kerr.InvalidRegistration}}},
+		scene{request: register(4, 4), apacheError: kerr.DuplicateBrokerRegistration, onlyYAKt: registered(4, true)},
+		[]scene{
+			{request: register(4, -1)}, {request: register(1, 1)}, {apacheError: kerr.InvalidRegistration},
+			{onlyYAKt: registered(4, false)}, {onlyYAKt: []records.Record{}}, {yaktError: kerr.PolicyViolation},
+		}},
 	{"BrokerRegistration",
 		scene{
 			request: register(4, 4), old: "replicas=45 leader=- isr=4 elr=1", yakt: "isr= elr=4",
-			apacheError: kerr.DuplicateBrokerRegistration,
+			apacheError: kerr.DuplicateBrokerRegistration, onlyYAKt: registered(4, true),
 		},
 		[]scene{{apache: "elr="}}},
 	{"malformed registrations",
@@ -67,12 +72,30 @@ var examples = []example{
 			apache: "replicas=3 isr=3 removing= leader=- epoch=1",
 		},
 		[]scene{{old: "lost="}, {yakt: "leader=2 epoch=1"}}},
+	{ruleLostDiskMove,
+		scene{
+			request: moveTo(3), old: "isr=13 lost=3",
+			apache: "replicas=3 isr=3 leader=- last=1 epoch=1", yakt: "replicas=312 removing=12",
+		},
+		[]scene{{old: "lost="}, {request: moveTo(2)}}},
+	{ruleLostDiskMove,
+		scene{
+			request: &kmsg.BrokerHeartbeatRequest{BrokerID: 5, WantShutdown: true}, old: "replicas=352 isr=523 leader=5 lost=3 removing=25",
+			apache: "replicas=3 isr=3 removing= leader=- last=5 epoch=1", yakt: "isr=23 leader=2 epoch=1",
+		},
+		[]scene{{old: "lost="}}},
+	{ruleNewDisk,
+		scene{request: assignReplica(directoryOf(1)), old: offline + "lost=1", onlyYAKt: deferredPage("deferred.1.0.a.b.0")},
+		[]scene{{old: "lost="}, {onlyYAKt: deferredPage("deferred.2.0.a.b.0")}, {onlyYAKt: deferredPage("other")}}},
 	{ruleNobodyElected,
 		scene{request: elect, old: "leader=2 isr=2 lost=2", apache: "leader=- epoch=1", yaktError: kerr.PreferredLeaderNotAvailable},
 		[]scene{{apache: "leader=1"}}},
 	{"added partitions",
-		scene{request: addPartition(1, 2), old: "removing=3", apacheError: kerr.InvalidReplicaAssignment},
-		[]scene{{request: addPartition(1)}, {old: "replicas=12 removing="}}},
+		scene{request: addPartition(1, 2), old: "removing=3", apacheError: kerr.InvalidReplicaAssignment, onlyYAKt: added("isr=12")},
+		[]scene{
+			{request: addPartition(1)}, {old: "replicas=12 removing="}, {onlyYAKt: []records.Record{}},
+			{onlyYAKt: added("isr=1")}, {onlyYAKt: added("isr=12 leader=2")}, {onlyYAKt: added("replicas=13 isr=13")},
+		}},
 	{ruleELROff,
 		scene{request: turnOff(records.FeatureELRVersion), old: offline, yaktError: kerr.InvalidUpdateVersion},
 		[]scene{{old: "isr=1"}, {request: turnOff(records.FeatureShareVersion)}}},
@@ -89,8 +112,8 @@ var examples = []example{
 		scene{request: setConfig("9", "leader.replication.throttled.rate", "1"), yaktError: kerr.InvalidConfig},
 		[]scene{{request: setConfig("1", "leader.replication.throttled.rate", "1")}, {request: setConfig("9", "max.connections", "9")}}},
 	{"`cordoned.log.dirs`",
-		scene{request: setConfig("1", "cordoned.log.dirs", " "), apacheError: kerr.InvalidConfig},
-		[]scene{{request: setConfig("1", "cordoned.log.dirs", "*")}}},
+		scene{request: setConfig("1", "cordoned.log.dirs", " "), apacheError: kerr.InvalidConfig, onlyYAKt: cordoned(" ")},
+		[]scene{{request: setConfig("1", "cordoned.log.dirs", "*")}, {onlyYAKt: cordoned("*")}}},
 	{"lists of throttled replicas",
 		scene{request: setConfig("t", "leader.replication.throttled.replicas", "0:2147483648"), yaktError: kerr.InvalidConfig},
 		[]scene{{request: setConfig("t", "leader.replication.throttled.replicas", "0:2147483647")}}},
@@ -132,7 +155,7 @@ var examples = []example{
 		[]scene{{old: "isr=1 elr=23"}, {yakt: "last="}}},
 	{RuleTwoEffects,
 		scene{
-			request: assignReplica(records.UUID{2}), old: offline + "elr=14 last=4",
+			request: assignReplica(records.UUID{2}), old: offline + "replicas=1234 elr=14 last=4",
 			apache: "leader=1 isr=1 elr=4 last= lost=1 epoch=1", yakt: "lost=1",
 		},
 		[]scene{{apache: "lost=", yakt: "lost="}, {yakt: "elr="}, {yakt: "last=1"}, {yakt: "epoch=2"}}},
@@ -179,6 +202,9 @@ func (s scene) with(change scene) scene {
 	if change.both != nil {
 		s.both = change.both
 	}
+	if change.onlyYAKt != nil {
+		s.onlyYAKt = change.onlyYAKt
+	}
 	return s
 }
 
@@ -209,6 +235,63 @@ func TestRulesHideNothingElse(t *testing.T) {
 		for _, change := range changes {
 			if !slices.ContainsFunc(Compare(e.scene.with(change).decision()), isUnexplained) {
 				t.Errorf("the example of %q is still explained with %+v", e.rule, change)
+			}
+		}
+	}
+}
+
+// plausibleMistakes returns each other value that a field of a partition could have among the brokers of the examples.
+func plausibleMistakes() []string {
+	words := strings.Fields("leader=- leader=1 leader=2 leader=3 leader=4 leader=5 epoch=0 epoch=1 recovering=0 recovering=1")
+	for field := range strings.FieldsSeq("isr elr last adding removing lost replicas") {
+		for list := range strings.FieldsSeq("1 2 3 4 5 12 21 13 23 32 123 321 1234") {
+			words = append(words, field+"="+list)
+		}
+		if field != "replicas" {
+			words = append(words, field+"=")
+		}
+	}
+	return words
+}
+
+func TestRulesAcceptOnlyOneResult(t *testing.T) {
+	harness.Slow(t)
+	for _, e := range examples {
+		right := e.scene.decision().yaktPartition()
+		for _, mistake := range plausibleMistakes() {
+			d := e.scene.with(scene{yakt: mistake}).decision()
+			got := d.yaktPartition()
+			slices.Sort(got.ELR)
+			isApaches := reflect.DeepEqual(got, partitionAt(After(d.Before, d.Apache.Records), firstPartition))
+			if !isApaches && !reflect.DeepEqual(got, right) && !slices.ContainsFunc(Compare(d), isUnexplained) {
+				t.Errorf("the example %q of %q is still explained with %s", e.scene.old, e.rule, mistake)
+			}
+		}
+	}
+}
+
+func TestElectionsOfOfflinePartitionsAreChecked(t *testing.T) {
+	for _, c := range []struct {
+		rule               string
+		old, apache, right string
+		wrong              []string
+		unclean, onNewDisk bool
+	}{
+		{rule: ruleElectsAtOnce, old: "last=2", right: "leader=2", wrong: []string{"leader=1", "leader=4"}},
+		{rule: ruleElectsAtOnce, old: "elr=34 last=2", right: "leader=3", wrong: []string{"leader=2", "leader=4"}, unclean: true},
+		{rule: ruleUncleanAtOnce, old: "elr=4 lost=1", right: "leader=2", wrong: []string{"leader=1", "leader=1 lost="}, unclean: true},
+		{rule: ruleNewDisk, old: "last=1 lost=1", apache: "leader=1 lost=", wrong: []string{"leader=2"}, onNewDisk: true},
+		{rule: ruleNewDisk, old: "elr=12 lost=1", apache: "leader=1 lost=", right: "leader=2", wrong: []string{"", "leader=3"}, onNewDisk: true},
+	} {
+		for _, result := range append(c.wrong, c.right) {
+			d := scene{old: offline + "replicas=1234 " + c.old, apache: c.apache, yakt: result}.decision()
+			d.Settings.UncleanElection = c.unclean
+			got := CompareLeaders(Election{
+				Settings: d.Settings, Place: firstPartition, Offline: partitionAt(d.Before, firstPartition), OnNewDisk: c.onNewDisk,
+				Apache: After(d.Before, d.Apache.Records), YAKt: After(d.Before, d.YAKt.Records),
+			})
+			if len(got) != 1 || slices.Contains(got[0].Rules, c.rule) != (result == c.right) || isUnexplained(got[0]) == (result == c.right) {
+				t.Errorf("%+v with %q: got %+v", c, result, got)
 			}
 		}
 	}
@@ -276,7 +359,7 @@ func TestEachRuleHasAnExampleAndARowInTheManual(t *testing.T) {
 
 	page, err := os.ReadFile("../../../docs/reference/coverage.md")
 	must(t, err)
-	for _, name := range append(names, ruleSpelling) {
+	for _, name := range append(names, ruleSpelling, ruleElectsAtOnce, ruleUncleanAtOnce) {
 		if !strings.Contains(string(page), "\n| "+name+" |") {
 			t.Errorf("docs/reference/coverage.md has no row %q", name)
 		}

@@ -15,7 +15,10 @@ import (
 	"yakt/records"
 )
 
-var topicID = records.UUID{7}
+var (
+	topicID        = records.UUID{7}
+	firstPartition = image.Place{Topic: "t"}
+)
 
 // scene is a decision in a cluster with ELR and min.insync.replicas=2. Brokers 1 to 3 run, 4 is fenced and 5 is stopping. A broker's
 // epoch is its id. The topic "t" has one partition.
@@ -25,6 +28,8 @@ type scene struct {
 	old, apache, yakt string
 	// both has further records of both controllers.
 	both []records.Record
+	// onlyYAKt has further records of YAKt.
+	onlyYAKt []records.Record
 	// apacheError and yaktError are the error codes. If both are nil, the responses are unknown.
 	apacheError, yaktError *kerr.Error
 }
@@ -78,6 +83,7 @@ func (s scene) decision() Decision {
 	d := Decision{Before: After(new(image.Image), before), Settings: newPlanner(0).settings, Request: s.request}
 	d.Apache.Records = append(slices.Clone(s.both), parsePartition(s.old+" "+s.apache))
 	d.YAKt.Records = append(slices.Clone(s.both), parsePartition(s.old+" "+s.yakt))
+	d.YAKt.Records = append(d.YAKt.Records, s.onlyYAKt...)
 	if s.apacheError != nil || s.yaktError != nil {
 		d.Apache.Response = respond(s.request, s.apacheError)
 		d.YAKt.Response = respond(s.request, s.yaktError)
@@ -158,4 +164,36 @@ func turnOff(feature string) kmsg.Request {
 
 func register(broker int32, previousEpoch int64) kmsg.Request {
 	return &kmsg.BrokerRegistrationRequest{BrokerID: broker, PreviousBrokerEpoch: previousEpoch}
+}
+
+func moveTo(replicas ...int32) kmsg.Request {
+	partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}
+	return &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "t", Partitions: partitions}}}
+}
+
+// registered returns the record that answers the request of register.
+func registered(broker int32, fenced bool) []records.Record {
+	return []records.Record{&records.RegisterBroker{BrokerID: broker, BrokerEpoch: scene{}.decision().Before.EndOffset(), Fenced: fenced}}
+}
+
+// added returns the record of a second partition on brokers 1 and 2.
+func added(text string) []records.Record {
+	p := parsePartition("replicas=12 " + text)
+	p.PartitionID = 1
+	return []records.Record{p}
+}
+
+func cordoned(dirs string) []records.Record {
+	return []records.Record{&records.Config{ResourceType: image.ConfigBroker, ResourceName: "1", Name: "cordoned.log.dirs", Value: &dirs}}
+}
+
+// deferredPage returns a record of YAKt's own state.
+func deferredPage(key string) []records.Record {
+	return []records.Record{
+		&records.Config{ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance.policy." + key, Value: new("")},
+	}
+}
+
+func (d Decision) yaktPartition() image.Partition {
+	return partitionAt(After(d.Before, d.YAKt.Records), firstPartition)
 }

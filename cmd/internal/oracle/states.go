@@ -44,7 +44,12 @@ func (c *comparison) compareStates() []Difference {
 		}
 		before := it.describe(c.Before)
 		d.Rules = c.explainByRefusal(d.Apache == before, d.YAKt == before, it.subject)
-		if config, ok := r.(*records.Config); ok && d.Rules == nil {
+		config, isConfig := r.(*records.Config)
+		switch {
+		case isConfig && isOwnState(c.Before, config):
+			d.Subject = "YAKt's own bookkeeping" // Its keys mean nothing to a reader.
+			d.Rules = c.explainConfig(config)
+		case isConfig && d.Rules == nil:
 			d.Rules = c.explainConfig(config)
 		}
 		if it.secret {
