@@ -111,27 +111,27 @@ func (c *Report) readSettings() (map[string]string, error) {
 // report is the result of the command.
 type report judge.Report
 
-// shownDeliberate is how many of the latest deliberate differences the text shows. The JSON has more.
-const shownDeliberate = 3
-
 func (r report) Text(w io.Writer) {
+	for _, warning := range r.Warnings {
+		cli.Line(w, "warning: %s", warning)
+	}
+	r.printIncidents(w)
+
 	cli.Line(w, "%s", r.Summary)
+	if r.BookkeepingSummary != "" {
+		cli.Line(w, "%s", r.BookkeepingSummary)
+	}
 	if r.To > r.From {
 		cli.Line(w, "This covers offsets %d to %d of %s, from %s to %s.",
 			r.From, r.To-1, clusterName(r.ClusterID), r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339))
 	}
-	for _, warning := range r.Warnings {
-		cli.Line(w, "warning: %s", warning)
-	}
 
 	r.printCounts(w)
-	printReasons(w, "Differences by design, which docs/reference/coverage.md explains:", r.Rules)
 	printReasons(w, "Not judged, because:", r.Doubts)
 	printFindings(w, "The latest differences without a known reason; please report them:", r.Differing)
-	printFindings(w, "The latest differences by design:", r.Deliberate[max(0, len(r.Deliberate)-shownDeliberate):])
 
 	if r.Missed > 0 {
-		cli.Line(w, "\nThe counts lack %s:", cli.Amount(int(r.Missed), "record"))
+		cli.Line(w, "\nThe counts are missing %s:", cli.Amount(int(r.Missed), "record"))
 		for _, gap := range r.Gaps {
 			cli.Line(w, "  offsets %d to %d: %s", gap.From, gap.To-1, gap.Reason)
 		}
@@ -141,6 +141,42 @@ func (r report) Text(w io.Writer) {
 	for _, limit := range r.Limits {
 		cli.Line(w, "  %s", limit)
 	}
+}
+
+// printIncidents prints the latest incident first. The shadow of an older release reports none, and has no summary of them.
+func (r report) printIncidents(w io.Writer) {
+	if r.IncidentSummary == "" {
+		return
+	}
+	cli.Line(w, "%s\n", r.IncidentSummary)
+	for _, incident := range slices.Backward(r.Incidents) {
+		when := incident.Time.Format(time.RFC3339)
+		if until := incident.Until.Format(time.RFC3339); until != when {
+			when += " to " + until
+		}
+		cli.Line(w, "%s", incident.Title)
+		printField(w, "Time:", when)
+		printField(w, "Topics:", incident.Scope)
+		printField(w, "Apache:", incident.Apache)
+		printField(w, "YAKt:", incident.YAKt)
+		printField(w, "Consequence:", incident.Consequence)
+		cli.Line(w, "")
+	}
+}
+
+// printField prints a label, and beside it a text in lines that fit a terminal.
+func printField(w io.Writer, label, text string) {
+	const row, width = "  %-12s %s", 100
+	line := ""
+	for word := range strings.FieldsSeq(text) {
+		if line != "" && len(line)+len(word) >= width {
+			cli.Line(w, row, label, line)
+			label = ""
+			line = ""
+		}
+		line = strings.TrimSpace(line + " " + word)
+	}
+	cli.Line(w, row, label, line)
 }
 
 func (r report) printCounts(w io.Writer) {
@@ -174,11 +210,7 @@ func printFindings(w io.Writer, heading string, findings []judge.Finding) {
 		cli.Line(w, "\n%s", heading)
 	}
 	for _, f := range slices.Backward(findings) {
-		title := fmt.Sprintf("%s at offset %d, %s", f.Kind, f.Offset, f.Time.Format(time.RFC3339))
-		if len(f.Rules) > 0 {
-			title += ": " + strings.Join(f.Rules, "; ")
-		}
-		cli.Line(w, "  %s", title)
+		cli.Line(w, "  %s at offset %d, %s", f.Kind, f.Offset, f.Time.Format(time.RFC3339))
 		for _, d := range f.Differences {
 			cli.Line(w, "    %s\n      Apache: %s\n      YAKt:   %s", d.Subject, d.Apache, d.YAKt)
 		}

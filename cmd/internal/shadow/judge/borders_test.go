@@ -78,7 +78,6 @@ func TestRequestIsNotTakenForAPartOfItsNeighbor(t *testing.T) {
 		r.Leader, r.ISR, r.LeaderRecoveryState = 1, []int32{1}, image.Recovering
 	})
 
-	withELR := one(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
 	fenceOther := one(&records.BrokerRegistrationChange{BrokerID: 2, Fenced: 1})
 	awaitsOther := slices.Concat(withELR, offline(1, 2), loseDisk(0), changes(2, 3, 3)[1:], fence, fenceOther)
 	unregister := slices.Concat(

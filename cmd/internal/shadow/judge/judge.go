@@ -7,11 +7,13 @@
 //	operations.go         cuts the records into operations by those shapes
 //	brokerrequests.go     rebuilds the requests that fit an operation; so do partitionrequests.go and adminrequests.go
 //	judge.go              gives each to YAKt's plan, and lets package oracle compare the states
+//	effects.go            finds what the result means for users, with newdisks.go
+//	incidents.go          joins those effects into incidents, which descriptions.go puts into words
 //	report.go             counts the verdicts
 //	directory.go          does all this for the files of a log
 //
 // Operations and requests are found without asking a plan, which would otherwise excuse its own mistakes. Each decision
-// starts from Apache's state, so one difference causes no others.
+// starts from Apache's state, so one difference causes no others. The election of a replica on a new disk is the exception.
 package judge
 
 import (
@@ -77,6 +79,9 @@ type Decision struct {
 	Reasons []string
 	// Differences has those that no rule explains, or else all.
 	Differences []oracle.Difference
+	// effects has what matters to users. A decision with the verdict Same can have some, because a running YAKt knows more
+	// than the metadata.
+	effects []effect
 }
 
 // Decisions judges the operations of a stretch.
@@ -159,16 +164,21 @@ func (t *trial) decide(settings Settings) (d Decision) {
 		t.after = oracle.After(t.before, t.Records)
 	}
 	planSettings := t.planSettings(settings)
-	if len(t.Records) > 1 && t.hasUnpermittedElection(planSettings) {
+	// A registration says exactly where it begins, so no other request can be among its records.
+	if t.Kind != Registration && len(t.Records) > 1 && t.hasUnpermittedElection(planSettings) {
 		return notJudged(reasonAmbiguous)
 	}
-	d = t.closest(planSettings)
+	best, found := t.closest(planSettings)
+	if !found {
+		return notJudged(reasonNoRequest)
+	}
+	d = t.withEffects(best, planSettings)
 	if d.Verdict == Differs && t.unclearCut {
 		return notJudged(reasonUnclearCut)
 	}
 	if d.Verdict == Differs && !settings.Known {
 		planSettings.UncleanElection = !planSettings.UncleanElection
-		if t.closest(planSettings).Verdict != Differs {
+		if other, _ := t.closest(planSettings); t.withEffects(other, planSettings).Verdict != Differs {
 			return notJudged(reasonSetting)
 		}
 	}
@@ -202,22 +212,24 @@ func panicked(value any) Decision {
 	return Decision{Verdict: Differs, Differences: []oracle.Difference{{Subject: "the plan", Apache: "a result", YAKt: text}}}
 }
 
-// closest returns the best verdict that any reading gets.
-func (t *trial) closest(settings *plan.Settings) Decision {
-	best := notJudged(reasonNoRequest)
+// closest returns the comparison with the best verdict among those of all readings. found is false if no request fits.
+func (t *trial) closest(settings *plan.Settings) (best comparison, found bool) {
+	bestVerdict := NotJudged
 	for _, r := range t.readings() {
-		d := verdictOf(oracle.Compare(oracle.Decision{
+		c := comparison{reading: r, planned: t.planAll(t.before, r, settings)}
+		c.differences = oracle.Compare(oracle.Decision{
 			Before: t.before, Settings: settings, Request: r.request,
-			Apache: oracle.Outcome{Records: t.Records, State: t.after}, YAKt: t.planAll(r, settings),
-		}))
-		switch {
-		case d.Verdict == Same:
-			return d
-		case best.Verdict == NotJudged, best.Verdict == Differs && d.Verdict == ByDesign:
-			best = d
+			Apache: oracle.Outcome{Records: t.Records, State: t.after}, YAKt: c.planned,
+		})
+		switch verdict := verdictOf(c.differences).Verdict; {
+		case verdict == Same:
+			return c, true
+		case bestVerdict == NotJudged, bestVerdict == Differs && verdict == ByDesign:
+			best = c
+			bestVerdict = verdict
 		}
 	}
-	return best
+	return best, bestVerdict != NotJudged
 }
 
 func verdictOf(differences []oracle.Difference) Decision {
@@ -243,14 +255,15 @@ func verdictOf(differences []oracle.Difference) Decision {
 // maxSteps ends a plan that makes no progress. It is enough for ten million partitions.
 const maxSteps = 1000
 
-// planAll runs all steps of a plan.
-func (t *trial) planAll(r reading, settings *plan.Settings) oracle.Outcome {
-	img := t.before
+// planAll runs all steps of a plan from a state.
+func (t *trial) planAll(img *image.Image, r reading, settings *plan.Settings) oracle.Outcome {
 	result := r.plan(t.view(img, settings))
 	recs := result.Records
 	for steps := 1; result.Rest != nil && steps < maxSteps; steps++ {
 		img = oracle.After(img, result.Records)
-		result = result.Rest(t.view(img, settings))
+		view := t.view(img, settings)
+		view.Sessions = sessions{broker: t.Broker, stopping: t.Kind == Shutdown}
+		result = result.Rest(view)
 		recs = append(recs, result.Records...)
 	}
 	return oracle.Outcome{Records: recs, State: oracle.After(img, result.Records), Response: result.Response}
@@ -264,7 +277,7 @@ func (t *trial) view(img *image.Image, settings *plan.Settings) *plan.View {
 		Image:      img,
 		Now:        time.UnixMilli(img.Timestamp()),
 		NextOffset: t.before.EndOffset(),
-		Sessions:   sessions{broker: t.Broker, stopping: t.Kind == Shutdown && img != t.before},
+		Sessions:   sessions{broker: t.Broker},
 		Rand:       t.random,
 		Settings:   settings,
 

@@ -69,6 +69,8 @@ type Operation struct {
 	doubt string
 	// unclearCut says that the records would also fit other requests, which may be all that a difference shows.
 	unclearCut bool
+	// newReplicas has those of the partitions in which the operation elects one.
+	newReplicas []newReplica
 }
 
 // mayShareHeartbeat reports whether one heartbeat may have written two consecutive operations that both change partitions.
@@ -84,6 +86,9 @@ func cut(before *image.Image, entries []entry) []Operation {
 	for from := 0; from < len(entries); {
 		op, end := c.operationAt(from)
 		op.Records = recordsOf(entries[from:end])
+		for _, e := range entries[from:end] {
+			op.newReplicas = append(op.newReplicas, e.newReplicas...)
+		}
 		operations = append(operations, op)
 		from = end
 	}

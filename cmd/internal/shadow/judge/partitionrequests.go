@@ -120,11 +120,15 @@ func (t *trial) directoryAssignment() reading {
 			replicas = partitionOf(t.before, r).Replicas
 		}
 		dir := r.Directories[slices.Index(replicas, t.Broker)]
-		partition := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: r.PartitionID}
-		topic := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: r.TopicID, Partitions: list(partition)}
-		req.Directories = append(req.Directories, kmsg.AssignReplicasToDirsRequestDirectory{ID: dir, Topics: list(topic)})
+		req.Directories = append(req.Directories, assignmentOf(id, dir))
 	}
 	return readingOf(plan.AssignReplicasToDirs, req)
+}
+
+func assignmentOf(id partitionID, dir records.UUID) kmsg.AssignReplicasToDirsRequestDirectory {
+	partition := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: id.index}
+	topic := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: id.topic, Partitions: list(partition)}
+	return kmsg.AssignReplicasToDirsRequestDirectory{ID: dir, Topics: list(topic)}
 }
 
 // epochOf returns the epoch of a broker, or -1 if it is not registered.

@@ -79,10 +79,14 @@ func TestRecordedLogsHaveNoUnknownDifference(t *testing.T) {
 
 	for _, perBatch := range []int{1, 100} {
 		var total Counts
+		effects := map[IncidentKind]int{}
 		for _, file := range files {
 			cutter := NewCutter(new(image.Image), func(s *Stretch) {
 				for _, d := range s.Decisions(settings) {
 					total = total.with(d.Verdict)
+					for _, e := range d.effects {
+						effects[e.kind]++
+					}
 					if d.Verdict == Differs {
 						t.Errorf("%s: %s differs at offset %d: %.900s", file, d.Kind, d.Offset, d.Differences[0])
 					}
@@ -93,7 +97,7 @@ func TestRecordedLogsHaveNoUnknownDifference(t *testing.T) {
 			}
 		}
 
-		t.Logf("%d requests in a batch: %+v", perBatch, total)
+		t.Logf("%d requests in a batch: %+v, effects %v", perBatch, total, effects)
 		if total.NotJudged*100 >= total.Sum() || total.Same*10 < total.Sum()*9 {
 			t.Error("want under 1% not judged, and at least 90% the same")
 		}

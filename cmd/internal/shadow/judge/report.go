@@ -29,10 +29,11 @@ const (
 
 // limits says what no report can prove.
 var limits = []string{
+	"Lost records: the metadata log does not contain the topics' records, so it cannot show whether any were lost.",
 	"Refusals: the log has no refused requests and no callers, so YAKt's checks and permissions could be too lax.",
 	"Placement: new partitions get the replicas that Apache's controller has chosen.",
-	"Timing: the log has no heartbeats. YAKt fences crashed brokers sooner, and passes over silent ones in elections.",
-	"Unclean elections: they are compared by the metadata alone. YAKt also compares the replicas' logs, and may choose another.",
+	"Timing: the log has no heartbeats. YAKt fences crashed brokers sooner, and avoids silent brokers in elections.",
+	"Unclean recovery: a shadow cannot read the replicas' logs, so it does not know which replica YAKt would find best.",
 	"YAKt's own quorum: a shadow neither stores nor replicates the log, and serves no broker.",
 }
 
@@ -96,6 +97,13 @@ type Tally struct {
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
 
+	// Incidents has the latest of each kind, the oldest first, and TotalIncidents counts all. Bookkeeping counts the decisions
+	// that differ by design and belong to no incident. These fields begin at IncidentsSince, because older releases lack them.
+	Incidents      []Incident `json:"incidents"`
+	TotalIncidents int64      `json:"totalIncidents"`
+	Bookkeeping    int64      `json:"bookkeeping"`
+	IncidentsSince time.Time  `json:"incidentsSince,omitzero"`
+
 	Total Counts          `json:"total"`
 	Kinds map[Kind]Counts `json:"kinds"`
 	// Rules counts the decisions that each deliberate difference explains, and Doubts those with each reason for NotJudged.
@@ -120,6 +128,12 @@ func (t *Tally) Add(after *image.Image, decisions []Decision) {
 		}
 		t.Total = t.Total.with(d.Verdict)
 		put(&t.Kinds, d.Kind, t.Kinds[d.Kind].with(d.Verdict))
+		for _, e := range d.effects {
+			t.addEffect(e, d.Offset, timeOf(after))
+		}
+		if d.Verdict == ByDesign && len(d.effects) == 0 {
+			t.Bookkeeping++
+		}
 
 		switch d.Verdict {
 		case Differs:
@@ -130,6 +144,9 @@ func (t *Tally) Add(after *image.Image, decisions []Decision) {
 		case NotJudged:
 			countEach(&t.Doubts, d.Reasons)
 		}
+	}
+	if t.IncidentsSince.IsZero() {
+		t.IncidentsSince = timeOf(after)
 	}
 	t.advance(after)
 }
@@ -203,7 +220,10 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 
 // Report is a tally as people and programs get it.
 type Report struct {
-	Summary string `json:"summary"`
+	// IncidentSummary and BookkeepingSummary are empty if there is nothing to say.
+	IncidentSummary    string `json:"incidentSummary"`
+	BookkeepingSummary string `json:"bookkeepingSummary"`
+	Summary            string `json:"summary"`
 	Tally
 	NeverSeen []Kind   `json:"neverSeen"`
 	Limits    []string `json:"limits"`
@@ -214,6 +234,12 @@ type Report struct {
 // Report returns a copy of the tally. None of its lists and maps is nil.
 func (t *Tally) Report() Report {
 	r := Report{Summary: summaryOf(t.Total), Tally: *t, Limits: limits, Warnings: []string{}}
+	r.IncidentSummary = t.incidentSummary()
+	r.BookkeepingSummary = t.bookkeepingSummary()
+	r.Incidents = append([]Incident{}, t.Incidents...)
+	for i, incident := range r.Incidents {
+		r.Incidents[i].Description = incident.describe()
+	}
 	r.Kinds = maps.Collect(maps.All(t.Kinds))
 	r.Rules = maps.Collect(maps.All(t.Rules))
 	r.Doubts = maps.Collect(maps.All(t.Doubts))

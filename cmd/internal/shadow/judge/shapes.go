@@ -41,6 +41,10 @@ type shape struct {
 	directories []records.UUID
 	// toFailedDirectory says that the change assigns the sender's replica to a directory that is offline.
 	toFailedDirectory bool
+	// assignment is nil unless the change gives a replica of an offline partition another directory. leavesLostDirectory says
+	// that its broker no longer has the old one.
+	assignment          *newReplica
+	leavesLostDirectory bool
 }
 
 // transition is a partition before and after a change.
@@ -80,6 +84,12 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 		s.sender = id
 		s.toFailedDirectory = oracle.LacksDirectory(after, t.now, id)
 		s.incidental = slices.Equal(r.Replicas, old.Replicas) // An assignment names the replicas only if they change.
+		if !old.HasLeader() {
+			from, _ := old.Directory(id)
+			to, _ := t.now.Directory(id)
+			s.assignment = &newReplica{partition: s.partition, broker: id, from: from, to: to}
+			s.leavesLostDirectory = oracle.LacksDirectory(after, old, id)
+		}
 		return s
 	}
 	if t.reassigns() {

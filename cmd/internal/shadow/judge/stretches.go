@@ -36,11 +36,12 @@ type Cutter struct {
 	before, head *image.Image
 	batches      []records.Batch
 	entries      []entry
+	newReplicas  newReplicas
 }
 
 // NewCutter returns a cutter for the log that follows a state. It passes each stretch to emit.
 func NewCutter(base *image.Image, emit func(*Stretch)) *Cutter {
-	return &Cutter{emit: emit, before: base, head: base}
+	return &Cutter{emit: emit, before: base, head: base, newReplicas: newReplicas{}}
 }
 
 // Head returns the state after the last batch.
@@ -56,6 +57,9 @@ func (c *Cutter) Add(b records.Batch) error {
 		c.Interrupt()
 	}
 
+	for i := range entries {
+		c.newReplicas.follow(&entries[i])
+	}
 	c.head = after
 	c.batches = append(c.batches, b)
 	c.entries = append(c.entries, entries...)
@@ -88,6 +92,8 @@ type entry struct {
 	record records.Record
 	// shape is nil unless the record is a PartitionChange.
 	shape *shape
+	// newReplicas has those of the record's partition, if the record elects one of them.
+	newReplicas []newReplica
 	// failedDirectories has those that the record takes from a broker.
 	failedDirectories []records.UUID
 	// cordonsNothing says that a broker without cordoned directories reports none, as each does after its start.

@@ -2,7 +2,7 @@
 
 import { get, Poller } from './api.js';
 import { byId, h, show } from './dom.js';
-import { badge, capitalized, count, notice, number, plain, prose, table, time } from './parts.js';
+import { badge, capitalized, count, facts, notice, number, plain, prose, table, time } from './parts.js';
 
 let isShadow = false;
 
@@ -11,8 +11,10 @@ const comparison = new Poller({
   load: async (signal) => (isShadow ? get('v1/shadow', {}, signal) : null),
   show({ value: r, problem }) {
     byId('shadow').hidden = !isShadow;
-    show(byId('shadow-state'), r?.total.differs > 0 && badge('warning', count(r.total.differs, 'difference')));
-    show(byId('shadow-detail'), notice(problem, r), r && [summary(r), counts(r), details(r)]);
+    show(byId('shadow-state'),
+      r?.totalIncidents > 0 && badge('note', count(r.totalIncidents, 'incident')),
+      r?.total.differs > 0 && badge('warning', count(r.total.differs, 'unexplained difference')));
+    show(byId('shadow-detail'), notice(problem, r), r && [warnings(r), incidents(r), summary(r), counts(r), details(r)]);
   },
 });
 
@@ -26,10 +28,24 @@ export function showComparison(report) {
 
 const name = (kind) => capitalized(kind.replaceAll('-', ' ').replace(/^(isr|acl|scram)\b/, (word) => word.toUpperCase()));
 
-const summary = (r) => [
-  r.warnings.map((warning) => h('p.notice', null, plain(`${capitalized(warning)}.`))),
-  h('div.goals', { key: 'summary' },
-    h('p', null, plain(r.summary), r.since && h('span.faint', null, ' Counted since ', time(r.since), '.')))];
+const warnings = (r) => r.warnings.map((warning) => h('p.notice', null, plain(`${capitalized(warning)}.`)));
+
+const incidents = (r) => r.incidentsSince && [
+  h('div.goals', { key: 'incidents' }, h('p', null,
+    'Since ', time(r.incidentsSince), `, the log shows ${r.totalIncidents ? count(r.totalIncidents, 'incident') : 'no incident'}`,
+    ' in which YAKt would have acted differently.',
+    r.totalIncidents > r.incidents.length && ' Only the latest of each kind are listed.')),
+  [...r.incidents].reverse().map(incident)];
+
+const incident = (i) => h('div.goals.incident', { key: `${i.kind} ${i.offset}` },
+  h('p', null, h('span.title', null, i.title), ' ', h('span.faint', null, time(i.time), lasts(i) && [' to ', time(i.until)])),
+  facts([['Topics', plain(i.scope)], ['Apache', prose(i.apache)], ['YAKt', prose(i.yakt)], ['Consequence', prose(i.consequence)]]));
+
+const lasts = (i) => new Date(i.until) - new Date(i.time) >= 1000;
+
+const summary = (r) => h('div.goals', { key: 'summary' },
+  h('p', null, plain(r.summary), r.since && h('span.faint', null, ' Counted since ', time(r.since), '.')),
+  r.bookkeepingSummary && h('p', null, plain(r.bookkeepingSummary)));
 
 const counts = ({ kinds }) => Object.keys(kinds).length > 0 && table(
   ['Kind', 'Same.number', 'By design.number', 'Differs.number', 'Not judged.number'],
@@ -38,8 +54,6 @@ const counts = ({ kinds }) => Object.keys(kinds).length > 0 && table(
 
 const details = (r) => h('div.goals', { key: 'details' },
   list('Latest differences without a known reason', findings(r.latestDiffers), true),
-  list('Reasons for the differences by design', reasons(r.byDesignReasons)),
-  list('Latest differences by design', findings(r.latestDiffersByDesign)),
   list('Why decisions were not judged', reasons(r.notJudgedReasons)),
   list('Missed records', r.gaps.map((gap) => `Offsets ${number(gap.from)} to ${number(gap.to - 1)}: ${gap.reason}`), true),
   list('Kinds never seen', r.neverSeen.map(name)),
@@ -51,7 +65,7 @@ const list = (title, items, open = false) => items.length > 0 &&
 const reasons = (all) => Object.entries(all).map(([reason, n]) => [`${number(n)} × `, prose(reason)]);
 
 const findings = (all) => [...all].reverse().map((f) => [
-  h('strong', null, name(f.kind)), ` at offset ${number(f.offset)}, `, time(f.time), f.rules && [': ', prose(f.rules.join('; '))],
+  h('strong', null, name(f.kind)), ` at offset ${number(f.offset)}, `, time(f.time),
   f.differences.map((d) => h('div', null, plain(capitalized(d.subject)),
     h('div.faint', null, 'Apache: ', plain(d.apache)), h('div.faint', null, 'YAKt: ', plain(d.yakt)))),
   f.total > f.differences.length && h('div.faint', null, `And ${number(f.total - f.differences.length)} more.`)]);
