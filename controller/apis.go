@@ -27,6 +27,9 @@ type api struct {
 	key, minVersion, maxVersion int16
 	// forwardable says that brokers may send the request in an envelope, for their clients (KIP-590).
 	forwardable bool
+	// minForwarded is the lowest version in an envelope. It is below minVersion if Kafka 4 has dropped versions that
+	// brokers of Kafka 3.9 still accept from their clients (KIP-896).
+	minForwarded int16
 	// mayWait reports whether the finishFunc which begin returns may block for a caller. Nil means that it always may.
 	mayWait func(*Controller, context.Context, access.Caller) bool
 
@@ -61,9 +64,13 @@ type answer struct {
 	end int64
 }
 
-// supports reports whether a version of the API is served.
-func (row *api) supports(version int16) bool {
-	return row.minVersion <= version && version <= row.maxVersion
+// supports reports whether a version of the API is served. forwarded says that the request is inside an envelope.
+func (row *api) supports(version int16, forwarded bool) bool {
+	lowest := row.minVersion
+	if forwarded {
+		lowest = row.minForwarded
+	}
+	return lowest <= version && version <= row.maxVersion
 }
 
 // answer returns the answer to a request whose operation has ended.
@@ -89,21 +96,21 @@ func init() {
 		queryAPI(0, 5, query.ListGroups),
 		queryAPI(0, 1, query.SASLHandshake),
 		queryAPI(0, 5, apiVersions),
-		changeAPI(2, 7, plan.CreateTopics, refuseCreateTopics).forwarded(),
-		changeAPI(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwarded(),
+		changeAPI(2, 7, plan.CreateTopics, refuseCreateTopics).forwardedSince(0),
+		changeAPI(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwardedSince(0),
 		twoPhaseAPI(0, 5, initProducerID),
 		queryAPI(1, 3, query.DescribeACLs).needs(access.Describe),
-		changeAPI(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwarded().needs(access.Alter),
-		changeAPI(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwarded().needs(access.Alter),
+		changeAPI(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwardedSince(0).needs(access.Alter),
+		changeAPI(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwardedSince(0).needs(access.Alter),
 		handlerAPI(1, 4, describeConfigs),
 		changeAPI(0, 2, plan.AlterConfigs, refuseAlterConfigs).forwarded(),
 		queryAPI(0, 2, query.SASLAuthenticate),
 		queryAPI(1, 5, query.DescribeLogDirs).needs(access.Describe),
 		changeAPI(0, 3, plan.CreatePartitions, refuseCreatePartitions).forwarded(),
 		changeAPI(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded().admittedBy(admitConfigs),
-		changeAPI(1, 3, plan.CreateDelegationToken, refuseRequest).forwarded(),
-		changeAPI(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
-		changeAPI(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
+		changeAPI(1, 3, plan.CreateDelegationToken, refuseRequest).forwardedSince(0),
+		changeAPI(1, 2, plan.RenewDelegationToken, refuseRequest).forwardedSince(0).admittedBy(admitToken),
+		changeAPI(1, 2, plan.ExpireDelegationToken, refuseRequest).forwardedSince(0).admittedBy(admitToken),
 		queryAPI(1, 3, query.DescribeDelegationToken),
 		changeAPI(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter).admittedBy(admitElections),
 		changeAPI(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
@@ -144,6 +151,11 @@ func init() {
 
 	isVote := func(v query.APIVersion) bool { return v.Key == kmsg.Vote.Int16() }
 	versionsWithoutVote = slices.DeleteFunc(slices.Clone(versions), isVote)
+
+	for _, v := range versionsWithoutVote {
+		v.Min = apis[v.Key].minForwarded
+		versionsForForwarding = append(versionsForForwarding, v)
+	}
 }
 
 // changeAPI returns the row of an API that changes metadata. decide is its plan, and refuse builds the
@@ -192,10 +204,11 @@ func twoPhaseAPI[Req kmsg.Request](
 func newAPI[Req kmsg.Request](minVersion, maxVersion int16) *api {
 	var req Req // Even a nil pointer to a request knows its key.
 	return &api{
-		key:        req.Key(),
-		minVersion: minVersion,
-		maxVersion: maxVersion,
-		refuse:     refuseRequest[kmsg.Request],
+		key:          req.Key(),
+		minVersion:   minVersion,
+		minForwarded: minVersion,
+		maxVersion:   maxVersion,
+		refuse:       refuseRequest[kmsg.Request],
 	}
 }
 
@@ -217,6 +230,12 @@ func (row *api) forwarded() *api {
 	return row
 }
 
+// forwardedSince is like forwarded, and also allows older versions in an envelope than outside.
+func (row *api) forwardedSince(version int16) *api {
+	row.minForwarded = version
+	return row.forwarded()
+}
+
 // withoutWaiting declares that the handler of the API never blocks.
 func (row *api) withoutWaiting() *api {
 	return row.waitingOnlyIf(func(*Controller, context.Context, access.Caller) bool { return false })
@@ -233,6 +252,8 @@ var (
 	versions []query.APIVersion
 	// versionsWithoutVote is that list without the API Vote. See versionsFor.
 	versionsWithoutVote []query.APIVersion
+	// versionsForForwarding is versionsWithoutVote with the versions that an envelope may contain.
+	versionsForForwarding []query.APIVersion
 )
 
 // Versions returns the supported APIs with their versions, in the order of their keys.
@@ -243,6 +264,11 @@ func Versions() []query.APIVersion { return slices.Clone(versions) }
 func versionsFor(from access.Caller) []query.APIVersion {
 	if observers.IsKafkaNode(from) {
 		return versions
+	}
+
+	// A broker offers its clients only the versions that both it and the active controller list.
+	if brokerIDOf(from) >= 0 {
+		return versionsForForwarding
 	}
 	return versionsWithoutVote
 }

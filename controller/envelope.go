@@ -193,8 +193,9 @@ func decodeForwarded(data []byte) (*forwardedRequest, error) {
 		f.clientID = *clientID
 	}
 
+	const forwarded = true
 	row, ok := apis[key]
-	if !ok || !row.supports(version) {
+	if !ok || !row.supports(version, forwarded) {
 		return nil, fmt.Errorf("%s v%d is not supported", kmsg.NameForKey(key), version)
 	}
 	f.request = kmsg.RequestForKey(key)

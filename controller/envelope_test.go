@@ -38,7 +38,7 @@ func unregisterRequest(id int32) *kmsg.UnregisterBrokerRequest {
 
 func send(t *testing.T, c *Controller, env *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
 	t.Helper()
-	resp, err := c.Handle(t.Context(), access.Caller{}, env)
+	resp, err := c.Handle(t.Context(), access.Caller{Host: "127.0.0.1"}, env)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,5 +135,36 @@ func TestEnvelopeMayHaveAPrincipalWithoutAName(t *testing.T) {
 	resp := send(t, c, env)
 	if _, registered := c.Image().Broker(101); resp.ErrorCode != 0 || registered {
 		t.Errorf("%+v; the broker is still registered: %v", resp, registered)
+	}
+}
+
+// Brokers of Kafka 3.9 forward versions that Kafka 4 has dropped, but only those that the controller lists.
+func TestEnvelopeAcceptsEachVersionThatBrokersAreOffered(t *testing.T) {
+	c, _ := start(t)
+	lowestFor := func(clientID string) map[int16]int16 {
+		lowest := map[int16]int16{}
+		for _, v := range versionsFor(access.Caller{ClientID: clientID}) {
+			lowest[v.Key] = v.Min
+		}
+		return lowest
+	}
+
+	ofBrokers, ofClients := lowestFor("101"), lowestFor("adminclient-1")
+	for _, key := range []kmsg.Key{
+		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreateACLs, kmsg.DeleteACLs,
+		kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken,
+	} {
+		if ofBrokers[key.Int16()] != 0 || ofClients[key.Int16()] == 0 {
+			t.Errorf("%s: brokers are offered version %d, and clients %d", key.Name(), ofBrokers[key.Int16()], ofClients[key.Int16()])
+		}
+
+		req := key.Request() // It has version 0.
+		resp := send(t, c, forward(req))
+		if resp.ErrorCode != 0 || req.ResponseKind().ReadFrom(resp.ResponseData[4:]) != nil {
+			t.Errorf("%s in an envelope: %+v", key.Name(), resp)
+		}
+		if _, err := c.Handle(t.Context(), access.Caller{}, req); err == nil {
+			t.Errorf("%s v0 is served without an envelope", key.Name())
+		}
 	}
 }

@@ -98,7 +98,8 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	if !ok && brokerapis.Has(req) {
 		return func() (answer, error) { return c.answerForBroker(from, req) }, true
 	}
-	if !ok || !row.supports(req.GetVersion()) {
+	forwarded := from.Forwarder != ""
+	if !ok || !row.supports(req.GetVersion(), forwarded) {
 		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
 		return func() (answer, error) { return answer{}, err }, true
 	}

@@ -161,6 +161,15 @@ func EffectiveTopic(l Layers) []Effective {
 			effective = append(effective, def.Effective(l))
 		}
 	}
+
+	// A topic may still have a config that Kafka 4 has removed.
+	for def := range each(topicConfigs39) {
+		_, setByTopic := l.Topic[def.Name]
+		_, listed := find(table, def.Name)
+		if setByTopic && !listed {
+			effective = append(effective, def.Effective(l))
+		}
+	}
 	return effective
 }
 

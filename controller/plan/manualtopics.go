@@ -183,7 +183,7 @@ func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
 	for _, key := range slices.Sorted(maps.Keys(c.Configs)) {
 		// Kafka's request deletes a misspelled config without a word, and the intended one stays. So refuse an unknown
 		// key here, unless the topic has it.
-		_, known := configs.TopicWith(v.Settings.Properties, key)
+		_, known := v.topicConfigDef(key)
 		_, isSet := v.Image.Config(image.ConfigTopic, c.Name, key)
 		if !known && !isSet {
 			return nil, unknownTopicConfig(key)

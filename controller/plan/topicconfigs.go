@@ -20,6 +20,10 @@ import (
 // unknownConfig is the message about an unknown config of a topic or group. Some tools match its first words.
 const unknownConfig = "Unknown %s config name: %s; correct it, or list it in %s if the brokers are newer than Kafka 4.4."
 
+// removedConfig is the message about a topic config that Kafka 4 has removed. It begins like unknownConfig.
+const removedConfig = "Unknown topic config name: %s; omit it. Kafka 4 has removed this config, so it is accepted only " +
+	"while all registered brokers run Kafka 3.9."
+
 // Messages about a value beyond the limit that another config or property sets.
 const (
 	aboveLimit = "%s (%d) must not be above %s (%d); lower the first or raise the second."
@@ -57,7 +61,7 @@ func (v *View) checkExistingTopicConfigs(topic string, after, before map[string]
 // controller's properties.
 func (v *View) checkTopicConfigs(after, before map[string]string) *Refusal {
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		def, known := configs.TopicWith(v.Settings.Properties, name)
+		def, known := v.topicConfigDef(name)
 		if !known {
 			return unknownTopicConfig(name)
 		}
@@ -79,8 +83,37 @@ func (v *View) checkTopicConfigs(after, before map[string]string) *Refusal {
 	return layers.checkRemoteStorageOff(before)
 }
 
+// topicConfigDef returns the definition by which a new value of a topic config is checked.
+//
+// The wider rules of Kafka 3.9 end when the first newer broker registers, although metadata.version stays the same. That
+// broker would ignore a removed config, and would not start with a value that is out of its range.
+func (v *View) topicConfigDef(name string) (*configs.Def, bool) {
+	if def, differs := configs.TopicInKafka39(name); differs && v.allBrokersRunKafka39() {
+		return def, true
+	}
+	return configs.TopicWith(v.Settings.Properties, name)
+}
+
+// allBrokersRunKafka39 reports whether brokers are registered, and all of them run Kafka 3.9. Dummy brokers do not count.
+func (v *View) allBrokersRunKafka39() bool {
+	anyBroker := false
+	for b := range v.Image.Brokers() {
+		if b.Manual() {
+			continue
+		}
+		if !records.ReleaseOf(b.Features).IsKafka39() {
+			return false
+		}
+		anyBroker = true
+	}
+	return anyBroker
+}
+
 // unknownTopicConfig refuses the name of a config that topics do not have.
 func unknownTopicConfig(name string) *Refusal {
+	if _, removed := configs.TopicInKafka39(name); removed {
+		return refuse(kerr.InvalidConfig, removedConfig, configs.Quote(name))
+	}
 	return refuse(kerr.InvalidConfig, unknownConfig, "topic", configs.Quote(name), configs.PropertyExtraTopicConfigs)
 }
 

@@ -215,12 +215,24 @@ func TestRemovedConfigsAreListedSoThatUsersCanDeleteThem(t *testing.T) {
 	names := map[int8]string{image.ConfigTopic: "orders", image.ConfigGroup: "g", image.ConfigClientMetrics: "m"}
 	for kind, name := range names {
 		e := q.Image.Edit()
-		e.Replay(set(kind, name, "message.format.version", "2.8"), q.Image.EndOffset())
+		e.Replay(set(kind, name, "old.key", "2.8"), q.Image.EndOffset())
 		q.Image = e.Image()
-		want := fmt.Sprintf("message.format.version=null %d type 0 sensitive", ownSources[kind])
+		want := fmt.Sprintf("old.key=null %d type 0 sensitive", ownSources[kind])
 		if got := describe(t, q, kind, name); !strings.Contains(got, want) {
 			t.Errorf("%s has no line %q:\n%s", name, want, got)
 		}
+	}
+}
+
+func TestConfigsOfKafka39AreShownWhereTheyAreSet(t *testing.T) {
+	q := configured()
+	e := q.Image.Edit()
+	e.Replay(set(image.ConfigTopic, "orders", "message.format.version", "2.8"), q.Image.EndOffset())
+	q.Image = e.Image()
+
+	got := describe(t, q, image.ConfigTopic, "orders")
+	if !strings.Contains(got, "message.format.version=2.8") || strings.Contains(got, "downconversion") {
+		t.Error(got)
 	}
 }
 

@@ -26,7 +26,9 @@ func isPublicConfig(kind int8, name string) bool {
 	public := false
 	switch kind {
 	case image.ConfigTopic:
-		_, public = configs.Topic(name)
+		_, inKafka4 := configs.Topic(name)
+		_, inKafka39 := configs.TopicInKafka39(name)
+		public = inKafka4 || inKafka39
 	case image.ConfigBroker:
 		public = !configs.BrokerSensitive(name)
 	case image.ConfigClientMetrics:
