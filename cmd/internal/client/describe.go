@@ -18,6 +18,7 @@ import (
 
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
+	"yakt/wire"
 )
 
 // errNoLeader is wrapped by each error that may pass once the quorum has elected a leader. Describe retries after it.
@@ -119,6 +120,12 @@ func (c *Client) describeVia(ctx context.Context, server string, tags []uint32) 
 	}
 
 	resp, err := c.Request(ctx, q.LeaderAddr, NewDescribeQuorum(tags...))
+	if wire.HungUp(err) {
+		// A leader of Kafka 3.8 closes the connection, because it lacks this version of the request.
+		if unsupported := c.CheckRelease(ctx, q.LeaderAddr); unsupported != nil {
+			return nil, Final{unsupported}
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s; the last leader, node %d, does not answer: %w",
 			errNoLeader, majorityAdvice, q.Leader, err)

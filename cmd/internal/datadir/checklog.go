@@ -95,6 +95,9 @@ func (f *startFinder) afterBatch(batch records.Batch, edit *image.Edit) {
 // CheckEnd checks the image at the end of a log, and returns an UnfitError with all its problems. It is the part of
 // CheckLog that a log needs again after it has grown. voters has the ids of the log's controllers.
 func CheckEnd(img *image.Image, voters []int32) error {
+	if isConfluentServer(img) {
+		return UnfitError(confluentProblem)
+	}
 	return unfit(append(metadataProblems(img), releaseProblems(img, voters)...))
 }
 

@@ -33,6 +33,10 @@ func (e lastingError) Unwrap() error { return e.error }
 
 // follow fetches the log until ctx ends. It only fails before it has first caught up, while the operator is watching.
 func (s *shadow) follow(ctx context.Context) error {
+	if err := s.Cluster.CheckReleases(ctx); err != nil {
+		return err
+	}
+
 	log := newMirror(s, func(q wire.Quorum) (leader, error) { return s.askLeader(ctx, q) })
 	began := time.Now()
 	pause := minPause

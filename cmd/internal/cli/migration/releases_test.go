@@ -21,6 +21,8 @@ func featuresUpTo(level int16) []records.FeatureRange {
 	return []records.FeatureRange{{Name: records.FeatureMetadataVersion, Min: 1, Max: level}}
 }
 
+var confluentFeature = records.FeatureRange{Name: records.FeatureConfluentMetadataVersion, Min: 1, Max: 127}
+
 func brokerOf(level int16) records.Record {
 	return &records.RegisterBroker{BrokerID: 101, IncarnationID: records.UUID{1}, Features: featuresUpTo(level), Fenced: true}
 }
@@ -54,6 +56,7 @@ func TestReleasesBefore39AreRefusedBeforeTheSeal(t *testing.T) {
 	}{
 		"a broker of 3.8":        {[]records.Record{controllerOf(1, kafka39), brokerOf(kafka38)}, []string{"3.8", "broker 101"}},
 		"a voter of 3.7":         {[]records.Record{controllerOf(1, kafka37), brokerOf(kafka39)}, []string{"3.7", "controller 1"}},
+		"Confluent Server":       {[]records.Record{&records.FeatureLevel{Name: confluentFeature.Name, Level: 127}}, []string{"Confluent Server"}},
 		"3.9 at an older level":  {[]records.Record{controllerOf(1, kafka39), brokerOf(kafka39)}, nil},
 		"an upgraded broker":     {[]records.Record{brokerOf(kafka38), brokerOf(kafka39)}, nil},
 		"a removed voter of 3.7": {[]records.Record{controllerOf(1, kafka39), controllerOf(2, kafka37)}, nil},

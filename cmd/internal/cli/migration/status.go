@@ -76,6 +76,10 @@ func (r surveyResult) printControllers(w io.Writer) {
 
 // printFollowers prints the brokers that follow the active controller, or that no controller is active.
 func (r surveyResult) printFollowers(w io.Writer) {
+	if r.Active == "" && r.Unsupported != "" {
+		fmt.Fprintln(w, "\nThe active controller is unknown.")
+		return
+	}
 	if r.Active == "" {
 		fmt.Fprintln(w, "\nNo controller is active, so topics and configs cannot change.")
 		return

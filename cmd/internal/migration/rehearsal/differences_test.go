@@ -14,14 +14,14 @@ import (
 
 func TestCheckReportsOldTopicKeys(t *testing.T) {
 	e, value := new(image.Image).Edit(), "1"
-	for i, c := range [][2]string{{"a", "message.format.version"}, {"b", "message.format.version"}, {"b", "flush.ms"}} {
+	for i, c := range [][2]string{{"a", "old.key"}, {"b", "old.key"}, {"b", "flush.ms"}} {
 		e.Replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: c[0], Name: c[1], Value: &value},
 			int64(i))
 	}
 	r := Report{image: e.Image()}
 	r.checkOldKeys()
 	if len(r.Problems) > 0 || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "2 of the topics") ||
-		!strings.HasSuffix(r.Notes[0], "--entity-type topics --entity-name a --delete-config message.format.version") {
+		!strings.HasSuffix(r.Notes[0], "--entity-type topics --entity-name a --delete-config old.key") {
 		t.Error(r.Problems, r.Notes)
 	}
 }

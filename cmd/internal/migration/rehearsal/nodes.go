@@ -1,13 +1,11 @@
 package rehearsal
 
-// This file has the part of a rehearsal that looks at the cluster's controllers and brokers: whether their releases are
-// tested with YAKt, whether voters are brokers too, and whether YAKt's nodes could connect to the voters. A problem
-// prevents the migration, and a note does not.
+// This file has the part of a rehearsal that looks at the cluster's controllers and brokers: whether voters are brokers
+// too, and whether YAKt's nodes could connect to the voters. A problem prevents the migration, and a note does not.
 
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
@@ -16,10 +14,7 @@ import (
 	"yakt/records"
 )
 
-// firstTested is 4.0-IV0, the first metadata.version whose release YAKt is tested with.
-const firstTested records.MetadataVersion = 22
-
-// checkNodes finds a cluster id that is too long for a quorum, voters that are brokers too, and untested releases.
+// checkNodes finds a cluster id that is too long for a quorum, voters that are brokers too, and brokers of Kafka 3.9.
 func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
 		r.addProblem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
@@ -30,35 +25,7 @@ func (r *Report) checkNodes() {
 	}
 
 	r.checkCombined()
-	r.checkReleases()
-}
-
-// checkReleases notes the nodes that run an untested release of Kafka. The highest metadata.version in the registration
-// of a node tells its release.
-func (r *Report) checkReleases() {
-	nodesByRelease := map[string][]string{}
-	addIfUntested := func(kind string, id int32, features []records.FeatureRange) {
-		for _, feature := range features {
-			highest := records.MetadataVersion(feature.Max)
-			if feature.Name == records.FeatureMetadataVersion && highest < firstTested {
-				release, _, _ := strings.Cut(highest.String(), "-") // 3.9-IV0 becomes 3.9.
-				nodesByRelease[release] = append(nodesByRelease[release], fmt.Sprintf("%s %d", kind, id))
-			}
-		}
-	}
-
-	for controller := range r.image.Controllers() {
-		addIfUntested("controller", controller.ControllerID, controller.Features)
-	}
-	for broker := range r.image.Brokers() {
-		addIfUntested("broker", broker.ID, broker.Features)
-	}
-
-	for release, nodes := range nodesByRelease {
-		r.addNote("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
-			"Security, dynamic voters and failures are not, and older releases are refused. Update these nodes first.",
-			release, strings.Join(nodes, ", "))
-	}
+	r.checkKafka39Brokers()
 }
 
 // findFormerBrokers asks each voter that is registered as a broker whether it still is one. The registration stays when
@@ -100,7 +67,7 @@ func (r *Report) checkCombined() {
 		return
 	}
 
-	var combined, fenced []int32
+	var combined, fenced, onKafka39 []int32
 	for _, voter := range r.quorum.Voters() {
 		broker, isBroker := r.image.Broker(voter.ID)
 		if !isBroker {
@@ -109,6 +76,9 @@ func (r *Report) checkCombined() {
 		combined = append(combined, voter.ID)
 		if broker.Fenced {
 			fenced = append(fenced, voter.ID)
+		}
+		if records.ReleaseOf(broker.Features).IsKafka39() {
+			onKafka39 = append(onKafka39, voter.ID)
 		}
 	}
 	r.combined = len(combined) > 0
@@ -132,6 +102,10 @@ func (r *Report) checkCombined() {
 	case r.combined && len(combined) < len(r.quorum.Voters()):
 		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
 			"with `kafka-metadata-quorum.sh`%s", combined, ifFormer)
+	case len(onKafka39) > 0:
+		// Before the election, YAKt verifies each voter with a pre-vote (KIP-996), which Kafka 3.9 does not have.
+		r.addProblem("the voters %v are combined nodes of Kafka 3.9, but a take-over from combined nodes needs Kafka 4.0 "+
+			"or later; upgrade these nodes first%s", onKafka39, ifFormer)
 	case r.combined && hasControllersFile:
 		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md%s",
 			combined, ifFormer)

@@ -4,10 +4,11 @@
 // `yakt migrate check` prints the result. A node with --take-over rehearses too, before it takes a voter from Apache.
 //
 //	rehearsal.go  the entry points, and the trial migration
-//	nodes.go      the controllers and brokers, their releases, and the connections to the voters
+//	nodes.go      the controllers and brokers, and the connections to the voters
 //	address.go    whether the brokers will reach the address that YAKt advertises
 //	compare.go    the comparison with Apache's own checkpoint
 //	settings.go   the settings and configs, and what YAKt will do differently with them
+//	kafka39.go    what the operator of a Kafka 3.9 cluster should know
 //	report.go     the result as text and as JSON
 package rehearsal
 
@@ -84,6 +85,10 @@ func (r *Report) addNote(format string, args ...any) {
 // Run rehearses with the running controllers of a cluster, in a temporary directory. settings may be
 // nil. An error means that it could not read their log.
 func Run(ctx context.Context, from *client.Client, settings *Settings, dir string, screen io.Writer) (*Report, error) {
+	if err := from.CheckReleases(ctx); err != nil {
+		return nil, err
+	}
+
 	copyDir := filepath.Join(dir, "copy")
 	if err := logcopy.Fetch(ctx, from, copyDir, screen); err != nil {
 		return nil, err
@@ -151,6 +156,7 @@ func (r *Report) checkImage() {
 	r.checkLoopback()
 	r.OfSettings = slices.Clone(r.Problems[firstOfSettings:])
 
+	r.checkKafka39Configs()
 	r.checkOldKeys()
 	r.checkDifferences()
 }

@@ -238,16 +238,22 @@ type resourceKind struct {
 	resourceType int8
 	// entityType is its name in kafka-configs.sh.
 	entityType string
-	// lookUp returns the definition of a key, if Kafka 4 has one.
+	// lookUp returns the definition of a key, if YAKt has one.
 	lookUp func(key string) (*configs.Def, bool)
 }
 
-// checkOldKeys notes stored keys that Kafka 4 has removed, or that YAKt does not know.
+// checkOldKeys notes stored keys that YAKt does not know. checkKafka39Configs has those that only Kafka 3.9 has.
 func (r *Report) checkOldKeys() {
 	if r.image == nil {
 		return
 	}
-	r.checkOldKeysOf(resourceKind{image.ConfigTopic, "topics", configs.Topic})
+	ofTopics := func(key string) (*configs.Def, bool) {
+		if def, known := configs.TopicInKafka39(key); known {
+			return def, true
+		}
+		return configs.Topic(key)
+	}
+	r.checkOldKeysOf(resourceKind{image.ConfigTopic, "topics", ofTopics})
 	r.checkOldKeysOf(resourceKind{image.ConfigGroup, "groups", configs.Group})
 	r.checkOldKeysOf(resourceKind{image.ConfigClientMetrics, "client-metrics", configs.ClientMetrics})
 }

@@ -46,6 +46,9 @@ var stepTexts = map[agreement.Action]string{
 
 // NextStep returns the next step, and whether the migration to YAKt is complete.
 func (r *Report) NextStep() (step string, complete bool) {
+	if r.Unsupported != "" {
+		return r.nextForUnsupported(), false
+	}
 	if r.hasCombined {
 		return r.nextBeside()
 	}
@@ -65,6 +68,18 @@ func (r *Report) NextStep() (step string, complete bool) {
 	}
 	placeholders := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
 	return placeholders.Replace(stepTexts[action]), false
+}
+
+// nextForUnsupported returns the next step beside a release that YAKt does not support. Each further replacement would
+// bring Apache's quorum closer to losing its majority, and YAKt would not take over.
+func (r *Report) nextForUnsupported() string {
+	step := fmt.Sprintf("Do not replace any controller: %s.", r.Unsupported)
+	for _, c := range r.Controllers {
+		if c.Runs == agreement.Waiting && !r.hasCombined {
+			step += fmt.Sprintf(" On node %d, stop YAKt and start Apache's controller again.", c.NodeID)
+		}
+	}
+	return step
 }
 
 // allFacts returns a controller as package agreement takes it.

@@ -26,6 +26,9 @@ type Report struct {
 	Missing []int32 `json:"brokersThatDoNot"`
 	// Lost has those among Missing that know committed records which the log lacks.
 	Lost []int32 `json:"brokersThatKnowLostRecords,omitempty"`
+	// Unsupported says which controller runs a release that YAKt does not support. Such a controller cannot describe
+	// its quorum, so an empty Active then means that the active controller is unknown.
+	Unsupported string `json:"unsupported,omitempty"`
 	// Complete says that the migration to YAKt has no step left.
 	Complete bool `json:"complete"`
 	// Next tells the operator what to do.
@@ -78,6 +81,10 @@ func (s *survey) report(ctx context.Context) *Report {
 		s.askAll(ctx)
 	}
 
+	if r.Active != takeover.Running {
+		r.Unsupported = s.findUnsupported(ctx)
+	}
+
 	s.markCombined(ctx, r.Active)
 	s.markOtherLeaders(ctx)
 	r.Controllers = s.uniqueControllers()
@@ -86,6 +93,16 @@ func (s *survey) report(ctx context.Context) *Report {
 
 	r.Next, r.Complete = r.NextStep()
 	return r
+}
+
+// findUnsupported describes one of Apache's controllers whose release YAKt does not support, or returns "".
+func (s *survey) findUnsupported(ctx context.Context) string {
+	controllers := *s.cluster
+	controllers.Servers = s.addresses(takeover.Apache)
+	if err := controllers.CheckReleases(ctx); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // findLeader returns the quorum that has a leader, and the role of its controllers. The quorum is nil if there is none.
