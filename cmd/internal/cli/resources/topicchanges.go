@@ -78,7 +78,7 @@ func (c *DeleteTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, err
 	}
 	if !c.Yes {
-		return nil, fmt.Errorf("this would permanently delete %s with all records; add --yes to confirm", cli.List(c.Topics))
+		return nil, fmt.Errorf("deleting a topic permanently removes all its records; add --yes to delete %s", cli.List(c.Topics))
 	}
 	cluster, err := c.HTTPClient()
 	if err != nil {
