@@ -32,6 +32,8 @@ type CA struct {
 	life time.Duration
 	// hosts are further names and IP addresses in each certificate.
 	hosts []string
+	// ServerOnly leaves the usage clientAuth out of new certificates, as public CAs do.
+	ServerOnly bool
 }
 
 // NewCA returns a new CA with an empty directory.
@@ -120,6 +122,9 @@ func (ca *CA) pairUntil(t testing.TB, name string, end time.Time) (*x509.Certifi
 		}
 	}
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	if ca.ServerOnly {
+		template.ExtKeyUsage = template.ExtKeyUsage[:1]
+	}
 	return sign(t, template, ca.Cert, ca.key)
 }
 

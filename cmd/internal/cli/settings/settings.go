@@ -118,6 +118,9 @@ func startWarnings(settings config.Settings, nodeSecurity *security.Node) []stri
 	otherLogs, otherDirsErr := settings.CheckOtherDirs()
 	warnings = append(warnings, otherLogs...)
 	certificateErr := nodeSecurity.CheckCertificates()
+	if err := nodeSecurity.CheckOwnCredential(); err != nil && len(settings.Peers)+len(settings.Voters) > 0 {
+		warnings = append(warnings, "controllers with the same settings would refuse this node's connections: "+err.Error())
+	}
 
 	// The error may quote a secret from a config provider, which Mask keeps out of the output.
 	if err := errors.Join(certificateErr, settings.Mask(startErr), otherDirsErr); err != nil {

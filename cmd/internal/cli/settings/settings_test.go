@@ -10,6 +10,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/integration/harness"
 )
 
 func check(t *testing.T, text string, asJSON bool) (string, error) {
@@ -62,6 +63,22 @@ func TestRequestLimitAboveTheCapIsNamed(t *testing.T) {
 		out, err := check(t, "socket.request.max.bytes="+limit, false)
 		if err != nil || strings.Contains(out, "counts as 16777215") != isCapped {
 			t.Errorf("%s: %v:\n%s", limit, err, out)
+		}
+	}
+}
+
+func TestCertificateThatOtherControllersWouldRefuseGetsAWarning(t *testing.T) {
+	const voters = "\nnode.id=1\nlisteners=CONTROLLER://127.0.0.1:9093\ncontroller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.1:9094\n"
+	for _, serverOnly := range []bool{false, true} {
+		ca := harness.NewCA(t)
+		ca.ServerOnly = serverOnly
+		out, err := check(t, cmdtest.SecureFile(t, ca)+voters, true)
+		var got report
+		if err != nil || json.Unmarshal([]byte(out), &got) != nil {
+			t.Fatalf("%v:\n%s", err, out)
+		}
+		if warns := strings.Contains(strings.Join(got.Warnings, " "), "certificate"); warns != serverOnly {
+			t.Errorf("with a certificate only for servers: %v, the warnings are %q", serverOnly, got.Warnings)
 		}
 	}
 }
