@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
+	"yakt/controller/image"
 )
 
 // lookupTimeout limits the time that one answer of package health spends on the history, in all its lookups together.
@@ -21,8 +22,9 @@ type historyLookup struct {
 	// ctx is the context of the request.
 	ctx     context.Context
 	history events.History
-	// addedDisks is shared by all requests.
-	addedDisks *addedDisks
+	// addedDisks and addedPartitions are shared by all requests.
+	addedDisks      *addedDisks
+	addedPartitions *addedPartitions
 	// viewer decides what the caller may see of an event.
 	viewer *eventViewer
 	// deadline is the time at which all lookups for this request give up.
@@ -37,7 +39,22 @@ func (s *Server) historyLookupFor(r *http.Request) historyLookup {
 // newHistoryLookup returns the lookups for one answer. Their time starts now.
 func (s *Server) newHistoryLookup(ctx context.Context, viewer *eventViewer) historyLookup {
 	return historyLookup{
-		ctx: ctx, history: s.config.History, addedDisks: &s.addedDisks, viewer: viewer, deadline: time.Now().Add(lookupTimeout),
+		ctx:             ctx,
+		history:         s.config.History,
+		addedDisks:      &s.addedDisks,
+		addedPartitions: &s.addedPartitions,
+		viewer:          viewer,
+		deadline:        time.Now().Add(lookupTimeout),
+	}
+}
+
+// addTo lets the checks of some facts use these lookups.
+func (l historyLookup) addTo(facts *Facts) {
+	facts.History = l
+	facts.AddedPartitions = func(topic *image.Topic) *events.Event {
+		ctx, cancel := context.WithDeadline(l.ctx, l.deadline)
+		defer cancel()
+		return l.addedPartitions.latest(ctx, l.history, topic) // The checks show only its time.
 	}
 }
 

@@ -100,6 +100,8 @@ type Server struct {
 	lastFacts atomic.Pointer[cachedFacts]
 	// addedDisks caches which unclean elections are harmless.
 	addedDisks addedDisks
+	// addedPartitions caches when partitions were added to the internal topics.
+	addedPartitions addedPartitions
 	// aclLists and quotaLists cache the order of the lists that clients are paging through.
 	aclLists   listCache[records.AccessControlEntry]
 	quotaLists listCache[image.Quota]

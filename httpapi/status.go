@@ -120,7 +120,7 @@ func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Co
 		return healthInput{}, err
 	}
 	if s.config.History != nil {
-		facts.History = s.historyLookupFor(r)
+		s.historyLookupFor(r).addTo(&facts)
 	}
 
 	// The image comes last, because a node may catch up while it collects the facts.
@@ -150,7 +150,7 @@ func (s *Server) Health(ctx context.Context, facts Facts) Health {
 	// A viewer without an authorizer sees everything.
 	v := viewer{image: s.config.Controller.Image()}
 	if s.config.History != nil {
-		facts.History = s.newHistoryLookup(ctx, &eventViewer{viewer: v, seesCluster: true})
+		s.newHistoryLookup(ctx, &eventViewer{viewer: v, seesCluster: true}).addTo(&facts)
 	}
 	return facts.Status(v.image)
 }

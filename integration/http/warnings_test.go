@@ -1,8 +1,12 @@
 package http
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"time"
+
+	"yakt/integration/harness"
 )
 
 func TestRulesWithoutEffectAreStoredWithAWarning(t *testing.T) {
@@ -44,5 +48,33 @@ func TestRulesWithoutEffectAreStoredWithAWarning(t *testing.T) {
 		if len(warnings) != step.warnings || noted != step.noted {
 			t.Errorf("%+v: the warnings are %q, and the status notes %d rules", step, warnings, noted)
 		}
+	}
+}
+
+func TestStatusWarnsOfPartitionsAddedToTheOffsetsTopic(t *testing.T) {
+	t.Parallel()
+	y := startWithAuthorizer(t)
+	registerBrokers(t, y, 101)
+	type check struct{ Code string }
+
+	for _, step := range []struct {
+		method, path, body string
+		warns              bool
+	}{
+		{"POST", "/v1/topics", `{"name": "__consumer_offsets", "numPartitions": 3}`, false},
+		{"POST", "/v1/topics", `{"name": "orders", "numPartitions": 3}`, false},
+		{"PATCH", "/v1/topics/orders", `{"numPartitions": 7}`, false},
+		{"PATCH", "/v1/topics/__consumer_offsets", `{"numPartitions": 7}`, true},
+		{"DELETE", "/v1/topics/__consumer_offsets", "", false},
+		{"POST", "/v1/topics", `{"name": "__consumer_offsets", "numPartitions": 7}`, false},
+	} {
+		must[struct{}](t, y, step.method, step.path, step.body)
+		harness.Eventually(t, time.Minute, fmt.Sprintf("the status follows %+v", step), func() error {
+			checks := must[struct{ Checks []check }](t, y, "GET", "/v1/health", "").Checks
+			if slices.Contains(checks, check{"INTERNAL_TOPIC_EXPANDED"}) != step.warns {
+				return fmt.Errorf("the checks are %v", checks)
+			}
+			return nil
+		})
 	}
 }

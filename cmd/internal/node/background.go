@@ -5,10 +5,12 @@ package node
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/migration/combined"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 )
 
@@ -38,6 +40,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 
 	// These keep the certificates and the keys for OAUTHBEARER up to date, and notice ACLs without an authorizer.
 	n.background.Go(func() { n.security.WatchCertificates(ctx, n.logger) })
+	n.background.Go(func() { n.watchBrokerCertificates(ctx) })
 	for _, listener := range n.security.All() {
 		sasl := listener.SASL
 		if sasl != nil {
@@ -53,6 +56,15 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	hasFirstStartFlags := settings.MetadataVersionSet || len(settings.FirstFeatures) > 0 || len(settings.FirstUsers) > 0
 	if hasFirstStartFlags {
 		n.background.Go(func() { n.logIgnoredFlags(ctx) })
+	}
+}
+
+// watchBrokerCertificates polls the certificates of the brokers whenever this node is the active controller.
+func (n *Node) watchBrokerCertificates(ctx context.Context) {
+	for peers.Pause(ctx, time.Second) {
+		if n.controller.Active() {
+			n.brokerCertificates.Poll(ctx, n.brokerClient, time.Now())
+		}
 	}
 }
 

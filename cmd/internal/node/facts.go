@@ -91,6 +91,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Directory:      n.log.DirectoryID().String(),
 		BrokersAhead:   n.controller.BrokersAhead(),
 		NamedVoters:    n.settings.NamedVoters(),
+		StaticVoters:   len(n.settings.Voters),
 		FreeBytes:      log.FreeBytes,
 		EndOffset:      log.EndOffset,
 		DiskFull:       n.log.Full(),
@@ -183,6 +184,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)
 	facts.BrokerMinISRs = n.controller.BrokerMinISRs()
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
+	facts.BrokerCertificates = n.brokerCertificates.Expiries()
 	facts.Goals = n.controller.GoalProgress()
 	facts.Watch = n.controller.Watched()
 	facts.Recoveries = n.controller.Recoveries()

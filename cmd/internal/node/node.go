@@ -72,8 +72,10 @@ type Node struct {
 	security *security.Node
 	// brokerClient is the client with which the controller pings brokers, and asks them for sizes and offsets.
 	brokerClient *client.BrokerClient
-	logger       *slog.Logger
-	ports        ports
+	// brokerCertificates has the times at which the brokers' certificates expire. Only the active controller updates it.
+	brokerCertificates client.BrokerCertificates
+	logger             *slog.Logger
+	ports              ports
 	// newDir says that the data directory was empty at the start.
 	newDir bool
 

@@ -166,6 +166,16 @@ var clientCodes = []codeEntry{
 			| {__remote_log_metadata} | tiered storage | {rlmm.config.remote.log.metadata.topic.replication.factor} |`,
 	},
 	{
+		code: "INTERNAL_TOPIC_EXPANDED", severity: Warning,
+		meaning: `Partitions were added to {__consumer_offsets}, {__transaction_state} or {__share_group_state}. A broker maps
+			groups and transactional ids to partitions by the number that it read at its start, so after a restart it no longer finds
+			most committed offsets and open transactions. The check relies on the [history](history.md). It clears once all brokers
+			have restarted and the addition is a day old.`,
+		action: `Partitions cannot be removed. Stop the consumers and transactional producers, and save the offsets of each group
+			with {kafka-consumer-groups.sh --reset-offsets --all-topics --to-current --dry-run --export}. Restart all brokers, and
+			load the offsets with {--reset-offsets --from-file FILE --execute}.`,
+	},
+	{
 		code: "TOPIC_NEEDS_BROKERS", severity: Note,
 		meaning: `Clients keep requesting a topic with more replicas than there are available brokers. Producers that rely on
 			auto-creation time out. The note clears when the topic exists, or a minute after the last refusal.`,

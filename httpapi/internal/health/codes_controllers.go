@@ -10,7 +10,10 @@ var controllerCodes = []codeEntry{
 			If a majority is reachable, an election takes seconds; if it takes longer, read the controllers' logs.
 
 			Voters with an empty or different data directory do not count, because only an active controller can admit them. Mount
-			their original volumes. Use [Recovery](recovery.md) only if most directories are damaged, lost or quarantined.`,
+			their original volumes. Use [Recovery](recovery.md) only if most directories are damaged, lost or quarantined.
+
+			A shorter {controller.quorum.voters} does not shrink the quorum. Start the stopped voters again, and
+			[remove them one at a time](quorum.md#remove-a-controller).`,
 	},
 	{
 		code: "CONTROLLER_NOT_ADMITTED", severity: Warning, except: exception{Failure, "on that controller itself"},
@@ -110,7 +113,7 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CERTIFICATE_NOT_LOADED", severity: Warning,
 		meaning: `A controller rejected a changed key store or trust store, and keeps its previous certificates. A restart would
-			load the changed files.`,
+			load the changed files, so {can-stop} also answers unknown for that controller.`,
 		action: `Correct the files, unless the reported reason asks for a restart.`,
 	},
 	{
@@ -168,14 +171,18 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CERTIFICATE_EXPIRED", severity: Failure,
-		meaning: `The certificate of a controller's listener, or an intermediate CA in its chain, has expired. Only new connections
-			fail, so the cluster degrades as nodes reconnect.`,
+		meaning: `The certificate of a broker or controller, or an intermediate CA in a controller's chain, has expired. Only new
+			connections fail, so the cluster degrades as nodes reconnect.`,
 		action: `[Renew the certificate](security.md#certificate-rotation).`,
 	},
 	{
 		code: "CERTIFICATE_EXPIRING", severity: Warning,
-		meaning: `The certificate of a controller's listener, an intermediate CA or the root CA expires within a week.`,
-		action:  `[Renew it](security.md#certificate-rotation).`,
+		meaning: `The certificate of a broker or controller, or a CA in a controller's chain, expires within a week.
+
+			The active controller reads each broker's certificates with a TLS handshake on every TLS listener that it can reach: after
+			the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listener in
+			{yakt.broker.client.listener.name}, so other listeners that require a client certificate log it as a failed login.`,
+		action: `[Renew it](security.md#certificate-rotation).`,
 	},
 	{
 		code: "OLD_CONTROLLER", severity: Warning,

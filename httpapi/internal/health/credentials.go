@@ -1,7 +1,7 @@
 package health
 
-// This file checks the certificates and passwords of the controllers. Such a fault may do no harm at first, because
-// open connections last. The cluster then breaks bit by bit, as nodes reconnect or restart.
+// This file checks the certificates and passwords of the controllers, and the certificates of the brokers. Such a fault may do
+// no harm at first, because open connections last. The cluster then breaks bit by bit, as nodes reconnect or restart.
 
 import (
 	"fmt"
@@ -39,11 +39,11 @@ func (c *cluster) checkCredentialRefused(checks *checkList) {
 }
 
 // checkCertificateNotLoaded warns of controllers that refuse a changed key store or trust store. Such a node keeps
-// its previous certificates, but a restart would load the files as they are.
-func (c *cluster) checkCertificateNotLoaded(checks *checkList) {
+// its previous certificates, but a restart would load the files as they are, and could lock the node out of the quorum.
+func (c *cluster) checkCertificateNotLoaded(checks *checkList, concerns func(controller int32) bool) {
 	var found finding
 	for id, node := range c.reports() {
-		if node.Reload != "" {
+		if node.Reload != "" && concerns(id) {
 			found.addNode(kindController, id, node.Reload)
 		}
 	}
@@ -52,31 +52,61 @@ func (c *cluster) checkCertificateNotLoaded(checks *checkList) {
 	checks.add("CERTIFICATE_NOT_LOADED", Warning, found, summary, found.remedyForAll(FixCredential))
 }
 
-// checkCertificateExpired fails if the certificate of a controller's listener has expired.
+// checkCertificateExpired fails if the certificate of a listener has expired.
 func (c *cluster) checkCertificateExpired(checks *checkList) {
-	var found finding
+	var controllers finding
 
 	// These members could not even be asked, because the TLS handshake failed.
 	for _, m := range c.facts.Members {
 		if m.Expired {
-			found.addNode(kindController, m.ID, m.Silence)
+			controllers.addNode(kindController, m.ID, m.Silence)
 		}
 	}
-	c.addCertificates(&found, c.hasExpired)
+	c.addCertificates(&controllers, c.hasExpired)
 
-	summary := found.subjectWith("has", "have") + " an expired certificate, so new connections fail."
-	checks.add("CERTIFICATE_EXPIRED", Failure, found, summary, found.remedyForAll(RenewCertificate))
+	for _, found := range []finding{controllers, c.findBrokerCertificates(c.hasExpired)} {
+		summary := found.subjectWith("has", "have") + " an expired certificate, so new connections fail."
+		checks.add("CERTIFICATE_EXPIRED", Failure, found, summary, renewal(found))
+	}
 }
 
 // checkCertificateExpiring warns of certificates that are still valid, but expire soon.
 func (c *cluster) checkCertificateExpiring(checks *checkList) {
-	var found finding
-	c.addCertificates(&found, func(expiry time.Time) bool {
+	expiresSoon := func(expiry time.Time) bool {
 		return !c.hasExpired(expiry) && expiry.Sub(c.facts.Time) < expiryWarningPeriod
-	})
+	}
+	var controllers finding
+	c.addCertificates(&controllers, expiresSoon)
 
-	summary := found.subjectWith("has", "have") + " a certificate that expires within a week."
-	checks.add("CERTIFICATE_EXPIRING", Warning, found, summary, found.remedyForAll(RenewCertificate))
+	for _, found := range []finding{controllers, c.findBrokerCertificates(expiresSoon)} {
+		summary := found.subjectWith("has", "have") + " a certificate that expires within a week."
+		checks.add("CERTIFICATE_EXPIRING", Warning, found, summary, renewal(found))
+	}
+}
+
+// renewal returns the remedy for the certificates of some controllers, or of some brokers.
+func renewal(found finding) remedy {
+	fix := found.remedyForAll(RenewCertificate)
+	if found.total > 0 && found.objects[0].Kind == kindBroker {
+		fix.ownSentences = map[Action]string{
+			RenewCertificate: "Renew the certificate of NODES, and load it with kafka-configs.sh or by a restart.",
+		}
+	}
+	return fix
+}
+
+// findBrokerCertificates returns each listener of a broker whose time of expiry meets a condition.
+func (c *cluster) findBrokerCertificates(condition func(expiry time.Time) bool) (found finding) {
+	for _, id := range slices.Sorted(maps.Keys(c.active.BrokerCertificates)) {
+		expiries := c.active.BrokerCertificates[id]
+		for _, listener := range slices.Sorted(maps.Keys(expiries)) {
+			if condition(expiries[listener]) {
+				detail := fmt.Sprintf("listener %.200s, whose certificate is valid until %s", listener, timeText(expiries[listener]))
+				found.addNode(kindBroker, id, detail)
+			}
+		}
+	}
+	return found
 }
 
 // addCertificates adds to a finding each listener of a controller whose time of expiry meets a condition.

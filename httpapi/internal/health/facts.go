@@ -24,6 +24,9 @@ type Facts struct {
 	LeaderEnd records.SnapshotID
 	// History looks up past events. It is nil if there is no history.
 	History History
+	// AddedPartitions returns the event that last added partitions to a topic, or nil if it knows none. It is nil
+	// if there is no history.
+	AddedPartitions func(*image.Topic) *events.Event
 
 	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
 	// needed if the leader runs an earlier release, which does not fill Node.Brokers.
@@ -84,6 +87,8 @@ type Node struct {
 
 	// An earlier release reports none of the following. An empty text or map means that nothing is wrong.
 
+	// StaticVoters is the number of entries in the node's controller.quorum.voters.
+	StaticVoters int `json:"staticVoters,omitempty"`
 	// SetAside says why the node takes no part in the quorum.
 	SetAside string `json:"setAside"`
 	// TakenForCopy says that the node is set aside because it seems to be a copy, and not for its log. The node that asks
@@ -149,6 +154,8 @@ type Node struct {
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
 	BrokerMinISRs map[int32]query.BrokerMinISR `json:"brokerMinIsrs"`
+	// BrokerCertificates says when the certificates of the running brokers expire, by broker id and listener name.
+	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty"`
 	// Learners has the members that do not vote yet.
 	Learners []int32 `json:"learners"`
 	// SilentBrokers has the brokers that do not serve, although the image takes them for active. It is there for

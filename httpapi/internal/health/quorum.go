@@ -88,12 +88,26 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	default:
 		verb := plural(answering, "answers", "answer")
 		reason = fmt.Sprintf("Only %d of %s %s", answering, counted(voters, "voter"), verb)
+		fix.hint = strings.TrimSpace(c.shortenedVoterListHint() + " " + fix.hint)
 	}
 	summary := reason + ", so no topic, leader or ISR can change. "
 	if c.facts.Shadow && answering == 0 {
 		summary = "The shadow reaches no controller, so either they are down or it is cut off. "
 	}
 	checks.addAlways("NO_QUORUM", Failure, found, summary+caveat, fix)
+}
+
+// shortenedVoterListHint explains a quorum loss that follows an attempt to shrink the quorum by editing the settings. It
+// returns "" if no controller lists fewer voters than the quorum has.
+func (c *cluster) shortenedVoterListHint() string {
+	for id, node := range c.reports() {
+		if 0 < node.StaticVoters && node.StaticVoters < c.numVoters() {
+			return fmt.Sprintf("Controller %d lists %d of the %d voters in controller.quorum.voters, but that setting does not "+
+				"shrink the quorum. Once the voters run again, remove them one at a time with `yakt quorum remove`.",
+				id, node.StaticVoters, c.numVoters())
+		}
+	}
+	return ""
 }
 
 // needsRecovery reports whether so many voters are set aside for their logs, or lack their directories, that the rest

@@ -86,6 +86,7 @@ const (
 	EnableRecovery   Action = "enable-recovery"
 	EnableFencing    Action = "enable-early-fencing"
 	HoldPolicies     Action = "hold-policies"
+	SaveOffsets      Action = "save-offsets"
 )
 
 // sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
@@ -139,6 +140,8 @@ var sentences = []struct {
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
 	{FixBroker, "Fix the reported cause on NODES, or stop the process."},
 	{AllowTopic, "Fix the reported cause. The brokers then create the topic automatically."},
+	{SaveOffsets, "Export the offsets of all consumer groups before you restart a broker; " +
+		"see INTERNAL_TOPIC_EXPANDED in docs/health.md."},
 	{FixAdvertised, "Give NODES an address that all brokers can reach, in advertised.listeners and in its entry of " +
 		"controller.quorum.voters, or with --advertise, and restart it."},
 	{ForgetAddress, "Then restart NODES if the old address is still in use there."},
@@ -171,7 +174,7 @@ var sentences = []struct {
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
 	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away with " +
 		"`yakt rebalance` or the policy relieve.above."},
-	{AllowSizes, `Make sure that the controllers can connect and authenticate to each broker at its own address; ` +
+	{AllowSizes, `Fix the reported cause for each broker; ` +
 		`see "Connect the controllers to the brokers" in docs/security.md.`},
 	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
 		"and restart them one at a time."},

@@ -77,7 +77,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkMoved(&checks)
 	c.checkCopies(&checks)
 	c.checkCredentialRefused(&checks)
-	c.checkCertificateNotLoaded(&checks)
+	c.checkCertificateNotLoaded(&checks, func(int32) bool { return true })
 	c.checkUnresolvedNames(&checks)
 	c.checkCutOff(&checks)
 
@@ -113,6 +113,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkPartitionStates(&checks, &partitions.groups)
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)
+	c.checkCoordinatorTopics(&checks)
 	c.checkUnplacedTopics(&checks)
 	c.checkRacks(&checks)
 	c.checkUnevenBrokers(&checks, partitions)

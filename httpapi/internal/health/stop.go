@@ -85,6 +85,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 	// This also applies if only brokers stop, because their controlled shutdown needs a majority.
 	c.checkStopLosesMajority(&checks, controllers)
 	c.checkStopNeedsLogin(&checks, controllers, brokers)
+	c.checkCertificateNotLoaded(&checks, func(id int32) bool { return slices.Contains(controllers, id) })
 
 	if len(brokers) > 0 {
 		checkStopTakesOffline(&checks, harm)

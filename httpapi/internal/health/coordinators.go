@@ -1,0 +1,62 @@
+package health
+
+// This file finds partitions that were added to the topic of a coordinator. A broker assigns each group or transactional id
+// to a partition by a hash and the number of partitions, which it reads once at its start. After its next restart it looks for
+// the stored state in other partitions, and does not find it. Apache's controller accepts such a request, so YAKt does too.
+
+import (
+	"fmt"
+
+	"yakt/controller/image"
+)
+
+// coordinatorTopics has the topics whose number of partitions must never change.
+var coordinatorTopics = []string{image.OffsetsTopic, image.TransactionsTopic, image.ShareGroupsTopic}
+
+// checkCoordinatorTopics warns while a broker that still uses the old number of partitions runs, because the state can be
+// saved until then. It also warns of a recent addition, which explains why that state has just vanished.
+func (c *cluster) checkCoordinatorTopics(checks *checkList) {
+	if c.facts.AddedPartitions == nil {
+		return
+	}
+
+	var found finding
+	var names, users []string
+	for _, name := range coordinatorTopics {
+		topic, exists := c.img.TopicByName(name)
+		if !exists {
+			continue
+		}
+		addition := c.facts.AddedPartitions(topic)
+		if addition == nil {
+			continue
+		}
+		notRestarted := c.runningSinceBefore(addition.Offset)
+		if len(notRestarted) == 0 && c.facts.Time.Sub(addition.Time) >= lossReportPeriod {
+			continue
+		}
+
+		detail := fmt.Sprintf("partitions were added at %s; all brokers have restarted since", timeText(addition.Time))
+		if len(notRestarted) > 0 {
+			detail = fmt.Sprintf("partitions were added at %s; not restarted since: %s",
+				timeText(addition.Time), nameAll(kindBroker, notRestarted))
+		}
+		found.add("topic", name, detail)
+		names = append(names, name)
+		users = append(users, internalTopics[name].users)
+	}
+
+	summary := fmt.Sprintf("Partitions were added to %s, so %s lose their stored state when the brokers restart.",
+		joined(names, "and"), joined(users, "and"))
+	checks.add("INTERNAL_TOPIC_EXPANDED", Warning, found, summary, newRemedy(SaveOffsets, noNode))
+}
+
+// runningSinceBefore returns the unfenced brokers whose process has registered before an offset.
+func (c *cluster) runningSinceBefore(offset int64) (ids []int32) {
+	for b := range c.img.Brokers() {
+		if !b.Fenced && !b.Manual() && b.Epoch < offset { // A broker's epoch is the offset of its registration.
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
