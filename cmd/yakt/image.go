@@ -38,8 +38,8 @@ func imageArgs(args []string) ([]string, error) {
 	isShell := path.Base(first) == "sh" || path.Base(first) == "bash"
 	isScript := path.Ext(first) == ".sh"
 	if isShell || isScript {
-		return nil, fmt.Errorf("cannot run %q, because this image has no shell and none of Kafka's scripts. "+
-			"Remove the container's command; YAKt formats its directory itself", first)
+		return nil, fmt.Errorf("cannot run %q, because this image has no shell and none of Kafka's scripts. Remove the container's "+
+			"command; YAKt formats its directory automatically", first)
 	}
 	return args, nil
 }

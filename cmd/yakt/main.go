@@ -56,35 +56,35 @@ type commandLine struct {
 	Topics  resources.Topics  `cmd:"" group:"resources" help:"List, describe, create or delete topics."`
 	Brokers resources.Brokers `cmd:"" group:"resources" help:"List the registered brokers."`
 
-	Status  status.Status  `cmd:"" group:"check" help:"Show whether the cluster is healthy, and what to do if it is not."`
-	Why     status.Why     `cmd:"" group:"check" help:"Explain why partitions lack a leader or in-sync replicas."`
+	Status  status.Status  `cmd:"" group:"check" help:"Show the cluster's health, with a remedy for each problem."`
+	Why     status.Why     `cmd:"" group:"check" help:"Explain why partitions are offline or under-replicated."`
 	CanStop status.CanStop `cmd:"" group:"check" help:"Check whether brokers and controllers are safe to stop."`
-	Events  events.Command `cmd:"" group:"check" help:"Show what has changed, when, and at whose request."`
+	Events  events.Command `cmd:"" group:"check" help:"Show the audit history: what changed, when, and who requested it."`
 
-	Elect      remedy.Elect      `cmd:"" group:"repair" help:"Elect preferred leaders, or any leader for offline partitions."`
-	Unregister remedy.Unregister `cmd:"" group:"repair" help:"Remove a stopped broker that will not return."`
+	Elect      remedy.Elect      `cmd:"" group:"repair" help:"Run a preferred leader election, or an unclean one for offline partitions."`
+	Unregister remedy.Unregister `cmd:"" group:"repair" help:"Unregister a stopped broker that will not return."`
 
-	Drain     balance.Drain     `cmd:"" group:"balance" help:"Move all replicas off running or dead brokers."`
-	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Fill new brokers, repair racks, and even out replicas, leaders and bytes."`
+	Drain     balance.Drain     `cmd:"" group:"balance" help:"Decommission live or dead brokers: move all their replicas to other brokers."`
+	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Balance replicas, leaders and bytes across brokers, and restore rack awareness."`
 	Replicas  balance.Replicas  `cmd:"" group:"balance" help:"Change the replication factor of a topic."`
-	Demote    balance.Demote    `cmd:"" group:"balance" help:"Take the leaders off brokers, and move no data."`
+	Demote    balance.Demote    `cmd:"" group:"balance" help:"Move partition leadership off brokers, without moving data."`
 	Goals     balance.Goals     `cmd:"" group:"balance" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
 
-	Policy  balance.Policy  `cmd:"" group:"policies" help:"Show or set the rules by which the cluster repairs itself and limits new topics."`
-	Protect balance.Protect `cmd:"" group:"policies" help:"Keep topics from being deleted."`
+	Policy  balance.Policy  `cmd:"" group:"policies" help:"Show or set the policies for self-healing, disk balancing and partition limits."`
+	Protect balance.Protect `cmd:"" group:"policies" help:"Protect topics from deletion."`
 
 	Quorum quorum.Commands `cmd:"" group:"quorum" help:"Show or change the quorum of controllers."`
 
-	Backup  data.Backup  `cmd:"" group:"data" help:"Save the metadata of a running cluster in one file."`
-	Restore data.Restore `cmd:"" group:"data" help:"Write the data directory of a new controller from a backup."`
+	Backup  data.Backup  `cmd:"" group:"data" help:"Back up the metadata of a running cluster to one file."`
+	Restore data.Restore `cmd:"" group:"data" help:"Restore a backup into the data directory of a new controller."`
 	Dump    data.Dump    `cmd:"" group:"data" help:"Print a metadata log, snapshot or record as JSON."`
 	Export  data.Export  `cmd:"" group:"data" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 
-	Shadow   shadow.Commands    `cmd:"" group:"migrate" help:"Try YAKt beside Apache's controllers, and change nothing."`
-	Migrate  migration.Commands `cmd:"" group:"migrate" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
+	Shadow   shadow.Commands    `cmd:"" group:"migrate" help:"Evaluate YAKt read-only next to running Apache controllers."`
+	Migrate  migration.Commands `cmd:"" group:"migrate" help:"Migrate a cluster from Apache controllers to YAKt, or roll it back."`
 	Signpost migration.Signpost `cmd:"" group:"migrate" help:"Redirect brokers from the address of an old controller to the new ones."`
 
-	Completion completion.Command `cmd:"" group:"shell" help:"Print the script that completes yakt's command lines in a shell."`
+	Completion completion.Command `cmd:"" group:"shell" help:"Print a shell completion script."`
 
 	Version kong.VersionFlag `help:"Print the version and exit."`
 }
@@ -167,7 +167,7 @@ func newParser() *kong.Kong {
 		kong.ShortUsageOnError(),
 		commandGroups,
 		kong.Vars{"version": version.Current().String()},
-		kong.Vars{"server_help": "Running controllers; one is enough (default: $YAKT_SERVER, or 127.0.0.1:5010)."},
+		kong.Vars{"server_help": "Addresses of running controllers; one is enough (default: $YAKT_SERVER, or 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
 	return kong.Must(&line, options...)
@@ -180,7 +180,7 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	beginsWithWord := len(args) > 0 && !strings.HasPrefix(args[0], "-")
 	if beginsWithWord {
 		if filepath.Ext(args[0]) != "" { // Kafka's script takes its file there.
-			return nil, fmt.Errorf("%.200q is no command; to start with a file of settings, put --config before it", args[0])
+			return nil, fmt.Errorf("%.200q is not a command; to start with a properties file, put --config before it", args[0])
 		}
 		if err := checkNoUndoCommand(parser, args[0]); err != nil {
 			return nil, err

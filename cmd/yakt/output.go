@@ -120,7 +120,7 @@ func (o *output) reportDrops() {
 	o.unreportedDrops = 0
 
 	o.mu.Unlock()
-	o.logger.Warn("log lines dropped; the reader of the log has stalled", "lines", lines)
+	o.logger.Warn("log lines dropped; the process that reads the log has stalled", "lines", lines)
 	o.mu.Lock()
 }
 

@@ -82,7 +82,7 @@ func systemdNotice(whyNotReady error) (notice string, endsStart bool) {
 
 	// A node that has handed back will not get any further, so systemd must not wait for it.
 	if errors.Is(whyNotReady, node.ErrHandedBack) {
-		return "READY=1\nSTATUS=handed back to Apache's controller", true
+		return "READY=1\nSTATUS=rolled back to Apache's controller", true
 	}
 
 	// A reason can quote other nodes. With a line break in it, they could give systemd instructions.

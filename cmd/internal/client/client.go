@@ -45,7 +45,7 @@ import (
 // in its own words with the kong variable server_help.
 type Flags struct {
 	Server        string        `aliases:"from" placeholder:"HOST:PORT,…" help:"${server_help}"`
-	Timeout       time.Duration `default:"30s" help:"Fail after this time without a leader (default: 30s)."`
+	Timeout       time.Duration `default:"30s" help:"Fail if no controller is active within this time (default: 30s)."`
 	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
 
 	// serverIsDefault says that the user gave no --server, so that Client may replace it with a better guess.

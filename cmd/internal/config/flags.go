@@ -34,7 +34,7 @@ type Flags struct {
 // Sources are the flags that add properties to those of --config.
 type Sources struct {
 	Environment onOff    `env:"YAKT_ENVIRONMENT" help:"Read KAFKA_* and CLUSTER_ID as the apache/kafka image does."`
-	Override    []string `sep:"none" placeholder:"KEY=VALUE" help:"Set a property, over the file and the variables."`
+	Override    []string `sep:"none" placeholder:"KEY=VALUE" help:"Set a property. Overrides the file and the environment."`
 
 	// Environ has the variables to read, in the form of os.Environ. If it is nil, those of this process count.
 	Environ []string `kong:"-"`

@@ -117,21 +117,21 @@ func rows(s *Settings) (all []row) {
 func nodeSection(s *Settings) section {
 	return section{title: "Node", rows: []row{
 		{Key: "node.id", Flag: "-i, --node-id=ID", Value: number(&s.NodeID, 0, maxInt), Default: "1",
-			Meaning: "Id of this node. No other controller or broker may have it."},
+			Meaning: "Id of this node. It must be unique among all controllers and brokers."},
 		{Key: "broker.id", Value: number(&s.inputs.brokerID, -1, maxInt), Default: "-1",
-			Meaning: "Stands in for `node.id`."},
+			Meaning: "Used if `node.id` is not set."},
 		{Key: "process.roles", Value: value{kind: "controller", set: checkRoles}, Default: "controller",
 			Meaning: "YAKt is only a controller."},
 		{Flag: "-d, --data-dir=DIR", Value: text(&s.DataDir), DefaultNote: "yakt-data/ID",
 			Meaning: "Data directory. An empty one starts a new cluster, unless other controllers are listed."},
 		{Key: "metadata.log.dir", Value: passedThrough("directory"), Meaning: "Data directory."},
 		{Key: "log.dirs", Value: passedThrough("list of directories"),
-			Meaning: "Without `metadata.log.dir`, the first one is the data directory."},
-		{Key: "log.dir", Value: passedThrough("directory"), Meaning: "Stands in for `log.dirs`."},
+			Meaning: "If `metadata.log.dir` is not set, the first entry is the data directory."},
+		{Key: "log.dir", Value: passedThrough("directory"), Meaning: "Used if `log.dirs` is not set."},
 		{Flag: "--log-level=LEVEL", Value: choice(&s.LogLevel, "debug", "info", "warn", "error"), Default: "info",
 			Meaning: "Lowest level to log: debug, info, warn or error."},
 		{Key: "yakt.log.format", Flag: "--log-format=text|json", Value: choice(&s.LogFormat, "text", "json"),
-			Default: "text", Meaning: "With json, the node prints only its log, as one object on each line."},
+			Default: "text", Meaning: "Log format. With json, the node prints nothing but its log, one object per line."},
 	}}
 }
 
@@ -142,25 +142,25 @@ func listenerSection(s *Settings) section {
 			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},
 		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise),
 			DefaultNote: "usually this node's entry in controller.quorum.voters, otherwise -a",
-			Meaning:     "Address for brokers, clients and other controllers."},
+			Meaning:     "Address advertised to brokers, clients and other controllers."},
 		{Flag: "--listener-name=NAME", Value: text(&s.ListenerName), Default: "CONTROLLER",
-			Meaning: "Name of the listener, the first in the brokers' `controller.listener.names`."},
+			Meaning: "Name of the listener. It must match the first of the brokers' `controller.listener.names`."},
 		{Key: "controller.listener.names", Value: passedThrough("list of names"), DefaultNote: "CONTROLLER",
-			Meaning: "The listeners of this node. Controllers reach each other by the first one."},
+			Meaning: "Names of this node's listeners. Controllers connect to each other on the first one."},
 		{Key: "listeners", Value: passedThrough("list of NAME://HOST:PORT"), Meaning: "Addresses to listen on."},
 		{Key: "advertised.listeners", Value: passedThrough("list of NAME://HOST:PORT"),
-			DefaultNote: "see [Configuration](configuration.md#listeners)", Meaning: "Addresses for other nodes."},
+			DefaultNote: "see [Configuration](configuration.md#listeners)", Meaning: "Addresses advertised to other nodes."},
 		{Key: protocolMapKey, Value: passedThrough("list of NAME:PROTOCOL"),
 			Meaning: "Maps each listener to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
 		{Flag: "--http=off|read|full", Value: choice(&s.HTTP, HTTPOff, HTTPRead, HTTPFull), Default: HTTPFull,
 			Meaning: "Allowed HTTP requests: none, only reads, or all."},
 		{Key: "yakt.http.host.names", Value: optional(list(&s.inputs.hostNames, "host names", parseHostName)),
-			Meaning: "Further names by which browsers may reach this node, such as that of a proxy or an Ingress."},
+			Meaning: "Additional host names that browsers may use for this node, such as a proxy's or an Ingress's."},
 		{Key: HealthKey, Flag: "--health=HOST:PORT|off", Value: parsed(&s.Health, "HOST:PORT or off", parseHealth),
 			DefaultNote: "on 127.0.0.1 if clients need certificates",
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
-			DefaultNote: "only for a client that can use no broker",
+			DefaultNote: "only for a client that cannot use any broker",
 			Meaning:     "Include the active controller in the metadata for clients."},
 		{Key: "yakt.list.controller.networks", Common: true, Value: optional(list(&s.ListControllerFor, "networks", parseNetwork)),
 			Meaning: "Always [include it](configuration.md#admin-hosts-that-cannot-reach-the-brokers) for clients in these networks, " +
@@ -171,18 +171,19 @@ func listenerSection(s *Settings) section {
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
 		{Key: "socket.request.max.bytes", Common: true, Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
-			Meaning: "Largest request. Even with a higher value, a request must be smaller than 16 MiB."},
+			Meaning: "Maximum request size. Requests must be smaller than 16 MiB even with a higher value."},
 		// Kafka has no limit, but the store must never run out of file descriptors.
 		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
-			Meaning: "Limit of Kafka connections, and separately of HTTP connections."},
+			Meaning: "Maximum number of Kafka connections. HTTP connections have a separate limit of the same size."},
 		{Key: "max.connections.per.ip", Value: number(new(int), 0, maxInt),
-			Meaning: "Limit of Kafka connections from one address."},
+			Meaning: "Maximum number of Kafka connections from one IP address."},
 		{Key: "max.connections.per.ip.overrides", Value: optional(list(new([]string), "HOST:COUNT", parseConnectionOverride)),
-			Meaning: "Other limits for single hosts."},
+			Meaning: "Overrides that limit for individual hosts."},
 		{Key: "max.connection.creation.rate", Value: number(new(int), 0, maxInt),
-			Meaning: "New Kafka connections per second."},
+			Meaning: "Maximum number of new Kafka connections per second."},
 		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, math.MinInt64, maxLong),
-			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. For HTTP it is a minute."},
+			Default: "600000", Meaning: "Close Kafka connections that are idle for this long; -1: never. Idle HTTP connections close " +
+				"after a minute."},
 	}}
 }
 
@@ -198,11 +199,11 @@ func quorumSection(s *Settings) section {
 			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
 		{Key: "controller.quorum.bootstrap.servers",
 			Value:   optional(list(&s.inputs.bootstrapServers, "HOST:PORT", parseServer)),
-			Meaning: "Members of the quorum to join."},
+			Meaning: "Controllers to contact in order to join the quorum."},
 		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.inputs.autoJoin)), Default: "true",
-			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
+			Meaning: "If false (Kafka's default), a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Common: true, Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
-			DefaultNote: "1000 if it is silent, 2000 in the other cases",
+			DefaultNote: "1000 if it is silent, otherwise 2000",
 			Meaning: "How long the active controller may be silent, cut off from the majority, " +
 				"or blocked on its disk before it is replaced."},
 	}}
@@ -212,9 +213,10 @@ func quorumSection(s *Settings) section {
 func newClusterSection(s *Settings) section {
 	return section{title: "New cluster", rows: []row{
 		{Flag: "--standalone", Value: boolean(&s.Standalone),
-			Meaning: "Start a new cluster as its only voter, unless a bootstrap server or peer belongs to one."},
+			Meaning: "Start a new cluster with this node as the only voter, unless a bootstrap server or peer already belongs to a " +
+				"cluster."},
 		{Flag: "--cluster-id=ID", Value: parsed(&s.ClusterID, "text", parseClusterID), DefaultNote: "random",
-			Meaning: "Id for a new cluster: any text of up to 255 bytes. A directory of another cluster is refused."},
+			Meaning: "Id for a new cluster: any text of up to 255 bytes. The node refuses a directory with another cluster id."},
 		{Flag: "--metadata-version=VERSION", Value: parsed(&s.MetadataVersion, "version", parseMetadataVersion),
 			Default: records.DefaultMetadataVersion.String(),
 			Meaning: "Kafka's metadata.version for a new cluster, up to " + records.LatestMetadataVersion.String() +
@@ -222,9 +224,9 @@ func newClusterSection(s *Settings) section {
 		{Flag: "--feature=NAME=LEVEL", Value: repeated(&s.inputs.featureFlags),
 			Meaning: "Level of a feature for a new cluster, such as group.version=0, as for Kafka's format tool."},
 		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.inputs.addScramFlags),
-			Meaning: "User for a new cluster, as for Kafka's format tool, or a file with one on each line."},
+			Meaning: "SCRAM user for a new cluster, as for Kafka's format tool, or a file with one user per line."},
 		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
-			Meaning: "A new cluster with ELR stores it as the default of all brokers, which overrides their files."},
+			Meaning: "A new cluster with ELR stores this value as the cluster-wide default, which overrides the brokers' static config."},
 	}}
 }
 
@@ -232,54 +234,56 @@ func newClusterSection(s *Settings) section {
 func brokerSection(s *Settings) section {
 	return section{title: "Brokers and topics", rows: []row{
 		{Key: "broker.session.timeout.ms", Common: true, Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
-			Meaning: "A broker that is silent for longer is fenced."},
+			Meaning: "Fence a broker that sends no heartbeat for this long."},
 		{Key: "yakt.early.fencing.enable", Common: true, Value: boolean(&s.EarlyFencing), Default: "true",
 			Meaning: "Fence a broker [as soon as its process has ended](failures.md#when-a-broker-crashes)."},
 		{Key: "yakt.unclean.recovery.enable", Common: true, Value: boolean(&s.UncleanRecovery), Default: "true",
-			Meaning: "If no replica is known to have all records, [elect the best log](failures.md#elections-by-the-logs)."},
+			Meaning: "Run an [unclean recovery](failures.md#elections-by-the-logs) if no replica is known to have all records."},
 		{Key: "yakt.unclean.recovery.timeout.ms", Common: true, Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
-			Meaning: "How long such an election waits for a broker that is down. A running broker gets twice as long to answer."},
+			Meaning: "How long an unclean recovery waits for a broker that is down. A running broker gets twice as long to respond."},
 		{Key: "yakt.unclean.recovery.startup.timeout.ms", Common: true, Value: duration(&s.RecoveryStartupTimeout, ms, 0, maxInt),
-			Default: "600000", Meaning: "How long it waits for a broker that has registered and is still recovering its logs."},
+			Default: "600000", Meaning: "How long an unclean recovery waits for a broker that has registered but is still recovering its " +
+				"logs."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
-			Meaning: "For tests: register this many brokers without a process, for which this node answers."},
+			Meaning: "For tests: register this many dummy brokers, which this node simulates."},
 		{Flag: "--dummy-catch-up=DURATION", Value: parsed(&s.DummyCatchUp, "duration", parseCatchUp), DefaultNote: "never",
 			Meaning: "For tests: dummy brokers join the ISR after this time, such as 1s, unless a real broker is registered."},
 		{Key: "num.partitions", Common: true, Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
-			Meaning: "Partitions of a new topic whose request names no number."},
+			Meaning: "Default number of partitions for a new topic."},
 		{Key: "default.replication.factor", Common: true, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
-			Default: "1", Meaning: "Replicas of a new topic whose request names no number."},
+			Default: "1", Meaning: "Default replication factor for a new topic."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
-			Meaning: "Elect a replica outside the ISR if no other is alive."},
+			Meaning: "Elect a replica outside the ISR if no in-sync replica is alive."},
 		{Key: configs.PropertyDeleteTopics, Common: true, Value: boolean(new(bool)), Default: "true",
 			Meaning: "Whether topics can be deleted."},
 		{Key: configs.PropertyRemoteStorage, Common: true, Value: boolean(new(bool)), Default: "false",
 			Meaning: "Whether topics can use tiered storage."},
 		{Key: configs.PropertyExtraTopicConfigs, Common: true, Value: extraConfigs,
 			Meaning: "[Topic configs of newer brokers](configuration.md#configs-of-newer-brokers) to accept."},
-		{Key: configs.PropertyExtraGroupConfigs, Common: true, Value: extraConfigs, Meaning: "The same for group configs."},
+		{Key: configs.PropertyExtraGroupConfigs, Common: true, Value: extraConfigs, Meaning: "Group configs of newer brokers to accept."},
 		{Key: "auto.leader.rebalance.enable", Common: true, Value: boolean(&s.inputs.autoLeaderRebalance), Default: "true",
-			Meaning: "Move leadership back to preferred leaders."},
+			Meaning: "Run preferred leader elections automatically."},
 		{Key: "leader.imbalance.check.interval.seconds", Common: true,
 			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
-			Meaning: "How often leadership moves back, for at most 1000 partitions at a time."},
+			Meaning: "Interval between preferred leader elections. Each run covers at most 1000 partitions."},
 		{Key: "controller.quota.window.num", Common: true, Value: number(&s.inputs.quotaWindowCount, 1, 1000), Default: "11",
 			Meaning: "Number of windows over which the controller mutation quota is measured."},
 		{Key: "controller.quota.window.size.seconds", Common: true, Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
-			Default: "1", Meaning: "Length of such a window."},
+			Default: "1", Meaning: "Length of each quota window."},
 		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
 		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true,
 			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT",
-			Meaning: "The brokers' listener at which the controller " +
-				"[queries their logs, disks and configs](../security.md#connect-the-controllers-to-the-brokers)."},
+			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
+				"configs](../security.md#connect-the-controllers-to-the-brokers)."},
 		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
-			Value:   optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
-			Meaning: "TLS and SASL for that listener, as for `--command-config` of Kafka's tools."},
+			Value: optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
+			Meaning: "Properties file with the broker credentials: TLS and SASL for that listener, as for `--command-config` of Kafka's " +
+				"tools."},
 		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
-			Meaning: "Send the credentials in that file without TLS, a trust store or a check of the host name."},
+			Meaning: "Allow sending the broker credentials without TLS, a trust store or host name verification."},
 	}}
 }
 
@@ -291,13 +295,13 @@ func metadataLogSection(s *Settings) section {
 		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",
 			Meaning: "Write a NoOp record after this time without a change. 0: never."},
 		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),
-			Default: "20971520", Meaning: "Take a snapshot after this much log."},
+			Default: "20971520", Meaning: "Take a snapshot after this many bytes of new records."},
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
 			Default: "3600000", Meaning: "Take a snapshot at least this often. 0: only by size."},
 		{Key: "yakt.history.retention.ms", Value: duration(&s.HistoryAge, ms, 1000, maxLong), Default: "2592000000",
-			Meaning: "Keep the events of the [history](../history.md) for this time."},
+			Meaning: "How long to keep events in the [history](../history.md)."},
 		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
-			Meaning: "Largest size of the history. 0: no history."},
+			Meaning: "Maximum size of the history. 0: no history."},
 	}}
 }
 
@@ -306,7 +310,8 @@ func securitySection(s *Settings) section {
 	return section{title: "Security", guarded: true, rows: []row{
 		{Key: authorizerKey, Common: true, Value: passedThrough("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
-		{Key: superUsersKey, Common: true, Value: passedThrough("principals, separated by `;`"), Meaning: "Principals that need no ACL."},
+		{Key: superUsersKey, Common: true, Value: passedThrough("principals, separated by `;`"), Meaning: "Principals that are allowed " +
+			"everything, regardless of ACLs."},
 		{Key: allowEveryoneKey, Common: true, Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
@@ -314,13 +319,13 @@ func securitySection(s *Settings) section {
 			Meaning: "The principals of the other controllers, besides this node's own. Without it, a node " +
 				"[recognizes them by their addresses](security.md#which-principals-count-as-controllers)."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
-			Meaning: "Accept plain text beside TLS, while a running cluster turns TLS on or off."},
+			Meaning: "Accept plaintext as well as TLS, while you turn TLS on or off in a running cluster."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),
 			Meaning: "Whether to accept passwords without TLS from other machines. By default, only SASL PLAIN may " +
 				"send them; true also allows HTTP, and false forbids both."},
 		{Flag: LessSecurityFlag, Value: boolean(&s.AllowLessSecurity),
-			Meaning: "Start although this turns off TLS, authentication or the authorizer of the cluster."},
-		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Turns on delegation tokens."},
+			Meaning: "Start even if the settings turn off TLS, authentication or the authorizer that the cluster uses."},
+		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Secret for delegation tokens. Setting it enables them."},
 		{Key: "delegation.token.max.lifetime.ms", Common: true, Value: duration(&s.TokenMaxLifetime, ms, 1, maxLong),
 			Default: "604800000", Meaning: "A token cannot be renewed beyond this age."},
 		{Key: "delegation.token.expiry.time.ms", Common: true, Value: duration(&s.TokenExpiry, ms, 1, maxLong),
@@ -334,31 +339,31 @@ func securitySection(s *Settings) section {
 var tlsSection = section{
 	title:   "TLS",
 	guarded: true,
-	intro:   "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
+	intro:   "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and overrides the key without a prefix.",
 	rows: []row{
 		{Key: "ssl.keystore.type", Value: passedThrough("JKS, JCEKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.keystore.location", Value: passedThrough("file"), Meaning: "This node's key and certificate."},
 		{Key: "ssl.keystore.password", Value: passedThrough(secretKind)},
-		{Key: "ssl.key.password", Value: passedThrough(secretKind), Meaning: "For an encrypted key."},
-		{Key: "ssl.keystore.key", Value: passedThrough(pemKind), Meaning: "The key, instead of a file."},
+		{Key: "ssl.key.password", Value: passedThrough(secretKind), Meaning: "Password of an encrypted private key."},
+		{Key: "ssl.keystore.key", Value: passedThrough(pemKind), Meaning: "The private key itself, instead of a file."},
 		{Key: "ssl.keystore.certificate.chain", Value: passedThrough(pemKind), Meaning: "Its certificates."},
 		{Key: "ssl.truststore.type", Value: passedThrough("JKS, JCEKS, PKCS12 or PEM"), DefaultNote: "JKS"},
 		{Key: "ssl.truststore.location", Value: passedThrough("file"), Meaning: "The CAs of clients and controllers."},
 		{Key: "ssl.truststore.password", Value: passedThrough(secretKind)},
-		{Key: "ssl.truststore.certificates", Value: passedThrough(pemKind), Meaning: "The CAs, instead of a file."},
+		{Key: "ssl.truststore.certificates", Value: passedThrough(pemKind), Meaning: "The CA certificates themselves, instead of a file."},
 		{Key: "ssl.client.auth", Common: true, Value: passedThrough("none, requested or required"), DefaultNote: "none",
 			Meaning: "Whether clients need a certificate. " +
 				"On a listener with SASL, set it as `listener.name.NAME.ssl.client.auth`."},
 		{Key: "ssl.principal.mapping.rules", Common: true, Value: passedThrough("rules"), DefaultNote: "DEFAULT",
-			Meaning: "From the subject of a certificate to a principal."},
+			Meaning: "Rules that map a certificate's subject to a principal."},
 		{Key: "ssl.enabled.protocols", Value: passedThrough("list"), DefaultNote: "TLSv1.2,TLSv1.3"},
 		{Key: "ssl.cipher.suites", Value: passedThrough("list"), DefaultNote: "Go's"},
 		{Key: "ssl.endpoint.identification.algorithm", Value: passedThrough("https or empty"), DefaultNote: "https",
-			Meaning: "Empty: the certificates of other controllers may have any host name."},
+			Meaning: "An empty value turns off host name verification between controllers."},
 		{Key: "ssl.allow.dn.changes", Value: passedThrough(booleanKind), DefaultNote: "false",
-			Meaning: "Load a replaced certificate that has another subject."},
+			Meaning: "Allow reloading a certificate whose subject has changed."},
 		{Key: "ssl.allow.san.changes", Value: passedThrough(booleanKind), DefaultNote: "false",
-			Meaning: "Load a replaced certificate that lacks a host name."},
+			Meaning: "Allow reloading a certificate from which a host name was removed."},
 	},
 }
 
@@ -374,24 +379,25 @@ var saslSection = section{
 		{Key: "sasl.mechanism.controller.protocol", Value: passedThrough("mechanism"),
 			Meaning: "PLAIN: controllers authenticate to each other with a password."},
 		{Key: MaxSessionKey, Value: passedThrough("0 or more"), DefaultNote: "0",
-			Meaning: "Clients authenticate again after this time. 0: never."},
+			Meaning: "Clients must re-authenticate after this time. 0: never."},
 		{Key: "sasl.oauthbearer.jwks.endpoint.url", Value: passedThrough("URL"),
-			Meaning: "The public keys (JWKS) of the issuer of tokens: a URL, or a file."},
-		{Key: "sasl.oauthbearer.expected.issuer", Common: true, Value: passedThrough("text"), Meaning: "The claim `iss` of each token."},
+			Meaning: "The token issuer's public keys (JWKS), as a URL or a file."},
+		{Key: "sasl.oauthbearer.expected.issuer", Common: true, Value: passedThrough("text"), Meaning: "Required value of the `iss` " +
+			"claim."},
 		{Key: "sasl.oauthbearer.expected.audience", Common: true, Value: passedThrough("list"),
-			Meaning: "One of these must be in the claim `aud`."},
+			Meaning: "The `aud` claim must contain one of these values."},
 		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept any issuer."},
 		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passedThrough(booleanKind), DefaultNote: "false",
-			Meaning: "Accept tokens for other services too."},
+			Meaning: "Also accept tokens that were issued for other services."},
 		{Key: "sasl.oauthbearer.sub.claim.name", Common: true, Value: passedThrough("text"), DefaultNote: "sub",
-			Meaning: "The claim that names the user."},
+			Meaning: "The claim that contains the user name."},
 		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passedThrough("0 or more"), DefaultNote: "30",
-			Meaning: "How long a token still works after it has expired."},
+			Meaning: "How long a token is still accepted after it has expired."},
 		{Key: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Value: passedThrough("1 or more"), DefaultNote: "3600000",
 			Meaning: "How often the keys are fetched."},
 		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passedThrough("1 or more"), DefaultNote: "10000",
-			Meaning: "The pause after a failed fetch."},
+			Meaning: "Backoff after a failed fetch."},
 		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passedThrough("list"),
 			Meaning: "A file or an `http:` URL for the keys works only if it is listed here. " +
 				"If this is set, it limits `https:` URLs too."},
@@ -432,7 +438,7 @@ func topicDefaultKeys() (keys []string) {
 
 // groupSection has the keys that give the configs of groups their defaults and limits. Only their types are checked.
 func groupSection() section {
-	groups := section{title: "Defaults of groups", intro: "The configs of groups are checked against these keys:"}
+	groups := section{title: "Defaults of groups", intro: "Group configs are validated against these keys:"}
 	for _, key := range groupDefaultKeys() {
 		definition := configs.Def{Name: key, Type: configs.BrokerType(key)}
 		keyValue := lenient(checked(key, definition.Check))

@@ -29,7 +29,7 @@ const goalsPath = "/v1/goals"
 // Drain sets the goal that some brokers have no replicas.
 type Drain struct {
 	Options
-	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of running or dead brokers."`
+	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of the brokers to decommission."`
 	Partial bool    `help:"Move the partitions that can move, even if others cannot."`
 }
 
@@ -42,7 +42,7 @@ func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // Demote sets the goal that some brokers lead as few partitions as possible.
 type Demote struct {
 	Options
-	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of brokers."`
+	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of the brokers to demote."`
 }
 
 // Run implements cli.Command.
@@ -53,8 +53,8 @@ func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 // Rebalance sets the goal that the load is spread evenly over the brokers.
 type Rebalance struct {
 	Options
-	Topics []string `placeholder:"TOPIC" help:"Move only these topics. In a name, * stands for any text and ? for one character."`
-	Except []string `placeholder:"TOPIC" help:"Leave these topics alone."`
+	Topics []string `placeholder:"TOPIC" help:"Move only these topics. The wildcards * and ? are allowed."`
+	Except []string `placeholder:"TOPIC" help:"Do not move these topics."`
 }
 
 // Run implements cli.Command.
@@ -85,7 +85,7 @@ func joinTopicPatterns(flag string, names []string) (string, error) {
 type Replicas struct {
 	Options
 	Topic  string `arg:"" name:"TOPIC" help:"The name of the topic."`
-	Factor int    `arg:"" name:"N" help:"Its new replication factor."`
+	Factor int    `arg:"" name:"N" help:"The new replication factor."`
 }
 
 // Run implements cli.Command.
@@ -99,7 +99,7 @@ type Options struct {
 	cli.Format
 	Yes  bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
 	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
-	Undo bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
+	Undo bool   `help:"Remove the goal, and cancel its running moves. Finished moves are not reverted."`
 	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions (- is standard output), and change nothing."`
 	Limits
 
@@ -109,15 +109,15 @@ type Options struct {
 
 // Limits apply to all goals together, and end once the last one is reached.
 type Limits struct {
-	Rate         Rate   `placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
-	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: at most 80)."`
-	AcceptStalls bool   `help:"Also move partitions that take no writes with acks=all while they move."`
+	Rate         Rate   `placeholder:"100MiB" help:"Replication throttle per broker, in bytes/s (default: 50MiB)."`
+	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"Highest disk usage that a move may cause (default: at most 80)."`
+	AcceptStalls bool   `help:"Also move partitions that will reject acks=all writes during the move."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Options) Help() string {
-	return "The preview covers this goal and all stored ones. The controllers keep a stored goal through failovers " +
-		"and restarts; `yakt goals` shows its progress. " + waitHelp
+	return "The preview covers this goal and all stored goals. A stored goal survives controller failovers and restarts; `yakt goals` " +
+		"shows its progress. " + waitHelp
 }
 
 // waitHelp is a part of the help of each command that has --wait.
@@ -245,7 +245,7 @@ type Goals struct {
 	client.Flags
 	cli.Format
 	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
-	Pause  bool `xor:"wait,pause" help:"Start no further move, not even for a policy. Running moves finish."`
+	Pause  bool `xor:"wait,pause" help:"Stop starting new moves, including those of policies. Running moves finish."`
 	Resume bool `xor:"pause" help:"Continue after --pause, a restore, a recovery or a migration."`
 	Limits
 }

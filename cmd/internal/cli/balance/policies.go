@@ -26,11 +26,11 @@ const policiesPath = "/v1/policies"
 
 // Policy groups the commands below `yakt policy`.
 type Policy struct {
-	Show   ShowPolicies `cmd:"" default:"withargs" help:"Show what is in force. This is the default."`
+	Show   ShowPolicies `cmd:"" default:"withargs" help:"Show the current policies. This is the default."`
 	Set    SetPolicies  `cmd:"" help:"Set policies, or turn them off."`
-	Try    TryPolicies  `cmd:"" help:"Show what the policies would do now, or if a broker died. Nothing changes."`
-	Exempt ExemptTopics `cmd:"" help:"Keep the policies from moving some topics."`
-	Hold   HoldPolicies `cmd:"" help:"Start no automatic move for some time, as during planned work."`
+	Try    TryPolicies  `cmd:"" help:"Dry run: show what the policies would do now, or if a broker died."`
+	Exempt ExemptTopics `cmd:"" help:"Exempt topics from automatic moves."`
+	Hold   HoldPolicies `cmd:"" help:"Open a maintenance window, during which no automatic move starts."`
 }
 
 // PolicyFlags are the flags of each command for policies.
@@ -51,7 +51,7 @@ func (c *ShowPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 // SetPolicies changes some policies.
 type SetPolicies struct {
 	PolicyFlags
-	Values []string `arg:"" sep:"none" name:"NAME=VALUE" help:"Such as repair.after=30m, relieve.above=85% or max.partitions=off."`
+	Values []string `arg:"" sep:"none" name:"NAME=VALUE" help:"Policies to set, such as repair.after=30m, relieve.above=85% or max.partitions=off."`
 }
 
 // Help implements kong.HelpProvider.
@@ -88,8 +88,8 @@ func parseValues(args []string) (map[string]json.RawMessage, error) {
 // ExemptTopics keeps the policies from moving some topics.
 type ExemptTopics struct {
 	PolicyFlags
-	Topics []string `arg:"" name:"TOPIC" help:"Names, in which * stands for any text and ? for one character."`
-	Undo   bool     `help:"Lift the exemption of exactly these names and patterns."`
+	Topics []string `arg:"" name:"TOPIC" help:"Topic names. The wildcards * and ? are allowed."`
+	Undo   bool     `help:"Remove the exemption for exactly these names and patterns."`
 }
 
 // Run implements cli.Command.
@@ -107,7 +107,7 @@ func (c *ExemptTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 // HoldPolicies keeps the policies from starting moves for some time.
 type HoldPolicies struct {
 	PolicyFlags
-	Time string `arg:"" name:"TIME" help:"Such as 90m, 2h or 1d; off ends it. Running moves finish."`
+	Time string `arg:"" name:"TIME" help:"Length of the window, such as 90m, 2h or 1d; off closes it. Running moves finish."`
 }
 
 // Run implements cli.Command.
@@ -118,8 +118,8 @@ func (c *HoldPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 // Protect keeps topics from being deleted.
 type Protect struct {
 	PolicyFlags
-	Topics []string `arg:"" name:"TOPIC" help:"Names, in which * stands for any text and ? for one character."`
-	Undo   bool     `help:"Lift the protection of exactly these names and patterns."`
+	Topics []string `arg:"" name:"TOPIC" help:"Topic names. The wildcards * and ? are allowed."`
+	Undo   bool     `help:"Remove the protection for exactly these names and patterns."`
 }
 
 // Run implements cli.Command.

@@ -25,7 +25,7 @@ type TryPolicies struct {
 
 // Help implements kong.HelpProvider.
 func (*TryPolicies) Help() string {
-	return "A policy that is off counts as on, and the countdown of a dead broker as ended. Nothing changes."
+	return "The dry run treats disabled policies as enabled, and does not wait for a dead broker's repair delay. Nothing changes."
 }
 
 // Run implements cli.Command.

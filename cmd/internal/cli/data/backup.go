@@ -28,9 +28,9 @@ import (
 // Backup saves the metadata of a running quorum in one file. The controllers may be Apache's or
 // YAKt's.
 type Backup struct {
-	File string `arg:"" help:"The file to write, or - for standard output. It replaces an older backup at the end."`
+	File string `arg:"" help:"The file to write, or - for standard output. An older backup is replaced only on success."`
 	Keep *int   `placeholder:"N" help:"Add the backup to the directory <file>, and keep the newest N there."`
-	Dir  string `placeholder:"DIR" help:"Save what is left in this data directory of YAKt, even a damaged one."`
+	Dir  string `placeholder:"DIR" help:"Back up from this YAKt data directory, even if it is damaged."`
 	client.Flags
 	cli.Format
 }

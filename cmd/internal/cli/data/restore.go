@@ -27,10 +27,10 @@ import (
 // Restore writes a data directory from a backup. Its node leads alone, and other nodes can join
 // it. Without --yes the command only reports.
 type Restore struct {
-	File      string `arg:"" help:"A file that yakt backup has written, or - for standard input."`
-	DataDir   string `short:"d" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
-	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of an old controller)."`
-	Advertise string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: that of the old one)."`
+	File      string `arg:"" help:"A file written by yakt backup, or - for standard input."`
+	DataDir   string `short:"d" placeholder:"NEW" help:"The data directory to write. It must be new or empty."`
+	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: the id of an old controller)."`
+	Advertise string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: the old controller's address)."`
 	Yes       bool   `help:"Write the new directory."`
 	Check     bool   `help:"Only check that the backup is complete and readable. This needs no -d."`
 	cli.Format

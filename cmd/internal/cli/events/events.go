@@ -33,10 +33,10 @@ type Command struct {
 	Broker    *int32 `placeholder:"ID" help:"Only events that involve this broker."`
 	Principal string `placeholder:"User:NAME" help:"Only changes by this principal."`
 	Type      string `placeholder:"TYPE,…" help:"Only events of these types, such as topic.deleted or acl."`
-	Limit     *int   `short:"n" placeholder:"N" help:"Print the newest N (default: 100), or the first N from a start."`
-	Follow    bool   `short:"f" help:"Keep printing new events, from another of the servers if one fails."`
+	Limit     *int   `short:"n" placeholder:"N" help:"Print the newest N events (default: 100), or the first N after --since or --after."`
+	Follow    bool   `short:"f" help:"Keep printing new events. If a server fails, switch to another one."`
 	JSON      bool   `xor:"form" help:"Print each event as one line of JSON."`
-	Recreate  bool   `xor:"form" help:"Print the command that creates each deleted topic again, without its records."`
+	Recreate  bool   `xor:"form" help:"Print commands that recreate the deleted topics, without their records."`
 
 	// notes gets the remarks about the events, in tests. If it is nil, they go to standard error.
 	notes io.Writer

@@ -20,7 +20,7 @@ import (
 // controllers, and removes the seal.
 type Broker struct {
 	Dir          string `arg:"" help:"The log directory of the stopped node, with meta.properties in it."`
-	client.Flags `set:"server_help=The new controllers; one is enough. Also --from."`
+	client.Flags `set:"server_help=Addresses of the new controllers; one is enough. Alias: --from."`
 	cli.Format
 }
 

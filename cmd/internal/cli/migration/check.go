@@ -19,9 +19,9 @@ import (
 // Check is `yakt migrate check`. It rehearses the migration of a running cluster to YAKt, and reports on one page. It works
 // on a temporary copy of the metadata log, so the cluster does not change. Package rehearsal has the checks.
 type Check struct {
-	client.Flags `set:"server_help=Running controllers; one is enough. Also --from."`
+	client.Flags `set:"server_help=Addresses of running controllers; one is enough. Alias: --from."`
 	cli.Format
-	Config string `placeholder:"FILE" help:"Properties file of an old controller, for the settings that no log has."`
+	Config string `placeholder:"FILE" help:"Properties file of an old controller, to check its static config too."`
 	config.Sources
 }
 

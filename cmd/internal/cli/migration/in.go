@@ -24,17 +24,17 @@ import (
 // In writes a data directory that continues the log of an Apache controller. Without
 // --yes it only reports.
 type In struct {
-	Dir    string   `arg:"" optional:"" help:"The log directory of a stopped Apache controller, or else of a broker."`
-	Others []string `arg:"" optional:"" help:"Those of other controllers. The newest log counts, and all are sealed."`
+	Dir    string   `arg:"" optional:"" help:"The log directory of a stopped Apache controller or, as a last resort, of a broker."`
+	Others []string `arg:"" optional:"" help:"Log directories of the other controllers. The newest log is imported, and all are sealed."`
 
-	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
-	NodeID     *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of the first directory)."`
-	Advertise  string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: that of the old one)."`
+	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must be new or empty."`
+	NodeID     *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: the id in the first directory)."`
+	Advertise  string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: the old controller's address)."`
 	Yes        bool   `help:"Write the new directory and seal the old one."`
 	Undo       bool   `help:"Remove the new directory, and let the old controller start again."`
 	AcceptLoss bool   `help:"Continue although acknowledged changes may be missing."`
 
-	client.Flags `set:"server_help=Follow these running controllers until they stop. Also --from."`
+	client.Flags `set:"server_help=Replicate the log from these running controllers until they stop. Alias: --from."`
 	cli.Format
 }
 

@@ -14,12 +14,12 @@ import (
 
 // Commands groups the commands below `yakt migrate`.
 type Commands struct {
-	Check    Check    `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
-	Status   Status   `cmd:"" help:"Show each controller of a migration, the brokers that follow, and the next step."`
-	TakeOver TakeOver `cmd:"" help:"Let YAKt's waiting nodes take over from combined nodes, which keep running."`
-	In       In       `cmd:"" help:"Continue the log of a stopped Apache controller."`
-	Out      Out      `cmd:"" help:"Hand the cluster back to Apache's controllers."`
-	Broker   Broker   `cmd:"" help:"Let a node that was broker and controller start as a broker only."`
+	Check    Check    `cmd:"" help:"Dry run: check whether a running cluster can migrate to YAKt."`
+	Status   Status   `cmd:"" help:"Show the state of a migration and its next step."`
+	TakeOver TakeOver `cmd:"" help:"Take over from running combined nodes (broker and controller in one process)."`
+	In       In       `cmd:"" help:"Import the metadata log of a stopped Apache controller."`
+	Out      Out      `cmd:"" help:"Roll back to Apache controllers."`
+	Broker   Broker   `cmd:"" help:"Prepare a stopped combined node to start as a broker only."`
 	Seal     Seal     `cmd:"" help:"Prevent an old controller from starting again on its directory."`
 }
 

@@ -28,15 +28,15 @@ import (
 // own directory; see handback.go. Otherwise the command writes all of them from the log of a stopped
 // node. Without --yes it only reports.
 type Out struct {
-	client.Flags `set:"server_help=Running controllers; one is enough. Each node then writes its own directory."`
+	client.Flags `set:"server_help=Addresses of running controllers; one is enough. Each node then writes its own directory."`
 
 	Dir          string `arg:"" optional:"" help:"Without --server: the stopped data directory with the newest log."`
 	To           string `placeholder:"OUT" help:"A new or empty directory, for one folder per controller."`
 	Controllers  string `short:"c" placeholder:"ID@HOST:PORT,…" help:"Apache's controllers."`
-	ListenerName string `default:"CONTROLLER" placeholder:"NAME" help:"Name of their listener (default: CONTROLLER)."`
+	ListenerName string `default:"CONTROLLER" placeholder:"NAME" help:"Name of the controller listener (default: CONTROLLER)."`
 	Yes          bool   `help:"Write Apache's directories and seal YAKt's."`
 	Undo         bool   `help:"Remove the directories in --to, and let the node start again."`
-	AcceptLoss   bool   `help:"Continue although a majority of the other nodes still runs."`
+	AcceptLoss   bool   `help:"Continue although a majority of the other nodes is still running."`
 	cli.Format
 }
 

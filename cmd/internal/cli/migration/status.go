@@ -16,7 +16,7 @@ import (
 // Status is `yakt migrate status`, which shows how far a migration has come, in either direction. Package survey asks all
 // controllers, Apache's and YAKt's, and decides on the next step. This file prints its report.
 type Status struct {
-	client.Flags `set:"server_help=Controllers of either kind; one that answers is enough."`
+	client.Flags `set:"server_help=Addresses of Apache or YAKt controllers; one that responds is enough."`
 	cli.Format
 }
 

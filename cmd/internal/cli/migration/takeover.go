@@ -24,7 +24,7 @@ import (
 type TakeOver struct {
 	client.Flags `set:"server_help=One of YAKt's waiting nodes, which then stands for election."`
 
-	Yes bool `help:"Retire Apache's voters, and continue their log."`
+	Yes bool `help:"Remove the Apache voters from the quorum, and import their log."`
 	cli.Format
 }
 

@@ -29,15 +29,15 @@ const (
 
 // Command is `yakt probe`. It reads the node's own settings to find an address, and sends GET /readyz or /livez there.
 type Command struct {
-	Live bool `help:"Ask /livez instead of /readyz: succeed as long as the node runs, even without a quorum."`
+	Live bool `help:"Check /livez instead of /readyz: succeed as long as the node runs, even without a quorum."`
 
 	config.Flags
 }
 
 // Help implements kong.HelpProvider.
 func (*Command) Help() string {
-	return "Give it the flags, the file or the variables of the node. It finds the address in them, and needs " +
-		"no credentials. The exit status is 0 if the node is ready, and otherwise 1, with the reason."
+	return "Pass the node's own flags, properties file or environment variables. The command finds the address in them, and needs no " +
+		"credentials. The exit code is 0 if the node is ready. Otherwise it is 1, and the command prints the reason."
 }
 
 // Run implements cli.Command. It has no result, and returns nil if the node is healthy.
@@ -65,7 +65,7 @@ func check(ctx context.Context, settings config.Settings, path string) error {
 		return get(ctx, "http", settings.Health, path)
 	}
 	if settings.HTTP == config.HTTPOff {
-		return fmt.Errorf("the node serves no HTTP; give it an address with --health (%s)", config.HealthKey)
+		return fmt.Errorf("HTTP is disabled on this node; give it a health address with --health (%s)", config.HealthKey)
 	}
 
 	usesTLS := strings.HasSuffix(settings.Protocol, "SSL") // The protocol is SSL or SASL_SSL.

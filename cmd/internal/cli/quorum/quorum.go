@@ -22,12 +22,12 @@ import (
 
 // Commands groups the commands below `yakt quorum`.
 type Commands struct {
-	Status   Status       `cmd:"" help:"Show the leader, the voters and their progress."`
-	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or admit its new address."`
+	Status   Status       `cmd:"" help:"Show the active controller, the voters and their lag."`
+	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or confirm its new address."`
 	Remove   Remove       `cmd:"" help:"Remove a controller from the quorum. Its process keeps running."`
 	Transfer Transfer     `cmd:"" help:"Transfer leadership to another voter."`
-	Readmit  Readmit      `cmd:"" help:"Bring back a voter that was wrongly set aside as a copy."`
-	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`
+	Readmit  Readmit      `cmd:"" help:"Readmit a voter that was wrongly quarantined as a clone."`
+	Recover  data.Recover `cmd:"" help:"Recover from quorum loss: make a stopped controller the only voter."`
 }
 
 // runWithTimeout creates the client that the flags describe, and runs a command that must end within --timeout.

@@ -21,7 +21,7 @@ import (
 type Readmit struct {
 	client.Flags
 	cli.Format
-	Node string `arg:"" name:"ID/HOST:PORT" help:"Id and address of the controller that is set aside."`
+	Node string `arg:"" name:"ID/HOST:PORT" help:"Id and address of the quarantined controller."`
 }
 
 // Run implements cli.Command.

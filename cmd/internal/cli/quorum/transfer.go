@@ -18,7 +18,7 @@ import (
 type Transfer struct {
 	client.Flags
 	cli.Format
-	To int32 `arg:"" optional:"" default:"-1" name:"ID" help:"The next leader (default: the most up-to-date voter)."`
+	To int32 `arg:"" optional:"" default:"-1" name:"ID" help:"The next active controller (default: the most up-to-date voter)."`
 }
 
 // Run implements cli.Command.

@@ -30,16 +30,16 @@ type Elect struct {
 	client.Flags
 	cli.Format
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
-	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all partitions)."`
-	Unclean   bool    `help:"Elect the best running log of each offline partition, by leader epoch, then length. May lose records."`
-	Broker    *int32  `placeholder:"ID" help:"With --unclean: let this broker lead instead, even if the log of another is unknown."`
-	Yes       bool    `help:"Accept that loss. Without this flag, --unclean only shows what is at risk."`
+	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"The partition number (default: all partitions)."`
+	Unclean   bool    `help:"Elect the live replica with the highest leader epoch, then the longest log. May lose records."`
+	Broker    *int32  `placeholder:"ID" help:"With --unclean: elect this broker, even if another replica's log is unknown."`
+	Yes       bool    `help:"Accept the data loss. Without this flag, --unclean only shows what is at risk."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Elect) Help() string {
-	return "The preferred leader of a partition is its first replica. It takes over once it has the leader's records. " +
-		"The exit code is 0 only if each partition has such a leader afterwards, or any leader with --unclean."
+	return "The preferred leader of a partition is its first replica. It is elected once it has caught up with the current leader. The " +
+		"exit code is 0 only if each partition ends up with its preferred leader, or with any leader if you pass --unclean."
 }
 
 // Run implements cli.Command.

@@ -20,7 +20,7 @@ type Unregister struct {
 
 // Help implements kong.HelpProvider.
 func (*Unregister) Help() string {
-	return "The command refuses a broker that runs, and one with a partition that has no other in-sync replica."
+	return "The command refuses to unregister a running broker, or a broker that is the only in-sync replica of a partition."
 }
 
 // Run implements cli.Command.

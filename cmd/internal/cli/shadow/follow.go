@@ -27,19 +27,19 @@ const defaultAddr = "127.0.0.1:5090"
 // Commands is `yakt shadow`.
 type Commands struct {
 	Follow Follow `cmd:"" default:"withargs" help:"Follow Apache's controllers, and serve the page, status and history. This is the default."`
-	Report Report `cmd:"" help:"Show which of their decisions YAKt would have made alike."`
+	Report Report `cmd:"" help:"Compare the Apache controller's decisions with YAKt's."`
 }
 
 // Follow is `yakt shadow follow`.
 type Follow struct {
-	client.Flags `set:"server_help=Apache's controllers; one is enough."`
+	client.Flags `set:"server_help=Addresses of the Apache controllers; one is enough."`
 
-	ClusterID        string   `placeholder:"ID" help:"Refuse any other cluster. With ACLs, controllers tell their id only to those who may alter it."`
+	ClusterID        string   `placeholder:"ID" help:"Expected cluster id. With ACLs, controllers report it only to principals with ALTER on the cluster."`
 	DataDir          string   `short:"d" default:"yakt-shadow" placeholder:"DIR" help:"Directory for the counts and the history (default: yakt-shadow)."`
 	Addr             string   `short:"a" default:"127.0.0.1:5090" placeholder:"HOST:PORT" help:"Address of the page and the HTTP API (default: 127.0.0.1:5090)."`
 	TLSConfig        string   `placeholder:"FILE" help:"Properties file with the ssl.* keys of that address. ssl.client.auth=required authenticates its clients."`
-	NoAuthentication bool     `help:"Let anybody who reaches an address other than loopback read the metadata."`
-	HostNames        []string `placeholder:"NAME" help:"Further names by which browsers reach that address."`
+	NoAuthentication bool     `help:"Allow unauthenticated access to the metadata on a non-loopback address."`
+	HostNames        []string `placeholder:"NAME" help:"Additional host names that browsers use for that address."`
 	LogFormat        string   `enum:"text,json" default:"text" placeholder:"text|json" help:"Format of the log."`
 }
 

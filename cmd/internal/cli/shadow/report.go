@@ -21,8 +21,8 @@ import (
 
 // Report is `yakt shadow report`.
 type Report struct {
-	Dir    *string `arg:"" optional:"" help:"Log directory of Apache's controller or broker, to judge instead of asking a shadow. It is only read."`
-	Config string  `placeholder:"FILE" help:"Properties file of the controllers that have written that directory's log."`
+	Dir    *string `arg:"" optional:"" help:"Analyze this log directory of an Apache controller or broker, read-only, instead of asking a shadow."`
+	Config string  `placeholder:"FILE" help:"Properties file of the controllers that wrote the log in that directory."`
 
 	client.Flags `set:"server_help=A running shadow (default: $YAKT_SERVER, or 127.0.0.1:5090)."`
 	cli.Format

@@ -23,7 +23,7 @@ type CanStop struct {
 
 // Help implements kong.HelpProvider.
 func (*CanStop) Help() string {
-	return "The exit code is 0 if the stop is safe, 1 if that is unknown, 2 if it is not safe, and 3 without an answer."
+	return "The exit code is 0 if the stop is safe, 1 if that is unknown, 2 if it is not safe, and 3 if no controller responds."
 }
 
 // Run implements cli.Command.

@@ -35,14 +35,14 @@ type Status struct {
 	client.Flags
 	cli.Format
 	Watch bool `xor:"repeat" help:"Keep running, and print the status whenever it changes."`
-	Wait  bool `xor:"repeat" help:"Wait until all is well, for at most --timeout."`
+	Wait  bool `xor:"repeat" help:"Wait until the cluster is healthy, for at most --timeout."`
 
-	Ignore []string `placeholder:"CODE" help:"Accept the warnings of these checks. A failure still counts."`
+	Ignore []string `placeholder:"CODE" help:"Ignore warnings from these health checks. Failures still count."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Status) Help() string {
-	return "The exit code is 0 if all is well, 1 after a warning, 2 after a failure, and 3 without an answer."
+	return "The exit code is 0 if healthy, 1 for a warning, 2 for a failure, and 3 if no controller responds."
 }
 
 // Run implements cli.Command.

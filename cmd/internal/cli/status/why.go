@@ -21,7 +21,7 @@ type Why struct {
 	client.Flags
 	cli.Format
 	Topic     string  `arg:"" name:"TOPIC" help:"The name of the topic."`
-	Partition *uint32 `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all that are in trouble)."`
+	Partition *uint32 `arg:"" optional:"" name:"PARTITION" help:"The partition number (default: all unhealthy partitions)."`
 }
 
 // Help implements kong.HelpProvider. The exit codes are those of Status.
