@@ -22,7 +22,7 @@ import (
 )
 
 // errSetAside refuses the request of a leader.
-var errSetAside = errors.New("raftlog: the directory of this node is set aside")
+var errSetAside = errors.New("raftlog: this node's directory is quarantined")
 
 // entryID names a raft entry. The zero value is the position before the first entry.
 type entryID struct {

@@ -51,7 +51,7 @@ func (l *Log) checkFingerprint(req *raft.AppendEntriesRequest) {
 	own, known := l.fingerprintOf(previousEntryOf(req))
 	if known && !bytes.Equal(own, theirs) {
 		// The text is stored as the reason. It means that this node's changes of that epoch differ from the leader's.
-		l.setAside(fmt.Sprintf("it has other changes of epoch %d than the leader", req.PrevLogTerm))
+		l.setAside(fmt.Sprintf("its log has diverged from the leader's in epoch %d", req.PrevLogTerm))
 	}
 }
 

@@ -297,7 +297,7 @@ func (l *Log) rebuildOffsets(upTo snapshot.Snapshot) error {
 	// The stored entries continue an older snapshot, or the empty state.
 	base, ok := l.snapshots.Base(upTo.Row.Index)
 	if !ok {
-		return fmt.Errorf("raftlog: the log does not continue after snapshot %s", upTo.ID.FileName())
+		return fmt.Errorf("raftlog: the log has a gap after snapshot %s", upTo.ID.FileName())
 	}
 
 	rebuilt := offsetsAfter(base.ID)

@@ -32,7 +32,7 @@ const (
 	followerSilentAfter = time.Second
 )
 
-var errHandingBack = errors.New("raftlog: the quorum hands its log back to Apache's controllers")
+var errHandingBack = errors.New("raftlog: the quorum is rolling back to Apache's controllers")
 
 // handBackState says how far a hand-back is.
 type handBackState struct {
@@ -122,7 +122,7 @@ func (l *Log) applyHandBack(entry *raft.Log) {
 	l.handBack.epoch.Store(math.MaxInt32)
 	l.handBack.index.Store(entry.Index)
 
-	l.logger.Info("raftlog: hand-back: the last entry is committed, and this quorum takes no more changes",
+	l.logger.Info("raftlog: rollback: the last entry is committed, and this quorum accepts no more changes",
 		"offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
 		l.config.HandedBack(records.ParseHandBack(entry.Data))

@@ -120,7 +120,7 @@ func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
 			if h := d.HandBack(); h == nil || !bytes.Equal(h.Entry(), entry) || d.EndOffset() != end {
 				t.Errorf("node %d ends at %d with %+v", i+1, d.EndOffset(), h)
 			}
-			if err := d.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "ends with a hand-back") {
+			if err := d.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "ends with a rollback") {
 				t.Errorf("recovery: %v", err)
 			}
 			d.Close()

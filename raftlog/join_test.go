@@ -189,11 +189,11 @@ func TestJoinIsRefusedWithTheReason(t *testing.T) {
 			},
 			"the leader's own id": {
 				func(c *Config) { c.NodeID = 1 },
-				[]string{"node 1/node1:9093 says", "this node's own", l.DirectoryID().String()},
+				[]string{"node 1/node1:9093 says", "already used by this node", l.DirectoryID().String()},
 			},
 			"the id of the follower asked": {
 				func(c *Config) { c.NodeID, c.Peers = 2, peersOf(1) },
-				[]string{"node 2/node2:9093 says", "this node's own"},
+				[]string{"node 2/node2:9093 says", "already used by this node"},
 			},
 			"an address that is in use": {
 				func(c *Config) { c.Advertise = "node2:9093" },
@@ -284,7 +284,7 @@ func TestVoterWithoutItsLogIsRefused(t *testing.T) {
 		c.stop(1)
 		c.disks[1] = vfs.NewMem()
 		writeInterruptedJoin(t, c.disks[1], id, 3)
-		if _, err := c.tryJoin(1, 0); !mentions(err, "has voted here and its log is gone") {
+		if _, err := c.tryJoin(1, 0); !mentions(err, "belongs to a voter, but its log is gone") {
 			t.Fatal(err)
 		}
 	})

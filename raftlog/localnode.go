@@ -257,7 +257,7 @@ func (n localNode) Transfer(to records.ReplicaKey) error {
 	case <-l.waitsAborted:
 		return ErrClosed
 	case <-time.After(l.config.LeaderTimeout):
-		return errors.New("raftlog: too few voters answer for a transfer of leadership; try again")
+		return errors.New("raftlog: too few voters respond for a leadership transfer; try again")
 	}
 	select {
 	case <-allKnow:

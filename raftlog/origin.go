@@ -31,11 +31,11 @@ import (
 const originTimeout = 2 * requestTimeout
 
 // rejoinAdvice tells an operator what to do with a node that has another log.
-const rejoinAdvice = "move its data elsewhere and keep it (under Kafka's scripts or with --take-over, the folder yakt); " +
-	"with an empty data directory, it copies the log from the others"
+const rejoinAdvice = "move its data elsewhere and keep it (under Kafka's scripts or with --take-over, the folder yakt); with an empty " +
+	"data directory, the node replicates the log from the other controllers"
 
 // errOtherLog is wrapped by the error about a node whose log has another origin.
-var errOtherLog = errors.New("has another log than this quorum")
+var errOtherLog = errors.New("has a log that has diverged from this quorum's")
 
 // origin finds the latest continuation, committed or not, in the newest snapshot and the entries after it.
 func (l *Log) origin() (records.Origin, error) {
@@ -104,7 +104,7 @@ func (l *Log) answerOrigin(ctx context.Context, conn net.Conn, from Sender) {
 		err = binary.Write(conn, binary.BigEndian, origin)
 	}
 	if err != nil {
-		l.logger.Warn("raftlog: cannot tell the leader which log this node has", "err", err)
+		l.logger.Warn("raftlog: cannot report this node's log origin to the leader", "err", err)
 	}
 }
 
@@ -168,8 +168,8 @@ func (f *fsm) checkDropped(entry *raft.Log) error {
 		return nil
 	}
 
-	return fmt.Errorf("raftlog: this node has another log than its quorum: offset %d of epoch %d does not continue "+
-		"the log in %s, which ends at %d of epoch %d; %s",
+	return fmt.Errorf("raftlog: this node's log has diverged from the quorum's: offset %d of epoch %d does not follow the log in %s, "+
+		"which ends at %d of epoch %d; %s",
 		batch.BaseOffset(), entry.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, rejoinAdvice)
 }
 

@@ -43,7 +43,7 @@ func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader, stale := afterRecovery(t, false, func(*Config) {})
 		err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0))
-		if !errors.Is(err, os.ErrInvalid) || !mentions(err, "another log", "empty data directory") {
+		if !errors.Is(err, os.ErrInvalid) || !mentions(err, "has diverged", "empty data directory") {
 			t.Error(err)
 		}
 		if members, _ := leader.membership(); len(members.Servers) != 1 {
@@ -98,7 +98,7 @@ func TestNodeThatCannotFollowStops(t *testing.T) {
 		}
 		select {
 		case err := <-stale.fatal:
-			if !mentions(err, "another log than its quorum") {
+			if !mentions(err, "has diverged from the quorum's") {
 				t.Error(err)
 			}
 		case <-time.After(time.Minute):

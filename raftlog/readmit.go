@@ -39,7 +39,7 @@ func AskReadmit(c net.Conn, node int32) error {
 	reply, err := exchange(c, quorum.Request{Kind: quorum.Readmit})
 	switch {
 	case errors.Is(err, io.EOF):
-		return errors.New("it has closed the connection, as older releases do; upgrade that node first")
+		return errors.New("it closed the connection, as older releases do; upgrade that node first")
 	case err != nil:
 		return err
 	case reply.Outcome != quorum.Done:
@@ -71,7 +71,7 @@ func (n contactNode) EndVerdict(why string) error {
 	l.endingVerdict.Lock()
 	defer l.endingVerdict.Unlock()
 	if l.Verdict() != why {
-		return errors.New("its verdict has just changed; try again")
+		return errors.New("the reason for its quarantine has just changed; try again")
 	}
 
 	// The stored verdict goes first. No new one can be given before the next step, so this write erases none.

@@ -164,7 +164,7 @@ func TestCopyIsNotReadmitted(t *testing.T) {
 		original.crash(2)
 		copies.stop(2)
 		copies.moveTo(2, address(2))
-		mustRefuse("in the place of its member", address(2), "lacks entries")
+		mustRefuse("in the place of its member", address(2), "is missing entries")
 
 		original.crash(0)
 		copies.stop(2)

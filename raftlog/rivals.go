@@ -33,7 +33,7 @@ func (l *Log) listenAndResolveRestore() error {
 	l.contacts.MarkUndecided(*l.restoreRank)
 	l.listen(l.hello())
 
-	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
+	l.config.Awaits("this node was restored from a backup, and is waiting for another controller in its settings that is also starting")
 	defer l.config.Awaits("")
 	return l.contacts.ResolveRestoreConflict(l.config.Context)
 }

@@ -81,6 +81,6 @@ func (l *Log) adoptVerdict(why string) bool {
 	}
 
 	advice := fmt.Sprintf("see CONTROLLER_SET_ASIDE in docs/health.md, and never delete %s", l.config.Dir)
-	l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice", advice)
+	l.logger.Error("raftlog: quarantined; this node takes no part in its quorum", "why", why, "advice", advice)
 	return true
 }

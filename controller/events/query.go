@@ -132,7 +132,7 @@ func ParseTypes(list string) (types []Type, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		named := typesNamed(name)
 		if len(named) == 0 {
-			return nil, fmt.Errorf("%.40q is not a type of events; use one such as %s, or one of %s",
+			return nil, fmt.Errorf("%.40q is not an event type; use a type such as %s, or one of %s",
 				name, TopicDeleted, strings.Join(familyNames(), ", "))
 		}
 

@@ -76,7 +76,7 @@ func (e *Event) Sentence() string {
 	case Gap:
 		// The gap ends at the offset in its id, which is EPOCH-OFFSET.
 		dash := strings.IndexByte(e.ID, '-')
-		return fmt.Sprintf("This node lacks the events from offset %d to %s.", e.Offset, e.ID[dash+1:])
+		return fmt.Sprintf("This node is missing the events from offset %d to %s.", e.Offset, e.ID[dash+1:])
 	}
 	return e.simpleSentence()
 }
@@ -97,7 +97,7 @@ var simpleSentences = map[Type]string{
 	ControllerUnregistered: "Controller NAME was unregistered",
 	ControllerElected:      "Controller NAME became the active controller",
 	VotersChanged:          "The quorum changed",
-	ClusterContinued:       "Controller NAME continued the cluster after a migration, a restore or a recovery",
+	ClusterContinued:       "Controller NAME started the quorum after a migration, a restore or a recovery",
 	FeatureChanged:         "Feature NAME changed",
 	GoalPaused:             "The balancer's goals were paused",
 	GoalResumed:            "The balancer's goals were resumed",
@@ -128,8 +128,8 @@ var causeClauses = map[Cause]string{
 
 	OutOfSync:         " in an unclean election of a replica that was out of sync",
 	LastKnownLeader:   " in an unclean election of the last known leader",
-	UncleanShutdown:   " because the last in-sync replica leads again after an unclean shutdown",
-	DirectoryReplaced: " because a replica that may lead has a new log directory",
+	UncleanShutdown:   " because the last in-sync replica became leader again after an unclean shutdown",
+	DirectoryReplaced: " because a replica that was eligible to lead has a new log directory",
 }
 
 // fencingClauses says why a broker was fenced. Other causes add nothing to the sentence.
@@ -145,7 +145,7 @@ func (e *Event) partitionsUncleanSentence() string {
 	risk := "Records of " + e.namePartitions("partition") + " may be lost"
 	for _, v := range e.Values {
 		if v.Name != logsCompared {
-			return fmt.Sprintf("%s in an election by the logs%s. The %s: %s.%s",
+			return fmt.Sprintf("%s in an unclean recovery%s. The %s: %s.%s",
 				risk, e.describeChanges(), v.Name, e.valueAfter(v.Name), e.describeComparison())
 		}
 	}

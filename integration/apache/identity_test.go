@@ -16,7 +16,7 @@ func believedOnlyForItself(t *testing.T, y *harness.Yakt, b *Broker) {
 	defer other.Stop()
 
 	// A preview names the lowest broker that does not tell its sizes.
-	want := fmt.Sprintf("broker %d does not tell its sizes (another broker answers at %s", other.ID, b.Addr)
+	want := fmt.Sprintf("cannot fetch the disk usage of broker %d (another broker answers at %s", other.ID, b.Addr)
 	harness.Eventually(t, time.Minute, "a preview names the cause", func() error {
 		page, _ := harness.RunYakt(t, "rebalance", "--server", y.Addr)
 		if !strings.Contains(strings.Join(strings.Fields(page), " "), want) {

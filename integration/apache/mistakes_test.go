@@ -62,7 +62,7 @@ func TestMistakesOfAMigrationHaltNoBroker(t *testing.T) {
 	}
 	wrong := migrate(lagging)
 	for _, b := range brokers {
-		waitOutput(t, wrong.Process(), fmt.Sprintf("learns of no change\" broker=%d ", b.ID))
+		waitOutput(t, wrong.Process(), fmt.Sprintf("gets no metadata updates\" broker=%d ", b.ID))
 	}
 	harness.Eventually(t, time.Minute, "/readyz names the brokers", func() error {
 		if err := wrong.Ready(); err == nil || !strings.Contains(err.Error(), "[101 102 103]") {

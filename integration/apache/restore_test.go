@@ -40,7 +40,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	y.Dir = filepath.Join(work, "new")
 	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
 	y.Launch() // it is not ready while the broker waits
-	named := func(out string) bool { return strings.Contains(out, "broker knows records that are lost") }
+	named := func(out string) bool { return strings.Contains(out, "broker's metadata log is ahead") }
 	if err := y.Process().Output().WaitFor(ctx, named); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	checkNamed := func(want bool) {
 		t.Helper()
 		status := runYakt(t, "quorum", "status", "--server", y.Addr)
-		if strings.Contains(status, "broker 101 knows records that are lost: stop it") != want {
+		if strings.Contains(status, "broker 101 gets no metadata, because") != want {
 			t.Error(status)
 		}
 	}

@@ -114,7 +114,7 @@ func checkLog(lines string) []finding {
 		switch {
 		case strings.HasPrefix(rest, `level=ERROR msg="request panicked"`):
 			all = append(all, finding{kind: panicCaught, detail: strings.ReplaceAll(rest, `\n`, "\n")})
-		case strings.HasPrefix(rest, `level=ERROR msg="broker knows records that are lost;`):
+		case strings.HasPrefix(rest, `level=ERROR msg="broker's metadata log is ahead of the quorum's;`):
 			// A Fetch with an odd offset claims just that, and the controller has to take its word.
 		case strings.HasPrefix(rest, "level=ERROR "):
 			all = append(all, finding{kind: errorLogged, detail: rest})

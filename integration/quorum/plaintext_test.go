@@ -46,7 +46,7 @@ func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
 		// The command waits only a second for each node.
 		harness.Eventually(t, stepTimeout, "the status names the nodes with plain text", func() error {
 			out, err := quorumCommand(t, q.Nodes[0], "status", command)
-			_, named, _ := strings.Cut(out, "plain text is still accepted by node ")
+			_, named, _ := strings.Cut(out, "plaintext is still accepted by node ")
 			if err == nil && strings.TrimSpace(named) != want {
 				err = fmt.Errorf("it names %q, want %q", named, want)
 			}

@@ -146,7 +146,7 @@ func (d *Directory) openStore() error {
 		if damage, _ := store.FindDamage(d.fs, d.dir); damage != nil {
 			return damage
 		}
-		return fmt.Errorf("raftlog: %s holds no log: its node stopped before it began one", d.dir)
+		return fmt.Errorf("raftlog: %s holds no log: its node stopped before creating one", d.dir)
 	}
 
 	d.store, err = store.OpenReadOnly(d.fs, database, d.lock)

@@ -79,14 +79,14 @@ func (d *Directory) checkRecoverable(self Member) error {
 
 	isMember := self.Addr != ""
 	if !isMember {
-		return fmt.Errorf("raftlog: by its own log, the node of %s is not a member of the quorum, so its log may be old. "+
-			"Use the directory of a member", d.dir)
+		return fmt.Errorf("raftlog: according to its own log, the node of %s is not a member of the quorum, so its log may be old. Use "+
+			"the directory of a member", d.dir)
 	}
 
 	// Apache's controllers may be continuing this log already, and no batch after that entry would count.
 	if d.handBack != nil {
-		return fmt.Errorf("raftlog: the log in %s ends with a hand-back to Apache's controllers. If none of them "+
-			"is left, write new directories for them with `yakt migrate out DIR --to OUT`", d.dir)
+		return fmt.Errorf("raftlog: the log in %s ends with a rollback to Apache's controllers. If none of them is left, write new "+
+			"directories for them with `yakt migrate out DIR --to OUT`", d.dir)
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (d *Directory) termAfterRecovery(r records.Restoration) (uint64, error) {
 	// A node would not start on a directory with such a term.
 	newTerm := uint64(r.Epoch(int32(oldTerm)))
 	if err := store.CheckTerm(newTerm, r.Time); err != nil {
-		return 0, fmt.Errorf("%w. The log in %s cannot continue; keep it, and start a new cluster in another directory",
+		return 0, fmt.Errorf("%w. The log in %s cannot be recovered; keep it, and start a new cluster in another directory",
 			err, d.dir)
 	}
 	return newTerm, nil

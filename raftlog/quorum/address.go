@@ -68,9 +68,9 @@ func (q *Quorum) announceLoop() {
 		case q.needsToAnnounce():
 			reached, err := q.announce()
 			if reached > 0 {
-				warn("raftlog: no leader reaches this node yet", err)
+				warn("raftlog: no leader has reached this node yet", err)
 			} else {
-				warn("raftlog: no other member can be found. If they have moved, name them with -e or in the list of controllers", err)
+				warn("raftlog: no other member can be found. If they have moved, list them with -e or in the list of controllers", err)
 			}
 
 		default:
@@ -175,7 +175,7 @@ func (q *Quorum) acceptAddress(
 		isActiveFollower := leads && q.answeredWithin(server, recentResponse)
 		isActiveLeader := follows && leaderSilence < recentResponse
 		if isActiveFollower || isActiveLeader {
-			return notNow("node %d still answers at %s: if it runs there, too, stop one of the two",
+			return notNow("node %d still answers at %s: if it is also running there, stop one of the two processes",
 				server.ID, member.Address)
 		}
 		if err := q.checkMove(ctx, server, address, requester); err != nil {

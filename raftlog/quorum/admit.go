@@ -46,7 +46,7 @@ func (q *Quorum) answerServer(ctx context.Context, server records.ReplicaKey, re
 	case req.Kind == Bootstrap: // At the caller's handshake, this node's directory was still empty.
 		return notNow("it became part of a quorum during this request; ask again to join that quorum")
 	case server.ID == q.config.NodeID:
-		return refuse("node id %d is this node's own, with directory %s", server.ID, q.ownKey().DirectoryID)
+		return refuse("node id %d is already used by this node, with directory %s", server.ID, q.ownKey().DirectoryID)
 	case req.Kind == Moved: // This needs no leader, since a quorum whose members have moved may have none.
 		return q.acceptAddress(ctx, server, req.Address, askedByMember)
 	}
@@ -166,7 +166,8 @@ func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req 
 func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Request) (reply Reply, final bool) {
 	// Entries that this directory has acknowledged are gone, and it must not vote as if it had them.
 	if member.Voter && req.Kind == Join {
-		return refuse("directory %s has voted here and its log is gone: move it elsewhere, and start node %d with a new one",
+		return refuse("directory %s belongs to a voter, but its log is gone: move the directory elsewhere, and start node %d with a new "+
+			"one",
 			member.DirectoryID, member.ID), true
 	}
 

@@ -170,7 +170,7 @@ func (q *Quorum) answerIfEmpty(caller Self, req Request) (reply Reply, answered 
 		return refuse("the caller gave no server id"), true
 	}
 	if caller.ID == q.config.NodeID {
-		return refuse("node id %d is this node's own", caller.ID), true
+		return refuse("node id %d is already used by this node", caller.ID), true
 	}
 	if len(q.config.Voters) > 0 {
 		return q.answerAsListedVoter(caller, req), true
@@ -210,7 +210,7 @@ func (q *Quorum) answerAsListedVoter(caller Self, req Request) Reply {
 	if caller.ID == q.config.Voters[0].NodeID {
 		q.startup.noteAsker(caller.ReplicaKey)
 		if len(q.startup.askers) > 1 {
-			return notNow("node %d asks from two directories: if it was not just restarted, stop one of the two nodes",
+			return notNow("node %d is connecting with two different directories: if it was not just restarted, stop one of the two nodes",
 				caller.ID)
 		}
 	}

@@ -115,12 +115,12 @@ func TestAdmissionIsRefusedWithTheReason(t *testing.T) {
 			address string
 			want    string
 		}{
-			{key(1, 9), "new:1", "node id 1 is this node's own"},
+			{key(1, 9), "new:1", "node id 1 is already used by this node"},
 			{key(2, 9), "new:1", "is up: give the new node another id"},
 			{key(4, 4), at(2), "the address node2:9093 belongs to node 2"},
 			{key(4, 4), "new", "is not HOST:PORT"},
 			{key(101, 4), "new:1", "in use by a broker"},
-			{key(2, 2), at(2), "has voted here and its log is gone"},
+			{key(2, 2), at(2), "belongs to a voter, but its log is gone"},
 			{records.ReplicaKey{ID: -1}, "new:1", "gave no server id"},
 		} {
 			reply := l.Answer(t.Context(), Self{"c", c.server}, Request{Kind: Join, Address: c.address})

@@ -73,7 +73,7 @@ func (q *Quorum) leaderSaysRemoved() bool {
 				q.logger.Info("raftlog: no longer a member", "says", got.from.String(), "why", reply.Why)
 				return true
 			}
-			q.logger.Warn("raftlog: another controller refuses this node", "says", got.from.String(), "why", reply.Why)
+			q.logger.Warn("raftlog: another controller refuses this node's connections", "says", got.from.String(), "why", reply.Why)
 		}
 	}
 	return false

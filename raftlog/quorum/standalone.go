@@ -62,7 +62,7 @@ func (q *Quorum) decideStandalone(
 func (q *Quorum) answerStandalone(asker records.ReplicaKey) Reply {
 	state := &q.startup
 	if state.knownCluster != "" {
-		return notNow("its directory is empty, but it has heard of cluster %s", state.knownCluster)
+		return notNow("its directory is empty, but it knows of cluster %s", state.knownCluster)
 	}
 
 	hasPrecedence := q.config.Standalone && q.config.NodeID < asker.ID
@@ -93,8 +93,8 @@ func (q *Quorum) adviceOnStandalone(kind RequestKind) []any {
 	}
 
 	if q.config.Standalone {
-		return []any{"advice", "--standalone starts a new cluster once each peer agrees or refuses connections; " +
-			"start a silent peer, or leave it out of the list"}
+		return []any{"advice", "--standalone starts a new cluster once each peer agrees or refuses connections; start any peer that does " +
+			"not respond, or remove it from the list"}
 	}
 	return []any{"advice", "for a new cluster, start one of the nodes with --standalone; " +
 		"do that only for a new cluster, never during a restore"}

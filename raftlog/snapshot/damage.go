@@ -80,10 +80,10 @@ func (s *Store) setAside(name string) {
 	}
 
 	if err := s.moveFile(from, to); err != nil {
-		s.logger.Warn("raftlog: cannot set an unusable snapshot aside", "file", from, "err", err)
+		s.logger.Warn("raftlog: cannot quarantine an unusable snapshot", "file", from, "err", err)
 		return
 	}
-	s.logger.Warn("raftlog: set an unusable snapshot aside; keep it until this node serves", "file", to)
+	s.logger.Warn("raftlog: quarantined an unusable snapshot; keep it until this node is healthy", "file", to)
 }
 
 // moveFile renames a file into a folder that may not exist yet, and makes the new name durable.
@@ -163,9 +163,9 @@ func checkLogMeetsSnapshots(dir string, log *store.Store, snapshots *Store) (bas
 
 	base, hasBase := snapshots.Base(anyIndex)
 	if !hasBase {
-		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, "+
-			"and no good snapshot has the entries before. If the files %v of %s are elsewhere, put them back. "+
-			"If not: %s", dir, first, snapshots.damagedAtOpen, store.MetadataDir, store.AdviceOnDamage())
+		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, and no good snapshot has the entries before. If the "+
+			"files %v of %s are elsewhere, put them back. Otherwise: %s",
+			dir, first, snapshots.damagedAtOpen, store.MetadataDir, store.AdviceOnDamage())
 	}
 	return base, nil
 }

@@ -29,7 +29,7 @@ type Damage struct {
 const (
 	fileMissing  = "is missing"
 	fileEmptied  = "has lost its content"
-	fileOutdated = "lacks writes that the node has acknowledged"
+	fileOutdated = "is missing writes that the node has acknowledged"
 	fileReplaced = "has been replaced by another file"
 )
 
@@ -38,7 +38,7 @@ func (d *Damage) String() string { return d.Path + " " + d.Problem }
 
 // Error adds the advice for a node that is stopped.
 func (d *Damage) Error() string {
-	return fmt.Sprintf("raftlog: the log is damaged: %s. If the file was moved, put it back. If not: %s",
+	return fmt.Sprintf("raftlog: the log is damaged: %s. If the file was moved, put it back. Otherwise: %s",
 		d.String(), AdviceOnDamage())
 }
 
@@ -79,7 +79,7 @@ func confirmDamage(check func() error) (*Damage, error) {
 		}
 		previous = *damage
 	}
-	return nil, fmt.Errorf("raftlog: the files keep changing; at last, %s", previous.String())
+	return nil, fmt.Errorf("raftlog: the files keep changing; in the last check, %s", previous.String())
 }
 
 // checkBeforeOpen is checkUnlistedFiles with the stored list of used write-ahead logs.

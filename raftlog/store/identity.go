@@ -105,8 +105,8 @@ func checkEmpty(fs vfs.FS, dir string) error {
 		// A node locks its directory before it writes anything, so the lock file is no data.
 		hasOnlyLockFile := slices.Equal(names, []string{"LOCK"})
 		if len(names) > 0 && !hasOnlyLockFile {
-			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. "+
-				"Restore that file, or keep this directory and start with another one", dir, folder, MetaFile)
+			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. Restore that file, or keep this directory and "+
+				"start with another one", dir, folder, MetaFile)
 		}
 	}
 	return nil

@@ -67,7 +67,7 @@ func WarnOfOtherOwner(dir string, logger *slog.Logger) {
 	owner, isOtherUser := otherOwner(filepath.Join(dir, store.MetaFile))
 	isRoot := os.Geteuid() == rootUID
 	if isRoot && isOtherUser {
-		logger.Warn("running as root on the data directory of another user, who may be unable to use the new files",
+		logger.Warn("running as root on another user's data directory; that user may be unable to access the new files",
 			"dir", dir, "owner", owner, "advice", "before that user starts the node, run: "+chownCommand(owner, dir))
 	}
 }

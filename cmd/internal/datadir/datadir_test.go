@@ -89,7 +89,7 @@ func TestCommandsNameADirectoryOfApache(t *testing.T) {
 func TestDiskErrorsNameTheirRemedy(t *testing.T) {
 	for cause, want := range map[syscall.Errno]string{
 		syscall.ENOSPC: "free some space", syscall.EROFS: "mount it for writing", syscall.EMFILE: "ulimit",
-		syscall.ENOLCK: "no locks", syscall.EIO: "check it", syscall.EACCES: "chmod",
+		syscall.ENOLCK: "does not support locks", syscall.EIO: "check it", syscall.EACCES: "chmod",
 	} {
 		err := datadir.WithRemedy(&fs.PathError{Op: "open", Path: filepath.Join(t.TempDir(), "a", "b"), Err: cause})
 		if !errors.Is(err, cause) || !strings.Contains(err.Error(), want) {

@@ -111,8 +111,8 @@ func classify(dir string, listing dirListing) (Kind, error) {
 			"or choose another directory with -d", dir)
 
 	case listing.hasLog():
-		return Damaged, fmt.Errorf("%s holds a log but no %s, so its owner is unknown. Put that file back. "+
-			"If it is lost: %s", dir, store.MetaFile, store.AdviceOnDamage())
+		return Damaged, fmt.Errorf("%s holds a log but no %s, so its owner is unknown. Put that file back. If it is lost: %s",
+			dir, store.MetaFile, store.AdviceOnDamage())
 	}
 	return New, nil
 }
@@ -122,8 +122,8 @@ func classifyOwn(dir string, listing dirListing) (Kind, error) {
 	// A node creates the folder of its database before its identity. So this node has had a log, and must not start with
 	// an empty one under the same identity.
 	if !listing.has(store.DatabaseDir) {
-		return Damaged, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Put that folder back. "+
-			"If it is lost: %s", dir, store.MetaFile, store.DatabaseDir, store.AdviceOnDamage())
+		return Damaged, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Restore that folder. If it is lost: %s",
+			dir, store.MetaFile, store.DatabaseDir, store.AdviceOnDamage())
 	}
 
 	_, err := store.ReadIdentity(vfs.Default, dir)
@@ -157,8 +157,8 @@ func apacheDirError(dir string) error {
 
 	movedTo := migrate.MovedTo(dir)
 	if movedTo != "" {
-		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed it and "+
-			"moved its log to %s; name that directory with -d", dir, movedTo)
+		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed it and moved its log to %s; pass "+
+			"that directory with -d", dir, movedTo)
 	}
 
 	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To migrate its cluster, add --take-over "+

@@ -31,13 +31,13 @@ func WithRemedy(err error) error {
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return "the disk is full; free some space outside of the data directory, and run the command again"
+		return "the disk is full; free some space outside the data directory, and run the command again"
 	case errors.Is(err, syscall.EROFS):
 		return "the file system is read-only; mount it for writing, or choose another directory"
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return "too many files are open; raise the limit (ulimit -n)"
 	case errors.Is(err, syscall.ENOLCK):
-		return "the file system grants no locks; enable them, or use a local disk"
+		return "the file system does not support locks; enable them, or use a local disk"
 	case errors.Is(err, syscall.EIO):
 		return "the disk has failed; check it and its mount, and run the command again"
 	}

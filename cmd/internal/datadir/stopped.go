@@ -27,8 +27,8 @@ func OpenStopped(dir string) (*offline.Directory, error) {
 	// Package offline knows only YAKt's own files, so it would misname a directory of another kind.
 	switch found := InspectLayout(dir); {
 	case found.Kind == Apache:
-		return nil, fmt.Errorf("%s belongs to Apache Kafka; name a data directory of YAKt. "+
-			"`yakt dump` and Kafka's tools read the files in its folder %s", dir, MetadataDir)
+		return nil, fmt.Errorf("%s belongs to Apache Kafka; specify a YAKt data directory. `yakt dump` and Kafka's tools read the files "+
+			"in its folder %s", dir, MetadataDir)
 	case found.Kind == Damaged, found.Kind == Unfinished:
 		return nil, found.Problem
 	}
@@ -55,8 +55,8 @@ func WithStopAdvice(err error) error {
 // CheckNoBroker refuses the id of a broker for a new controller. Brokers and controllers share one range of node ids.
 func CheckNoBroker(img *image.Image, id int32) error {
 	if _, isBroker := img.Broker(id); isBroker {
-		return fmt.Errorf("a broker has the id %d; choose another one with -i, or if that broker is gone for good, "+
-			"unregister it while the old controllers run", id)
+		return fmt.Errorf("a broker has the id %d; choose another one with -i, or if that broker is permanently gone, unregister it "+
+			"while the old controllers run", id)
 	}
 	return nil
 }

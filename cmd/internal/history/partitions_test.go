@@ -125,7 +125,7 @@ func TestElectionNamesTheLogsThatItHasCompared(t *testing.T) {
 		l.by("BrokerHeartbeat", "", setISR("t0", records.NoLeader, 1), setISR("t1", records.NoLeader, 1))
 		l.by("UncleanRecovery", `,"logs":{"1":"that of broker 1 is empty"}`, setISR("t0", 3, 3), setISR("t1", 3, 3))
 
-		l.wantLast(onlyUnclean, "Records of partition t1-0 may be lost in an election by the logs: "+
+		l.wantLast(onlyUnclean, "Records of partition t1-0 may be lost in an unclean recovery: "+
 			"leader none → 3, ISR 1 → 3. The logs of partition 0: that of broker 1 is empty.")
 	})
 }

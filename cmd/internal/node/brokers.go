@@ -75,12 +75,12 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 
 	err := migrate.ReadNote(file, &cfg.Waiting)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		logger.Warn("cannot read which brokers knew lost records", "err", err)
+		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err)
 	}
 
 	cfg.StoreWaiting = func(logEnds map[int32]records.SnapshotID) {
 		if err := migrate.WriteNote(file, logEnds); err != nil {
-			logger.Warn("cannot store which brokers know lost records", "err", err)
+			logger.Warn("cannot store the list of brokers whose metadata log is ahead of the quorum's", "err", err)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (n *Node) followConfigs(ctx context.Context) {
 			ignoredKeys := slices.Sorted(maps.Keys(current.Ignored))
 			n.logger.Warn("dynamic configs have no effect on this controller",
 				"configs", strings.Join(ignoredKeys, ","),
-				"advice", "it uses its properties file; move them there and delete them, unless brokers need them")
+				"advice", "it uses its properties file; move the configs there, and delete the dynamic ones unless brokers need them")
 		}
 		previous = current
 	}

@@ -26,7 +26,7 @@ import (
 
 // ErrHandedBack means that the quorum has handed back to Apache's controllers. Start and Wait
 // return it. The process then continues with ReportHandBack.
-var ErrHandedBack = errors.New("the quorum has handed back to Apache's controllers")
+var ErrHandedBack = errors.New("the quorum has rolled back to Apache's controllers")
 
 // awaitHandBack waits until the quorum has handed back, or ctx ends. After a hand-back it stops the node from
 // serving, and makes Wait return.
@@ -63,7 +63,7 @@ func ReportHandBack(ctx context.Context, settings config.Settings, options Optio
 	note, err := handback.Begun(settings)
 	if note == nil {
 		if err == nil {
-			err = fmt.Errorf("%s has no note of a hand-back", settings.DataDir)
+			err = fmt.Errorf("%s has no record of a rollback", settings.DataDir)
 		}
 		return errors.Join(err, n.ports.close())
 	}

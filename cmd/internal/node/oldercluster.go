@@ -27,8 +27,8 @@ type olderClusterNote struct {
 
 // explain returns the error that tells the operator what has happened in a data directory, and the ways out.
 func (note olderClusterNote) explain(dir string) error {
-	return fmt.Errorf(`this node started a new, empty cluster in %s, but %s belongs to an older one; it serves neither
-if the real data directory exists, mount it, or name it with -d
+	return fmt.Errorf(`this node started a new, empty cluster in %s, but %s belongs to an older one; the node refuses to run
+if the real data directory exists, mount it, or pass it with -d
 if other YAKt controllers run, move the files of %[1]s elsewhere, and start this node with -e ID/HOST:PORT of one of them
 if the controllers are Apache's, use "yakt migrate"
 if all controllers are lost, move the files of %[1]s elsewhere, leave the brokers running, and see
@@ -61,7 +61,7 @@ func (n *Node) olderClusterCallback() func(witness string) {
 
 // stopForOlderCluster writes the note, and makes Wait return with the explanation.
 func (n *Node) stopForOlderCluster(witness string) {
-	n.logger.Error("a node of an older cluster expects its controller here; stopping", "node", witness)
+	n.logger.Error("a node of an older cluster is connecting to this address; stopping", "node", witness)
 
 	dir := n.settings.DataDir
 	note := olderClusterNote{Witness: witness}

@@ -66,13 +66,13 @@ func (n *Node) otherClusters(ctx context.Context) (found map[string]string, setA
 		case facts == nil:
 			// Without an answer there is no evidence.
 		case facts.ClusterID != n.log.ClusterID():
-			found[addr] = fmt.Sprintf("node %d of cluster %.40s answers there", facts.ID, facts.ClusterID)
+			found[addr] = fmt.Sprintf("that address belongs to node %d of cluster %.40s", facts.ID, facts.ClusterID)
 		case hasVoter(voters, facts.ID):
 			// It is one of this quorum's voters, which the settings name without its id, or with another.
 		case facts.SetAside != "":
 			setAside[facts.ID] = facts.SetAside
 		case view.Leader == facts.ID:
-			found[addr] = fmt.Sprintf("node %d leads a quorum of its own there, with the same cluster id", facts.ID)
+			found[addr] = fmt.Sprintf("node %d at that address leads a separate quorum with the same cluster id (split brain)", facts.ID)
 		}
 	}
 	return found, setAside

@@ -62,7 +62,7 @@ func (n *Node) missingProtection(expected datadir.Protection) []string {
 // allowed that.
 func (n *Node) checkProtection() error {
 	if n.settings.AllowLessSecurity {
-		n.logger.Warn(config.LessSecurityFlag+" is set; a forgotten --config would go unnoticed",
+		n.logger.Warn(config.LessSecurityFlag+" is set; the node would start without security if --config were missing",
 			"advice", "remove the flag after this start")
 		return nil
 	}
@@ -101,7 +101,7 @@ func (n *Node) expectedProtection() (datadir.Protection, error) {
 	// A damaged log is no reason to refuse here. The start itself reports it better, and can recover from more.
 	inLog, err := n.protectionInLog()
 	if err != nil {
-		n.logger.Warn("cannot tell from the log whether this cluster was secured", "err", err)
+		n.logger.Warn("cannot determine from the log whether this cluster was secured", "err", err)
 	}
 	return inLog, nil
 }
@@ -148,7 +148,7 @@ func (n *Node) rememberProtection() {
 		return
 	}
 	if err := protection.Write(n.settings.DataDir); err != nil {
-		n.logger.Warn("cannot store the security of this start in the data directory", "err", err)
+		n.logger.Warn("cannot store the current security settings in the data directory", "err", err)
 	}
 }
 

@@ -37,8 +37,8 @@ func (s serving) ready() error {
 
 	waitingBrokers := n.controller.WaitingBrokers()
 	if len(waitingBrokers) > 0 {
-		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
-			"see \"Brokers that know lost metadata\" in docs/recovery.md", waitingBrokers)
+		return fmt.Errorf("the brokers %v get no metadata updates, because their metadata log is ahead of the quorum's; see \"Brokers "+
+			"that know lost metadata\" in docs/recovery.md", waitingBrokers)
 	}
 	return nil
 }
@@ -48,16 +48,16 @@ func (n *Node) checkOwnState() error {
 	stuck := n.whyStuck()
 	switch {
 	case n.log.LostFile() != "":
-		return errors.New("this node has lost a file, and takes no part in its quorum: " + n.log.LostFile() +
-			"; run `yakt backup FILE` before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
+		return errors.New("this node has lost a file, and takes no part in its quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
+			"before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
 	case stuck != "":
 		return errors.New("this node is stuck: " + stuck)
 	case n.log.Full():
-		return errors.New("the disk of the data directory is nearly full; free some space")
+		return errors.New("the data directory's disk is nearly full; free some space")
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
 	case n.isolated.Load():
-		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
+		return errors.New("some controllers in this node's settings belong to another cluster; see `yakt status`")
 	}
 	return nil
 }
@@ -67,8 +67,8 @@ func (n *Node) checkOwnState() error {
 func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
 	switch {
 	case n.awaitsAdmission(leader, standing):
-		return errors.New("this node has another address than before, and no leader has admitted that yet; " +
-			"`yakt status` says what is missing" + n.otherVotersClause())
+		return errors.New("this node's address has changed, and the active controller has not confirmed the new one yet; see `yakt " +
+			"status`" + n.otherVotersClause())
 
 	case !standing.Connected && len(standing.Unheard) > 0:
 		cannotCallBack := slices.Sorted(maps.Keys(standing.Unheard))
@@ -85,14 +85,14 @@ func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
 		return errors.New("this node has won the election, but is not active yet")
 
 	case standing.Differing[leader] != "":
-		return fmt.Errorf("this node has another log than the active controller %d: %s; "+
-			"see LOGS_DIFFER in docs/health.md", leader, standing.Differing[leader])
+		return fmt.Errorf("this node's log has diverged from that of the active controller %d: %s; see LOGS_DIFFER in docs/health.md",
+			leader, standing.Differing[leader])
 
 	case !n.log.Replayed():
 		return errors.New("this node is replaying its log")
 
 	case !standing.Connected:
-		return errors.New("this node has not reached a majority of the voters; `yakt status` says why")
+		return errors.New("this node cannot reach a majority of the voters; see `yakt status`")
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (n *Node) awaitsAdmission(leader int32, standing raftlog.Standing) bool {
 func (n *Node) whyStuck() string {
 	blocked := n.log.DiskBlocked()
 	if blocked > diskStuckTimeout {
-		return fmt.Sprintf("a write to its disk has not ended for %v", blocked.Round(time.Second))
+		return fmt.Sprintf("a disk write has been blocked for %v", blocked.Round(time.Second))
 	}
 	if n.controller.Stuck() {
 		return "its changes have not been committed for several seconds"

@@ -21,13 +21,13 @@ func (n *Node) ownMetadata() (rescue.Metadata, error) {
 		return rescue.Metadata{}, rescue.ErrHasLeader
 	}
 
-	self := fmt.Sprintf("controller %d, which knows no leader", n.controller.NodeID())
+	self := fmt.Sprintf("controller %d, which has no leader", n.controller.NodeID())
 	switch {
 	case n.log.LostFile() != "":
 		self = fmt.Sprintf("controller %d, which has lost a file: %s", n.controller.NodeID(), n.log.LostFile())
 	case n.log.Verdict() != "":
 		// Its log may not be the cluster's, and never changes again.
-		return rescue.Metadata{}, errors.New("it is set aside; to save its log all the same, use --dir on its machine")
+		return rescue.Metadata{}, errors.New("it is quarantined; to back up its log anyway, use --dir on its machine")
 	}
 	inMemory := rescue.Metadata{Cluster: n.log.ClusterID(), Image: n.controller.Image(), Source: "the memory of " + self}
 
@@ -42,7 +42,7 @@ func (n *Node) ownMetadata() (rescue.Metadata, error) {
 		return rescue.Metadata{}, errors.Join(errors.New("it has no metadata"), err)
 	}
 	if err != nil && n.log.LostFile() == "" {
-		inMemory.Source += fmt.Sprintf("; its files may have more, but cannot be read: %v", err)
+		inMemory.Source += fmt.Sprintf("; its files may have more records, but cannot be read: %v", err)
 	}
 	return inMemory, nil
 }

@@ -84,12 +84,12 @@ func (s serving) whyNoLog() error {
 		return nil
 	}
 
-	text := "this node takes no part in its quorum, because " + verdict +
-		"; see CONTROLLER_SET_ASIDE in docs/health.md, and never delete its data directory"
+	text := "this node takes no part in its quorum: it is quarantined, because " + verdict + "; see CONTROLLER_SET_ASIDE in " +
+		"docs/health.md, and never delete its data directory"
 	if n.log.TakenForCopy() {
 		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
 		command := query.Command("quorum readmit", []string{member})
-		text += ". If that directory is the member's own and no copy, run `" + command + "`"
+		text += ". If this is the member's original directory and not a clone, run `" + command + "`"
 	}
 	return setAsideError(text)
 }

@@ -118,7 +118,7 @@ func TestStandaloneWaitsForASlowPeer(t *testing.T) {
 	t.Parallel()
 	ports, addrs := openPorts(t, 2)
 	wiped := launchNode(t, 1, ports[0], addrs, "--standalone")
-	wiped.awaitLog(t, "start a silent peer")
+	wiped.awaitLog(t, "start any peer that does not respond")
 	slow := launchNode(t, 2, ports[1], addrs[1:])
 	if got, want := wiped.cluster(t), slow.cluster(t); got != want {
 		t.Errorf("a second cluster %s runs beside %s", got, want)

@@ -70,7 +70,7 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 		wait.setReason("it needs an active controller to register the dummy brokers")
 		if err := n.controller.AwaitDummyBrokers(ctx); err != nil {
 			n.stopBackground = func() {} // Nothing runs in the background yet.
-			return nil, errors.Join(fmt.Errorf("%s: %w; leave the flag out, or name another directory with -d", flag, err), n.Close())
+			return nil, errors.Join(fmt.Errorf("%s: %w; remove the flag, or choose another directory with -d", flag, err), n.Close())
 		}
 	}
 
@@ -113,7 +113,7 @@ func (n *Node) prepare() error {
 		return err
 	}
 	for _, other := range otherLogs {
-		n.logger.Warn("another directory has a log of this node", "reason", other)
+		n.logger.Warn("another directory also contains a log of this node", "reason", other)
 	}
 	if settings.UsersFileErr != nil {
 		n.logger.Warn("--add-scram ignored; the file is missing", "err", settings.UsersFileErr)
@@ -153,7 +153,7 @@ func (n *Node) warnOfRisks() {
 
 	credentialErr := n.security.CheckOwnCredential()
 	if credentialErr != nil && n.settingsNameControllers() {
-		n.logger.Warn("other controllers may refuse the calls of this node", "err", credentialErr)
+		n.logger.Warn("other controllers may refuse this node's connections", "err", credentialErr)
 	}
 
 	for _, warning := range n.brokerClient.Warnings {

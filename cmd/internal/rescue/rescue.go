@@ -47,11 +47,11 @@ func FromDirectory(dir string) (Metadata, error) {
 		return Metadata{}, fmt.Errorf("replay the log in %s: %w", dir, err)
 	}
 	if img.EndOffset() == 0 {
-		return Metadata{}, fmt.Errorf("%s has neither a snapshot nor the beginning of a log; use another controller's "+
-			"directory, a broker's copy of the log or an earlier backup, as in docs/recovery.md", dir)
+		return Metadata{}, fmt.Errorf("%s has neither a snapshot nor the beginning of a log; use another controller's directory, a "+
+			"broker's metadata log or an earlier backup, as in docs/recovery.md", dir)
 	}
 	if remains.Cluster == "" {
-		return Metadata{}, fmt.Errorf("%s has lost its cluster id; copy the %s of a broker into it", dir, store.MetaFile)
+		return Metadata{}, fmt.Errorf("%s has lost its cluster id; copy a broker's %s into it", dir, store.MetaFile)
 	}
 
 	source := "the files in " + dir

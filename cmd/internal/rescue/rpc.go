@@ -83,13 +83,13 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 }
 
 // ErrHasLeader is the refusal of a node in a working quorum. The copy of any other node is then out of date.
-var ErrHasLeader = errors.New("its quorum has a leader; let the command reach that controller")
+var ErrHasLeader = errors.New("its quorum has a leader; make sure that the command can reach that controller")
 
 // ErrNoAnswer means that no node has begun a response. They may be down, Apache's, or of an older release.
 var ErrNoAnswer = errors.New("no controller has answered")
 
 // errTwoClusters means that the positions of two nodes cannot be compared.
-var errTwoClusters = errors.New("the servers belong to different clusters; name only one with --server")
+var errTwoClusters = errors.New("the servers belong to different clusters; specify only one with --server")
 
 // FromNodes returns the newest metadata that the nodes at some addresses have, each within a timeout. skipped says why
 // some have given none. If all fail, that is the error.
@@ -126,7 +126,7 @@ func FromNodes(
 		return Metadata{}, nil, ErrNoAnswer
 	}
 	if best.Cluster == "" {
-		return Metadata{}, nil, errors.Join(errors.New("no controller has sent its own copy either"), errors.Join(skipped...))
+		return Metadata{}, nil, errors.Join(errors.New("no controller has sent its local metadata either"), errors.Join(skipped...))
 	}
 	return best, skipped, nil
 }
@@ -157,7 +157,7 @@ func (m *Metadata) readIfNewer(response *bufio.Reader) error {
 	img, err := image.ReadCheckpoint(end, response)
 	if err != nil {
 		// The cause is not wrapped, because package peers takes an early end for a node that lacks the RPC.
-		return fmt.Errorf("its copy is incomplete: %v", err)
+		return fmt.Errorf("its metadata is incomplete: %v", err)
 	}
 	*m = Metadata{Cluster: offered.Cluster, Image: img, Source: offered.Source}
 	return nil

@@ -318,7 +318,7 @@ func TestGoalWithSizesWaitsForThemUntilTheOperatorAgrees(t *testing.T) {
 		t.Error("a replica moves to an unchecked disk")
 	}
 	preview := w.store(query.GoalChange{Pause: new(false)})
-	if preview.Sized || !strings.Contains(strings.Join(preview.Notes, ""), "disks are unchecked") {
+	if preview.Sized || !strings.Contains(strings.Join(preview.Notes, ""), "does not check disk space") {
 		t.Errorf("the preview is %+v", preview)
 	}
 	w.finish()
@@ -412,7 +412,7 @@ func TestPartitionThatWouldTakeNoWritesNeedsConsent(t *testing.T) {
 	w.topic("single", mib, []int32{3})
 	w.store(add(drain(3)))
 	w.setConfig(image.ConfigTopic, "single", "min.insync.replicas", new("2"))
-	if w.wantBlocked("single", "takes no writes"); w.reassigning() > 0 {
+	if w.wantBlocked("single", "rejects writes"); w.reassigning() > 0 {
 		t.Error("the partition moves")
 	}
 }

@@ -334,11 +334,11 @@ func TestBrokerWithoutARackGetsOnlyWhatNoOtherCanTake(t *testing.T) {
 	w := newWorld(t, "a", "a", "b", "b", "")
 	w.topic("two", mib, []int32{1, 3}, []int32{1, 4})
 	w.topic("four", mib, []int32{1, 2, 3, 4})
-	w.wantRefusal(add(rebalance), "have none although others have one: 5")
+	w.wantRefusal(add(rebalance), "these brokers have no rack: 5")
 	w.store(add(factor("two", 3)))
 	w.finish()
 	w.wantReplicas(3, 3, 2, 2, 0)
-	if notes := strings.Join(w.store(add(factor("four", 5))).Notes, " "); !strings.Contains(notes, "no other can take: 5") {
+	if notes := strings.Join(w.store(add(factor("four", 5))).Notes, " "); !strings.Contains(notes, "no other broker can take: 5") {
 		t.Errorf("the notes are: %s", notes)
 	}
 	w.finish()
@@ -382,7 +382,7 @@ func TestRefusalForRoomNamesTheDirectoryAndItsCordon(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("orders", 15*mib, []int32{1})
 	w.disks[2], w.otherFiles[2] = []int64{300 * mib, 100 * mib}, 84*mib
-	w.wantRefusal(add(drain(1)), "broker 2 is 84 % full. A broker may choose any of its directories, so put that one into")
+	w.wantRefusal(add(drain(1)), "broker 2 is 84 % full. A broker may choose any of its directories, so add that directory to")
 }
 
 func TestDeadBrokerIsDrainedAfterAnUncleanElection(t *testing.T) {

@@ -36,7 +36,7 @@ func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refu
 	pausesOrResumes := change.Pause != nil
 	if adds && change.Store && !pausesOrResumes && s.Paused(c.Image) {
 		return refuse(kerr.PolicyViolation,
-			"The stored goals are paused; look at `yakt goals`, and run `yakt goals --resume` or undo them first.")
+			"The stored goals are paused. Review them with `yakt goals`, then run `yakt goals --resume` or undo them.")
 	}
 	if adds && !s.HasGoal() {
 		s.Confirmed = c.Image.Epoch()
@@ -61,7 +61,7 @@ func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refu
 // applySettings sets the rate, the disk limit and the consent to stalls, which apply to all goals.
 func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
 	if change.Rate != 0 && (change.Rate < printed.MinRate || change.Rate > printed.MaxRate) {
-		return refuse(kerr.InvalidRequest, "A rate of %d bytes a second is out of range; use 1 KiB to 1 TiB.", change.Rate)
+		return refuse(kerr.InvalidRequest, "A rate of %d bytes/s is out of range; use 1 KiB to 1 TiB.", change.Rate)
 	}
 	if change.DiskLimit < 0 || change.DiskLimit > maxDiskLimit {
 		return refuse(kerr.InvalidRequest, "A disk limit of %d %% is out of range; use 1 to 98.", change.DiskLimit)
@@ -192,7 +192,7 @@ func addFactor(c *Cluster, s *goals.State, topic string, factor int) *plan.Refus
 	}
 
 	if factor < 1 {
-		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least 1; ask for more.", t.Name)
+		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least 1.", t.Name)
 	}
 	if factor > c.Image.NumBrokers() {
 		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+
@@ -218,15 +218,15 @@ func checkScope(c *Cluster, scope goals.Scope) *plan.Refusal {
 		return refuse(kerr.InvalidRequest, "A rebalance takes at most %d names or patterns; use * for several topics.", maxScopePatterns)
 	}
 	if len(patterns) > 0 && len(c.Outdated) > 0 {
-		return refuse(kerr.PolicyViolation, "Controller %d has not registered with a release that can limit a rebalance "+
-			"to some topics; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", c.Outdated[0])
+		return refuse(kerr.PolicyViolation, "Controller %d has not registered with a release that can limit a rebalance to some topics; "+
+			"upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
 	}
 
 	// A misspelt exception would move what is to stay.
 	for _, pattern := range patterns {
 		if !goals.MatchesAny(c.Image, pattern) {
 			return refuse(kerr.UnknownTopicOrPartition,
-				"No topic matches %.300q; check the name. In a pattern, * stands for any text and ? for one character.", pattern)
+				"No topic matches %.300q; check the name. In a pattern, * matches any text and ? matches one character.", pattern)
 		}
 	}
 	return nil
@@ -252,8 +252,8 @@ func undoGoal(img *image.Image, s *goals.State, g query.Goal) *plan.Refusal {
 
 func undoDrain(s *goals.State, broker int32) *plan.Refusal {
 	if s.Repair[broker] {
-		return refuse(kerr.PolicyViolation, "The policy %s has set this goal, and would set it again. "+
-			"Start the broker, stop further moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
+		return refuse(kerr.PolicyViolation, "The policy %s created this goal, and would create it again. Start the broker, stop further "+
+			"moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
 	}
 	if !s.Drain[broker] {
 		return refuseNotStored()
@@ -278,7 +278,7 @@ func undoRebalance(s *goals.State, scope goals.Scope) *plan.Refusal {
 		return refuseNotStored()
 	}
 	if scope != (goals.Scope{}) && scope != s.Scope {
-		return refuse(kerr.InvalidRequest, "The stored rebalance has other limits; to undo it, leave out --topics and --except.")
+		return refuse(kerr.InvalidRequest, "The stored rebalance covers different topics; to undo it, omit --topics and --except.")
 	}
 	s.Rebalance = false
 	s.Scope = goals.Scope{}
@@ -306,6 +306,6 @@ func refuseUnknownTopic(topic string) *plan.Refusal {
 }
 
 func refuseNotStored() *plan.Refusal {
-	return refuse(kerr.InvalidRequest, "No such goal is stored; `yakt goals` lists them. "+
-		"A rebalance and a new replication factor end once they are reached.")
+	return refuse(kerr.InvalidRequest, "No such goal is stored; `yakt goals` lists them. A rebalance or replicas goal is removed once it "+
+		"is reached.")
 }

@@ -226,7 +226,7 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	canAskAll := !ends.unreachable
 	switch {
 	case canCompare && ends.slowestEnd < target.offset:
-		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
+		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but is %d records behind the leader.",
 			ends.slowest, ends.leader.Offset-ends.slowestEnd)
 		// If the brokers cannot be asked next time, the last case below would trust an ISR that has not changed for long.
 		// This replica has just been seen to lag, so that wait begins again.

@@ -191,8 +191,8 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	}
 	throttles := progress.window.otherThrottles
 	if last.gained == 0 {
-		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that broker %[1]d can "+
-			"connect to broker %[2]d, and read the log of broker %[1]d.%[3]s", m.Add, p.Leader, throttles)}
+		return diagnosis{problem: fmt.Sprintf("The new replica on broker %d is not catching up with leader %d; check that broker %[1]d "+
+			"can connect to broker %[2]d, and read the log of broker %[1]d.%[3]s", m.Add, p.Leader, throttles)}
 	}
 
 	intake, known := r.intake(m.Add)
@@ -200,8 +200,8 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 		return diagnosis{}
 	}
 	if r.isSlowedByOthers(p, m, last, intake) {
-		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains only %s/s from broker %d; check their disks and "+
-			"their network.%s", m.Add, printed.Bytes(last.gained), p.Leader, throttles)}
+		return diagnosis{problem: fmt.Sprintf("The new replica on broker %d is catching up at only %s/s with leader %d; check both "+
+			"brokers' disks and network.%s", m.Add, printed.Bytes(last.gained), p.Leader, throttles)}
 	}
 
 	if last.catchesUp {
@@ -218,7 +218,7 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	if m.Automatic && r.state.Rate == 0 {
 		command = fmt.Sprintf("yakt policy set %s=%dMiB", goals.MoveRate, mebibytes)
 	}
-	problem := fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `%s`.%s", m.Add, command, throttles)
+	problem := fmt.Sprintf("The replica on broker %d cannot catch up at this throttle rate; run `%s`.%s", m.Add, command, throttles)
 	return diagnosis{problem: problem, rateNeeded: rateNeeded}
 }
 
@@ -261,17 +261,17 @@ func (r *round) describeOtherThrottles(p partition, target int32) string {
 	if hasOwnRate {
 		all = append(all, fmt.Sprintf("its own %s of %s on broker %d", goals.RateConfig, ownRate, target))
 	} else if defaultRate != r.state.Throttle.Ours {
-		all = append(all, fmt.Sprintf("the %s of %s that somebody has set for all brokers", goals.RateConfig, defaultRate))
+		all = append(all, fmt.Sprintf("the %s of %s that is set for all brokers", goals.RateConfig, defaultRate))
 	}
 
 	if r.survey.ForeignThrottles > 0 {
-		all = append(all, "entries of others in "+goals.ListConfig+", whose replicas share the rate")
+		all = append(all, "entries in "+goals.ListConfig+" that the balancer did not add, whose replicas share the rate")
 	}
 
 	if len(all) == 0 {
 		return ""
 	}
-	return " These throttles apply; delete those that are left over: " + strings.Join(all, "; ") + "."
+	return " These throttles also apply; delete any that are no longer needed: " + strings.Join(all, "; ") + "."
 }
 
 // leaderThrottle returns the rate at which the leader of a partition sends it to new replicas, or "" without a limit.

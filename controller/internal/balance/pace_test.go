@@ -40,7 +40,7 @@ func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
 		w.topic("orders", mib, []int32{1})
 		w.slow[2], w.shy = -1, shy
 		w.store(add(drain(1)))
-		w.wantBlocked("orders", "broker 2 gains nothing from broker 1")
+		w.wantBlocked("orders", "broker 2 is not catching up with leader 1")
 		if w.pass(5 * time.Minute); w.progress().RateNeeded > 0 || w.progress().State != query.GoalsBlocked {
 			t.Errorf("the progress is %+v", w.progress())
 		}
@@ -59,7 +59,7 @@ func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 		}
 		w.pass(3 * time.Minute)
 		if p := w.progress(); !strings.Contains(p.Running[0].Problem, leaderRate+" of 51200 on broker 1") ||
-			!strings.Contains(p.Running[0].Problem, "gains only 50") || p.RateNeeded > 0 || (p.State == query.GoalsBlocked) != (inflow > 0) {
+			!strings.Contains(p.Running[0].Problem, "catching up at only 50") || p.RateNeeded > 0 || (p.State == query.GoalsBlocked) != (inflow > 0) {
 			t.Errorf("the progress is %+v", p)
 		}
 		w.setConfig(image.ConfigTopic, "orders", leaderList, nil)

@@ -122,8 +122,8 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 	harness.Slow(t)
 	pause := func(on bool) func(*world) { return func(w *world) { w.store(query.GoalChange{Pause: &on}) } }
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
-		"broker 4 has replicas and does not serve": {func(w *world) { w.kill(4) }, func(w *world) { w.revive(4) }},
-		"broker 5 has replicas and does not serve": {
+		"broker 4 has replicas and is unavailable": {func(w *world) { w.kill(4) }, func(w *world) { w.revive(4) }},
+		"broker 5 has replicas and is unavailable": {
 			func(w *world) { w.conditions[5] = query.Silent }, func(w *world) { delete(w.conditions, 5) },
 		},
 		"broker 5 has replicas but is not registered": {
@@ -132,10 +132,10 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 		},
 		"2 voters":               {func(w *world) { w.absentVoters = 2 }, func(w *world) { w.absentVoters = 1 }},
 		"controller 9":           {func(w *world) { w.outdated = []int32{9} }, func(w *world) { w.outdated = nil }},
-		"need to know the disks": {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
+		"need the brokers' disk usage": {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
 		"has room":               {func(w *world) { w.disks[4] = []int64{800 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
 		"yakt policy hold off":   {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=off") }},
-		"holds automatic moves":  {func(w *world) { w.set("hold=11m") }, func(*world) {}},
+		"maintenance window":  {func(w *world) { w.set("hold=11m") }, func(*world) {}},
 		"yakt goals --resume":    {pause(true), pause(false)},
 		"a restore":              {func(w *world) { w.restore() }, pause(false)},
 	} {
@@ -266,9 +266,9 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 	}
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
 		"has room below 80 %":                      {full(290 * mib), full(0)},
-		"broker 2 has replicas and does not serve": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
+		"broker 2 has replicas and is unavailable": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
-		"need to know the disks":                   {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
+		"need the brokers' disk usage":                   {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
 		"a restore": {
 			func(w *world) { w.restore() }, func(w *world) { w.store(query.GoalChange{Pause: new(false)}) },
 		},
@@ -374,7 +374,7 @@ func TestReliefLeavesADiskThatOtherFilesFill(t *testing.T) {
 	w.disks[1], w.otherFiles[1] = []int64{1000 * mib, 1000 * mib}, 950*mib
 	w.topic("orders", 50*mib, []int32{1}, []int32{1})
 	w.set("relieve.above=85%")
-	w.wantRest(5*time.Minute, "Other files")
+	w.wantRest(5*time.Minute, "files other than")
 }
 
 func TestReliefAndRebalanceDoNotFight(t *testing.T) {

@@ -109,7 +109,7 @@ func TestReliefLeavesPartitionsThatNeedTheirLaggingFollower(t *testing.T) {
 	w.setConfig(image.ConfigTopic, "orders", "min.insync.replicas", new("2"))
 	w.fallBehind("orders", 2)
 	w.set("relieve.above=85%")
-	w.wantRest(5*time.Minute, "fewer replicas in sync")
+	w.wantRest(5*time.Minute, "fewer in-sync replicas")
 	delete(w.slow, 2)
 	w.relieve()
 }
@@ -138,7 +138,7 @@ func TestStuckMoveIsMadeElsewhereAndHoldsUpNoOtherDisk(t *testing.T) {
 	w.slow[3] = -1 // The emptiest broker copies nothing.
 	w.set("relieve.above=85%")
 
-	w.within(2*time.Minute, "a warning", func() bool { return w.warns("gains nothing") })
+	w.within(2*time.Minute, "a warning", func() bool { return w.warns("is not catching up") })
 	w.within(8*time.Minute, "both disks are relieved", func() bool { return w.fill(1) < 85 && w.fill(4) < 85 })
 	w.finish()
 }
@@ -155,7 +155,7 @@ func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
 			limit = 20 * time.Minute
 		}
 		w.set("relieve.above=85%")
-		w.within(2*time.Minute, "a warning", func() bool { return w.warns("gains only") })
+		w.within(2*time.Minute, "a warning", func() bool { return w.warns("catching up at only") })
 		w.within(limit, "the relief", func() bool { return w.moves() == 1 })
 	}
 }
@@ -241,7 +241,7 @@ func TestNoDiskFillsUnderASteadyProducer(t *testing.T) {
 func TestReliefAsksForTheMinimumInTheBrokersFiles(t *testing.T) {
 	for reason, ask := range map[string]func(context.Context, *image.Broker) (int, error){
 		"fewer replicas than its min.insync.replicas": func(context.Context, *image.Broker) (int, error) { return 2, nil },
-		"broker 1 does not tell it (denied)":          func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") },
+		"cannot be fetched from broker 1 (denied)":          func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") },
 	} {
 		w := crowded(t)
 		w.answerMinISR(ask)
@@ -316,8 +316,8 @@ func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
 	w.kill(1)
 	w.wantRest(4*time.Minute, "")
 	w.start(1)
-	w.wantRest(time.Minute, "pauses while a new process")
-	w.wantRest(time.Hour, "without serving")
+	w.wantRest(time.Minute, "paused while the broker is starting")
+	w.wantRest(time.Hour, "without becoming healthy")
 	w.kill(1)
 	w.wantRest(50*time.Second, "")
 

@@ -145,19 +145,19 @@ func (v *previewer) topicsToThrottle() []string {
 func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 	if !preview.Sized && v.survey.NeedsPlan(v.state) {
 		notes = append(notes,
-			fmt.Sprintf("The plan goes by counts, and disks are unchecked, because %s.", v.survey.Sizes.WhyIncomplete()))
+			fmt.Sprintf("The plan uses replica counts and does not check disk space, because %s.", v.survey.Sizes.WhyIncomplete()))
 	}
 
 	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
 	if v.offsetsErr != nil && changesPartitions {
-		notes = append(notes, fmt.Sprintf("Not all brokers tell where their logs end (%v). "+
-			"So a partition whose ISR has changed keeps its leader for a while, and records with acks=1 may still be lost.",
+		notes = append(notes, fmt.Sprintf("Some brokers' log end offsets are unavailable (%v). A partition whose ISR has changed "+
+			"therefore keeps its leader for a while, and records with acks=1 may still be lost.",
 			v.offsetsErr))
 	}
 
 	if v.state.Rebalance && v.survey.MovedLately && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
-		notes = append(notes, "Replicas have just moved, and this preview counts the old ones as used space, since brokers "+
-			"delete them only after a minute. Run the command again in a minute to see what the disks really allow.")
+		notes = append(notes, "Replicas have just moved, and this preview counts the old replicas as used space, because brokers delete "+
+			"them only after a minute. Run the command again in a minute for accurate disk usage.")
 	}
 	return notes
 }
@@ -178,15 +178,15 @@ func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
 		notes = append(notes, v.cluster.OutdatedVoterNote())
 	}
 	if v.state.Paused(v.cluster.Image) {
-		notes = append(notes, "The goals are paused, so nothing starts and new ones are refused before `yakt goals --resume`.")
+		notes = append(notes, "The goals are paused. No move starts and new goals are refused until you run `yakt goals --resume`.")
 	}
 	if v.plan.WaitReason != "" {
 		notes = append(notes, v.plan.WaitReason)
 	}
 
 	if len(v.plan.Later) > 0 {
-		notes = append(notes, "Some moves need the room that others free. Brokers delete an old replica only after a minute, "+
-			"so this takes longer than expected. A plan for Kafka's tool leaves those moves out.")
+		notes = append(notes, "Some moves need disk space that other moves free. Brokers delete an old replica only after a minute, so "+
+			"this takes longer than expected. A plan for kafka-reassign-partitions omits these moves.")
 	}
 
 	// The note advises to drain the missing broker, so it is left out if that is a goal already.
@@ -216,12 +216,14 @@ func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
 	for _, load := range preview.Brokers {
 		if v.state.Demote[load.Broker] && load.Goal.Leaders > 0 {
 			notes = append(notes,
-				fmt.Sprintf("Broker %d still leads where only demoted brokers are in sync (%d in all).", load.Broker, load.Goal.Leaders))
+				fmt.Sprintf("Broker %d still leads partitions whose in-sync replicas are all on demoted brokers (%d in total).",
+					load.Broker, load.Goal.Leaders))
 		}
 	}
 	if v.survey.ForeignReassignments > 0 {
 		notes = append(notes,
-			fmt.Sprintf("Reassignments of others count as done, and are left alone (%d now).", v.survey.ForeignReassignments))
+			fmt.Sprintf("Reassignments that other tools started are treated as finished, and are not changed (%d running).",
+				v.survey.ForeignReassignments))
 	}
 	return notes
 }
@@ -229,15 +231,15 @@ func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
 // notesOnThrottles warns of the throttles of others that can slow the moves down. slowedTopics is the result of addTasks.
 func (v *previewer) notesOnThrottles(slowedTopics []string) (notes []string) {
 	if topics := v.cluster.TopicsThrottledByOthers(v.state); len(topics) > 0 {
-		notes = append(notes, fmt.Sprintf("The rate also applies to the replicas that %s names in these topics: %s. "+
-			"Their traffic can starve the moves, so delete lists that are left over.", goals.ListConfig, workplan.JoinFirst(topics)))
+		notes = append(notes, fmt.Sprintf("The rate also applies to the replicas that %s lists in these topics: %s. Their traffic can "+
+			"starve the moves, so delete any list that is no longer needed.", goals.ListConfig, workplan.JoinFirst(topics)))
 	}
 	if len(slowedTopics) > 0 {
-		notes = append(notes, fmt.Sprintf("The leaders of these topics send only at their %s, so the moves can take much longer: %s. "+
-			"Delete their %s if it is left over.", leaderRate, workplan.JoinFirst(slowedTopics), leaderList))
+		notes = append(notes, fmt.Sprintf("The leaders of these topics are throttled to their %s, so the moves can take much longer: %s. "+
+			"Delete their %s if it is no longer needed.", leaderRate, workplan.JoinFirst(slowedTopics), leaderList))
 	}
 	if brokers := brokersWithOwnRate(v.cluster.Image); len(brokers) > 0 {
-		notes = append(notes, fmt.Sprintf("These brokers have their own %s, which wins over the rate: %s.",
+		notes = append(notes, fmt.Sprintf("These brokers have their own %s, which overrides the rate: %s.",
 			goals.RateConfig, workplan.JoinFirst(brokers)))
 	}
 	return notes
@@ -263,7 +265,8 @@ func (v *previewer) noteOnCrampedDisks() string {
 	for _, id := range v.plan.Cramped {
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
-	return fmt.Sprintf("The cluster stays uneven, because these brokers lack the room for an equal share below the disk limit of %d %%: %s.",
+	return fmt.Sprintf("The cluster stays uneven, because these brokers have too little space for an equal share below the disk limit of "+
+		"%d %%: %s.",
 		v.state.DiskLimit(), workplan.JoinFirst(ids))
 }
 
@@ -283,14 +286,14 @@ func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
 		return ""
 	}
 
-	return fmt.Sprintf("The bytes stay uneven, with %s on broker %d and %s on broker %d, because %s.",
+	return fmt.Sprintf("Disk usage stays uneven, with %s on broker %d and %s on broker %d, because %s.",
 		printed.Bytes(fullest.Goal.Bytes), fullest.Broker, printed.Bytes(emptiest.Goal.Bytes), emptiest.Broker,
 		v.causeOfGap(fullest, emptiest))
 }
 
 // causeOfGap returns the most likely reason why a rebalance brings two brokers no closer, as a part of a sentence.
 func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
-	const noSwap = "no swap of two replicas that keeps the counts even comes much closer"
+	const noSwap = "no swap of two replicas improves it much while keeping the replica counts even"
 	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
 	switch {
 	case emptiestBroker.Cordoned():

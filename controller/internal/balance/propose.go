@@ -78,7 +78,7 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, sizes, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
-		preview.Notes = append(preview.Notes, fmt.Sprintf("This replaces the stored `%s`, with its limits.", replaced))
+		preview.Notes = append(preview.Notes, fmt.Sprintf("This replaces the stored `%s`, including its limits.", replaced))
 	}
 
 	if refusal := checkPossible(&c, s, change, work); refusal != nil {
@@ -129,7 +129,7 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 	}
 
 	first := impossible.First[0]
-	refusal := refuse(kerr.PolicyViolation, "The goal is impossible for partition %s-%d (%d in all). %s",
+	refusal := refuse(kerr.PolicyViolation, "The goal is impossible for partition %s-%d (%d in total). %s",
 		first.Topic, first.Partition, impossible.Count, first.Reason)
 	drains := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalDrain })
 	if drains && !change.Partial && len(work.Tasks) > 0 {
@@ -152,8 +152,8 @@ func checkFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) *plan
 			lowest = min(lowest, c.MinISROf(t, sizes, b.ID).Needed)
 		}
 		if g.Replicas < lowest {
-			return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, "+
-				"its min.insync.replicas; ask for more, or lower that config first.", t.Name, lowest)
+			return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, its min.insync.replicas; "+
+				"choose a higher factor, or lower that config first.", t.Name, lowest)
 		}
 	}
 	return nil
@@ -197,13 +197,15 @@ func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor in
 	minimum := c.MinISROf(t, sizes, slices.Sorted(maps.Keys(brokers))...)
 	switch {
 	case factor < minimum.Needed:
-		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that.",
+		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that "+
+			"config.",
 			minimum.Needed)
 	case !minimum.Known:
-		return fmt.Sprintf("The factor may fall below min.insync.replicas, which is only in the brokers' files, and %s.",
+		return fmt.Sprintf("The replication factor may fall below min.insync.replicas, which is set only in the brokers' static config, "+
+			"and %s.",
 			sizes.WhyNoMinISR(minimum.UnknownAt))
 	case factor == minimum.Needed && factor > 1:
-		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it then takes no writes with acks=all while any replica is down.",
+		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it will reject writes with acks=all while any replica is down.",
 			minimum.Needed)
 	}
 	return ""
@@ -217,9 +219,8 @@ func checkStalls(s goals.State, change query.GoalChange, stalling query.NamedPar
 	}
 
 	first := stalling.First[0]
-	return refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its "+
-		"min.insync.replicas, so it takes no writes with acks=all while it moves (%d in all); "+
-		"lower that config, or add --accept-stalls.",
+	return refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its min.insync.replicas, so it rejects writes with "+
+		"acks=all while it moves (%d in total); lower that config, or add --accept-stalls.",
 		first.Topic, first.Partition, stalling.Count)
 }
 

@@ -100,7 +100,7 @@ func (r *round) endReachedRebalance() {
 		// A partition is in too few racks, or misses another goal, because disks are full. The progress names it.
 	case r.survey.ForeignReassignments > 0:
 		// The plan could not move those partitions.
-		r.progress.Reason = "The rebalance ends when the reassignments of others have ended."
+		r.progress.Reason = "The rebalance ends when the reassignments that other tools started have finished."
 	default:
 		r.step.After.Rebalance = false
 	}

@@ -20,8 +20,7 @@ import (
 // longestThrottleEntry is the length that a throttled replica may add to a topic's list.
 const longestThrottleEntry = len(",2147483647:2147483647")
 
-const stallReason = "It has fewer replicas than its min.insync.replicas, " +
-	"so it takes no writes with acks=all while it moves."
+const stallReason = "It has fewer replicas than its min.insync.replicas, so it rejects writes with acks=all while it moves."
 
 // task is a task of the plan, or of a policy.
 type task struct {
@@ -168,7 +167,7 @@ func (r *round) decideStep(p partition, m goals.Move, replicas []int32, announce
 	// recovery only when its ISR next changes.
 	if !r.cluster.Serves(p.Leader) {
 		command := shell.Command("why", []string{p.topic.Name})
-		return block("It has no leader that serves; start the brokers that `" + command + "` names.")
+		return block("It has no healthy leader; start the brokers that `" + command + "` lists.")
 	}
 
 	if m.Add == goals.None {
@@ -205,7 +204,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 		}
 	}
 	if len(remaining) < r.cluster.MinISROf(p.topic, r.sizes, remaining...).Needed {
-		return "It would have fewer replicas than its min.insync.replicas; lower that first."
+		return "It would have fewer replicas than its min.insync.replicas; lower that config first."
 	}
 	return ""
 }
@@ -252,7 +251,7 @@ func (r *round) awaitSharedDisk(target int32) action {
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
 func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move) string {
 	if !r.cluster.Serves(m.Add) {
-		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
+		return fmt.Sprintf("The target broker %d is unavailable.", m.Add)
 	}
 
 	// Only an operator may stop a partition's writes, and the consent for another goal does not extend to a policy.
@@ -275,7 +274,7 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 	// The writer starts no move whose replica is not in the topic's list.
 	isListed := announced != nil && announced.Listed
 	if !isListed && r.throttleListIsFull(p.topic) {
-		return "The topic's " + goals.ListConfig + " is full; delete the entries that are left over."
+		return "The topic's " + goals.ListConfig + " is full; delete the entries that are no longer needed."
 	}
 
 	// The bytes of an announced move are already among the incoming ones.
@@ -301,7 +300,8 @@ func (r *round) throttleListIsFull(t *image.Topic) bool {
 
 // noSizesReason says that goals wait because the sizes that their preview had are missing.
 func noSizesReason(sizes *brokerinfo.Sizes) string {
-	return fmt.Sprintf("The goals were set with sizes, but %s. To go on by counts, run `yakt goals --resume`.",
+	return fmt.Sprintf("The goals were planned with partition sizes, but %s. To continue with replica counts only, run `yakt goals "+
+		"--resume`.",
 		sizes.WhyIncomplete())
 }
 

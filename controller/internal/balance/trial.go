@@ -50,7 +50,7 @@ func (b *Balancer) Try(
 	}
 	if lost := countLeaderless(copied.Image) - countLeaderless(c.Image); lost > 0 {
 		notes = append(notes,
-			fmt.Sprintf("Partitions would go offline (%d in all); `yakt can-stop` with the same brokers names them.", lost))
+			fmt.Sprintf("Partitions would go offline (%d in total); `yakt can-stop` with the same brokers lists them.", lost))
 	}
 	if !sizes.Complete() {
 		notes = append(notes, fmt.Sprintf("No policy moves anything, because %s.", sizes.WhyIncomplete()))

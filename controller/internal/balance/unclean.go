@@ -232,15 +232,15 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 
 	// A broker that has only frozen looks like one that is gone. It would cut its whole log to match an empty one.
 	if p.hasOnlyEmptyNewDisks() && len(p.outOfReach) > 0 {
-		choice.Objection = fmt.Sprintf("Only empty replicas on new disks run, so all records would be lost; "+
-			"bring back broker %d, or add --broker %d to give them up.", p.outOfReach[0], p.candidates[0].broker)
+		choice.Objection = fmt.Sprintf("The only running replicas are empty ones on new disks, so all records would be lost; bring back "+
+			"broker %d, or add --broker %d to accept the loss.", p.outOfReach[0], p.candidates[0].broker)
 	}
 
 	// The second best log does not win just because the best one cannot lead yet.
 	best, found := p.candidateOn(choice.Leader)
 	if found && !best.canLead() {
-		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it serves, "+
-			"or choose another one with --broker.", best.broker, best.obstacle)
+		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it is healthy, or choose another broker "+
+			"with --broker.", best.broker, best.obstacle)
 	}
 	return choice, why
 }
@@ -256,13 +256,13 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	chosen, runs := p.candidateOn(named)
 	switch {
 	case !runs:
-		choice.Objection = fmt.Sprintf("Broker %d has no replica of the partition that runs.", named)
+		choice.Objection = fmt.Sprintf("Broker %d has no running replica of the partition.", named)
 		return choice, ""
 	case !chosen.canLead():
 		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)
 		return choice, ""
 	case choice.Leader != goals.None && choice.Leader != named:
-		why = fmt.Sprintf("Without your choice, broker %d would lead.", choice.Leader)
+		why = fmt.Sprintf("Without --broker, broker %d would lead.", choice.Leader)
 	}
 
 	choice.Leader = named
@@ -288,8 +288,8 @@ func (p offlinePartition) whyIncomparable() string {
 		switch {
 		case c.known():
 		case !c.canLead():
-			return fmt.Sprintf("Broker %d %s, and its log is unknown; try again once it serves, "+
-				"or choose another one with --broker.", c.broker, c.obstacle)
+			return fmt.Sprintf("Broker %d %s, and its log is unknown; try again once it is healthy, or choose another broker with "+
+				"--broker.", c.broker, c.obstacle)
 		case someAnswer || !c.end.Unreachable:
 			return fmt.Sprintf("The log of broker %d is unknown, and may have more records than the others; "+
 				"try again, or choose a leader with --broker.", c.broker)
@@ -344,15 +344,15 @@ func hasForked(p *image.Partition, c candidate, all []candidate) bool {
 // likeliestLog chooses among logs of which each may be the best, as when the controller may not read the topic. best is
 // the one for which most is proved.
 func likeliestLog(p *image.Partition, all []candidate, best candidate) (broker int32, why string) {
-	const cause = "The epochs of the logs cannot be told"
+	const cause = "The logs' leader epochs are unknown"
 	if !slices.ContainsFunc(all, func(c candidate) bool { return suggestsLaterEpoch(p, c, best) }) {
-		return best.broker, cause + ", so the longest with the latest known epoch is preferred; --broker chooses another."
+		return best.broker, cause + ", so the longest log with the latest known epoch is preferred; --broker chooses another."
 	}
 	if last, found := lastKnownLeader(p, all); found {
 		return last, cause + ", so the last known leader is preferred; --broker chooses another."
 	}
 	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
-	return longest.broker, cause + ", so the longest is preferred; --broker chooses another."
+	return longest.broker, cause + ", so the longest log is preferred; --broker chooses another."
 }
 
 // suggestsLaterEpoch reports whether there is a sign that a log goes on in a later epoch than its newest record has.

@@ -165,19 +165,19 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 			logs: logs{logOf(61, 60, 4), logOf(100, 99, 3), staleLog}, want: 2,
 		},
 		"a timestamp from the future": {
-			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: 2, says: "cannot be told",
+			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: 2, says: "epochs are unknown",
 		},
 		"that, and an empty leader": {
 			logs: logs{logOf(10, 5, 0), emptyLog, logOf(1000, 5, 0)}, want: 3, says: "longest",
 		},
 		"the last leader's rest is unknown": {
-			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: 2, says: "cannot be told",
+			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: 2, says: "epochs are unknown",
 		},
 		"the last leader has probably lost its tail": {
 			logs: logs{staleLog, logOf(900, 890, 6), logOf(1000, 990, 6)}, want: 3, says: "offset 900 in epoch 6 or later",
 		},
 		"a later epoch probably beats length": {
-			logs: logs{logOf(5000, 4990, 0), emptyLog, logOf(20, 15, 4)}, want: 3, says: "cannot be told",
+			logs: logs{logOf(5000, 4990, 0), emptyLog, logOf(20, 15, 4)}, want: 3, says: "epochs are unknown",
 		},
 		"a timestamp from the future hides the epoch of the longest": {
 			logs: logs{logOf(5000, 15, 2), emptyLog, logOf(20, 19, 4)}, want: 1, says: "longest",
@@ -198,7 +198,7 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 			logs: logs{staleLog, completeLog, emptyLog}, named: 1, want: 1, says: "broker 2 would",
 		},
 		"a broker without a replica": {
-			logs: logs{staleLog, completeLog, emptyLog}, named: 5, want: -1, says: "no replica",
+			logs: logs{staleLog, completeLog, emptyLog}, named: 5, want: -1, says: "no running replica",
 		},
 	})
 }

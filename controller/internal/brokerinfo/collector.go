@@ -46,7 +46,7 @@ type Client interface {
 }
 
 // ErrNotAsked is the error of a question for offsets that was not sent.
-var ErrNotAsked = errors.New("this controller asks no brokers")
+var ErrNotAsked = errors.New("this controller has no connection to the brokers")
 
 // Runner runs the questions that their caller need not wait for.
 type Runner interface {

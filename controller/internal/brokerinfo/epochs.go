@@ -58,7 +58,7 @@ func (q *inquiry) searchEpochs() {
 		for _, l := range searching {
 			switch response := responses[l.at]; {
 			case err != nil:
-				l.failure = fmt.Errorf("broker %d does not tell its epochs: %w", q.Broker, err)
+				l.failure = fmt.Errorf("cannot fetch the leader epochs of broker %d: %w", q.Broker, err)
 				l.search.abandoned = true
 			case response == nil:
 				l.failure = leftOutError(q.Broker)

@@ -93,8 +93,8 @@ func (c *Collector) CheckAccess(img *image.Image, broker int32, partition goals.
 	answer := q.answers[0]
 	if answer.Err == nil && q.refusesFetch(q.Subjects[0]) {
 		answer.Refused = true
-		answer.Err = fmt.Errorf("broker %d refuses Fetch, so the epochs of its logs may stay in doubt; "+
-			"allow Read on all topics for the user in yakt.broker.client.config", broker)
+		answer.Err = fmt.Errorf("broker %d refuses Fetch, so the leader epochs of its logs may remain unknown; allow Read on all topics "+
+			"for the user in yakt.broker.client.config", broker)
 	}
 	return answer, nil
 }
@@ -254,7 +254,7 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 	defer cancel()
 	resp, err := q.collector.sendListOffsets(ctx, q.Image, q.Broker, offsetsRequest(what, subjects))
 	if err != nil {
-		return nil, fmt.Errorf("broker %d does not tell its offsets: %w", q.Broker, err)
+		return nil, fmt.Errorf("cannot fetch the offsets of broker %d: %w", q.Broker, err)
 	}
 	return readResponse(q.Broker, what, subjects, resp, Position{Err: leftOutError(q.Broker)}), nil
 }

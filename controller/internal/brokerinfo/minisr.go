@@ -166,7 +166,7 @@ func (s *Sizes) MinISR(broker int32, assumed int) (value int, known bool) {
 // WhyNoMinISR says why the result of MinISR is a guess, as a part of a sentence.
 func (s *Sizes) WhyNoMinISR(broker int32) string {
 	if err := s.minISRs[broker].err; err != nil {
-		return fmt.Sprintf("broker %d does not tell it (%v)", broker, err)
+		return fmt.Sprintf("it cannot be fetched from broker %d (%v)", broker, err)
 	}
-	return fmt.Sprintf("broker %d has not been asked for it", broker)
+	return fmt.Sprintf("it has not been fetched from broker %d yet", broker)
 }

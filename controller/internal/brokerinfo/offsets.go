@@ -185,7 +185,7 @@ func failedPosition(broker int32, code int16) Position {
 
 // leftOutError returns the error for a log that a response lacks.
 func leftOutError(broker int32) error {
-	return fmt.Errorf("broker %d leaves the partition out of its answer", broker)
+	return fmt.Errorf("broker %d omits the partition from its response", broker)
 }
 
 // EndBackoff lets the next question reach the brokers of some logs, even if they have just failed to answer.
@@ -229,7 +229,7 @@ func (c *Collector) listOffsets(
 	timedOut := ctx.Err() != nil
 	unreachable := failedBefore || !timedOut
 
-	failure := offsetFailure{err: fmt.Errorf("broker %d does not tell its offsets: %w", broker, err)}
+	failure := offsetFailure{err: fmt.Errorf("cannot fetch the offsets of broker %d: %w", broker, err)}
 	if unreachable {
 		failure.retryAt = now.Add(offsetsBackoff)
 	}

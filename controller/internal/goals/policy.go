@@ -115,7 +115,7 @@ func ParsePolicy(name, text string) (Policy, int64, error) {
 	definition := definitions[p]
 	value, err := definition.unit.parse(text)
 	if err != nil || value < definition.least || value > definition.most {
-		return 0, 0, fmt.Errorf("%.40q is no value for %s; use one from %s to %s, such as %s, or off",
+		return 0, 0, fmt.Errorf("%.40q is not a valid value for %s; use a value from %s to %s, such as %s, or off",
 			text, p, p.Text(definition.least), p.Text(definition.most), definition.unit.example)
 	}
 	return p, value, nil

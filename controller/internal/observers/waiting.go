@@ -188,12 +188,12 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 		return
 	}
 
-	s.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
+	s.logger.Error("broker's metadata log is ahead of the quorum's; it keeps serving clients, but gets no metadata updates",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
-		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
-			"or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, \"Brokers that know lost metadata\")",
-		"otherwise", "give up those records: stop all such brokers together, "+
-			"on each move __cluster_metadata-0 out of its log directory and keep it, and start them again")
+		"step", "keep the broker running, and restore from a newer log: the directory of another old controller, or a copy of this "+
+			"broker's __cluster_metadata-0 (docs/recovery.md, \"Brokers that know lost metadata\")",
+		"otherwise", "discard the broker's newer records: stop all affected brokers together, on each move __cluster_metadata-0 out of "+
+			"its log directory and keep it, and start them again")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has

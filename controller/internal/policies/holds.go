@@ -26,7 +26,7 @@ func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Survey, source
 		return whyNoRelief(c, s, v), true
 	}
 	if !isDead(c, source) {
-		return fmt.Sprintf("The repair starts no further move while a new process of broker %d runs.", source), false
+		return fmt.Sprintf("The repair starts no new move while a restarted process of broker %d is running.", source), false
 	}
 	return whyNoAutomaticMove(c, s, source, v), true
 }
@@ -71,16 +71,16 @@ func whySizesAreUnfit(v *workplan.Survey) string {
 	if v.Sizes.Complete() {
 		return ""
 	}
-	return fmt.Sprintf("Automatic moves need to know the disks, but %s.", v.Sizes.WhyIncomplete())
+	return fmt.Sprintf("Automatic moves need the brokers' disk usage, but %s.", v.Sizes.WhyIncomplete())
 }
 
 // whyOperatorHolds checks that the policies are neither paused nor held off.
 func whyOperatorHolds(c *workplan.Cluster, s goals.State) string {
 	if s.PoliciesPaused(c.Image) {
-		return "Automatic moves wait for `yakt goals --resume`, as after a pause, a restore or a migration."
+		return "Automatic moves are paused, as after a restore or a migration; run `yakt goals --resume`."
 	}
 	if left := s.Policies.HoldLeft(c.Now); left > 0 {
-		return fmt.Sprintf("An operator holds automatic moves off for another %s; `yakt policy hold off` ends that.",
+		return fmt.Sprintf("A maintenance window blocks automatic moves for another %s; to end it, run `yakt policy hold off`.",
 			printed.Roughly(int64(left/time.Second)))
 	}
 	return ""
@@ -92,7 +92,7 @@ func whyQuorumIsUnfit(c *workplan.Cluster) string {
 		return c.OutdatedVoterNote()
 	}
 	if c.AbsentVoters > maxAbsentVoters {
-		return fmt.Sprintf("Automatic moves wait while %d voters do not follow the active controller.", c.AbsentVoters)
+		return fmt.Sprintf("Automatic moves wait while %d voters are not following the active controller.", c.AbsentVoters)
 	}
 	return ""
 }
@@ -111,8 +111,8 @@ func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Survey) str
 	for b := range c.Image.Brokers() {
 		replicas, _ := c.Image.NumReplicas(b.ID)
 		if replicas > 0 && b.ID != dead && !c.Serves(b.ID) {
-			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and does not serve; "+
-				"start it, or move or delete its partitions.", b.ID)
+			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and is unavailable; start it, or move or delete its "+
+				"partitions.", b.ID)
 		}
 	}
 	return ""

@@ -34,7 +34,7 @@ const (
 	marginToForget = goals.ReliefMargin / 2
 )
 
-const deletionReason = "It waits until the broker has deleted the replicas that it no longer has."
+const deletionReason = "Disk balancing waits until the broker has deleted the replicas that were moved away."
 
 // waitKind says what is expected to bring a full disk below the threshold without a further relief.
 type waitKind int8
@@ -200,7 +200,7 @@ func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) qu
 		return wait
 	}
 	if runs && running.Dir != disk.path && p.Work.hasTaskOff(disk.broker) {
-		intent.Reason = "It waits until the relief of another of its log directories has started its last move."
+		intent.Reason = "Disk balancing waits until the last move off another of the broker's log directories has started."
 		return intent
 	}
 	if wait := p.judgeLastRelief(disk); wait.Reason != "" {
@@ -251,11 +251,11 @@ func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64,
 		if disk.dir.Percent() >= critical {
 			return expected.lasting + expected.leaving, wait
 		}
-		wait = heldBack(wait, fmt.Sprintf("For %s it has waited for reassignments that are moving %s off the disk; check their "+
-			"throttle, or cancel them. At %d %% it moves other replicas.",
+		wait = heldBack(wait, fmt.Sprintf("For %s disk balancing has waited for reassignments that are moving %s off the disk; check "+
+			"their throttle, or cancel them. At %d %% it moves other replicas.",
 			printed.Roughly(int64(waited/time.Second)), printed.Bytes(expected.leaving), critical))
 	case kind == waitsForMoves:
-		wait.Reason = fmt.Sprintf("It waits for reassignments that are moving %s off the disk.", printed.Bytes(expected.leaving))
+		wait.Reason = fmt.Sprintf("Disk balancing waits for reassignments that are moving %s off the disk.", printed.Bytes(expected.leaving))
 	}
 	return expected.lasting, wait
 }
@@ -313,8 +313,8 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 }
 
 func (p *pass) futileReason() string {
-	return fmt.Sprintf("The last relief has freed too little space. The broker may share its file system with others, "+
-		"or delete late (log.segment.delete.delay.ms). To try again at once, run `yakt policy set %s=%s`.",
+	return fmt.Sprintf("The last round of disk balancing freed too little space. The broker may share its file system with others, or "+
+		"delete late (log.segment.delete.delay.ms). To try again at once, run `yakt policy set %s=%s`.",
 		goals.RelieveAbove, goals.RelieveAbove.Text(int64(threshold(p.state))))
 }
 
@@ -325,10 +325,10 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 	}
 	obstacle := result.mainObstacle()
 	if obstacle == "" || disk.staying <= negligibleBytes(disk.dir) {
-		return "Other files than its replicas fill the disk; free some space."
+		return "The disk is filled by files other than the broker's replicas; free some space."
 	}
 	if result.skipsShared {
-		obstacle += " Brokers that report the same free space are left out, because they may share its file system."
+		obstacle += " Brokers that report the same free space are excluded, because they may share its file system."
 	}
 	return fmt.Sprintf("Its replicas cannot move. For %s of them, this applies to each partition: %s",
 		printed.Bytes(result.stayingFor[obstacle]), obstacle)

@@ -75,10 +75,10 @@ func (p *pass) considerRepair(intent query.Intent, count countdown) query.Intent
 
 	if !isDead(p.Cluster, broker) {
 		if count.starting > max(repairAfter(p.state), usualStartTime) {
-			return heldBack(intent, fmt.Sprintf("Broker %d has run for %s without serving, which pauses its repair; "+
+			return heldBack(intent, fmt.Sprintf("Broker %d has been running for %s without becoming healthy, which pauses its repair; "+
 				"read its log, and stop it if it will not recover.", broker, printed.Roughly(int64(count.starting/time.Second))))
 		}
-		intent.Reason = "The repair pauses while a new process of the broker starts."
+		intent.Reason = "The repair is paused while the broker is starting again."
 		return intent
 	}
 
@@ -114,7 +114,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 		return stuckPrefix + reason
 	}
 	if count, example := p.Work.obstaclesOf(broker); count > 0 {
-		return fmt.Sprintf("Some of its partitions cannot move (%d in all); `yakt goals` names them. One of them: %s", count, example)
+		return fmt.Sprintf("Some of its partitions cannot move (%d in total); `yakt goals` lists them. For example: %s", count, example)
 	}
 	return ""
 }

@@ -95,8 +95,8 @@ type Blocked struct {
 var reasonTexts = map[planner.Reason]string{
 	planner.NoBroker: "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor.",
 	planner.NoRack:   "It would be in fewer racks; add or start a broker in the rack that it leaves.",
-	planner.NoRoom:   "No broker that could take it has room; add one, free some space, or raise --disk-limit.",
-	planner.NoSource: "All its in-sync replicas are on brokers that do not serve, so nothing can be copied; `yakt status` says why.",
+	planner.NoRoom:   "No eligible broker has room for it; add a broker, free some space, or raise --disk-limit.",
+	planner.NoSource: "All its in-sync replicas are on unavailable brokers, so nothing can be copied; see `yakt status`.",
 }
 
 // Explain returns the text for a partition that is blocked for a reason.
@@ -212,7 +212,7 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 	// If a broker were left out that is only restarting, its share would have to move a second time.
 	for _, b := range slices.Backward(brokers) {
 		if !b.Live && !b.Drain {
-			return fmt.Sprintf("Evening out waits for broker %d, which does not serve; start it, or run `yakt drain %[1]d`.",
+			return fmt.Sprintf("The rebalance waits for broker %d, which is unavailable; start it, or run `yakt drain %[1]d`.",
 				b.ID)
 		}
 	}

@@ -56,8 +56,8 @@ func (c *Cluster) NumInRack(brokers []int32, rack string) (n int) {
 
 // RacklessNote says that a rebalance is impossible because of some brokers without a rack.
 func RacklessNote(ids []int32) string {
-	return fmt.Sprintf("A rebalance needs the rack of each broker, and these have none although others have one: %s. "+
-		"Set their broker.rack and restart them, or drain them.", joinFirstIDs(ids))
+	return fmt.Sprintf("A rebalance needs a rack on all brokers or on none, but these brokers have no rack: %s. Set their broker.rack "+
+		"and restart them, or drain them.", joinFirstIDs(ids))
 }
 
 // RackWarnings describes the tasks that spread a partition worse over the racks, or use a broker without one. It returns
@@ -88,12 +88,12 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 			fmt.Sprintf("A whole rack is drained, so %d of the partitions end up in fewer racks.", inFewerRacks))
 	}
 	if lessEven > 0 {
-		warnings = append(warnings, fmt.Sprintf("The replicas of %d of the partitions end up less evenly spread over the "+
-			"racks, such as %s. The loss of a rack then costs them more; add a broker to the smaller one.", lessEven, example))
+		warnings = append(warnings, fmt.Sprintf("The replicas of %d of the partitions end up less evenly spread over the racks, such as "+
+			"%s. A rack failure then takes more of their replicas offline; add a broker to the smaller rack.", lessEven, example))
 	}
 	if targets := c.racklessTargets(s, tasks); len(targets) > 0 {
-		warnings = append(warnings, fmt.Sprintf("These brokers have no rack, but get replicas that no other can take: %s. "+
-			"They may share a rack with the other replicas; set their broker.rack.", joinFirstIDs(targets)))
+		warnings = append(warnings, fmt.Sprintf("These brokers have no rack, but get replicas that no other broker can take: %s. They "+
+			"may share a rack with the other replicas; set their broker.rack.", joinFirstIDs(targets)))
 	}
 	return warnings
 }

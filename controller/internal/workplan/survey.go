@@ -163,7 +163,7 @@ func (v *Survey) noteForeignReassignment(t *image.Topic, id int32, mustChange bo
 	v.ForeignReassignments++
 	if mustChange {
 		v.BlockedTopics[t.ID] = true
-		AddNamed(&v.awaitsForeign, t, id, "Another reassignment runs; wait for it, or cancel it.")
+		AddNamed(&v.awaitsForeign, t, id, "Another reassignment is in progress; wait for it, or cancel it.")
 	}
 }
 
@@ -184,6 +184,6 @@ func (v *Survey) GoesBySizes(s goals.State) bool { return s.Planned.Sized && v.S
 
 // UnderReplicatedNote says that other moves wait until all partitions have their replicas in sync.
 func (v *Survey) UnderReplicatedNote() string {
-	return fmt.Sprintf("Only moves that restore a missing replica run while a partition lacks a replica in sync. "+
-		"That applies to %d now, for example on broker %d; wait for that broker, or drain it.", v.UnderReplicated, v.MissingBroker)
+	return fmt.Sprintf("Only moves that restore a missing replica run while partitions are under-replicated (%d now, for example on "+
+		"broker %d); wait for that broker, or drain it.", v.UnderReplicated, v.MissingBroker)
 }

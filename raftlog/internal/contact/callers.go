@@ -23,7 +23,7 @@ import (
 )
 
 // errSetAside is why a node that takes no part in its quorum has no raft connections, in either direction.
-var errSetAside = errors.New("the directory of this node is set aside")
+var errSetAside = errors.New("this node's directory is quarantined")
 
 // CheckCaller implements link.Guard. It returns why a node that has dialed this one may not speak raft with it.
 // While this node starts, it waits for Run.
@@ -94,7 +94,7 @@ func (m *Monitor) checkCallerWithMembers(ctx context.Context, caller link.Hello)
 			continue
 		}
 		if !sameAddress(result.response.addressOf(caller.From), caller.Address) {
-			return fmt.Errorf("node %d at %s has no such member at %s",
+			return fmt.Errorf("node %d at %s does not list this member at %s",
 				nodeID(result.hello.From), result.address, caller.Address)
 		}
 	}
@@ -141,8 +141,8 @@ func (m *Monitor) CheckCallee(callee link.Hello, address string) error {
 	// from that release shows that this node is at the address which the other one has for the member.
 	needsProtection := isOlderRelease(callee) && !m.record(callee.From).knowsOurAddress
 	if needsProtection && m.mayBeCopyOfClusterAt(address) {
-		return errors.New("it runs an older release, which cannot tell this node from a copy; " +
-			"waiting until it calls this node")
+		return errors.New("it runs an older release, which cannot distinguish this node from a clone; waiting until it connects to this " +
+			"node")
 	}
 
 	return checkAdvertises(callee, address)

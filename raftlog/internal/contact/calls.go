@@ -52,7 +52,7 @@ func (m *Monitor) callLoop(ctx context.Context, start func(func())) {
 		if !found {
 			delayBegan = time.Now()
 		} else if time.Since(delayBegan) > transferDelay {
-			m.config.Logger.Warn("raftlog: this leader is cut off or has a full disk; transferring leadership",
+			m.config.Logger.Warn("raftlog: this leader is cut off from other controllers or has a full disk; transferring leadership",
 				"to", string(successor))
 			_ = m.node.Transfer(successor) // After a failure, the loop tries again once the delay has passed.
 			delayBegan = time.Now()
@@ -145,7 +145,7 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 	}
 
 	if before.worksBothWays() && !after.worksBothWays() {
-		m.config.Logger.Warn("raftlog: calls between this node and a member fail",
+		m.config.Logger.Warn("raftlog: cannot communicate with another controller",
 			"node", string(id), "out", err, "in", after.inboundErr)
 	}
 

@@ -86,9 +86,9 @@ type logDifference struct {
 func (d logDifference) String() string {
 	switch {
 	case d.droppedIndex > 0:
-		return "a committed batch counts only there"
+		return "a batch that was committed there was dropped here"
 	case d.onlyExtents:
-		return "the committed entries end at other offsets"
+		return "the committed entries end at different offsets"
 	}
 	return fmt.Sprintf("the batches between offsets %d and %d differ", d.theirChecksum.From, d.theirChecksum.To)
 }
@@ -162,7 +162,7 @@ func (m *Monitor) setAsideIfMajorityDiffers(ctx context.Context, req request) {
 		agreeing := append(votersByDifference[*difference], nodeID(member.ID))
 		votersByDifference[*difference] = agreeing
 		if len(agreeing) == majority {
-			m.node.SetAside(fmt.Sprintf("its committed log is not that of the controllers %v: %v", agreeing, difference))
+			m.node.SetAside(fmt.Sprintf("its committed log has diverged from that of the controllers %v: %v", agreeing, difference))
 		}
 	}
 }
@@ -245,5 +245,5 @@ func leaderLacksEntries(id raft.ServerID, theirs, own NodeState) bool {
 
 // LeaderLacksChanges returns the reason for setting aside a node whose committed entries the leader of a term lacks.
 func LeaderLacksChanges(term uint64) string {
-	return fmt.Sprintf("the leader of epoch %d lacks changes that are committed here", term)
+	return fmt.Sprintf("the leader of epoch %d is missing changes that are committed on this node", term)
 }

@@ -63,7 +63,7 @@ func (m *Monitor) admitProcess(ctx context.Context, caller link.Hello) error {
 		case isOtherProcess && r.processIsAlive():
 			// The address cannot be called, so nothing shows which of the two runs there. A member still has only
 			// one process at a time: the one that was there first.
-			err = errors.New("another process with its ids was running a moment ago")
+			err = errors.New("another process with the same node id and directory id was running a moment ago")
 		default:
 			r.noteProcess(caller.Process)
 		}
@@ -135,8 +135,8 @@ func (m *Monitor) setAsideIfProvenDuplicate() {
 		return
 	}
 
-	verdict := fmt.Sprintf(phrases.CopyVerdict+"the controllers %v reach another process with its ids at %s. "+
-		"A copy needs addresses of its own", witnesses, m.config.Address)
+	verdict := fmt.Sprintf(phrases.CopyVerdict+"the controllers %v reach another process with the same ids at %s. A clone needs its own "+
+		"addresses", witnesses, m.config.Address)
 	m.node.SetAside(verdict)
 }
 

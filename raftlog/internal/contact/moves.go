@@ -53,7 +53,7 @@ type copyError struct{ why string }
 func (e copyError) Error() string { return e.why }
 
 // errUnlisted refuses a mover for which there is no evidence either way.
-var errUnlisted = errors.New("it could be a copy of that node's directory, and the settings do not name this address")
+var errUnlisted = errors.New("it could be a clone of that node's directory, and the settings do not list this address")
 
 // A move is a change of a member's address that this node has to decide, with the evidence about it.
 type move struct {
@@ -117,7 +117,7 @@ func (m *Monitor) checkAddressChangeAsFollower(
 	if leaderIsOlder && m.isOtherSpelling(ctx, own, id, address) {
 		return nil
 	}
-	return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeID(id), address)
+	return fmt.Errorf("node %d is not known at %s, and only the leader can confirm a new address", nodeID(id), address)
 }
 
 // checkAddressChange calls the member's old and new address, and returns nil if the member may move. It is for a node
@@ -190,7 +190,7 @@ func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 	// lacks committed changes, so not even an operator can admit it. This protects only as far as this node knows
 	// those entries: it must lead, and the member must have answered it in this term.
 	if mv.mover.LastIndex < mv.acknowledged {
-		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
+		return copyError{fmt.Sprintf("it is missing entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
 	}
 
 	// The operator's word needs no equal term, unlike leaderVouches. So a copy that has grown in another cluster can

@@ -28,13 +28,13 @@ func (m *Monitor) Readmit(ctx context.Context) error {
 		return nil
 	}
 	if !IsCopyVerdict(verdict) {
-		return fmt.Errorf("it was not taken for a copy, but set aside because %s", verdict)
+		return fmt.Errorf("it was not quarantined as a clone, but because %s", verdict)
 	}
 
 	// A node keeps only its first verdict, so a log that differs has not led to another one. If this node took part
 	// again, the leader would overwrite that log before the next comparison.
 	if len(m.Standing().Differing) > 0 {
-		return errors.New("its committed log differs from that of another controller")
+		return errors.New("its committed log has diverged from another controller's")
 	}
 	if err := m.checkIsTheMember(ctx); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (m *Monitor) checkIsTheMember(ctx context.Context) error {
 		}
 		// A copy that has taken the place of its original must not vote without what that one has stored.
 		if resp.Acknowledged > m.node.State().LastIndex {
-			return errors.New("it lacks entries that the member has acknowledged, so it is a copy")
+			return errors.New("it is missing entries that the member has acknowledged, so it is a clone")
 		}
 
 		// The member has not refused this process, and its own call has reached a node that is set aside.

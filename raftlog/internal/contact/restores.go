@@ -114,7 +114,7 @@ func (m *Monitor) WatchRivals(ctx context.Context) {
 			// A broker or a member may have arrived during the calls, so the state is read again.
 			own := m.ownState()
 			if m.mayStillGiveWay(own) && m.winsLater(rival, own) {
-				warning := fmt.Sprintf(". It has served alone, so only it has the changes since offset %d",
+				warning := fmt.Sprintf(". Split brain: this node has run alone, and has diverged since offset %d",
 					own.Restored.Offset)
 				m.giveWay(rival, warning)
 			}
@@ -175,7 +175,7 @@ func (m *Monitor) callRivals(ctx context.Context) []callResult {
 
 // giveWay sets this node aside in favour of a rival. The warning, which may be empty, ends the stored reason.
 func (m *Monitor) giveWay(rival callResult, warning string) {
-	m.node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too%s",
+	m.node.SetAside(fmt.Sprintf("it was restored as a separate cluster, but node %d at %s also runs that cluster%s",
 		nodeID(rival.hello.From), rival.address, warning))
 }
 

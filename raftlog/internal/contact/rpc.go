@@ -63,7 +63,7 @@ func (m *Monitor) callAddress(ctx context.Context, address string, req request) 
 	resp, err := roundTrip(conn, req)
 	if err != nil && ctx.Err() != nil {
 		// The small messages of the handshake have passed, and the padded ones have not.
-		err = errors.New("it accepts connections, but a message longer than a packet gets no answer; check the MTU")
+		err = errors.New("it accepts connections, but a message larger than one packet gets no response; check the MTU")
 	}
 	return hello, resp, err
 }

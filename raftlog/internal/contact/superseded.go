@@ -78,7 +78,7 @@ func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answeri
 		err = m.node.Add(ctx, answering, member.Address)
 	}
 	if err != nil {
-		m.config.Logger.Warn("raftlog: a member runs on another directory, which cannot rejoin",
+		m.config.Logger.Warn("raftlog: a member runs with a different directory, which cannot rejoin",
 			"member", string(member.ID), "node", string(answering), "err", err)
 	}
 }
@@ -112,7 +112,7 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 		return errors.New("its log is ahead of the leader's")
 	}
 	if difference := m.findDifference(req, resp); difference != nil {
-		return fmt.Errorf("it has another log: %v", difference)
+		return fmt.Errorf("its log has diverged: %v", difference)
 	}
 	return m.checkHasBatch(resp.LastBatch)
 }
@@ -127,8 +127,8 @@ func (m *Monitor) checkHasBatch(last BatchID) error {
 		return errors.New("its log cannot be compared with the leader's: it has only a snapshot, or runs an older release")
 	}
 	if m.node.LastBatch(last.Index) != last {
-		return fmt.Errorf("it may have changes that the quorum lacks: the leader has compacted its last batch "+
-			"(entry %d of term %d), or never had it", last.Index, last.Term)
+		return fmt.Errorf("it may have changes that the quorum is missing: the leader has compacted its last batch (entry %d of term "+
+			"%d), or never had it", last.Index, last.Term)
 	}
 	return nil
 }

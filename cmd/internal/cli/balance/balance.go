@@ -76,7 +76,7 @@ func joinTopicPatterns(flag string, names []string) (string, error) {
 	list := strings.Join(cli.Entries(names...), ",")
 	flagGiven := names != nil
 	if flagGiven && list == "" {
-		return "", fmt.Errorf("%s names no topic", flag)
+		return "", fmt.Errorf("%s needs at least one topic", flag)
 	}
 	return list, nil
 }
@@ -173,7 +173,7 @@ func (o *Options) newRequest(goals []query.Goal) (httpapi.GoalsRequest, error) {
 	wantsPlan := o.Plan != ""
 	stores := o.Yes || o.Undo // --yes consents to a new goal. An undo sets none, so it takes effect at once.
 	if wantsPlan && (stores || o.Wait) {
-		return httpapi.GoalsRequest{}, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
+		return httpapi.GoalsRequest{}, errors.New("--plan changes nothing, and cannot be combined with --yes, --wait or --undo")
 	}
 	if o.Wait && !stores {
 		return httpapi.GoalsRequest{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
@@ -288,7 +288,7 @@ func describePause(p *progress) string {
 	if len(p.Goals) == 0 && !p.PoliciesPaused {
 		return "There is nothing to pause: no goal is set, and no policy moves replicas. A goal that you add later starts at once."
 	}
-	return "No further move starts, not even for a policy, until `yakt goals --resume`."
+	return "No new move starts, not even for a policy, until you run `yakt goals --resume`."
 }
 
 // changesGoals reports whether the command has a limit, --pause or --resume.

@@ -207,7 +207,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	before, file := c.replicas(), filepath.Join(t.TempDir(), "plan.json")
-	c.drain(func(o *Options) { o.Rate = 3 << 20 }, 103).ends(true, "Replicas to copy:  4", "4 → 0", "4 → 6", "by counts",
+	c.drain(func(o *Options) { o.Rate = 3 << 20 }, 103).ends(true, "Replicas to copy:  4", "4 → 0", "4 → 6", "uses replica counts",
 		"yakt drain 103 --server "+c.flags.Server+" --rate 3MiB --yes --wait\n")
 	c.drain(func(o *Options) { o.Plan = file }, 103).ends(true, "Nothing has changed", file)
 	var plan struct {
@@ -231,7 +231,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 
 	c.start(&Replicas{c.options(func(o *Options) { o.Plan = file }), "orders", 2}).
 		ends(true, "Nothing has to move", "has no partition")
-	c.drain(func(o *Options) { o.Plan, o.Yes = file, true }, 103).ends(false, "excludes --yes")
+	c.drain(func(o *Options) { o.Plan, o.Yes = file, true }, 103).ends(false, "cannot be combined with --yes")
 	c.drain(func(o *Options) { o.Plan = filepath.Join(file, "below") }, 103).ends(false, "--plan: ")
 	c.drain(func(o *Options) { o.Wait = true }, 103).ends(false, "--wait needs --yes")
 	c.drain(yes, 107).ends(false, "not registered")

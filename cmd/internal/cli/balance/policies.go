@@ -66,7 +66,7 @@ func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 		return nil, err
 	}
 	if len(set) == 0 {
-		return nil, errors.New("no policy is named; add one such as repair.after=30m")
+		return nil, errors.New("no policy is given; add one, such as repair.after=30m")
 	}
 	return c.send(ctx, &httpapi.PoliciesRequest{Set: set})
 }
@@ -96,7 +96,7 @@ type ExemptTopics struct {
 func (c *ExemptTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	topics := cli.Entries(c.Topics...)
 	if len(topics) == 0 {
-		return nil, errors.New("no topic is named")
+		return nil, errors.New("no topic is given")
 	}
 	if c.Undo {
 		return c.send(ctx, &httpapi.PoliciesRequest{Unexempt: topics})
@@ -126,7 +126,7 @@ type Protect struct {
 func (c *Protect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	topics := cli.Entries(c.Topics...)
 	if len(topics) == 0 {
-		return nil, errors.New("no topic is named")
+		return nil, errors.New("no topic is given")
 	}
 	if c.Undo {
 		return c.send(ctx, &httpapi.PoliciesRequest{Unprotect: topics})
@@ -164,14 +164,14 @@ type policies struct {
 
 // policyMeanings has the explanation that is printed beside each policy.
 var policyMeanings = map[string]string{
-	"max.partitions":            "most partitions in the cluster",
-	"max.partitions.per.broker": "most replicas on a broker",
-	"max.partitions.per.topic":  "most partitions in a topic",
-	"min.replication.factor":    "least replicas of a new partition",
-	"move.rate":                 "what a broker receives a second for moves",
-	"relieve.above":             "move replicas off a disk that is this full",
+	"max.partitions":            "maximum partitions in the cluster",
+	"max.partitions.per.broker": "maximum replicas per broker",
+	"max.partitions.per.topic":  "maximum partitions per topic",
+	"min.replication.factor":    "minimum replication factor of a new partition",
+	"move.rate":                 "replication throttle per broker, in bytes/s",
+	"relieve.above":             "move replicas off a disk above this usage",
 	"repair.after":              "drain a broker that has been dead for this long",
-	"warn.above":                "warn of a disk that is this full",
+	"warn.above":                "warn about a disk above this usage",
 }
 
 // valueInForce returns the value of a policy as it is printed. The response says "off" for each policy that is not set,
@@ -205,9 +205,9 @@ func (p *policies) Text(w io.Writer) {
 // printPolicyHolds says until when no policy starts a move, if an operator has held them off or they are paused.
 func printPolicyHolds(w io.Writer, heldUntil time.Time, paused bool) {
 	if !heldUntil.IsZero() {
-		cli.Line(w, "No automatic move starts before %s.", heldUntil.Local().Format(time.RFC3339))
+		cli.Line(w, "Maintenance window: no automatic move starts before %s.", heldUntil.Local().Format(time.RFC3339))
 	}
 	if paused {
-		cli.Line(w, "No automatic move starts before `yakt goals --resume`.")
+		cli.Line(w, "No automatic move starts until you run `yakt goals --resume`.")
 	}
 }

@@ -43,7 +43,7 @@ func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Bl
 func (p *preview) Text(w io.Writer) {
 	// The preview of an undo still counts the moves that it cancels, so its numbers would mislead.
 	if p.options.Undo {
-		cli.Line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.",
+		cli.Line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished moves are not reverted.",
 			strings.TrimPrefix(p.command(), "yakt "))
 		return
 	}
@@ -70,9 +70,9 @@ func (p *preview) printTotals(w io.Writer) {
 		rate := query.BytesText(p.Rate)
 		if p.Sized {
 			cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-			cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), rate)
+			cli.Line(w, "Expected time:     about %s at %s/s per broker", query.Roughly(p.Seconds), rate)
 		} else {
-			cli.Line(w, "Rate:              %s/s for each broker", rate)
+			cli.Line(w, "Rate:              %s/s per broker", rate)
 		}
 	}
 	if p.Drops > 0 {
@@ -170,7 +170,7 @@ func (p *progress) Text(w io.Writer) {
 	reached := p.State == query.GoalsReached
 	switch {
 	case reached && p.uneven != "":
-		cli.Line(w, "The balancer has done what it can, and no throttle remains. %s", p.uneven)
+		cli.Line(w, "The balancer cannot improve the balance further, and has removed its throttles. %s", p.uneven)
 	case reached && p.waited:
 		cli.Line(w, "All goals are reached, and no throttle remains.")
 	case reached && len(goals) == 0:
@@ -180,7 +180,7 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "State: %s", p.summary())
 	}
 	if !reached {
-		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
+		cli.Line(w, "Rate:  %s/s per broker", query.BytesText(p.Rate))
 	}
 
 	hasSizes := slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 })
@@ -192,7 +192,8 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(ofOperators))
 	}
 	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
-		cli.Line(w, "\nThe drain of a policy ends by itself if its broker returns. If that is gone for good, run `yakt unregister`.")
+		cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If the broker is permanently gone, run "+
+			"`yakt unregister`.")
 	}
 	printPolicyHolds(w, p.PoliciesHeldUntil, p.PoliciesPaused)
 }

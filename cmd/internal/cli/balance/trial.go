@@ -32,7 +32,7 @@ func (*TryPolicies) Help() string {
 func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	for _, value := range c.Values {
 		if id, err := strconv.ParseInt(value, 10, 32); err == nil {
-			return nil, fmt.Errorf("%d is no NAME=VALUE; to try the death of that broker, give --dead %[1]d", id)
+			return nil, fmt.Errorf("%d is not NAME=VALUE; to simulate the failure of that broker, use --dead %[1]d", id)
 		}
 	}
 
@@ -79,7 +79,7 @@ func (t *trial) printWork(w io.Writer) {
 	}
 	cli.Line(w, "Goals:             %s", cli.List(goals))
 	cli.Line(w, "Replicas to copy:  %d", t.Moves)
-	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", query.BytesText(t.Bytes), query.BytesText(t.Rate))
+	cli.Line(w, "Data to copy:      %s, at %s/s per broker", query.BytesText(t.Bytes), query.BytesText(t.Rate))
 	printBrokers(w, t.Brokers, t.Bytes > 0)
 
 	moves := query.NamedPartitions{Count: t.Moves}

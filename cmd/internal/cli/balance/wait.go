@@ -108,10 +108,11 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 			err := current.confirmReached(ctx, cluster, goals)
 			return current, err
 		case query.GoalsPaused:
-			return current, errors.New("the goals are paused; `yakt goals --resume` continues them")
+			return current, errors.New("the goals are paused; run `yakt goals --resume` to continue")
 		case query.GoalsBlocked:
 			if time.Since(lastUnblocked) >= cluster.Timeout {
-				return current, fmt.Errorf("the goals have been blocked for %v; they stay, and continue once the cause is gone",
+				return current, fmt.Errorf("the goals have been blocked for %v; they stay stored, and continue automatically once the "+
+					"cause is fixed",
 					cluster.Timeout)
 			}
 		default:
@@ -167,8 +168,8 @@ func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal query.Goa
 	case err != nil:
 		return remaining, fmt.Errorf("the goal `%v` is gone, and may not have been reached: %w", goal, err)
 	case hasWork(remaining):
-		return remaining, fmt.Errorf("the goal `%v` is gone but not reached: somebody has undone it, or the cluster has "+
-			"changed since; see `yakt events --type goal`", goal)
+		return remaining, fmt.Errorf("the goal `%v` is gone but not reached: it was undone, or the cluster has changed since; see `yakt "+
+			"events --type goal`", goal)
 	}
 	return remaining, nil
 }

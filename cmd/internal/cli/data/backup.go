@@ -46,7 +46,7 @@ func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	toStdout := c.File == standardStream
 	inSeries := c.Keep != nil
 	if inSeries && (*c.Keep < 1 || toStdout) {
-		return nil, errors.New("--keep needs a directory, and a number from 1")
+		return nil, errors.New("--keep needs a directory and a count of at least 1")
 	}
 	if toStdout {
 		return cli.Stream(func(stdout io.Writer) error { return c.stream(ctx, stdout) }), nil
@@ -169,7 +169,7 @@ func pack(copyDir, file string, asOf time.Time, screen io.Writer) (_ backupSumma
 	// Apache's controllers commit a large change in several batches, as a metadata transaction (KIP-868). A restore would
 	// refuse a log that ends inside one.
 	if img.InTransaction() {
-		return backupSummary{}, errors.New("the cluster is in the middle of a large change; run the command again")
+		return backupSummary{}, errors.New("the cluster is in the middle of a large metadata change; run the command again")
 	}
 
 	showProgress := func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes/bytesPerMiB) }
@@ -197,7 +197,7 @@ func (s savedBackup) Text(w io.Writer) {
 		fmt.Fprintln(w, "Deleted", file)
 	}
 	for _, file := range s.Spared {
-		fmt.Fprintf(w, "Kept %s, because it is unreadable, is of another cluster, or may have records that the cluster lacks.\n", file)
+		fmt.Fprintf(w, "Kept %s, because it is unreadable, belongs to another cluster, or may have records that the cluster has lost.\n", file)
 	}
 }
 

@@ -195,7 +195,7 @@ func printDirectoryNotes(stderr io.Writer, dir string, stopped *offline.Director
 	// raft's log can have batches that are no part of the metadata log; see records.Sequence.
 	dropped := stopped.Dropped()
 	if dropped > 0 {
-		note("%d stored batches are not shown: they do not continue the metadata log, so no node applies them", dropped)
+		note("%d stored batches are not shown: they are out of sequence in the metadata log, so no node applies them", dropped)
 	}
 	note("%s", log.certainty())
 }

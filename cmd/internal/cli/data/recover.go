@@ -35,8 +35,8 @@ type Recover struct {
 const maxPrintedBatches = 20
 
 // joinUnderScripts says how the other controllers join a recovered or restored one, if they get no flags.
-const joinUnderScripts = "Under Kafka's scripts, format their new directories with --no-initial-controllers. " +
-	"Their files must list this node."
+const joinUnderScripts = "Under Kafka's scripts, format their new directories with --no-initial-controllers. Their properties files must " +
+	"list this node."
 
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
@@ -95,8 +95,8 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 	}
 	unsupported := datadir.UnsupportedFeatures(img)
 	if len(unsupported) > 0 {
-		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the release of YAKt that has "+
-			"run on it", unsupported[0].Name, unsupported[0].Level, c.Dir)
+		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the YAKt release that last ran on it",
+			unsupported[0].Name, unsupported[0].Level, c.Dir)
 	}
 
 	result.Contents, err = contentsOf(stopped, img)
@@ -172,12 +172,12 @@ func (r *recovery) Text(w io.Writer) {
 // printQuorum prints the old members, and the role that this node has after the recovery.
 func (r *recovery) printQuorum(w io.Writer) {
 	fmt.Fprintf(w, "\nMembers of the quorum:\n  %s\n", strings.Join(r.members, "\n  "))
-	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in an epoch that no other one can reach.")
+	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in a new epoch that no other controller can reach.")
 	if r.SetAside != "" {
 		fmt.Fprintln(w)
-		cli.Line(w, "This directory is set aside, because %s.", r.SetAside)
-		fmt.Fprintln(w, "The recovery lifts that verdict. Stop all other controllers before you start this node. "+
-			"If it meets them, it may be set aside again.")
+		cli.Line(w, "This directory is quarantined, because %s.", r.SetAside)
+		fmt.Fprintln(w, "The recovery lifts the quarantine. Stop all other controllers before you start this node, or it may be "+
+			"quarantined again.")
 	}
 }
 
@@ -195,12 +195,12 @@ func (r *recovery) printUncommitted(w io.Writer) {
 func (r *recovery) printLoss(w io.Writer) {
 	lost := fmt.Sprintf("more records, from offset %d on", r.End)
 	if r.SetAside != "" {
-		lost = "records that this log lacks, at any offset"
+		lost = "records at any offset that are missing from this log"
 	}
 	fmt.Fprintf(w, `
-The other controllers may have committed %s. These are lost.
-A broker that knows any of them waits and keeps serving clients. Once this node runs, it logs each
-such broker, with the step that it needs.
+The other controllers may have committed %s. These records will be lost.
+A broker that already has any of them keeps serving clients, but gets no metadata updates. Once this node
+runs, it logs the id of each affected broker and what to do about it.
 `, lost)
 }
 
@@ -216,9 +216,9 @@ func (r *recovery) printNextStep(w io.Writer) {
 		return
 	}
 
-	condition := "If the other controllers are lost for good"
+	condition := "If the other controllers are permanently lost"
 	if r.SetAside != "" {
-		condition = "To continue this log and give up theirs"
+		condition = "To keep this log and discard the other controllers' logs"
 	}
 	fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
 		condition, query.Command("quorum recover", []string{r.layout.Dir}, "--yes"))

@@ -42,7 +42,7 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return c.check(screen)
 	}
 	if c.DataDir == "" {
-		return nil, errors.New("name the data directory to write with -d, or add --check to only read the backup")
+		return nil, errors.New("specify the data directory to write with -d, or add --check to only verify the backup")
 	}
 
 	layout := datadir.Inspect(c.DataDir)
@@ -70,7 +70,7 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 func (c *Restore) check(screen io.Writer) (_ cli.Result, err error) {
 	// Somebody who gives these flags expects a restore, and must not take the success of a check for one.
 	if c.Yes || c.DataDir != "" {
-		return nil, errors.New("--check restores nothing; remove either it, or -d and --yes")
+		return nil, errors.New("--check cannot be combined with -d or --yes")
 	}
 
 	// The unpacked files have password hashes, so they must not stay behind.
@@ -159,8 +159,8 @@ func (c *Restore) unpack(dir string, steps *progress.Reporter) (migrate.Backup, 
 	}
 
 	if cli.IsDevice(os.Stdin) {
-		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, " +
-			"and give kubectl exec or docker exec the flag -i without -t")
+		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, and run kubectl exec or docker exec with -i and " +
+			"without -t")
 	}
 	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, showProgress)
 }
@@ -170,7 +170,7 @@ func (c *Restore) fillInIdentity(log *migrate.Apache, img *image.Image) error {
 	if c.NodeID == nil {
 		// The log of a static quorum (controller.quorum.voters) does not name its voters.
 		if log.Voters == nil || len(log.Voters.Voters) == 0 {
-			return errors.New("the backup does not name the controllers; choose an id for the new one with -i")
+			return errors.New("the backup does not list the controllers; choose an id for the new controller with -i")
 		}
 		firstVoter := &log.Voters.Voters[0]
 		c.NodeID = &firstVoter.ID
@@ -183,7 +183,7 @@ func (c *Restore) fillInIdentity(log *migrate.Apache, img *image.Image) error {
 		c.Advertise, _ = log.Voters.Address(*c.NodeID)
 	}
 	if c.Advertise == "" {
-		return errors.New("the backup has no address of this controller; add it with -a, as brokers know it")
+		return errors.New("the backup has no address for this controller; pass the address that the brokers use with -a")
 	}
 	_, _, err := net.SplitHostPort(c.Advertise)
 	return err
@@ -249,7 +249,7 @@ func (r restored) Text(w io.Writer) {
 
 	dir, addr := query.ShellWord(r.DataDir), query.ShellWord(r.Addr)
 	if r.nested {
-		fmt.Fprintf(w, "\n%s is complete. Start node %d as usual, and then the others on new directories.\n%s\n",
+		fmt.Fprintf(w, "\n%s is complete. Start node %d as usual, and then the other controllers with new directories.\n%s\n",
 			dir, r.NodeID, joinUnderScripts)
 	} else {
 		fmt.Fprintf(w, `
@@ -262,8 +262,8 @@ On each other controller, with a new directory (keep the old one):
 	if r.ownedByRoot {
 		fmt.Fprintf(w, "The files belong to root. If the node runs as another user, first run `chown -R USER %s`.\n", dir)
 	}
-	fmt.Fprintf(w, "Never start an old controller again. This command names each broker that knows newer records:\n"+
-		"  yakt quorum status --server %s\n", addr)
+	fmt.Fprintf(w, "Never start an old controller again. To list the brokers whose metadata log is ahead of the backup, run:\n  yakt "+
+		"quorum status --server %s\n", addr)
 }
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
@@ -272,21 +272,21 @@ func (r restored) explain(w io.Writer) {
 		fmt.Fprintln(w, "\nIf Kafka's scripts start this controller, run `kafka-storage.sh format` before the restore.")
 	}
 	fmt.Fprintf(w, `
-Each broker has a copy of this log, which may be newer. Leave the brokers running. Copy meta.properties
-and %[5]s from the log directory of one into an empty folder, and look at that first:
+Each broker has its own metadata log, which may be newer. Leave the brokers running. Copy meta.properties
+and %[5]s from one broker's log directory into an empty folder, and inspect that first:
   yakt migrate in FOLDER -d %[1]s -i %d -a %s
-If it prints an end above %d, add --yes there, and do not use this backup.
+If it prints an end offset above %d, repeat it with --yes, and do not use this backup.
 
-The backup lacks all changes since its time:
+Restoring loses all changes made after the backup:
 - Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.
-- A partition can lose its newest messages if its in-sync replicas were others then.
+- A partition can lose its newest messages if its ISR has changed since.
 - A partition that has been moved since can lose ALL its messages, because its old, empty broker leads again.
 - Deleted users and permissions are valid again.
 
-Afterwards, "yakt quorum status" names each broker that knows newer records. That broker waits and keeps
-serving clients. To give up those records, stop all such brokers together, move %s out of
-their log directories, and start them again. Keep those folders. Their partitions are unavailable meanwhile.
-Brokers in the backup: %s. Later ones may exist too.
+Afterwards, "yakt quorum status" lists each broker whose metadata log is ahead. Such a broker gets no updates but keeps
+serving clients. To discard the newer records, stop all these brokers together, move %s out of
+their log directories, and start them again. Keep the moved folders. Their partitions are unavailable meanwhile.
+Brokers in the backup: %s. More may have been added since.
 
 Nothing has changed. To write %[1]s, add --yes.
 `, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr), r.End, datadir.MetadataDir, cli.List(r.brokers))

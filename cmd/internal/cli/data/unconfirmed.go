@@ -20,7 +20,7 @@ import (
 // saveDirectory writes a backup of what the directory of --dir has.
 func (c *Backup) saveDirectory(copyDir, file string, screen io.Writer) (savedBackup, error) {
 	if c.Server != "" {
-		return savedBackup{}, errors.New("--dir reads files, and asks no server; remove either it or --server")
+		return savedBackup{}, errors.New("--dir reads local files, and cannot be combined with --server")
 	}
 
 	metadata, err := rescue.FromDirectory(datadir.Inspect(c.Dir).Data)
@@ -45,8 +45,8 @@ func saveUnconfirmed(metadata rescue.Metadata, copyDir, file string, screen io.W
 	img := metadata.Image
 	planned := backupSummary{Cluster: metadata.Cluster, End: img.EndOffset(), Epoch: img.Epoch()}
 	if _, err := readManifest(file); err == nil && !planned.supersedes(file) {
-		return savedBackup{}, fmt.Errorf("the backup %s may have records that this controller's copy lacks; "+
-			"keep it, and choose another name", file)
+		return savedBackup{}, fmt.Errorf("the backup %s may have records that this controller is missing; keep it, and choose another "+
+			"file name", file)
 	}
 
 	if err := metadata.WriteCopy(copyDir); err != nil {
@@ -62,8 +62,8 @@ func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
 		return
 	}
 	cli.Line(w, "No leader has confirmed this backup. It comes from %s.", s.Unconfirmed)
-	fmt.Fprintln(w, "It may lack changes after the time above, or end with some that were never committed.\n"+
-		"Before you restore it, see docs/recovery.md: another controller or a broker may have a newer copy.")
+	fmt.Fprintln(w, "It may be missing changes made after the time above, or end with changes that were never committed.\nBefore you "+
+		"restore it, see docs/recovery.md: another controller or a broker may have a newer log.")
 }
 
 // failIfUnconfirmed ends a backup to a series or a stream. Those run unattended, where only a failure tells anybody that
@@ -72,5 +72,5 @@ func (c *Backup) failIfUnconfirmed(backup savedBackup) error {
 	if backup.Unconfirmed == "" || c.Dir != "" {
 		return nil
 	}
-	return errors.New("the backup is written completely, but no leader has confirmed it; keep it beside the older ones")
+	return errors.New("the backup is complete, but no leader has confirmed it; keep the older backups too")
 }

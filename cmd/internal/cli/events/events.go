@@ -130,7 +130,7 @@ func (c *Command) checkRange() error {
 		return errors.New("--limit must be 1 or more, or 0 with --follow")
 	}
 	if c.Follow && c.hasStart() {
-		return errors.New("--follow prints every event from --since or --after on; remove --limit")
+		return errors.New("--follow prints every event after --since or --after; remove --limit")
 	}
 	return nil
 }
@@ -203,8 +203,7 @@ func (r *reader) noteMissingEvents(page events.Page) {
 	// A node whose history is full first drops the oldest changes of ISRs and leaders, up to the time Thinned.
 	reachesThinnedPart := !hasEarlierPages && since.Before(page.Thinned)
 	if reachesThinnedPart && !r.flags.Follow {
-		r.note("To make room, this node has dropped the changes of ISRs and leaders up to " +
-			page.Thinned.Local().Format(time.RFC3339) + ".")
+		r.note("To save space, this node has dropped the ISR and leader changes up to " + page.Thinned.Local().Format(time.RFC3339) + ".")
 	}
 }
 

@@ -69,8 +69,8 @@ func (m membership) Text(w io.Writer) {
 
 	// Brokers look for the active controller only at their bootstrap servers, and are fenced if none of those runs.
 	if m.movedFrom != "" {
-		fmt.Fprintf(w, "give the brokers its new address, or run `yakt signpost -a %s --to HOST:PORT,...` "+
-			"with the addresses of all controllers\n", escape.Text(m.movedFrom))
+		fmt.Fprintf(w, "add its new address to the brokers' controller.quorum.bootstrap.servers, or run `yakt signpost -a %s --to "+
+			"HOST:PORT,...` with the addresses of all controllers\n", escape.Text(m.movedFrom))
 	}
 }
 

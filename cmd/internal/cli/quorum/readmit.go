@@ -50,5 +50,5 @@ type readmitted struct {
 }
 
 func (r readmitted) Text(w io.Writer) {
-	fmt.Fprintf(w, "node %d is not set aside; `yakt status` shows whether it serves, or needs `yakt quorum add`\n", r.ID)
+	fmt.Fprintf(w, "node %d is not quarantined; `yakt status` shows whether it is healthy or needs `yakt quorum add`\n", r.ID)
 }

@@ -91,13 +91,13 @@ func (q quorumState) remarks() []string {
 		case client.Harmful:
 			remarks = append(remarks, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
 		case client.Uncertain:
-			remarks = append(remarks, fmt.Sprintf("perhaps not safe to stop node %d: %s", m.ID, m.StopReason))
+			remarks = append(remarks, fmt.Sprintf("possibly not safe to stop node %d: %s", m.ID, m.StopReason))
 		}
 
 		// This broker knows committed changes that the controllers lack, as after the restore of a backup.
 		if m.Lost {
-			remarks = append(remarks, fmt.Sprintf("broker %d knows records that are lost: "+
-				"stop it only as the log of node %d advises; it is waiting and gets no metadata", m.ID, q.Leader))
+			remarks = append(remarks, fmt.Sprintf("broker %d gets no metadata, because its metadata log is ahead of the quorum's; before "+
+				"you stop it, read the advice in the log of node %d", m.ID, q.Leader))
 		}
 	}
 
@@ -108,7 +108,7 @@ func (q quorumState) remarks() []string {
 
 	plaintextNodes := q.plaintextNodes()
 	if len(plaintextNodes) > 0 {
-		remarks = append(remarks, "plain text is still accepted by node "+strings.Join(plaintextNodes, ", "))
+		remarks = append(remarks, "plaintext is still accepted by node "+strings.Join(plaintextNodes, ", "))
 	}
 	return remarks
 }

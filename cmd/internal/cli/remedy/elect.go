@@ -58,8 +58,8 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 
 	switch {
 	case result.DryRun && result.Elected > 0:
-		return result, errors.New("nothing has changed; to keep the records, start the brokers that are down, " +
-			"and restart any that has a new disk with its old one, if that still exists; only otherwise add --yes")
+		return result, errors.New("nothing has changed; to keep the records, start the brokers that are down, each on its original disk " +
+			"if that still exists; to accept the loss instead, add --yes")
 	case result.Failed > 0:
 		return result, cli.Exit{Code: 1}
 	}
@@ -92,7 +92,7 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 		// Only a delay that the operator would notice is explained.
 		delay := time.Duration(result.WaitMillis) * time.Millisecond
 		if delay > time.Second {
-			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, since the brokers do not tell their offsets.\n",
+			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, because the brokers' log end offsets are unavailable.\n",
 				delay.Round(time.Second), cli.Amount(result.Waiting, "partition"))
 		}
 		peers.Pause(ctx, delay)
@@ -188,7 +188,7 @@ func (e *elections) printTotals(w io.Writer) {
 		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), success)
 	}
 	if e.Failed > 0 {
-		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", cli.Amount(e.Failed, "partition"), failure)
+		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` has the details.\n", cli.Amount(e.Failed, "partition"), failure)
 	}
 	if e.Elected > 0 || e.Failed > 0 {
 		return
@@ -197,6 +197,6 @@ func (e *elections) printTotals(w io.Writer) {
 	if e.unclean {
 		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
 	} else {
-		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that one is demoted.")
+		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that broker is demoted.")
 	}
 }
