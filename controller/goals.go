@@ -157,11 +157,11 @@ func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16)
 		return nil
 	}
 	if !img.MetadataVersion().HasControllerRegistration() {
-		return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows %s; "+
-			"raise it with kafka-features.sh.", older[0])
+		return refuse("Below metadata.version 3.7, controller %d cannot report whether its release supports %s; raise it with "+
+			"kafka-features.sh.", older[0])
 	}
-	return refuse("Controller %d has not registered with a release that knows %s; "+
-		"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
+	return refuse("Controller %d has not registered with a release that supports %s; start it with this release and try again, or run "+
+		"`yakt quorum remove %[1]d` if it is gone.", older[0])
 }
 
 // ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"go/ast"
-	"go/token"
 	"os"
 	"regexp"
 	"strings"
@@ -21,9 +20,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 			continue
 		}
 		for node := range ast.Preorder(s.tree) {
-			if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
-				literals.WriteString(literal.Value)
-			}
+			literals.WriteString(literalText(node))
 		}
 	}
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllSubmatch(page, -1)

@@ -177,8 +177,8 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 
 	whyCommand := shell.Command("why", []string{exampleTopic})
 	electCommand := shell.Command("elect", []string{exampleTopic}, "--unclean")
-	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync "+
-		"and serves. Start the brokers that `%s` names, then move the partitions with "+
-		"`yakt drain %[1]d`. If the data is lost for good, run `%[5]s`, or delete the topic.",
+	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync and healthy. Start "+
+		"the brokers that `%s` lists, then move the partitions with `yakt drain %[1]d`. If the data is permanently lost, run `%[5]s`, or "+
+		"delete the topic.",
 		broker, amount(endangered, "partition"), example, whyCommand, electCommand)
 }

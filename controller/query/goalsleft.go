@@ -27,8 +27,8 @@ func GoalsLeft(img *image.Image) (lines []string) {
 	}
 
 	if goals.HasPolicies(img) {
-		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, "+
-			"no limit applies, and nothing is repaired or relieved. After a take-over they apply again.")
+		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, no limit "+
+			"applies, and neither dead brokers nor full disks are handled automatically. After a take-over they apply again.")
 	}
 
 	commands := unthrottleCommands(img)

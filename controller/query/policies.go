@@ -83,7 +83,7 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 
 	if turnedOn(goals.MaxPartitions) && values[goals.MaxPartitions] <= int64(img.NumPartitions()) {
 		notes = append(notes,
-			fmt.Sprintf("The cluster has %d partitions already, with those of Kafka's own topics.", img.NumPartitions()))
+			fmt.Sprintf("The cluster has %d partitions already, including those of Kafka's internal topics.", img.NumPartitions()))
 	}
 
 	for _, pattern := range protected {

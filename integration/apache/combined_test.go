@@ -114,12 +114,12 @@ func (c *besideCluster) disturb(t *testing.T) {
 	}
 	c.restart(t, last)
 	if len(c.old) > len(c.yakt) {
-		if out := c.await(t, "out"); !strings.Contains(out, fmt.Sprintf("node %d is a plain broker", last.ID)) {
+		if out := c.await(t, "out"); !strings.Contains(out, fmt.Sprintf("node %d is only a broker", last.ID)) {
 			t.Errorf("the way back without one node: %s", out)
 		}
 		return
 	}
-	if out, err := c.migrate(t, c.addrs, "out", "--yes"); err == nil || !strings.Contains(out+err.Error(), "its old file") {
+	if out, err := c.migrate(t, c.addrs, "out", "--yes"); err == nil || !strings.Contains(out+err.Error(), "its old properties file") {
 		t.Fatalf("the way back with a plain broker: %v\n%s", err, out)
 	}
 	if s := c.awaitNext(t, stillCombined); s.Complete || len(s.Controllers) != 2*len(c.old)-1 {
@@ -160,8 +160,8 @@ type mishap struct{ name, step, fault string }
 var mishaps = func() (all []mishap) {
 	for _, step := range [][2]string{
 		{"Retire", "elected by the old voters"}, {"Stand", "taking over from the combined nodes"},
-		{"Confirm", "confirming the retirement"}, {"Continue", "the old voters are retired"}, {"Join", "raftlog: new leader"},
-		{"LastEntry", "handing back to Apache's controllers"}, {"Deliver", "elected by the combined nodes"},
+		{"Confirm", "confirming the retirement"}, {"Continue", "the old voters are removed"}, {"Join", "raftlog: new leader"},
+		{"LastEntry", "rolling back to Apache's controllers"}, {"Deliver", "elected by the combined nodes"},
 	} {
 		for _, fault := range []string{"KillYakt", "KillOld", "CutOld"} {
 			all = append(all, mishap{step[0] + fault, step[1], fault})

@@ -132,7 +132,7 @@ func checkApacheLeadsAfterItsFirstEpoch(t *testing.T, handedBack *harness.Proces
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := epochIn(`handed back to Apache's controller.* epoch=(\d+)`, handedBack.Output().String())
+	first := epochIn(`rolled back to Apache's controller.* epoch=(\d+)`, handedBack.Output().String())
 	if current := epochIn(`"leaderEpoch":(\d+)`, string(state)); current <= first {
 		t.Errorf("Apache leads in epoch %d, want one after %d", current, first)
 	}

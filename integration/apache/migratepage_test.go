@@ -65,7 +65,9 @@ func TestMigrationByHandWorks(t *testing.T) {
 		for len(blocks) > 0 && slices.Contains(names, blocks[0].section) {
 			step := blocks[0]
 			blocks = blocks[1:]
-			commands += len(step.commands)
+			for _, c := range step.commands {
+				commands += len(c.machines)
+			}
 			n.run(t, step)
 			if len(blocks) > 0 && blocks[0].wayBack {
 				n.run(t, blocks[0])
@@ -75,7 +77,7 @@ func TestMigrationByHandWorks(t *testing.T) {
 		}
 	}
 	n := startNetwork(t)
-	runSections(n, "Rehearse the migration", "To YAKt", "Back to Apache's controllers")
+	runSections(n, "Rehearse the migration", "Migrate to YAKt", "Roll back")
 	n.waitForLeader(t)
 	for _, m := range n.machines { // as before the first move
 		if err := os.RemoveAll(m.path("/var/lib/yakt")); err != nil {
@@ -83,7 +85,7 @@ func TestMigrationByHandWorks(t *testing.T) {
 		}
 	}
 	runSections(n, "A shorter pause", "When addresses change")
-	if commands < 35 || len(blocks) > 0 {
+	if commands < 33 || len(blocks) > 0 {
 		t.Errorf("%d commands have run, and these blocks have not: %+v", commands, blocks)
 	}
 }
@@ -118,16 +120,18 @@ func (n *network) waitForLeader(t *testing.T) {
 func (n *network) run(t *testing.T, b pageBlock) {
 	t.Helper()
 	for _, c := range b.commands {
-		m := n.machines[c.machine]
-		if m == nil {
-			t.Fatalf("line %d: there is no machine %s", c.line, c.machine)
-		}
-		printed, err := m.run(t, c)
-		if err == nil {
-			err = compareText(c.shown, m.asShown(printed))
-		}
-		if err != nil {
-			t.Fatalf("line %d, %s: %v", c.line, strings.Join(c.words, " "), err)
+		for _, name := range c.machines {
+			m := n.machines[name]
+			if m == nil {
+				t.Fatalf("line %d: there is no machine %s", c.line, name)
+			}
+			printed, err := m.run(t, c)
+			if err == nil {
+				err = compareText(c.shown, m.asShown(printed))
+			}
+			if err != nil {
+				t.Fatalf("line %d, %s# %s: %v", c.line, name, strings.Join(c.words, " "), err)
+			}
 		}
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// A pageCommand is a line `MACHINE# COMMAND` in a console block of a document, and the text below
-// it.
+// A pageCommand is a line `MACHINES# COMMAND` in a console block of a document, and the text below
+// it. With several machines, as in `c2,c3#`, it runs on one after the other.
 type pageCommand struct {
-	line    int
-	machine string
-	words   []string
-	shown   []string
+	line     int
+	machines []string
+	words    []string
+	shown    []string
 }
 
 // A pageBlock is one console block. wayBack means that it undoes the block before it.
@@ -24,7 +24,7 @@ type pageBlock struct {
 	section  string // the heading of the second level above it
 }
 
-var prompt = regexp.MustCompile(`^([a-z]+[0-9]+)# (.+)$`)
+var prompt = regexp.MustCompile(`^([a-z]+[0-9]+(?:,[a-z]+[0-9]+)*)# (.+)$`)
 
 // readPage returns the console blocks of a document, in order.
 func readPage(t *testing.T, file string) (blocks []pageBlock) {
@@ -46,12 +46,12 @@ func readPage(t *testing.T, file string) (blocks []pageBlock) {
 			if heading, ok := strings.CutPrefix(line, "## "); ok {
 				section = heading
 			}
-		case !inside && strings.HasPrefix(line, "**Way back:**"):
+		case !inside && strings.HasPrefix(line, "**To undo this step**"):
 			wayBack = true
 		case inside:
 			b := &blocks[len(blocks)-1]
 			if found := prompt.FindStringSubmatch(line); found != nil {
-				b.commands = append(b.commands, pageCommand{i + 1, found[1], strings.Fields(found[2]), nil})
+				b.commands = append(b.commands, pageCommand{i + 1, strings.Split(found[1], ","), strings.Fields(found[2]), nil})
 			} else if len(b.commands) == 0 {
 				t.Fatalf("%s:%d: a console block begins without a command", file, i+1)
 			} else {

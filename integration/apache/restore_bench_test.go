@@ -46,7 +46,7 @@ func BenchmarkRestoreOutage(b *testing.B) {
 		must(harness.RunYakt(b, "restore", file, "-d", y.Dir, "--yes"))
 		y.Launch()
 		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-		all := func(out string) bool { return strings.Count(out, "knows records that are lost") == len(brokers) }
+		all := func(out string) bool { return strings.Count(out, "metadata log is ahead") == len(brokers) }
 		must("", y.Process().Output().WaitFor(ctx, all))
 		cancel()
 

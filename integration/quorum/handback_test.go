@@ -39,7 +39,7 @@ func awaitLog(t *testing.T, y *harness.Yakt, text string) {
 	})
 }
 
-const handedBack = "handed back to Apache's controller"
+const handedBack = "rolled back to Apache's controller"
 
 // sameLog returns the log that all these directories of Apache have.
 func sameLog(t *testing.T, dirs ...string) (log []byte) {
@@ -114,7 +114,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	awaitLog(t, q.Nodes[2], handedBack)
 	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[2], "missed the end of the log")
 	for _, path := range []string{"/readyz", "/get_metadata"} {
-		if _, err := q.Nodes[0].Get(path); !strings.Contains(fmt.Sprint(err), `"this node has handed back`) {
+		if _, err := q.Nodes[0].Get(path); !strings.Contains(fmt.Sprint(err), `"this node has rolled back`) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -145,7 +145,7 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 	handBack(t, q.Nodes[0], true, yes, "handed back")
 	q.Nodes[1].Stop(t)
 	harness.LaunchYakt(t, q.Nodes[1].Addr, harness.TempDir(t)).WaitReady(t)
-	handBack(t, q.Nodes[0], false, nil, "left from an earlier hand-back", "--server "+q.Nodes[1].Addr)
+	handBack(t, q.Nodes[0], false, nil, "left over from an earlier rollback", "--server "+q.Nodes[1].Addr)
 }
 
 // TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the

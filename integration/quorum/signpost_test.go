@@ -26,7 +26,7 @@ func TestSignpostLeadsToTheMovedController(t *testing.T) {
 
 	y.Addr = harness.FreeAddr(t)
 	signpost := startSignpost(t, old.Addr, "--to", y.Addr)
-	waitOutput(t, signpost, "name no leader")
+	waitOutput(t, signpost, "report no leader")
 	y.Start(t)
 	observer.WaitFor(t, end+1)
 	if _, _, now := observer.Position(); now <= epoch {

@@ -191,8 +191,8 @@ func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
 	h.must(os.RemoveAll(filepath.Join(h.dirs[0], "__cluster_metadata-0"))) // formatted again
 	h.must(os.Rename(h.dirs[1], h.dirs[1]+".volume"))
 	h.start(0, 1, 2)
-	h.waitUnready(0, "counts for no majority")
-	h.waitUnready(1, "counts for no majority")
+	h.waitUnready(0, "does not count towards a majority")
+	h.waitUnready(1, "does not count towards a majority")
 	h.waitUnready(2, h.addrs[0]+": waiting")
 	h.waitUnready(2, h.addrs[1]+": waiting")
 	if len(h.winners()) > 0 || h.sealed(2) {
@@ -212,7 +212,7 @@ func TestTakeOverIgnoresANewClusterWithTheSameID(t *testing.T) {
 	h := newApacheHosts(t)
 	harness.LaunchYakt(t, h.addrs[0], harness.TempDir(t), "--cluster-id", "recordedAAAAAAAAAAAAAA").WaitReady(t)
 	h.start(1)
-	h.waitUnready(1, "does not continue this log")
+	h.waitUnready(1, "did not import this log")
 	if h.sealed(1) {
 		t.Error("the node has sealed its directory for that cluster")
 	}
@@ -227,7 +227,7 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 		"add --config":            {},
 		"belongs to node 2":       {"--config", h.files[0], "--override", "log.dirs=" + h.dirs[1]},
 		"correct CLUSTER_ID":      {"--config", h.files[0], "--cluster-id", "another"},
-		"is left from a trial":    {"--config", h.files[0], "-d", trial.Dir},
+		"is left over from a trial":    {"--config", h.files[0], "-d", trial.Dir},
 		"belongs to Apache Kafka": {"--config", h.files[0], "-d", h.dirs[0]},
 		"Mount its volume": {"--config", h.files[0], "--override", "log.dirs=" + harness.TempDir(t),
 			"--override", "controller.quorum.voters=1@" + h.addrs[0]},
@@ -302,7 +302,7 @@ func (h *apacheHosts) showHighWatermark(i int) {
 func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	const veto = "broker 101 has shown that the log is committed up to offset 5000"
+	const veto = "broker 101 reports that the log is committed up to offset 5000"
 	h := newApacheHosts(t)
 	h.start(0)
 	h.waitUnready(0, h.addrs[1]+" does not answer")
@@ -326,8 +326,8 @@ func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
 		}
 	}
 	h.waitServing(0, 1)
-	awaitLog(t, h.nodes[h.winners()[0]], "lacks committed records")
-	h.waitUnready(2, "continues a log that ends before that")
+	awaitLog(t, h.nodes[h.winners()[0]], "is missing committed records")
+	h.waitUnready(2, "has imported a log that ends before that")
 	h.nodes[2].Kill()
 	h.start(2)
 	h.waitServing(2)

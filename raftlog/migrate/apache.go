@@ -106,10 +106,10 @@ func checkLayout(fs vfs.FS, dir string) error {
 
 	// The checkpoints of a YAKt node look like a log, but lack the newer records, which are in its database.
 	if belongsToYakt(fs, dir) {
-		return fmt.Errorf("%s belongs to YAKt; name a directory of Apache Kafka, or use `yakt migrate out`", dir)
+		return fmt.Errorf("%s belongs to YAKt; specify an Apache Kafka directory, or use `yakt migrate out`", dir)
 	}
 	if _, err := fs.List(fs.PathJoin(dir, store.MetadataDir)); err != nil {
-		return fmt.Errorf("%w; name the log directory of a controller, with %s in it", err, store.MetadataDir)
+		return fmt.Errorf("%w; specify a controller's log directory, with %s in it", err, store.MetadataDir)
 	}
 	return nil
 }

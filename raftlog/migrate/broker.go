@@ -63,13 +63,12 @@ func checkNewQuorum(fs vfs.FS, copyDir string, node store.Identity) error {
 	_, isVoter := copied.Voters.Address(node.Node) // Address accepts nil voters.
 	switch {
 	case copied.Cluster != node.Cluster:
-		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; name the new controllers",
+		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; specify the new controllers",
 			copied.Cluster, node.Cluster)
 	case isVoter:
-		return fmt.Errorf("node %d is a controller of this quorum; name the new controllers, "+
-			"which have other ids than the brokers", node.Node)
+		return fmt.Errorf("node %d is a controller of this quorum; specify the new controllers, whose ids differ from the brokers'", node.Node)
 	case copied.Voters == nil:
-		return fmt.Errorf("the log of this quorum names no controllers; wait until YAKt leads")
+		return fmt.Errorf("the log of this quorum lists no controllers; wait until YAKt leads")
 	}
 	return nil
 }

@@ -159,9 +159,8 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	defer written.Close()
 
 	if !written.Unused() {
-		return fmt.Errorf("a node has started on %s since the migration; go back with `yakt migrate out`. "+
-			"If it continues the wrong log, see \"After a migration from the wrong directory\" in "+
-			"docs/recovery.md", dir)
+		return fmt.Errorf("a node has started on %s since the migration; roll back with `yakt migrate out`. If it imported the wrong "+
+			"log, see \"After a migration from the wrong directory\" in docs/recovery.md", dir)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (m move) checkNames() error {
 		return fmt.Errorf("%q is not a valid directory name; choose another one", m.newDir)
 	}
 	if _, err := os.Readlink(absolute(m.newDir)); err == nil {
-		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.newDir)
+		return fmt.Errorf("%s is a symbolic link; specify the directory itself", m.newDir)
 	}
 
 	for i, dir := range m.oldDirs {
@@ -104,7 +104,7 @@ func (m move) checkNames() error {
 		others = append(others, m.oldDirs[:i]...)
 		for _, other := range others {
 			if isWithin(dir, other) || isWithin(other, dir) {
-				return fmt.Errorf("%s and %s overlap; name separate directories", dir, other)
+				return fmt.Errorf("%s and %s overlap; specify separate directories", dir, other)
 			}
 		}
 	}
@@ -285,9 +285,9 @@ type MovedError struct {
 
 func (e *MovedError) Error() string {
 	if e.To == "" {
-		return fmt.Sprintf("%s is sealed, because the directory of another controller continues its log; "+
-			"if none does, run `yakt migrate seal DIR --undo` for it", e.Dir)
+		return fmt.Sprintf("%s is sealed, because its log was imported from another controller's directory; if that is not so, run `yakt "+
+			"migrate seal DIR --undo` for it", e.Dir)
 	}
-	return fmt.Sprintf("%s was migrated to %s; a second copy would start another history of the cluster. "+
-		"If %s was never used, repeat that command with --undo", e.Dir, e.To, e.To)
+	return fmt.Sprintf("%s was migrated to %s; migrating it again would start another history of the cluster (split brain). If %s was "+
+		"never used, repeat that command with --undo", e.Dir, e.To, e.To)
 }

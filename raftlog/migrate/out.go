@@ -162,7 +162,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		return err
 	}
 	if first.Voters == nil {
-		return fmt.Errorf("%s names no voters; `yakt migrate out` has not written it", first.root)
+		return fmt.Errorf("%s lists no voters; `yakt migrate out` did not write it", first.root)
 	}
 
 	for _, voter := range first.Voters.Voters {

@@ -16,7 +16,7 @@ import (
 func PeekApache(dir string) (*Apache, error) {
 	fs := vfs.Default
 	if belongsToYakt(fs, dir) {
-		return nil, fmt.Errorf("%s belongs to YAKt; name a directory of Apache Kafka", dir)
+		return nil, fmt.Errorf("%s belongs to YAKt; specify an Apache Kafka directory", dir)
 	}
 	if err := checkLayout(fs, dir); err != nil {
 		return nil, err

@@ -195,7 +195,7 @@ func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
 	if !isSealed {
 		_, err := fs.Stat(fs.PathJoin(dir, store.MetaFile))
 		if isMissing(err) {
-			return "", false, fmt.Errorf("%s has no %s; name the log directory of a controller", dir, store.MetaFile)
+			return "", false, fmt.Errorf("%s has no %s; specify a controller's log directory", dir, store.MetaFile)
 		}
 		return "", false, err
 	}

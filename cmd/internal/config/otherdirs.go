@@ -109,13 +109,13 @@ func (s *Settings) leftBehindError(other datadir.Directory) error {
 		return fmt.Errorf("%s has no log, and that of node %d may be in %s: %w; make it readable, or take it out of "+
 			"log.dirs if it has never had that log", s.DataDir, s.NodeID, other.Dir, other.Problem)
 	case datadir.Sealed:
-		return fmt.Errorf("%s has no log, and that of node %d in %s is sealed; name the directory that continues it, "+
-			"or join the other controllers with -e", s.DataDir, s.NodeID, other.Data)
+		return fmt.Errorf("%s has no log, and the log of node %d in %s is sealed; specify the directory that it was migrated to, or join "+
+			"the other controllers with -e", s.DataDir, s.NodeID, other.Data)
 	}
 
 	if !s.usesListedDir() {
-		return fmt.Errorf("the metadata log of node %d is in %s, but -d names %s, which has none; correct -d, "+
-			"or join the running controllers with -e and without --standalone", s.NodeID, other.Dir, s.DataDir)
+		return fmt.Errorf("the metadata log of node %d is in %s, but -d is %s, which has none; correct -d, or join the running "+
+			"controllers with -e and without --standalone", s.NodeID, other.Dir, s.DataDir)
 	}
 	return fmt.Errorf("the metadata log of node %d is in %s, but the settings now name %s, which has none; "+
 		"set metadata.log.dir to %[2]s, or move all its files to %[3]s while the node is stopped",

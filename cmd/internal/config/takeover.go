@@ -103,7 +103,7 @@ func (s *Settings) checkBeside() error {
 		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt starts beside it. Give YAKt %s; "+
 			"see docs/migration-combined.md", s.Beside.NodeID, strings.Join(missing, ", and "))
 	case len(s.Beside.Servers) == 0:
-		return errors.New("the properties name no controller; add controller.quorum.bootstrap.servers")
+		return errors.New("the properties list no controller; add controller.quorum.bootstrap.servers")
 	case s.Standalone || s.Wait:
 		return errors.New("--standalone and --wait do not go with the file of a combined node; remove them")
 	}

@@ -174,7 +174,7 @@ func TestLastReplicaInSyncReturnsFromAnUncleanShutdown(t *testing.T) {
 			l.by("BrokerHeartbeat", "", setISR("t0", 1), fencing(1, -1))
 			if author != "" {
 				l.wantLast(events.Query{}, "Broker 1 registered after an unclean shutdown.",
-					"Records of partition t0-0 may be lost because the last in-sync replica leads again after an "+
+					"Records of partition t0-0 may be lost because the last in-sync replica became leader again after an "+
 						"unclean shutdown: leader none → 1. Not all replicas' logs were compared.",
 					"Broker 1 was unfenced; 1 partition changed, 1 got a new leader.")
 			}

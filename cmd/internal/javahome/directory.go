@@ -72,8 +72,8 @@ func (f firstStart) flags() []string {
 func (f firstStart) check(s config.Settings) error {
 	// Without a controller to ask, the node would begin a cluster of its own.
 	if f.OnlyJoins && len(s.ControllerAddrs()) == 0 {
-		return errors.New("this controller is formatted to join a quorum, but its file names no other controller; " +
-			"list them in controller.quorum.bootstrap.servers, or add this node to --initial-controllers")
+		return errors.New("this controller is formatted to join a quorum, but its properties file lists no other controller; list them " +
+			"in controller.quorum.bootstrap.servers, or add this node to --initial-controllers")
 	}
 	return s.Mask(s.CheckFirstStart())
 }

@@ -161,7 +161,7 @@ func TestRefusedFormatChangesNothing(t *testing.T) {
 		{withOthers, "-t id", "give one of"},
 		{withOthers, "-t id -s -N", "only one of"},
 		{withOthers, "-t id -I 1@127.0.0.1:1", "directory id"},
-		{onlyItself, "-t id -N", "names no other controller"},
+		{onlyItself, "-t id -N", "lists no other controller"},
 		{"controller.quorum.voters=2@127.0.0.1:2,3@127.0.0.1:3", "-t id", "does not list this node"},
 		{alone + "\nclient.quota.callback.class=io.strimzi.kafka.quotas.StaticQuotaCallback", "-t id", "spec.kafka.quotas"},
 		{alone + "\nauthorizer.class.name=example.Authorizer", "-t id", "cannot load example.Authorizer"},

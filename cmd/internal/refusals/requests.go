@@ -165,9 +165,8 @@ func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string 
 			"with epoch %d; stop the one that is not to have the id, and restart the other if it is fenced.",
 			key.epoch, b.Epoch)
 	case staleHeartbeat:
-		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone. If you have unregistered it, " +
-			"a new start registers it again. If not, keep it running, because it may have the last copy of lost metadata; " +
-			"see docs/recovery.md."
+		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone. If you have unregistered it, a restart registers " +
+			"it again. If not, keep it running, because it may have the last copy of lost metadata; see docs/recovery.md."
 	}
 	return ""
 }

@@ -265,7 +265,7 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
-		"has room below 80 %":                      {full(290 * mib), full(0)},
+		"has room for it below 80 %":                      {full(290 * mib), full(0)},
 		"broker 2 has replicas and is unavailable": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
 		"need the brokers' disk usage":                   {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
@@ -295,12 +295,12 @@ func TestHoldIsNoWarningForAReliefThatHasEnded(t *testing.T) {
 
 		for range time.Minute / tick {
 			w.step()
-			if w.warns("does not serve") {
+			if w.warns("unavailable broker") {
 				t.Fatalf("the old replicas are yet to be deleted, and the policy says %+v", w.watched().Intents)
 			}
 		}
 		w.pass(time.Minute)
-		if w.warns("does not serve") != staysFull {
+		if w.warns("unavailable broker") != staysFull {
 			t.Errorf("the disk is %d %% full, and the policy says %+v", w.fill(1), w.watched().Intents)
 		}
 	}

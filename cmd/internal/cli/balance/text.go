@@ -70,9 +70,9 @@ func (p *preview) printTotals(w io.Writer) {
 		rate := query.BytesText(p.Rate)
 		if p.Sized {
 			cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-			cli.Line(w, "Expected time:     about %s at %s/s per broker", query.Roughly(p.Seconds), rate)
+			cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), rate)
 		} else {
-			cli.Line(w, "Rate:              %s/s per broker", rate)
+			cli.Line(w, "Rate:              %s/s for each broker", rate)
 		}
 	}
 	if p.Drops > 0 {
@@ -180,7 +180,7 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "State: %s", p.summary())
 	}
 	if !reached {
-		cli.Line(w, "Rate:  %s/s per broker", query.BytesText(p.Rate))
+		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
 	}
 
 	hasSizes := slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 })

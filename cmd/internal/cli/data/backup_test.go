@@ -93,11 +93,11 @@ func TestLossWithoutABackup(t *testing.T) {
 		cmdtest.StopNode(t, n)
 	}
 
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "is the copy of a broker")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "holds a broker's metadata log")
 	in.NodeID = &first.NodeID
 	var printed bytes.Buffer
 	if err := cmdtest.Execute(t, in, &printed); err != nil ||
-		!strings.Contains(printed.String(), "may lack the last changes") {
+		!strings.Contains(printed.String(), "may be missing the latest changes") {
 		t.Fatal(err, printed.String())
 	}
 	undo := &migration.In{Dir: in.Dir, DataDir: in.DataDir, Undo: true}

@@ -237,6 +237,6 @@ func TestInterruptedCommandSaysThatTheNodesGoOn(t *testing.T) {
 	flags := client.Flags{Server: harness.FreeAddr(t), Timeout: time.Minute}
 	for _, command := range []cli.Command{&TakeOver{Flags: flags, Yes: true}, &Out{Flags: flags, Yes: true}} {
 		_, err := command.Run(interrupted, io.Discard)
-		cmdtest.CheckRefused(t, err, "it goes on without this command", "yakt migrate status")
+		cmdtest.CheckRefused(t, err, "it continues without this command", "yakt migrate status")
 	}
 }

@@ -58,7 +58,7 @@ func followQuorum(t *testing.T, ids ...int) *followedQuorum {
 	}
 	q.ended = make(chan error, 1)
 	go func() { q.ended <- q.run() }()
-	q.waitFor(t, "The copy follows the log")
+	q.waitFor(t, "The copy has caught up")
 	cmdtest.MakeChanges(t, nodes[0].Controller(), 0, 0)
 	return q
 }
@@ -162,7 +162,7 @@ func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	q := followQuorum(t, 2)
-	q.waitFor(t, "lacks the directory of node 1")
+	q.waitFor(t, "was not given the directory of node 1")
 	q.save(t, 2)
 	cmdtest.CheckRefused(t, q.stop(t), "may be missing", "[1 3] may have a newer log")
 	cmdtest.CheckRefused(t, q.run(), "may be missing")

@@ -25,8 +25,8 @@ import (
 // handBack is Out with --server.
 func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if c.hasFlagsForStoppedNode() {
-		return nil, errors.New("--server hands back a running quorum, whose nodes know their directories; " +
-			"remove either it, or the directory, --to, -c, --undo and --accept-loss")
+		return nil, errors.New("--server rolls back a running quorum, whose nodes know their directories; it cannot be combined with a " +
+			"directory, --to, -c, --undo or --accept-loss")
 	}
 	cluster, err := c.Client()
 	if err != nil {
@@ -57,7 +57,7 @@ func (c *Out) askQuorum(ctx context.Context, cluster *client.Client, screen io.W
 
 	result := rehearsedOut{Ready: answer.Plan.Ready(), Plan: answer.Plan}
 	if !result.Ready {
-		return result, errors.New("the quorum cannot hand back yet; nothing has changed")
+		return result, errors.New("the quorum cannot roll back yet; nothing has changed")
 	}
 	return result, nil
 }
@@ -113,7 +113,7 @@ func (r rehearsedOut) Text(w io.Writer) {
 	case r.Combined != nil:
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, the combined nodes become the voters again.")
 	default:
-		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, changes wait until Apache's controllers run.")
+		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, metadata changes pause until Apache's controllers run.")
 		if len(strimziPods(r.Nodes)) > 0 {
 			fmt.Fprintln(w, "Before that, pause Strimzi and take JAVA_HOME out of the node pool, as in docs/strimzi.md.")
 		}
@@ -171,7 +171,7 @@ func (h handedBackLive) printNextStep(w io.Writer) {
 		return
 	}
 
-	fmt.Fprint(w, "\nOn each node that has handed back, stop and disable YAKt, and start Apache's controller")
+	fmt.Fprint(w, "\nOn each node that has rolled back, stop and disable YAKt, and start Apache's controller")
 	if h.Kafka != "" {
 		fmt.Fprintf(w, "\nof Kafka %s or newer", h.Kafka)
 	}

@@ -165,8 +165,8 @@ type prepared struct {
 }
 
 func (p prepared) Text(w io.Writer) {
-	fmt.Fprintf(w, "%s has the log up to offset %d. Nothing else has changed.\n"+
-		"With --yes, the command keeps following, and tells you when to stop the controllers.\n", p.Copy, p.End)
+	fmt.Fprintf(w, "%s has the log up to offset %d. Nothing else has changed.\nWith --yes, the command keeps replicating the log, and "+
+		"tells you when to stop the controllers.\n", p.Copy, p.End)
 }
 
 // continued is the result of In with --yes.
@@ -202,7 +202,7 @@ func endsWithRetirement(old *migrate.Apache) bool {
 
 func (c continued) Text(w io.Writer) {
 	// The text below ends this sentence.
-	fmt.Fprintf(w, "\n%s continues the log", c.DataDir)
+	fmt.Fprintf(w, "\n%s has the imported log", c.DataDir)
 	for _, old := range c.logs {
 		fmt.Fprintf(w, ", and %s is sealed", old.Dir())
 	}
@@ -235,7 +235,7 @@ On each of the other controllers:
 		}
 	}
 	if c.Lossy {
-		fmt.Fprintln(w, "`yakt quorum status` then names each broker that knows newer records.")
+		fmt.Fprintln(w, "`yakt quorum status` then lists each broker whose metadata log is ahead of the quorum's.")
 	}
 	fmt.Fprint(w, c.Warning)
 }

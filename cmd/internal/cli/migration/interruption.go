@@ -21,8 +21,8 @@ func reportInterruption(ctx context.Context, work string, run func(context.Conte
 
 	result, err := run(ctx)
 	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("stopped waiting; if the %s has begun, it goes on without this command\n"+
-			"`yakt migrate status` tells how far it is", work)
+		return nil, fmt.Errorf("stopped waiting; if the %s has begun, it continues without this command\n`yakt migrate status` shows its "+
+			"progress", work)
 	}
 	return result, err
 }

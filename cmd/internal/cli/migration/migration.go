@@ -35,8 +35,8 @@ type comparison struct {
 // Text leaves out the logs, because the command has shown each one when it had read it.
 func (c comparison) Text(w io.Writer) {
 	fmt.Fprintf(w, `
-Nothing has changed. Compare epoch and end with the other %s. Take the one
-with the highest epoch, and among equals the highest end. There, add --yes.
+Nothing has changed. Compare epoch and end with the other %s. Choose the log
+with the highest epoch, then the highest end offset. Repeat the command there with --yes.
 `, c.others)
 }
 

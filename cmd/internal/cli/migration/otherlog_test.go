@@ -165,5 +165,5 @@ func TestDirectoriesOfTwoLogsAreRefused(t *testing.T) {
 		Others:  []string{controllerDir(t, noOpLog(t, 6, 1, 1000))},
 		DataDir: filepath.Join(t.TempDir(), "new"), Advertise: "host:1", Yes: true,
 	}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "different records", in.Dir, in.Others[0])
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "have diverged", in.Dir, in.Others[0])
 }

@@ -52,7 +52,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		return c.handBack(ctx, screen)
 	}
 	if c.Dir == "" {
-		return nil, errors.New("name a running controller with --server, or the directory of a stopped one")
+		return nil, errors.New("specify a running controller with --server, or the directory of a stopped controller")
 	}
 	if c.To == "" {
 		return nil, errors.New("--to is missing; add a new directory for the folders of Apache's controllers")

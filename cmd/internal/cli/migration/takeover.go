@@ -87,7 +87,7 @@ func (r checkedTakeOver) Text(w io.Writer) {
 		return
 	}
 	candidate := r.Nodes[0] // The node that was asked comes first.
-	fmt.Fprintf(w, "READY. Nothing has changed. With --yes, node %d takes over, and changes wait for a few seconds.\n", candidate.ID)
+	fmt.Fprintf(w, "READY. Nothing has changed. With --yes, node %d takes over, and metadata changes pause for a few seconds.\n", candidate.ID)
 }
 
 // printTable prints whether each node of either kind is ready.

@@ -95,7 +95,7 @@ func joinMatches(data map[string][]byte, pattern, separator string) (string, err
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		matches, err := path.Match(pattern, key)
 		if err != nil {
-			return "", errors.New("the key is no valid pattern; write one such as *.crt")
+			return "", errors.New("the key is not a valid pattern; write one such as *.crt")
 		}
 		if matches {
 			values = append(values, string(data[key]))
@@ -220,7 +220,7 @@ func (a *apiServer) get(url string) (map[string][]byte, error) {
 		Data map[string][]byte `json:"data"` // The decoder undoes Base64.
 	}
 	if json.NewDecoder(io.LimitReader(response.Body, maxSecretBytes)).Decode(&secret) != nil {
-		return nil, transientError{error: errors.New("the answer of Kubernetes' API server is no complete Secret")}
+		return nil, transientError{error: errors.New("the response of the Kubernetes API server is not a complete Secret")}
 	}
 	return secret.Data, nil
 }

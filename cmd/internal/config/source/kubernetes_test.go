@@ -104,11 +104,11 @@ func TestUnreadableSecretIsAnErrorWithItsCause(t *testing.T) {
 	}{
 		{serveSecrets, "kafka/other:a", "may not read this Secret"},
 		{serveSecrets, "kafka/node:*.p12", "no such key"},
-		{serveSecrets, "kafka/node:[", "no valid pattern"},
+		{serveSecrets, "kafka/node:[", "not a valid pattern"},
 		{serveSecrets, "kafka/../pods/p:a", "names no Secret"},
 		{answer(http.StatusNotFound, "hunter"), "login:password", "no such Secret"},
 		{answer(http.StatusInternalServerError, "hunter"), "login:password", "status 500"},
-		{answer(http.StatusOK, `{"data": {"password": "hunter2`), "login:password", "no complete Secret"},
+		{answer(http.StatusOK, `{"data": {"password": "hunter2`), "login:password", "not a complete Secret"},
 	} {
 		_, err := read(t, secretProviderLines+"a=${k8s:"+c.reference+"}", inPod(t, c.api))
 		if err == nil {

@@ -45,11 +45,11 @@ func (c *In) openOld() (logs oldLogs, err error) {
 		// Epochs and offsets only tell which log is newer if both are of one quorum.
 		first := logs[0]
 		if old.Cluster != first.Cluster {
-			return logs, fmt.Errorf("%s and %s belong to two clusters; name only one of them", first.Dir(), dir)
+			return logs, fmt.Errorf("%s and %s belong to different clusters; pass only one of them", first.Dir(), dir)
 		}
 		if takeover.Unrelated(first, old) {
-			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was formatted again; "+
-				"name only those of the real quorum", first.Dir(), dir)
+			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was reformatted; pass only the directories of "+
+				"the real quorum", first.Dir(), dir)
 		}
 		if err := logs[:len(logs)-1].checkSameHistory(old); err != nil {
 			return logs, err
@@ -66,8 +66,8 @@ func (logs oldLogs) checkSameHistory(further *migrate.Apache) error {
 			return err
 		}
 		if contradicts {
-			return fmt.Errorf("the logs in %s and %s have different records in the same epoch, so one of them was "+
-				"formatted again or restored; name only those of the real quorum", old.Dir(), further.Dir())
+			return fmt.Errorf("the logs in %s and %s have diverged within one epoch, so one of them was reformatted or restored; pass "+
+				"only the directories of the real quorum", old.Dir(), further.Dir())
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func describeApache(old *migrate.Apache, screen io.Writer) {
 		fmt.Fprintln(screen, "The directory is sealed. An earlier migration was interrupted, or is complete.")
 	}
 	if old.Follows() {
-		fmt.Fprintln(screen, "This is the copy of a broker. It may lack the last changes.")
+		fmt.Fprintln(screen, "This is a broker's metadata log. It may be missing the latest changes.")
 	}
 }
 
@@ -137,7 +137,7 @@ func (logs oldLogs) unreadMajority(voters []int32) []int32 {
 func (logs oldLogs) whyUnproven() error {
 	voters := logs.newest().VoterIDs()
 	if len(voters) == 0 {
-		return errors.New("the log does not name the other controllers, which may have a newer one")
+		return errors.New("the log does not list the other controllers, which may have a newer log")
 	}
 
 	unread := logs.unreadMajority(voters)
@@ -180,8 +180,8 @@ func (c choice) warning() string {
 // unprovenIn is the warning of `yakt migrate in` for a log that others may surpass. Its argument is the reason.
 const unprovenIn = `
 Warning: this log is not proven complete, because %v.
-Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
-After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
+Compare epoch and end on the other controllers before you start the node. If their log is newer, repeat this command with --undo.
+After the start, brokers with a newer metadata log keep serving clients, and "yakt quorum status" lists them. Then see
 "After a migration from the wrong directory" in docs/recovery.md.
 `
 
@@ -199,7 +199,7 @@ func (c *In) choose(logs oldLogs) (choice, error) {
 // complete, unless the operator accepts a loss.
 func (f *follower) choose(logs oldLogs) (choice, error) {
 	if len(logs) > 0 && logs[0].Cluster != f.cluster {
-		return choice{}, fmt.Errorf("%s does not belong to cluster %s; name another one", logs[0].Dir(), f.cluster)
+		return choice{}, fmt.Errorf("%s does not belong to cluster %s; pass another directory", logs[0].Dir(), f.cluster)
 	}
 
 	unproven := f.checkComplete(logs)
@@ -214,9 +214,9 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 		}
 	}
 	if !f.cmd.AcceptLoss {
-		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\n"+
-			"run `yakt migrate in DIR` without --from and --yes on each controller, and continue the newest log\n"+
-			"if their directories are lost for good, repeat this command with --accept-loss", unproven)
+		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\nrun `yakt migrate in DIR` without --from and --yes on each "+
+			"controller, and import the newest log\nif their directories are permanently lost, repeat this command with --accept-loss",
+			unproven)
 	}
 
 	// The follower's own copy may now be the best log that is left.

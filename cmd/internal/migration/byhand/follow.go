@@ -370,7 +370,7 @@ func (f *follower) replay(batches []records.Batch) (err error) {
 
 	f.image, err = datadir.Replay(f.image, eachBatch)
 	if err != nil {
-		return fmt.Errorf("YAKt cannot continue this log: %w", err)
+		return fmt.Errorf("YAKt cannot import this log: %w", err)
 	}
 	return nil
 }

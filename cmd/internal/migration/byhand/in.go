@@ -214,8 +214,8 @@ func (c *In) imageAtEnd(old *migrate.Apache, f *follower) (*image.Image, error) 
 func (c *In) fillFromLog(old *migrate.Apache) error {
 	if c.NodeID == nil {
 		if old.Follows() {
-			return fmt.Errorf("node %d is not a controller, so %s is the copy of a broker; "+
-				"choose an id for the new controller with -i", old.Node, old.Dir())
+			return fmt.Errorf("node %d is not a controller, so %s holds a broker's metadata log; choose an id for the new controller "+
+				"with -i", old.Node, old.Dir())
 		}
 		c.NodeID = &old.Node
 	}
@@ -238,7 +238,7 @@ func (c *In) fillAddress(oldAddr string) error {
 		c.Advertise = oldAddr
 	}
 	if c.Advertise == "" {
-		return errors.New("the log has no address of this controller; add it with -a, as brokers know it")
+		return errors.New("the log has no address for this controller; pass the address that the brokers use with -a")
 	}
 	_, _, err := config.SplitAddr(c.Advertise)
 	return err

@@ -47,8 +47,8 @@ func checkStopped(c *client.Client, voters map[int32]string, force bool, screen 
 	}
 
 	if len(running) > len(ids)/2 && !force {
-		return fmt.Errorf("the controllers %v still run, and are a majority; this log lacks their newer changes. "+
-			"Stop them first, or add --accept-loss to leave them behind", running)
+		return fmt.Errorf("the controllers %v still run, and are a majority; this log is missing their newer changes. Stop them first, "+
+			"or add --accept-loss to discard those changes", running)
 	}
 	return nil
 }
@@ -58,14 +58,14 @@ func checkStopped(c *client.Client, voters map[int32]string, force bool, screen 
 const (
 	// unprovenOut is for the log of a node that has peers. Its argument names them.
 	unprovenOut = `
-Warning: this log is not proven complete, because the nodes %v may have a newer one. Apache's controllers halt
-each broker that knows records which it lacks. Compare epoch and end on those nodes before you start Apache's
-controllers. If theirs is newer, repeat this command with --undo.
+Warning: this log is not proven complete, because the nodes %v may have a newer log. Apache's controllers halt
+each broker whose metadata log is ahead of theirs. Compare epoch and end on those nodes before you start Apache's
+controllers. If their log is newer, repeat this command with --undo.
 `
 	// continuedOut is for a log that continues an unproven one. Its argument is the offset of that place.
 	continuedOut = `
-Warning: this log is not proven complete, because it continues an older one at offset %d. Apache's controllers
-halt each broker that knows more of that one. If "yakt quorum status" has named such a broker, repeat this
+Warning: this log is not proven complete, because it was restored or imported at offset %d. Apache's controllers
+halt each broker that has later records of the earlier log. If "yakt quorum status" has listed such a broker, repeat this
 command with --undo, and see "Brokers that know lost metadata" in docs/recovery.md.
 `
 )
@@ -123,7 +123,7 @@ func warnOfUnprovenContinuation(img *image.Image) string {
 // cannot replay, which Apache may still read.
 func Warning(img *image.Image) string {
 	if img == nil {
-		return "\nWarning: YAKt cannot replay this log, so it is unknown whether the balancer leaves throttles.\n"
+		return "\nWarning: YAKt cannot replay this log, so it is unknown whether the balancer has left throttles behind.\n"
 	}
 
 	lines := leftovers.Warnings(img)

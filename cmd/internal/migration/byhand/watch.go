@@ -85,14 +85,14 @@ func (f *follower) nextStep(quorum wire.Quorum, found probeResult) string {
 
 	switch {
 	case found.running == 0:
-		return "The controllers do not answer, but may still run. If they are gone, end this command and repeat it."
+		return "The controllers do not answer, but may still be running. If they are gone, interrupt this command and repeat it."
 	case found.onlyLeader:
 		return fmt.Sprintf("Only node %d is left. Stop it now.", quorum.Leader)
 	case lacksLeadersDir && lacksDirsOfMajority:
-		return fmt.Sprintf("The copy follows the log, but this command lacks the directory of node %d, which leads.\n"+
-			"Run it there. If you stop the controllers now, acknowledged changes may be missing here.", quorum.Leader)
+		return fmt.Sprintf("The copy has caught up, but this command was not given the directory of node %d, which is the leader.\nRun "+
+			"it there. If you stop the controllers now, acknowledged changes may be missing here.", quorum.Leader)
 	}
-	return fmt.Sprintf("The copy follows the log. Stop Apache's controllers now, node %d last.", quorum.Leader)
+	return fmt.Sprintf("The copy has caught up. Stop Apache's controllers now, node %d last.", quorum.Leader)
 }
 
 // stopOrder decides from a series of probes whether the leader has outlived its majority.

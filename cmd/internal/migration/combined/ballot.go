@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot ask it")
-	errFormattedAgain    = errors.New("the combined nodes have lost their directories, or were formatted again")
+	errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot reach it")
+	errFormattedAgain    = errors.New("the combined nodes have lost their directories, or were reformatted")
 	errNothingToFinish   = errors.New("the combined nodes have no leader, but no take-over has begun; wait until they elect one")
 )
 

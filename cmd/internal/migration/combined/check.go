@@ -167,8 +167,8 @@ func (n *Node) checkRescue(ctx context.Context, state sharedState) *Plan {
 	return &Plan{
 		Cluster: state.cluster,
 		Nodes:   nodes,
-		Notes: []string{"The combined nodes have no leader that works, so only YAKt's nodes were checked. " +
-			"This node wins only if its log is as new as that of a majority, which cannot be checked beforehand."},
+		Notes: []string{"The combined nodes have no working leader, so only YAKt's nodes were checked. This node wins only if its log is " +
+			"as new as that of a majority, which cannot be checked beforehand."},
 		Ready: nodes[0].Problem == "" && election.Majority(countReady(nodes), len(nodes)),
 	}
 }
@@ -191,7 +191,7 @@ func (n *Node) checkPeer(ctx context.Context, peer agreement.Voter, all []agreem
 	answer, err := Kind.Call(ctx, n.security.Newcomer(), peer.Address, rehearse)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
-		return errors.New("it does not wait beside combined nodes; start it with --take-over and such a node's file")
+		return errors.New("it does not wait beside combined nodes; start it with --take-over and a combined node's properties file")
 	case errors.Is(err, link.ErrItself):
 		return fmt.Errorf("a node with the id %d answers at its address; correct -i or -e", n.settings.NodeID)
 	case err != nil:
@@ -207,7 +207,7 @@ func (n *Node) checkPeer(ctx context.Context, peer agreement.Voter, all []agreem
 	case itself.ID != peer.ID:
 		return fmt.Errorf("node %d answers at its address; correct -e", itself.ID)
 	case bothKnowCluster && answer.Cluster != ownCluster:
-		return fmt.Errorf("it follows the cluster %s; correct its file", answer.Cluster)
+		return fmt.Errorf("it follows the cluster %s; correct its properties file", answer.Cluster)
 	case !listsExactly(answer.Nodes, all):
 		return errors.New("its -e lists other nodes; give all nodes the same list")
 	case itself.Problem != "" && !rescue:
@@ -257,8 +257,7 @@ func (c Caller) verifyBothWays(ctx context.Context, voter records.Voter, registe
 		return err
 	}
 	if _, err := c.verify(ctx, asRegistered); err != nil {
-		return fmt.Errorf("the way back needs the controller address that it advertises; "+
-			"correct advertised.listeners: %w", err)
+		return fmt.Errorf("a rollback needs the controller address that it advertises; correct advertised.listeners: %w", err)
 	}
 	return nil
 }

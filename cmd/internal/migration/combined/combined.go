@@ -160,8 +160,8 @@ func (n *Node) open() (hasData bool, err error) {
 	// The combined node on this machine keeps running, so nothing may be written into its log directory.
 	for _, place := range []string{dir, filepath.Dir(dir)} {
 		if datadir.Exists(place, store.MetaFile) {
-			return false, fmt.Errorf("%s is a log directory of Apache Kafka, which this node never touches; "+
-				"give it a directory or a volume of its own with -d", place)
+			return false, fmt.Errorf("%s is a log directory of Apache Kafka, which this node never touches; give it its own directory or "+
+				"volume with -d", place)
 		}
 	}
 	if err := migrate.ClearAbandonedJoin(dir); err != nil {

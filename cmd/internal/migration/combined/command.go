@@ -38,8 +38,8 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 
 	plan, err := Kind.Call(ctx, cluster.Caller(), addr, q)
 	if err != nil {
-		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` tells whether anything has begun. "+
-			"A long log needs a longer --timeout", addr, err)
+		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` shows whether anything has begun. A long log needs a longer --timeout",
+			addr, err)
 	}
 	return addr, &plan, nil
 }
@@ -52,7 +52,7 @@ func findNode(ctx context.Context, cluster *client.Client) (addr string, status 
 		case err != nil:
 			return fmt.Errorf("%s: %w; `yakt migrate status` has the next step", server, err)
 		case answer.Role == takeover.Apache:
-			return fmt.Errorf("%s is one of Apache's controllers; set --server to a node of YAKt that waits beside them", server)
+			return fmt.Errorf("%s is one of Apache's controllers; set --server to a YAKt node that is waiting beside them", server)
 		case answer.Combined == nil:
 			return fmt.Errorf("%s does not run beside combined nodes, and needs no such command; see `yakt migrate status`", server)
 		}
@@ -104,7 +104,7 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 
 		case status.Combined.Retired:
 			// A node that has begun a retirement goes on trying without being asked.
-			why = "has failed, and tries again: " + status.Combined.Failure
+			why = "has failed, and is trying again: " + status.Combined.Failure
 
 		default:
 			return nil, fmt.Errorf("node %d has not taken over: %s\n%s", status.NodeID, status.Combined.Failure, advice)
@@ -155,7 +155,7 @@ func (l leaders) whatIsMissing() string {
 	case l.apache != nil:
 		return fmt.Sprintf("has the log of an earlier take-over, while the combined node %d leads another one", l.apache.Leader)
 	case l.yakt == nil:
-		return "has retired the old voters, and waits for a majority of YAKt's nodes"
+		return "has removed the old voters, and waits for a majority of YAKt's nodes"
 	case !slices.ContainsFunc(l.yakt.Members, follows):
 		return "has a leader, but no broker follows it"
 	}

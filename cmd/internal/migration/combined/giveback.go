@@ -78,12 +78,12 @@ func directoryOf(q *client.Quorum, id int32) records.UUID {
 // last entry cannot be undone, so one that named too many other nodes would leave the cluster without a quorum.
 func (c Caller) checkFormerVoter(ctx context.Context, v records.Voter, leaderEpoch int32) error {
 	if v.DirectoryID == records.ZeroUUID {
-		return errors.New("it does not follow the log; start it, or unregister its broker if it is gone for good")
+		return errors.New("it does not follow the log; start it, or unregister its broker if it is permanently gone")
 	}
 
 	epoch, err := c.verify(ctx, v)
 	if err != nil {
-		return fmt.Errorf("it is not a combined node; restart it with its old file: %w", err)
+		return fmt.Errorf("it is not a combined node; restart it with its old properties file: %w", err)
 	}
 	if epoch != leaderEpoch {
 		return fmt.Errorf("the node at %s follows another leader; repeat the command", c.addrOf(v))
@@ -290,7 +290,7 @@ func (c *Courier) deliver(ctx context.Context) error {
 	// Only a voter that has the last entry's batch knows that it is one again.
 	lacksLog := func(v records.Voter) bool { return slices.Contains(lacking, v.ID) }
 	t.resign(ctx, slices.DeleteFunc(slices.Clone(t.voters), lacksLog), t.epoch)
-	return fmt.Errorf("the combined nodes have elected nobody; those that lack the end of the log: %v", lacking)
+	return fmt.Errorf("the combined nodes have not elected a leader; these nodes are missing the end of the log: %v", lacking)
 }
 
 // takenOverAgain reports whether a voter's epoch has made the jump of another take-over since the last entry.

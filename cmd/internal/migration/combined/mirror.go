@@ -69,8 +69,8 @@ type mirror struct {
 func (m *mirror) Begin(cluster string) error {
 	if m.Copy != nil {
 		if cluster != m.cluster {
-			return fmt.Errorf("the controllers belong to cluster %s, but this node has followed %s; "+
-				"correct the file, or move the data directory elsewhere", cluster, m.cluster)
+			return fmt.Errorf("the controllers belong to cluster %s, but this node has followed %s; correct the properties file, or move "+
+				"the data directory elsewhere", cluster, m.cluster)
 		}
 		return nil
 	}
@@ -278,8 +278,7 @@ func (m *mirror) checkUsable() error {
 	img := m.image.Load()
 	for _, v := range m.electorate.Voters {
 		if _, isBroker := img.Broker(v.ID); !isBroker {
-			return fmt.Errorf("the voter %d is no broker. If it is a node of YAKt, name it with -e; "+
-				"otherwise see docs/migration.md", v.ID)
+			return fmt.Errorf("the voter %d is not a broker. If it is a YAKt node, list it with -e; otherwise see docs/migration.md", v.ID)
 		}
 	}
 	return datadir.CheckEnd(img, election.IDs(m.electorate.Voters))

@@ -159,7 +159,7 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 		return err
 	}
 
-	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", offset, "votes", granted)
+	n.logger.Info("elected by the old voters; removing them from the quorum", "epoch", t.epoch, "offset", offset, "votes", granted)
 	n.publish()
 
 	// If this term fails, the next attempt must not fetch from the deposed leader.
@@ -296,7 +296,7 @@ func controlBatch(offset int64, epoch int32, controlRecords []records.ControlRec
 // continueLog checks the mirror as it is on disk, and writes the data directory from it.
 func (n *Node) continueLog() error {
 	n.setStep("writes its data directory")
-	n.logger.Info("the old voters are retired; this node continues the log", "dir", n.settings.DataDir)
+	n.logger.Info("the old voters are removed; this node imports the log", "dir", n.settings.DataDir)
 
 	old, err := n.mirror.Read()
 	if err != nil {

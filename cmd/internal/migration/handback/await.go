@@ -54,13 +54,12 @@ func checkFinished(nodes []Node) error {
 		case Down:
 			// It hands back when it starts again.
 		default:
-			return fmt.Errorf("node %d has not finished; it keeps trying, so correct the cause and "+
-				"repeat the command", node.ID)
+			return fmt.Errorf("node %d has not finished; it keeps trying, so fix the cause and repeat the command", node.ID)
 		}
 	}
 
 	if 2*finished <= len(nodes) {
-		return errors.New("no majority is known to have handed back; start YAKt on the nodes that are down")
+		return errors.New("no majority is known to have rolled back; start YAKt on the nodes that are down")
 	}
 	return nil
 }
@@ -102,7 +101,7 @@ func pollNode(ctx context.Context, cluster *client.Client, voter records.Voter, 
 		return previous
 	}
 	return Node{State: Down, Notes: []string{
-		"unless it has handed back already, start YAKt there once more before Apache's controller",
+		"unless it has already rolled back, start YAKt there once more before Apache's controller",
 	}}
 }
 
@@ -124,7 +123,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string,
 	for {
 		// A round after the timeout gets no answers, and must not replace the reason from the round before.
 		if !client.Ended(ctx) {
-			why = "no node of YAKt answers; start them again"
+			why = "no YAKt node responds; start the nodes again"
 		}
 		for answer := range peers.Staggered(ctx, &cluster.Servers, noHeadStart, askState) {
 			if answer.Self.State == HandedBack {
@@ -132,7 +131,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string,
 			}
 			if answer.Entry != nil {
 				problems := strings.Join(answer.Self.Problems, "; ")
-				why = cmp.Or(problems, "YAKt's nodes go on trying, so keep them running")
+				why = cmp.Or(problems, "YAKt's nodes keep trying, so leave them running")
 			}
 		}
 

@@ -48,7 +48,7 @@ func (m *Member) checkSelf() Node {
 	}
 
 	if apacheDir(m.settings) == "" {
-		node.Notes = append(node.Notes, "its properties name no directory; give Apache's controller log.dirs="+node.Dir)
+		node.Notes = append(node.Notes, "its properties specify no directory; give Apache's controller log.dirs="+node.Dir)
 	}
 	if len(node.Problems) > 0 {
 		node.State = NotReady

@@ -29,7 +29,7 @@ const (
 	rehearsalTimeout = 15 * time.Second
 )
 
-var errApache = errors.New("this is one of Apache's controllers; name a node of YAKt")
+var errApache = errors.New("this is one of Apache's controllers; specify a YAKt node")
 
 // Start rehearses a hand-back at the leader, and with commit ends the log if all nodes are ready. The
 // answer has the last entry, or else a plan.
@@ -70,7 +70,7 @@ func commitPlan(ctx context.Context, cluster *client.Client, rehearsed *Plan) (A
 
 	answer, err := askLeader(ctx, cluster, Commit)
 	if err != nil {
-		err = fmt.Errorf("%w\nthe quorum may or may not have handed back; repeat the command", err)
+		err = fmt.Errorf("%w\nthe quorum may or may not have rolled back; repeat the command", err)
 	}
 	if answer.Plan == nil {
 		answer.Plan = rehearsed
@@ -96,8 +96,8 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answ
 		if peer.Plan == nil {
 			return nil
 		}
-		return fmt.Errorf("node %d is left from an earlier hand-back, and YAKt leads again at %s; "+
-			"nothing has changed, so repeat the command with --server %[2]s", answer.Self.ID, addr)
+		return fmt.Errorf("node %d is left over from an earlier rollback, and YAKt leads again at %s; nothing has changed, so repeat the "+
+			"command with --server %[2]s", answer.Self.ID, addr)
 	})
 	return cmp.Or(refusals...) // The first one is enough.
 }
@@ -126,7 +126,7 @@ func AskNode(ctx context.Context, cluster *client.Client, addr string, q Questio
 	case isApache:
 		return answer, errApache
 	case errors.Is(probeErr, security.ErrBroker):
-		return answer, fmt.Errorf("%w; name a node of YAKt", probeErr)
+		return answer, fmt.Errorf("%w; specify a YAKt node", probeErr)
 	}
 	return answer, err
 }
@@ -190,7 +190,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	case a.Refusal != "":
 		return a, a.Retry, fmt.Errorf("%s: %s", addr, a.Refusal)
 	case a.Entry == nil && a.Plan == nil:
-		return a, false, fmt.Errorf("%s: the answer has no plan; use the command of the nodes' release", addr)
+		return a, false, fmt.Errorf("%s: the response has no plan; run this command from the same release as the nodes", addr)
 	}
 	return a, false, nil
 }
@@ -199,8 +199,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr string, err error) error {
 	status, _ := takeover.Ask(ctx, cluster.Caller(), addr, false) // After a failure, the role is not Waiting.
 	if status.Role == takeover.Waiting {
-		return fmt.Errorf("%s has not taken over, so it has nothing to hand back; "+
-			"`yakt migrate status` has the next step", addr)
+		return fmt.Errorf("%s has not taken over, so there is nothing to roll back; `yakt migrate status` has the next step", addr)
 	}
 	return fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
 }

@@ -113,11 +113,11 @@ func downNode(id int32, img *image.Image) Node {
 	registration, isRegistered := img.Controller(id)
 	isHandBack := func(f records.FeatureRange) bool { return f.Name == Feature }
 	if !isRegistered || !slices.ContainsFunc(registration.Features, isHandBack) {
-		problem := fmt.Sprintf("it does not answer, and may have a release that "+
-			"cannot hand back; start it with this release, or run `yakt quorum remove %d`", id)
+		problem := fmt.Sprintf("it does not answer, and may have a release that cannot roll back; start it with this release, or run "+
+			"`yakt quorum remove %d`", id)
 		return Node{State: Down, Problems: []string{problem}}
 	}
-	return Node{State: Down, Notes: []string{"it is not checked; start YAKt there once more, so that it hands back"}}
+	return Node{State: Down, Notes: []string{"it was not checked; start YAKt there once more, so that it rolls back"}}
 }
 
 // checkGoals returns a problem while the balancer has throttles, or may set some before the last
@@ -144,9 +144,8 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 		if len(progress.Goals) == 0 {
 			return nil
 		}
-		return []string{"the balancer is not done, and Apache's controller would leave its throttles for ever; " +
-			"run `yakt goals --pause`, and wait until `yakt goals` lists no running move. " +
-			"To cancel the moves instead, remove each goal with --undo"}
+		return []string{"the balancer is still working, and Apache's controller would never remove its throttles; run `yakt goals " +
+			"--pause`, and wait until `yakt goals` lists no running move. To cancel the moves instead, remove each goal with --undo"}
 	}
 }
 
@@ -184,9 +183,9 @@ func (m *Member) checkOldControllers(plan *Plan, running []string) {
 			"log from before the migration; stop them, and run `yakt migrate seal DIR` there",
 			strings.Join(running, ", ")))
 	case controllers > len(plan.Nodes):
-		plan.Notes = append(plan.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters hand back, and the "+
-			"others become observers. Let them join YAKt first, or add each to Apache's quorum afterwards with "+
-			"`kafka-metadata-quorum.sh add-controller`", controllers, len(plan.Nodes)))
+		plan.Notes = append(plan.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters roll back, and the others become "+
+			"observers. Let them join YAKt first, or add each to Apache's quorum afterwards with `kafka-metadata-quorum.sh "+
+			"add-controller`", controllers, len(plan.Nodes)))
 	}
 }
 
@@ -197,7 +196,7 @@ func (m *Member) checkBrokers(plan *Plan, img *image.Image) {
 	waiting := m.controller.WaitingBrokers()
 	if len(waiting) > 0 {
 		plan.Problems = append(plan.Problems, fmt.Sprintf(
-			"the brokers %v know records that are lost, and Apache's controllers would halt them; %s", waiting, advice))
+			"the brokers %v have a metadata log that is ahead of the quorum's, and Apache's controllers would halt them; %s", waiting, advice))
 	}
 
 	// A log that was continued without a proof that it is complete may lack records too. A fenced broker that registered
@@ -208,8 +207,8 @@ func (m *Member) checkBrokers(plan *Plan, img *image.Image) {
 	}
 	for broker := range img.Brokers() {
 		if broker.Fenced && broker.Epoch < continuation.Offset {
-			plan.Notes = append(plan.Notes, fmt.Sprintf("broker %d is fenced, and may know records that this log lacks "+
-				"since offset %d; Apache's controllers would halt it, so start it first", broker.ID, continuation.Offset))
+			plan.Notes = append(plan.Notes, fmt.Sprintf("broker %d is fenced, and its metadata log may be ahead of the quorum's since "+
+				"offset %d; Apache's controllers would halt it, so start it first", broker.ID, continuation.Offset))
 		}
 	}
 }
@@ -225,8 +224,8 @@ func checkSharedDirectories(plan *Plan) {
 		at := location{host: host, dir: node.Dir}
 		other, isShared := users[at]
 		if isShared && node.Dir != "" {
-			plan.Notes = append(plan.Notes, fmt.Sprintf("the nodes %d and %d have the same host and directory; "+
-				"only one of them can hand back there, unless they run in containers", other, node.ID))
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the nodes %d and %d have the same host and directory; only one of them can roll "+
+				"back there, unless they run in containers", other, node.ID))
 		}
 		users[at] = node.ID
 	}
@@ -248,7 +247,7 @@ func (m *Member) checkCombined(ctx context.Context, plan *Plan, img *image.Image
 	caller := combined.Caller{Cluster: plan.Cluster, Self: records.Voter{ID: m.settings.NodeID}, Security: m.security}
 	voters, rows, plainBrokers := caller.CheckFormer(ctx, img, view.Quorum)
 	for _, id := range plainBrokers {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("node %d is a plain broker, and does not become a voter", id))
+		plan.Notes = append(plan.Notes, fmt.Sprintf("node %d is only a broker, and does not become a voter", id))
 	}
 	for i, row := range rows {
 		node := Node{State: Ready}
@@ -262,8 +261,8 @@ func (m *Member) checkCombined(ctx context.Context, plan *Plan, img *image.Image
 
 	isReady := func(node Node) bool { return node.State == Ready }
 	if !slices.ContainsFunc(plan.Combined, isReady) {
-		plan.Problems = append(plan.Problems, "no combined node is left. To hand back to controllers of their own, "+
-			"restart each node of YAKt with the file of such a controller")
+		plan.Problems = append(plan.Problems, "no combined node is left. To roll back to dedicated controllers, restart each YAKt node "+
+			"with the properties file of a dedicated controller")
 	}
 	return voters
 }

@@ -71,13 +71,13 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 		return false
 	}
 
-	m.logger.Info("the quorum hands back to Apache's controllers")
+	m.logger.Info("the quorum is rolling back to Apache's controllers")
 	for {
 		err := m.noteHandBack()
 		if err == nil {
 			return true
 		}
-		m.logger.Error("cannot hand back; retrying", "err", err)
+		m.logger.Error("cannot roll back; retrying", "err", err)
 		if !peers.Pause(ctx, retryInterval) {
 			return false
 		}
@@ -125,7 +125,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 	case !isFromLeader && !from.Operator:
 		a.Refusal = "this requires the ALTER permission on the cluster"
 	case m.log.Load() == nil:
-		a.Refusal = fmt.Sprintf("node %d is starting; its /readyz says what it waits for", a.Self.ID)
+		a.Refusal = fmt.Sprintf("node %d is starting; its /readyz shows what it is waiting for", a.Self.ID)
 		a.Retry = true
 	case q == checkNode:
 		a.Self = m.checkSelf()
@@ -134,7 +134,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 	case q == Rehearse || q == Commit:
 		m.lead(ctx, q, a)
 	default:
-		a.Refusal = fmt.Sprintf("node %d does not know the question %q; upgrade it", a.Self.ID, q)
+		a.Refusal = fmt.Sprintf("node %d does not support the request %q; upgrade it", a.Self.ID, q)
 	}
 	return a
 }
@@ -184,7 +184,7 @@ func (m *Member) addressOfOtherLeader() (addr string) {
 
 // commitLastEntry ends the log with the entry that names Apache's voters. It writes the outcome into a.
 func (m *Member) commitLastEntry(successors []records.Voter, a *Answer) {
-	m.logger.Info("handing back to Apache's controllers; no further change is accepted")
+	m.logger.Info("rolling back to Apache's controllers; no further change is accepted")
 	m.proposed.Store(true)
 
 	if err := m.log.Load().HandBack(successors); err != nil {

@@ -63,7 +63,7 @@ func (s *Stopped) finish() {
 
 	node := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir, Notes: s.leftToDo}
 	if s.steps.Empty {
-		node.Notes = []string{"it had missed the end of the log, so Apache's controller copies the rest from its leader"}
+		node.Notes = []string{"it missed the end of the log, so Apache's controller fetches the rest from its leader"}
 	}
 	if err != nil {
 		node.State = Unfinished
@@ -75,10 +75,10 @@ func (s *Stopped) finish() {
 	case err == nil && s.steps.Combined:
 		s.logger.Info("the combined nodes lead again", "step", "stop and disable this node")
 	case err == nil:
-		s.logger.Info("handed back to Apache's controller", "dir", node.Dir, "epoch", s.lastEntry.Epoch,
+		s.logger.Info("rolled back to Apache's controller", "dir", node.Dir, "epoch", s.lastEntry.Epoch,
 			"wholeLog", !s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
 	case before == nil || !slices.Equal(before.Problems, node.Problems):
-		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
+		s.logger.Error("cannot finish the rollback; retrying", "err", err)
 	}
 }
 
@@ -87,13 +87,13 @@ func (s *Stopped) Reason() error {
 	node := s.state.Load()
 	switch {
 	case s.steps.Combined && node.State == HandedBack:
-		return closedError("this node has handed back, and the combined nodes lead again; stop it")
+		return closedError("this node has rolled back, and the combined nodes lead again; stop it")
 	case s.steps.Combined:
-		return closedError("this node hands back to the combined nodes; leave it running until they have a leader")
+		return closedError("this node is rolling back to the combined nodes; leave it running until they have a leader")
 	case node.State == HandedBack:
-		return closedError("this node has handed back; stop it, and start Apache's controller on " + node.Dir)
+		return closedError("this node has rolled back; stop it, and start Apache's controller on " + node.Dir)
 	}
-	return closedError("this node hands back to Apache's controller, but cannot finish; its log says why")
+	return closedError("this node is rolling back to Apache's controller, but cannot finish; see its log")
 }
 
 // closedError is a net.ErrClosed with a text of its own.
@@ -116,7 +116,7 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 		if theyLead {
 			s.leftToDo = courier.Unregister(ctx)
 			for _, step := range s.leftToDo {
-				s.logger.Warn("a step of the hand-back is left", "step", step)
+				s.logger.Warn("a step of the rollback remains to be done", "step", step)
 			}
 			s.finish()
 		}

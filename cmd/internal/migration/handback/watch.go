@@ -98,7 +98,7 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 	// The peer may be left from an earlier hand-back. Such an entry must not end the log of this quorum.
 	if !m.isVoterIn(last) && !m.isForCombined(last) {
 		m.logger.Warn("a peer belongs to a quorum of Apache's controllers without this node", "peer", addr,
-			"advice", "if the cluster has gone back to Apache, stop this node and run `yakt migrate seal DIR`")
+			"advice", "if the cluster was rolled back to Apache, stop this node and run `yakt migrate seal DIR`")
 		return
 	}
 	m.Committed(last)

@@ -88,7 +88,7 @@ func (r *redirector) update(ctx context.Context) {
 	quorum, err := r.controllers.DescribeOnce(attempt)
 	if err != nil {
 		if ctx.Err() == nil {
-			r.logger.Warn("the new controllers name no leader", "err", err)
+			r.logger.Warn("the new controllers report no leader", "err", err)
 		}
 		return
 	}

@@ -27,7 +27,7 @@ import (
 // place to write.
 const rehearsalFolder = "yakt-rehearsal"
 
-var errNoApache = errors.New("none of Apache's controllers answers")
+var errNoApache = errors.New("none of Apache's controllers responds")
 
 // apacheClient returns a client for the controllers that still run Apache Kafka.
 func (t *Takeover) apacheClient(f facts) *client.Client {
@@ -93,7 +93,7 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 	}
 	if quorum.Cluster != f.cluster {
 		// "The file" is this node's configuration file, which names both the controllers and the directory.
-		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
+		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the properties file",
 			quorum.LeaderAddr, quorum.Cluster, t.settings.ApacheDir, f.cluster)
 	}
 
@@ -103,9 +103,9 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
 			"if this node is to join it later, move the files of that directory elsewhere", quorum.Epoch, t.settings.ApacheDir)
 	case agreement.OtherVoters:
-		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
-			"them was formatted again. If that quorum is the real one, move the files of this directory elsewhere; "+
-			"if not, stop that controller, and move its files elsewhere",
+		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of them was reformatted. "+
+			"If that quorum is the real one, move this directory's files elsewhere; otherwise stop that controller, and move its files "+
+			"elsewhere",
 			quorum.LeaderAddr, t.settings.ApacheDir)
 	}
 	return quorum, nil
@@ -181,7 +181,7 @@ func (t *Takeover) depose(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 			defer cancel()
 			if _, err := apache.Request(ctx, addr, req); err != nil {
-				t.logger.Debug("cannot call an election at Apache's controller", "address", addr, "err", err)
+				t.logger.Debug("cannot trigger an election at Apache's controller", "address", addr, "err", err)
 			}
 		})
 	}

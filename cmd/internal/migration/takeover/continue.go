@@ -55,7 +55,7 @@ func (t *Takeover) writeDataDir(won *note) error {
 
 	firstRecords := t.image.AfterMigration(time.Now())
 	if won.Committed.Vetoes(old.LastEpoch, old.End) {
-		t.logger.Warn("continuing a log that lacks committed records, because of --accept-loss",
+		t.logger.Warn("importing a log that is missing committed records, because of --accept-loss",
 			"end", old.End, "committed", won.Committed.Offset, "shownBy", won.Committed.Source)
 		old.Complete = false
 		// The lost records may have given out epochs of partitions, which must not be used a second time.
@@ -75,7 +75,7 @@ func (t *Takeover) publishDataDir(ctx context.Context) error {
 	if err := t.apacheLog.Finish(t.settings.DataDir); err != nil {
 		return err
 	}
-	t.logger.Info("a majority has sealed its directories; this node continues the log",
+	t.logger.Info("a majority has sealed its directories; this node imports the log",
 		"dir", t.settings.DataDir, "end", t.apacheLog.End)
 
 	t.depose(context.WithoutCancel(ctx)) // Its requests outlast Run, which is about to end ctx.

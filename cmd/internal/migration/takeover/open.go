@@ -68,8 +68,8 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 		if s.ByKafkaScripts { // The operator has not given that flag, and cannot remove it.
 			forNewCluster = "move the files of the directory elsewhere and format it again"
 		}
-		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
-			"Mount its volume, or correct log.dirs. To start a new cluster, %s", s.ApacheDir, forNewCluster)
+		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings list no other controller. Mount its volume, or "+
+			"correct log.dirs. To start a new cluster, %s", s.ApacheDir, forNewCluster)
 	}
 	t.update(func(f *facts) { f.checked = true })
 	return false, nil
@@ -124,7 +124,7 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 	s := t.settings
 	switch {
 	case id.Node != s.NodeID:
-		return fmt.Errorf("%s belongs to node %d, but node.id is %d; use the file of that controller",
+		return fmt.Errorf("%s belongs to node %d, but node.id is %d; use that controller's properties file",
 			s.ApacheDir, id.Node, s.NodeID)
 	case s.ClusterID != "" && s.ClusterID != id.Cluster:
 		return fmt.Errorf("%s belongs to cluster %s, not to %s; correct CLUSTER_ID or --cluster-id",
@@ -174,8 +174,8 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 	}
 
 	if phase == agreement.Open && hasLog(s.ApacheDir) {
-		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s continues "+
-			"Apache's log, run `%[3]s`. Only if it is left from a trial, move it elsewhere",
+		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s was imported from Apache's log, run "+
+			"`%[3]s`. Only if it is left over from a trial, move it elsewhere",
 			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
 	}
 	return true, nil
@@ -237,7 +237,7 @@ func (t *Takeover) findProblems(unfit datadir.UnfitError) *rehearsal.Report {
 		t.logger.Info("note on the migration", "note", text)
 	}
 	if t.apacheLog.Follows() {
-		t.logger.Warn("this controller is no voter in Apache's log, but becomes one when it joins YAKt's quorum",
+		t.logger.Warn("this controller is not a voter in Apache's log, but becomes one when it joins YAKt's quorum",
 			"advice", "if it is meant to be an observer, stop it")
 	}
 
@@ -253,8 +253,8 @@ func (t *Takeover) findProblems(unfit datadir.UnfitError) *rehearsal.Report {
 	slices.Sort(configured)
 	isStatic := t.apacheLog.Voters == nil
 	if isStatic && len(configured) > 0 && !slices.Equal(configured, t.apacheLog.VoterIDs()) {
-		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but "+
-			"Apache last ran with %v; use the file of that run", configured, t.apacheLog.VoterIDs()))
+		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but Apache last ran with %v; "+
+			"use the properties file that Apache last ran with", configured, t.apacheLog.VoterIDs()))
 	}
 	return report
 }

@@ -97,7 +97,7 @@ func (t *Takeover) whyUnfit(f facts) error {
 		problems := slices.Concat(f.problems, f.rehearsalProblems)
 		return errors.New(strings.Join(problems, "; "))
 	case f.writeErr != nil:
-		return fmt.Errorf("this node cannot continue the log: %w", f.writeErr)
+		return fmt.Errorf("this node cannot import the log: %w", f.writeErr)
 	}
 	return nil
 }
@@ -111,33 +111,33 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 
 	switch why {
 	case agreement.NoLog:
-		return f.withPeers(fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
-			"once YAKt has taken over. If a volume is missing, stop this node and mount it", s.ApacheDir))
+		return f.withPeers(fmt.Errorf("%s has no log of Apache's controller, so this node does not count towards a majority, and only "+
+			"joins once YAKt has taken over. If a volume is missing, stop this node and mount it", s.ApacheDir))
 	case agreement.Left:
-		return f.withPeers(fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
-			"volume is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
+		return f.withPeers(fmt.Errorf("%s is permanently sealed and %s is empty, so this node only joins a running quorum. If a volume "+
+			"is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
 	case agreement.OtherVoters:
-		return f.withPeers(fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
-			"them was formatted again. If that quorum is the real one, move the files of that directory elsewhere; "+
-			"if not, stop the quorum", quorum, s.ApacheDir))
+		return f.withPeers(fmt.Errorf("the quorum at %s has imported a log that shares no voter with the log in %s, so one of them was "+
+			"reformatted. If that quorum is the real one, move the files of that directory elsewhere; otherwise stop the quorum",
+			quorum, s.ApacheDir))
 	case agreement.LacksRecords:
-		return f.withPeers(fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
-			"take-over cannot finish\" in docs/recovery.md, or join it with --accept-loss",
+		return f.withPeers(fmt.Errorf("%s, but the quorum at %s has imported a log that ends before that offset. See \"When a take-over "+
+			"cannot finish\" in docs/recovery.md, or join it with --accept-loss",
 			f.describeEvidence(), quorum))
 	case agreement.NotAlone:
-		return f.withPeers(fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
-			"formatted with --standalone by mistake, move its files elsewhere. If it is the real log, stop the "+
-			"others, and remove them from the settings or add --accept-loss", s.ApacheDir))
+		return f.withPeers(fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was formatted "+
+			"with --standalone by mistake, move its files elsewhere. If it is the real log, stop the other controllers, and remove them "+
+			"from the settings or add --accept-loss", s.ApacheDir))
 	case agreement.Superseded:
-		return f.withPeers(fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
-			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
-			"in docs/recovery.md", f.committed.Source, s.ApacheDir))
+		return f.withPeers(fmt.Errorf("%s reports that another migration has imported the log in %s, so this node only joins that quorum "+
+			"once it runs YAKt. If that quorum is permanently lost, see \"When a take-over cannot finish\" in docs/recovery.md",
+			f.committed.Source, s.ApacheDir))
 	case agreement.Vetoed:
-		return f.withPeers(fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
-			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
-			"for good, start each waiting node with --accept-loss", f.describeEvidence()))
+		return f.withPeers(fmt.Errorf("%s, and the logs of the waiting nodes end before that offset, so a volume may be an old copy. "+
+			"Mount the right volume, or replace the controller that has the whole log. If those records are permanently lost, start each "+
+			"waiting node with --accept-loss", f.describeEvidence()))
 	case agreement.Bound:
-		return f.withPeers(fmt.Errorf("this node has agreed that node %d continues the log, and waits for it", own.Vote.Node))
+		return f.withPeers(fmt.Errorf("this node has agreed that node %d imports the log, and is waiting for that node", own.Vote.Node))
 	case agreement.Agreeing:
 		return ordinaryStep("the controllers are agreeing on one log")
 	}
@@ -173,7 +173,7 @@ func (f facts) peerHasRehearsed() bool {
 
 // describeEvidence says who has shown the highest high watermark, as the beginning of a sentence.
 func (f facts) describeEvidence() string {
-	return fmt.Sprintf("%s has shown that the log is committed up to offset %d", f.committed.Source, f.committed.Offset)
+	return fmt.Sprintf("%s reports that the log is committed up to offset %d", f.committed.Source, f.committed.Offset)
 }
 
 // describePeers describes the other controllers, as the end of a sentence.
@@ -197,7 +197,7 @@ func (f facts) describePeer(addr string) string {
 	case clustersKnown && status.Cluster != f.cluster:
 		return fmt.Sprintf("; %s belongs to the cluster %q", addr, status.Cluster)
 	case status.Role == Running:
-		return fmt.Sprintf("; %s runs YAKt, but does not continue this log "+
+		return fmt.Sprintf("; %s runs YAKt, but did not import this log "+
 			`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
 	case status.Role == Waiting && isUnfitWithLog:
 		// The peer's problem may be all that this node waits for, so the operator should see it here too.
@@ -225,7 +225,7 @@ func (t *Takeover) logReadiness(lastReason string) string {
 		t.logger.Warn("go on at once: neither Apache's controllers nor YAKt's have a majority")
 	case err == nil:
 		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
-			"advice", fmt.Sprintf("node %d leads; leave it until the end for the shortest pause", f.apacheLeader))
+			"advice", fmt.Sprintf("node %d leads; replace it last for the shortest pause", f.apacheLeader))
 	case !errors.As(err, new(ordinaryStep)) || !f.state().Fit:
 		t.logger.Warn("do not go on yet", "why", err)
 	default:
