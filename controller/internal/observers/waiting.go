@@ -191,7 +191,7 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 	s.logger.Error("broker's metadata log is ahead of the quorum's; it keeps serving clients, but gets no metadata updates",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
 		"step", "keep the broker running, and restore from a newer log: the directory of another old controller, or a copy of this "+
-			"broker's __cluster_metadata-0 (docs/recovery.md, \"Brokers that know lost metadata\")",
+			"broker's __cluster_metadata-0 (docs/recovery.md, \"A broker's metadata log is ahead\")",
 		"otherwise", "discard the broker's newer records: stop all affected brokers together, on each move __cluster_metadata-0 out of "+
 			"its log directory and keep it, and start them again")
 }
