@@ -125,7 +125,7 @@ func (l *Log) Leading() (term int32, ok bool) {
 		termAfter := l.raft.CurrentTerm()
 
 		if termAfter == termBefore {
-			return int32(termBefore), state == raft.Leader && l.verdict.Load() == nil
+			return int32(termBefore), state == raft.Leader && l.quarantineReason.Load() == nil
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (l *Log) Leading() (term int32, ok bool) {
 // set aside. It is this node's id only after this node has applied its own LeaderChange.
 func (l *Log) Leader() (id int32, epoch int32) {
 	id, epoch = l.published.get()
-	if l.verdict.Load() != nil {
+	if l.quarantineReason.Load() != nil {
 		return noLeader, epoch
 	}
 	return id, epoch

@@ -127,12 +127,12 @@ type Log struct {
 
 	// Whether this node may take part in its quorum.
 
-	// verdict is the reason why this node is set aside, and takes no part. It is nil unless it is.
-	verdict atomic.Pointer[string]
+	// quarantineReason is the reason why this node is set aside, and takes no part. It is nil unless it is.
+	quarantineReason atomic.Pointer[string]
 	// lostFile is the file whose loss has stopped the log, or nil.
 	lostFile atomic.Pointer[store.Damage]
-	// endingVerdict lets one EndVerdict run at a time.
-	endingVerdict sync.Mutex
+	// endingQuarantine lets one EndVerdict run at a time.
+	endingQuarantine sync.Mutex
 	// recordedVoters is the latest KRaftVoters record that this node knows, or nil.
 	recordedVoters atomic.Pointer[records.KRaftVoters]
 	// superseded has the directories that this quorum has replaced.

@@ -103,7 +103,7 @@ func (l *Log) endUnlessFilesLost(failure error) {
 
 	// This verdict is not stored, because the next start checks the files itself, and they may be back by then.
 	l.lostFile.Store(damage)
-	l.verdict.Store(new("it has lost a file: " + damage.String()))
+	l.quarantineReason.Store(new("it has lost a file: " + damage.String()))
 	l.logger.Error("raftlog: this node has lost a file, and takes no part in its quorum", "why", damage.String(),
 		"advice", "run `yakt backup FILE` before you stop it; see CONTROLLER_FILES_LOST in docs/health.md")
 	l.leaveQuorum()

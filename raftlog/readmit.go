@@ -68,8 +68,8 @@ func (n contactNode) EndVerdict(why string) error {
 	l := n.log
 
 	// A second request must not erase a verdict that has followed the first one's end.
-	l.endingVerdict.Lock()
-	defer l.endingVerdict.Unlock()
+	l.endingQuarantine.Lock()
+	defer l.endingQuarantine.Unlock()
 	if l.Verdict() != why {
 		return errors.New("the reason for its quarantine has just changed; try again")
 	}
@@ -79,7 +79,7 @@ func (n contactNode) EndVerdict(why string) error {
 	if err != nil {
 		return err
 	}
-	l.verdict.Store(nil)
+	l.quarantineReason.Store(nil)
 
 	l.logger.Warn("raftlog: an operator has readmitted this node to its quorum", "verdict", why)
 	l.wakeWaiters()

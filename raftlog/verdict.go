@@ -19,7 +19,7 @@ import (
 // Verdict returns why the directory of this node must be set aside, or nothing. Such a node does not
 // lead, vote or replicate, and it takes no snapshot, so its log stays as it is.
 func (l *Log) Verdict() string {
-	why := l.verdict.Load()
+	why := l.quarantineReason.Load()
 	if why == nil {
 		return ""
 	}
@@ -35,7 +35,7 @@ func (n contactNode) SetAside(why string) { n.log.setAside(why) }
 // setAside ends this node's part in the quorum, also after a restart. It does nothing if there is a verdict already.
 // why must not be empty, because that stands for no verdict.
 func (l *Log) setAside(why string) {
-	isFirst := l.adoptVerdict(why)
+	isFirst := l.adoptQuarantine(why)
 	if !isFirst {
 		return
 	}
@@ -67,15 +67,15 @@ func (l *Log) loadVerdict() error {
 
 	why, isForThisDirectory := strings.CutPrefix(string(stored), l.self.DirectoryID.String())
 	if isForThisDirectory {
-		l.adoptVerdict(why)
+		l.adoptQuarantine(why)
 	}
 	return nil
 }
 
-// adoptVerdict makes a verdict count in this process, and logs it. It returns false if there is one already, which
+// adoptQuarantine makes a verdict count in this process, and logs it. It returns false if there is one already, which
 // then stays.
-func (l *Log) adoptVerdict(why string) bool {
-	isFirst := l.verdict.CompareAndSwap(nil, &why)
+func (l *Log) adoptQuarantine(why string) bool {
+	isFirst := l.quarantineReason.CompareAndSwap(nil, &why)
 	if !isFirst {
 		return false
 	}

@@ -46,8 +46,8 @@ type Directory struct {
 	snapshots *snapshot.Store
 	// base is the snapshot that the log continues. It is zero if the log has its first entry.
 	base snapshot.Snapshot
-	// verdict is the reason why the node is set aside, and takes no part in its quorum. It is empty unless it is.
-	verdict string
+	// quarantineReason is the reason why the node is set aside, and takes no part in its quorum. It is empty unless it is.
+	quarantineReason string
 
 	// summarizeLog fills the fields below from the entries.
 
@@ -191,7 +191,7 @@ func (d *Directory) loadVerdict() error {
 
 	why, isForThisDirectory := strings.CutPrefix(string(stored), d.identity.Directory.String())
 	if isForThisDirectory {
-		d.verdict = why
+		d.quarantineReason = why
 	}
 	return err
 }
@@ -276,7 +276,7 @@ func (d *Directory) Alone() bool {
 }
 
 // Verdict returns why the directory is set aside, so that its node takes no part in the quorum, or nothing.
-func (d *Directory) Verdict() string { return d.verdict }
+func (d *Directory) Verdict() string { return d.quarantineReason }
 
 // Unused reports whether the log was copied into this directory, and no node has run on it since. As its only voter,
 // the node would have elected itself.

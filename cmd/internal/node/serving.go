@@ -76,15 +76,15 @@ func (n *Node) answerWithOwnVoters(ctx context.Context, from access.Caller, req 
 // whyNoLog returns nil, unless the node is set aside. Then it returns the verdict with advice for the operator.
 func (s serving) whyNoLog() error {
 	n := s.node
-	verdict := n.log.Verdict()
+	reason := n.log.Verdict()
 
 	// A node that has lost files goes on answering from memory, like one without a leader. It may be the only one that
 	// can tell `yakt status` and the metrics what has happened.
-	if verdict == "" || n.log.LostFile() != "" {
+	if reason == "" || n.log.LostFile() != "" {
 		return nil
 	}
 
-	text := "this node takes no part in its quorum: it is quarantined, because " + verdict + "; see CONTROLLER_SET_ASIDE in " +
+	text := "this node takes no part in its quorum: it is quarantined, because " + reason + "; see CONTROLLER_SET_ASIDE in " +
 		"docs/health.md, and never delete its data directory"
 	if n.log.TakenForCopy() {
 		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)

@@ -88,7 +88,7 @@ func (r *round) apply(p partition, a action) outcome {
 // the reassignment. It also reserves the room, so that no other move counts on it.
 func (r *round) announce(p partition, m goals.Move) {
 	r.storeAndTakeSlots(p, m)
-	r.survey.Incoming[m.Add] += r.sizes.SpaceNeeded(p.at)
+	r.scan.Incoming[m.Add] += r.sizes.SpaceNeeded(p.at)
 }
 
 // start begins the reassignment of a move. It only appends the new replica. A reassignment that also removed the old

@@ -36,7 +36,7 @@ type policyWait struct {
 func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 	wait, known := r.policyWaits[source]
 	if !known {
-		wait.reason, wait.isHold = policies.WhyMoveWaits(r.cluster, r.state, r.survey, source)
+		wait.reason, wait.isHold = policies.WhyMoveWaits(r.cluster, r.state, r.scan, source)
 		goals.Put(&r.policyWaits, source, wait)
 	}
 
@@ -99,13 +99,13 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 // noteFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
 func (r *round) noteFailure(p partition, m goals.Move, cause string) {
 	r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)
-	r.balancer.surveyedAt = time.Time{}
+	r.balancer.scannedAt = time.Time{}
 }
 
 // incomingBeside returns the bytes that are on their way to other brokers which may share a file system with a broker.
 // Each of those reports the same free space, so moves that fit one by one could fill it together.
 func (r *round) incomingBeside(broker int32) (bytes int64) {
-	for other, incoming := range r.survey.Incoming {
+	for other, incoming := range r.scan.Incoming {
 		if other == broker || !r.cluster.Live(other) {
 			continue
 		}

@@ -51,7 +51,7 @@ type Cluster = workplan.Cluster
 type Balancer struct {
 	// plan is the present plan for the goals of operators. Each round removes the tasks that are over.
 	plan workplan.Plan
-	// automatic is the same for the goals of policies. It is made again with each survey.
+	// automatic is the same for the goals of policies. It is made again with each scan.
 	automatic policies.Work
 	// stuck says for some brokers why an automatic move that takes a replica off them was blocked or crawled in the latest round.
 	stuck map[int32]string
@@ -73,9 +73,9 @@ type Balancer struct {
 	// movedAt is when a round last saw a move.
 	movedAt time.Time
 
-	// survey is the latest pass over all partitions, and surveyedAt is when it ended. It is nil before the first round.
-	survey     *workplan.Survey
-	surveyedAt time.Time
+	// scan is the latest pass over all partitions, and scannedAt is when it ended. It is nil before the first round.
+	scan      *workplan.Scan
+	scannedAt time.Time
 	// blocked names the partitions that the plan could not help at that time.
 	blocked query.NamedPartitions
 	// workLeft has the moves and bytes that remained at that time.
@@ -86,8 +86,8 @@ type Balancer struct {
 
 	// checker asks the brokers whether a handover would lose records.
 	checker handoverChecker
-	// waitingHandovers has the verdict of the latest check on each handover that it did not let pass.
-	waitingHandovers map[goals.Partition]handoverVerdict
+	// waitingHandovers has the finding of the latest check on each handover that it did not let pass.
+	waitingHandovers map[goals.Partition]handoverFinding
 	// lastWaitingCheck is when a check last found such a handover.
 	lastWaitingCheck time.Time
 	// isrHistory knows which ISRs have changed lately.
@@ -138,8 +138,8 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 
 	outdated := b.planIsOutdated(&c, s)
 	mayBeFinished := b.idle && b.workedSincePlan && len(s.Moves) == 0
-	surveyIsDue := c.Now.Sub(b.surveyedAt).Abs() >= workplan.SurveyInterval(c.Image)
-	if outdated || mayBeFinished || surveyIsDue {
+	scanIsDue := c.Now.Sub(b.scannedAt).Abs() >= workplan.ScanInterval(c.Image)
+	if outdated || mayBeFinished || scanIsDue {
 		b.refresh(&c, s, collector, outdated || b.idle)
 
 		// Planning may have taken seconds, and moves must not rest on what the brokers were doing before that.
@@ -147,7 +147,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 		if c.Accounts == nil {
 			return nil
 		}
-		b.surveyedAt = c.Now
+		b.scannedAt = c.Now
 	}
 
 	r := newRound(b, &c, s)
@@ -184,7 +184,7 @@ func writesAnything(img *image.Image, step goals.Step) bool {
 
 // planIsOutdated reports whether there is no plan yet, or it was made for other goals or brokers.
 func (b *Balancer) planIsOutdated(c *Cluster, s goals.State) bool {
-	return b.survey == nil || !s.SameGoals(b.plannedState) || !slices.Equal(c.Brokers(s), b.plannedBrokers)
+	return b.scan == nil || !s.SameGoals(b.plannedState) || !slices.Equal(c.Brokers(s), b.plannedBrokers)
 }
 
 // refresh looks at all partitions again. It replaces the plan if replan is set, or if the sizes that the plan lacked
@@ -192,14 +192,14 @@ func (b *Balancer) planIsOutdated(c *Cluster, s goals.State) bool {
 func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Collector, replan bool) {
 	// The brokers are asked only if there is work, so a drain that is reached costs them nothing. Only a new plan
 	// waits for their answers.
-	v := c.Survey(s, new(brokerinfo.Sizes))
+	v := c.Scan(s, new(brokerinfo.Sizes))
 	if v.NeedsPlan(s) || len(s.Moves) > 0 {
 		sizes := collector.Sizes(c.SizesQuery(workplan.SizesInterval(c.Image), replan))
 		b.isrHistory.sizes.Store(sizes)
-		v = c.Survey(s, sizes)
+		v = c.Scan(s, sizes)
 	}
 	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)
-	b.survey = v
+	b.scan = v
 
 	b.automatic = policies.Plan(c, s, v, &b.policies.Setbacks)
 
@@ -238,17 +238,17 @@ func nameObstacles(c *Cluster, s goals.State, list *query.NamedPartitions, autom
 	}
 }
 
-// replan replaces the plan with one for the latest survey.
+// replan replaces the plan with one for the latest scan.
 func (b *Balancer) replan(c *Cluster, s goals.State) {
-	b.plan = c.Plan(s, b.survey)
+	b.plan = c.Plan(s, b.scan)
 	b.plannedState = s
 	b.plannedBrokers = c.Brokers(s)
 	b.workedSincePlan = false
 
 	b.plannedLoads = nil
 	tasks := withAutomatic(b.plan, b.automatic).AllTasks()
-	if len(tasks)+len(b.survey.WrongLeader)+len(s.Moves) > 0 {
-		b.plannedLoads, _ = c.Loads(s, b.survey.Sizes, tasks)
+	if len(tasks)+len(b.scan.WrongLeader)+len(s.Moves) > 0 {
+		b.plannedLoads, _ = c.Loads(s, b.scan.Sizes, tasks)
 	}
 }
 

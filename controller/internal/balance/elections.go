@@ -51,7 +51,7 @@ func (b *Balancer) choosePreferred(
 	handovers := checkPreferred(look(), checker, collector, req)
 
 	// The follower of a busy partition needs a second check, in which it can reach the log end from the first.
-	mayPassSoon := func(h *handover) bool { return h.verdict.blockedReason != "" && h.verdict.timeToSettle == 0 }
+	mayPassSoon := func(h *handover) bool { return h.finding.blockedReason != "" && h.finding.timeToSettle == 0 }
 	if slices.ContainsFunc(handovers, mayPassSoon) {
 		select {
 		case <-time.After(recheckInterval):
@@ -61,9 +61,9 @@ func (b *Balancer) choosePreferred(
 	}
 
 	for _, h := range handovers {
-		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.verdict.blockedReason}
-		if h.verdict.blockedReason != "" {
-			result.Findings[h.partition.place()] = query.Finding{Wait: max(h.verdict.timeToSettle, recheckInterval)}
+		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.finding.blockedReason}
+		if h.finding.blockedReason != "" {
+			result.Findings[h.partition.place()] = query.Finding{Wait: max(h.finding.timeToSettle, recheckInterval)}
 		}
 	}
 }

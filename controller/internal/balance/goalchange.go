@@ -19,7 +19,7 @@ import (
 const (
 	// maxDiskLimit is the highest percentage of a disk that an operator may let moves fill.
 	maxDiskLimit = 98
-	// maxScopePatterns limits the patterns of a scope, because each survey matches each topic against them.
+	// maxScopePatterns limits the patterns of a scope, because each scan matches each topic against them.
 	maxScopePatterns = 100
 )
 

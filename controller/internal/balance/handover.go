@@ -45,12 +45,12 @@ type handover struct {
 	change    goals.Change
 	// successors has the replicas that need the leader's records. Without any, the change needs no evidence.
 	successors []int32
-	// verdict is the result of a check. It stays zero for a handover without successors.
-	verdict handoverVerdict
+	// finding is the result of a check. It stays zero for a handover without successors.
+	finding handoverFinding
 }
 
-// handoverVerdict is the result of checking one handover.
-type handoverVerdict struct {
+// handoverFinding is the result of checking one handover.
+type handoverFinding struct {
 	// blockedReason says why the change has to wait. If it is empty, the change may be written.
 	blockedReason string
 	// waitingSince is when the handover was first checked, in the partition's present epoch.
@@ -140,7 +140,7 @@ type catchUpTarget struct {
 
 	// firstCheck and lastCheck are when the handover was first and last checked in this epoch.
 	firstCheck, lastCheck time.Time
-	// checks counts the checks that have followed each other without a pause, for handoverVerdict.checks.
+	// checks counts the checks that have followed each other without a pause, for handoverFinding.checks.
 	checks int
 }
 
@@ -161,7 +161,7 @@ type logEnds struct {
 	unreachable bool
 }
 
-// check asks the brokers where their logs end, and sets the verdict of each handover.
+// check asks the brokers where their logs end, and sets the finding of each handover.
 func (k *handoverChecker) check(c *Cluster, collector *brokerinfo.Collector, handovers []*handover) {
 	var leaders, successors []brokerinfo.Replica
 	for _, h := range handovers {
@@ -214,11 +214,11 @@ func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]broke
 	return ends
 }
 
-// judge sets the verdict of one handover, and remembers its target if it has to wait.
+// judge sets the finding of one handover, and remembers its target if it has to wait.
 func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	at := h.partition.at
 	target := k.nextTarget(h, ends, now)
-	verdict := handoverVerdict{waitingSince: target.firstCheck, checks: target.checks}
+	finding := handoverFinding{waitingSince: target.firstCheck, checks: target.checks}
 
 	// The order of the cases matters: a successor that is seen to lag blocks the change, whatever the others answer.
 	canCompare := ends.leader.Err == nil && ends.slowest != goals.None
@@ -226,7 +226,7 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 	canAskAll := !ends.unreachable
 	switch {
 	case canCompare && ends.slowestEnd < target.offset:
-		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but is %d records behind the leader.",
+		finding.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but is %d records behind the leader.",
 			ends.slowest, ends.leader.Offset-ends.slowestEnd)
 		// If the brokers cannot be asked next time, the last case below would trust an ISR that has not changed for long.
 		// This replica has just been seen to lag, so that wait begins again.
@@ -239,22 +239,22 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 
 	case canAskAll:
 		// The error is expected to pass, so the handover waits for a real answer.
-		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.",
+		finding.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.",
 			ends.brokerInDoubt, ends.err)
 
 	default:
 		// A broker cannot be asked, as on a secured cluster without a user for that, so waiting for answers is of no use.
 		// A steady ISR counts instead (isrhistory.go), which is the accepted risk at the top of this file. It has no
 		// log end to expire, so it sets no ValidUntil.
-		verdict.timeToSettle = k.history.timeToSettle(at, now)
-		if verdict.timeToSettle > 0 {
-			verdict.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",
+		finding.timeToSettle = k.history.timeToSettle(at, now)
+		if finding.timeToSettle > 0 {
+			finding.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",
 				k.history.settleTime, ends.err)
 		}
 	}
 
-	h.verdict = verdict
-	if verdict.blockedReason == "" {
+	h.finding = finding
+	if finding.blockedReason == "" {
 		delete(k.targets, at)
 	} else {
 		goals.Put(&k.targets, at, target)

@@ -311,7 +311,7 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	new(handoverChecker).judge(h, logEndsOf(h, ofLeaders, ofSuccessors), time.Now())
 
 	const want = "It is unknown whether broker 3 has all records, because it is busy."
-	if got := h.verdict.blockedReason; got != want {
+	if got := h.finding.blockedReason; got != want {
 		t.Errorf("the handover is blocked with %q, expected %q", got, want)
 	}
 }

@@ -21,7 +21,7 @@ func (r *round) moveLeaders() {
 	work := &r.balancer.plan
 	replicasAreDone := len(work.Tasks) == 0 && !r.hasOperatorsMove() && work.WaitReason == ""
 
-	queue := r.survey.WrongLeader
+	queue := r.scan.WrongLeader
 	var keepTheirTurn []goals.Partition
 	for range len(queue) {
 		if r.isFull() {
@@ -48,7 +48,7 @@ func (r *round) moveLeaders() {
 			queue = append(queue, at)
 		}
 	}
-	r.survey.WrongLeader = slices.Insert(queue, 0, keepTheirTurn...)
+	r.scan.WrongLeader = slices.Insert(queue, 0, keepTheirTurn...)
 }
 
 // needsElection reports whether a partition of the queue still has a wrong leader, and may get another in this round.
@@ -70,11 +70,11 @@ func (r *round) needsElection(p partition, replicasAreDone bool) bool {
 // turnIsOver reports whether a partition whose handover waits has to go to the end of the queue: it has had its checks, or
 // further ones are of no use until its ISR has settled.
 func (r *round) turnIsOver(at goals.Partition) bool {
-	verdict, waits := r.balancer.waitingHandovers[at]
+	finding, waits := r.balancer.waitingHandovers[at]
 	if !waits {
 		return false
 	}
-	return verdict.timeToSettle > 0 || verdict.checks >= checksPerTurn
+	return finding.timeToSettle > 0 || finding.checks >= checksPerTurn
 }
 
 // decideLeader returns the action that gives a partition the leader that it should have. It elects only a replica in the

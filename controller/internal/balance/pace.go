@@ -264,7 +264,7 @@ func (r *round) describeOtherThrottles(p partition, target int32) string {
 		all = append(all, fmt.Sprintf("the %s of %s that is set for all brokers", goals.RateConfig, defaultRate))
 	}
 
-	if r.survey.ForeignThrottles > 0 {
+	if r.scan.ForeignThrottles > 0 {
 		all = append(all, "entries in "+goals.ListConfig+" that the balancer did not add, whose replicas share the rate")
 	}
 

@@ -130,14 +130,14 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 			func(w *world) { w.kill(5); w.write(&records.UnregisterBroker{BrokerID: 5, BrokerEpoch: 1}) },
 			func(w *world) { w.store(add(drain(5))) },
 		},
-		"2 voters":               {func(w *world) { w.absentVoters = 2 }, func(w *world) { w.absentVoters = 1 }},
-		"controller 9":           {func(w *world) { w.outdated = []int32{9} }, func(w *world) { w.outdated = nil }},
+		"2 voters":                     {func(w *world) { w.absentVoters = 2 }, func(w *world) { w.absentVoters = 1 }},
+		"controller 9":                 {func(w *world) { w.outdated = []int32{9} }, func(w *world) { w.outdated = nil }},
 		"need the brokers' disk usage": {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
-		"has room":               {func(w *world) { w.disks[4] = []int64{800 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
-		"yakt policy hold off":   {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=off") }},
-		"maintenance window":  {func(w *world) { w.set("hold=11m") }, func(*world) {}},
-		"yakt goals --resume":    {pause(true), pause(false)},
-		"a restore":              {func(w *world) { w.restore() }, pause(false)},
+		"has room":                     {func(w *world) { w.disks[4] = []int64{800 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
+		"yakt policy hold off":         {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=off") }},
+		"maintenance window":           {func(w *world) { w.set("hold=11m") }, func(*world) {}},
+		"yakt goals --resume":          {pause(true), pause(false)},
+		"a restore":                    {func(w *world) { w.restore() }, pause(false)},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			w := repairable(t)
@@ -265,10 +265,10 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
-		"has room for it below 80 %":                      {full(290 * mib), full(0)},
+		"has room for it below 80 %":               {full(290 * mib), full(0)},
 		"broker 2 has replicas and is unavailable": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
-		"need the brokers' disk usage":                   {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
+		"need the brokers' disk usage":             {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
 		"a restore": {
 			func(w *world) { w.restore() }, func(w *world) { w.store(query.GoalChange{Pause: new(false)}) },
 		},
@@ -335,7 +335,7 @@ func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
 		w.wantRest(rest, "share its file system")
 	}
 
-	// A new active controller comes to the same verdict, and an operator can overrule it.
+	// A new active controller comes to the same finding, and an operator can overrule it.
 	w.failOver(nil)
 	w.wantRest(2*time.Minute, "share its file system")
 	w.set("relieve.above=85%")

@@ -241,7 +241,7 @@ func TestNoDiskFillsUnderASteadyProducer(t *testing.T) {
 func TestReliefAsksForTheMinimumInTheBrokersFiles(t *testing.T) {
 	for reason, ask := range map[string]func(context.Context, *image.Broker) (int, error){
 		"fewer replicas than its min.insync.replicas": func(context.Context, *image.Broker) (int, error) { return 2, nil },
-		"cannot be fetched from broker 1 (denied)":          func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") },
+		"cannot be fetched from broker 1 (denied)":    func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") },
 	} {
 		w := crowded(t)
 		w.answerMinISR(ask)

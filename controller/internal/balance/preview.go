@@ -27,14 +27,14 @@ const (
 	minUnevenTenths = 3
 )
 
-// previewer describes one plan. The survey and the plan must have been made from the cluster's image, so that all their
+// previewer describes one plan. The scan and the plan must have been made from the cluster's image, so that all their
 // partitions exist.
 type previewer struct {
 	cluster *Cluster
 	// state has the goals as they are after the operator's change.
-	state  goals.State
-	survey *workplan.Survey
-	plan   workplan.Plan
+	state goals.State
+	scan  *workplan.Scan
+	plan  workplan.Plan
 	// offsetsErr says why a broker does not tell its log ends. It is nil if all do, or if none was asked.
 	offsetsErr error
 }
@@ -42,13 +42,13 @@ type previewer struct {
 // preview describes the plan. With listMoves it also has the final replicas of each partition that changes.
 func (v *previewer) preview(listMoves bool) query.Preview {
 	preview := query.Preview{
-		Sized:    v.survey.Sizes.Complete(),
+		Sized:    v.scan.Sizes.Complete(),
 		Rate:     v.state.BytesPerSecond(),
-		Blocked:  v.cluster.BlockedPartitions(v.survey, v.plan),
+		Blocked:  v.cluster.BlockedPartitions(v.scan, v.plan),
 		Stalling: query.NamedPartitions{First: []query.NamedPartition{}},
 		Offset:   v.cluster.Image.EndOffset(),
 	}
-	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.survey.Sizes, v.plan.AllTasks())
+	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks())
 	v.addCopies(&preview)
 	slowedTopics := v.addTasks(&preview, listMoves)
 
@@ -75,7 +75,7 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 // addCopies counts the replicas to copy. With sizes, it also adds up their bytes and estimates the time, which is that
 // of the busiest broker.
 func (v *previewer) addCopies(preview *query.Preview) {
-	sizes := v.survey.Sizes
+	sizes := v.scan.Sizes
 	secondsSending := map[int32]float64{}
 	secondsReceiving := map[int32]float64{}
 	v.cluster.EachCopy(v.state, sizes, v.plan.AllTasks(), func(from, to int32, bytes int64) {
@@ -115,7 +115,7 @@ func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopi
 			continue
 		}
 
-		if v.cluster.WouldStall(t, p, v.survey.Sizes) {
+		if v.cluster.WouldStall(t, p, v.scan.Sizes) {
 			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
 		}
 		if leaderThrottle(v.cluster.Image, partition{Partition: p, at: task.Partition, topic: t}) != "" {
@@ -143,9 +143,9 @@ func (v *previewer) topicsToThrottle() []string {
 
 // notesOnEvidence warns of sizes and log ends that the brokers do not tell.
 func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
-	if !preview.Sized && v.survey.NeedsPlan(v.state) {
+	if !preview.Sized && v.scan.NeedsPlan(v.state) {
 		notes = append(notes,
-			fmt.Sprintf("The plan uses replica counts and does not check disk space, because %s.", v.survey.Sizes.WhyIncomplete()))
+			fmt.Sprintf("The plan uses replica counts and does not check disk space, because %s.", v.scan.Sizes.WhyIncomplete()))
 	}
 
 	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
@@ -155,7 +155,7 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 			v.offsetsErr))
 	}
 
-	if v.state.Rebalance && v.survey.MovedLately && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
+	if v.state.Rebalance && v.scan.MovedLately && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
 		notes = append(notes, "Replicas have just moved, and this preview counts the old replicas as used space, because brokers delete "+
 			"them only after a minute. Run the command again in a minute for accurate disk usage.")
 	}
@@ -165,7 +165,7 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 // anyDiskIsAtItsLimit reports whether a broker is known to have no room below the disk limit.
 func (v *previewer) anyDiskIsAtItsLimit() bool {
 	for b := range v.cluster.Image.Brokers() {
-		if room, known := v.survey.Sizes.Room(b.ID, v.state.DiskLimit()); known && room <= 0 {
+		if room, known := v.scan.Sizes.Room(b.ID, v.state.DiskLimit()); known && room <= 0 {
 			return true
 		}
 	}
@@ -190,16 +190,16 @@ func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
 	}
 
 	// The note advises to drain the missing broker, so it is left out if that is a goal already.
-	drainsMissingBroker := v.state.Drain[v.survey.MissingBroker]
-	if v.survey.UnderReplicated > 0 && preview.Moves > 0 && !drainsMissingBroker {
-		notes = append(notes, v.survey.UnderReplicatedNote())
+	drainsMissingBroker := v.state.Drain[v.scan.MissingBroker]
+	if v.scan.UnderReplicated > 0 && preview.Moves > 0 && !drainsMissingBroker {
+		notes = append(notes, v.scan.UnderReplicatedNote())
 	}
 	return notes
 }
 
 // whyNoCatchUp is Cluster.WhyNoCatchUp for all brokers that get a new replica.
 func (v *previewer) whyNoCatchUp() (reason string, endless bool) {
-	v.cluster.EachCopy(v.state, v.survey.Sizes, v.plan.AllTasks(), func(_, to int32, _ int64) {
+	v.cluster.EachCopy(v.state, v.scan.Sizes, v.plan.AllTasks(), func(_, to int32, _ int64) {
 		ofTarget, isEndless := v.cluster.WhyNoCatchUp(to)
 		reason = cmp.Or(reason, ofTarget)
 		endless = endless || isEndless
@@ -220,10 +220,10 @@ func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
 					load.Broker, load.Goal.Leaders))
 		}
 	}
-	if v.survey.ForeignReassignments > 0 {
+	if v.scan.ForeignReassignments > 0 {
 		notes = append(notes,
 			fmt.Sprintf("Reassignments that other tools started are treated as finished, and are not changed (%d running).",
-				v.survey.ForeignReassignments))
+				v.scan.ForeignReassignments))
 	}
 	return notes
 }

@@ -17,7 +17,7 @@ import (
 	"yakt/controller/query"
 )
 
-// loadsAgeFactor says how many times as old as for a survey the sizes may be that Loads shows.
+// loadsAgeFactor says how many times as old as for a scan the sizes may be that Loads shows.
 const loadsAgeFactor = 10
 
 // roundReport is the result of a round. It is immutable.
@@ -78,7 +78,7 @@ func (r *round) goalState(hasObstacle bool) query.GoalState {
 		return query.GoalsPlanning
 	case hasObstacle:
 		return query.GoalsBlocked
-	case r.survey.NeedsPlan(r.state) || len(r.survey.WrongLeader)+len(r.state.Moves) > 0:
+	case r.scan.NeedsPlan(r.state) || len(r.scan.WrongLeader)+len(r.state.Moves) > 0:
 		return query.GoalsPlanning
 	default:
 		return query.GoalsReached

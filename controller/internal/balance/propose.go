@@ -57,21 +57,21 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 	if refusal := checkFactors(&c, sizes, change.Add); refusal != nil {
 		return Proposal{}, refusal
 	}
-	survey := c.Survey(s, sizes)
+	scan := c.Scan(s, sizes)
 
 	// Without this, the preview would relieve a disk once more of what has just left it, which the balancer does not do.
 	if report := b.report.Load(); report != nil {
-		survey.MovedLately = mayStillTakeSpace(report.movedAt, c.Now)
+		scan.MovedLately = mayStillTakeSpace(report.movedAt, c.Now)
 	}
 	if agrees {
 		s.Planned = goals.Work{Sized: sizes.Complete(), Offset: c.Image.EndOffset()}
 	}
-	automatic := policies.Plan(&c, s, survey, new(policies.Setbacks))
-	work := withAutomatic(c.Plan(s, survey), automatic)
+	automatic := policies.Plan(&c, s, scan, new(policies.Setbacks))
+	work := withAutomatic(c.Plan(s, scan), automatic)
 
-	previewed := previewer{cluster: &c, state: s, survey: survey, plan: work}
+	previewed := previewer{cluster: &c, state: s, scan: scan, plan: work}
 	if agrees {
-		previewed.offsetsErr = probeOffsets(&c, collector, survey, work)
+		previewed.offsetsErr = probeOffsets(&c, collector, scan, work)
 	}
 	preview := previewed.preview(change.ListMoves)
 	nameObstacles(&c, s, &preview.Blocked, automatic)
@@ -226,8 +226,8 @@ func checkStalls(s goals.State, change query.GoalChange, stalling query.NamedPar
 
 // probeOffsets tries whether the brokers will tell their log ends for the handovers of some work. It returns the error of
 // the first one that is unreachable, refuses or does not answer in time.
-func probeOffsets(c *Cluster, collector *brokerinfo.Collector, survey *workplan.Survey, work workplan.Plan) error {
-	logs := logsToProbe(c, survey, work)
+func probeOffsets(c *Cluster, collector *brokerinfo.Collector, scan *workplan.Scan, work workplan.Plan) error {
+	logs := logsToProbe(c, scan, work)
 	answers := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, logs)
 	for _, log := range logs {
 		answer := answers[log]
@@ -240,7 +240,7 @@ func probeOffsets(c *Cluster, collector *brokerinfo.Collector, survey *workplan.
 
 // logsToProbe returns for each live broker one log of each topic that some work touches. One is enough, since a broker
 // allows or refuses the question for a whole topic.
-func logsToProbe(c *Cluster, survey *workplan.Survey, work workplan.Plan) (logs []brokerinfo.Replica) {
+func logsToProbe(c *Cluster, scan *workplan.Scan, work workplan.Plan) (logs []brokerinfo.Replica) {
 	// covered has the pairs of a topic and a broker that have a log. The id of the partition is always 0.
 	covered := map[brokerinfo.Replica]bool{}
 	addLogsOf := func(at goals.Partition) {
@@ -260,7 +260,7 @@ func logsToProbe(c *Cluster, survey *workplan.Survey, work workplan.Plan) (logs 
 		}
 		addLogsOf(task.Partition)
 	}
-	for _, at := range survey.WrongLeader {
+	for _, at := range scan.WrongLeader {
 		if len(logs) >= maxProbedLogs {
 			return logs
 		}

@@ -15,7 +15,7 @@ import (
 // endReachedGoals removes the goals that are reached, or whose subject is gone.
 func (r *round) endReachedGoals() {
 	// The undo of a demotion is over once its broker has no leader left to get back.
-	maps.DeleteFunc(r.step.After.Return, func(id int32, _ bool) bool { return !r.survey.AwaitsLeaders[id] })
+	maps.DeleteFunc(r.step.After.Return, func(id int32, _ bool) bool { return !r.scan.AwaitsLeaders[id] })
 
 	if r.paused {
 		return
@@ -42,9 +42,9 @@ func (r *round) endLimits() {
 	switch {
 	case !r.state.HasLimits():
 		b.limitsAreInUse = false
-	case r.survey.OperatorHasWork(*after) || r.hasOperatorsMove():
+	case r.scan.OperatorHasWork(*after) || r.hasOperatorsMove():
 		b.limitsAreInUse = true
-	case b.limitsAreInUse || !r.survey.NeedsPlan(*after):
+	case b.limitsAreInUse || !r.scan.NeedsPlan(*after):
 		// If an operator has set them while only policies had work, they last until that is done.
 		after.Rate = 0
 		after.MaxFillPercent = 0
@@ -62,7 +62,7 @@ func (r *round) hasOperatorsMove() bool {
 func (r *round) endGoalsOfGoneBrokers() {
 	isGone := func(id int32, _ bool) bool {
 		_, registered := r.cluster.Image.Broker(id)
-		return !registered && !r.survey.Undrained[id]
+		return !registered && !r.scan.Undrained[id]
 	}
 	maps.DeleteFunc(r.step.After.Drain, isGone)
 	maps.DeleteFunc(r.step.After.Demote, isGone)
@@ -70,7 +70,7 @@ func (r *round) endGoalsOfGoneBrokers() {
 
 // endReachedFactors removes the replication factor of each topic that has no task, no move and no blocked partition.
 func (r *round) endReachedFactors() {
-	unfinished := maps.Clone(r.survey.BlockedTopics)
+	unfinished := maps.Clone(r.scan.BlockedTopics)
 	for _, task := range r.balancer.plan.Tasks {
 		unfinished[task.Topic] = true
 	}
@@ -98,7 +98,7 @@ func (r *round) endReachedRebalance() {
 		r.taskCounts[awaitingBroker]++
 	case work.LacksRoom():
 		// A partition is in too few racks, or misses another goal, because disks are full. The progress names it.
-	case r.survey.ForeignReassignments > 0:
+	case r.scan.ForeignReassignments > 0:
 		// The plan could not move those partitions.
 		r.progress.Reason = "The rebalance ends when the reassignments that other tools started have finished."
 	default:

@@ -68,9 +68,9 @@ type round struct {
 	state goals.State
 	// paused says that the goals wait for an operator. Running moves finish, but no new one starts.
 	paused bool
-	// survey is the balancer's latest survey, and sizes has its sizes. Both may be some rounds old.
-	survey *workplan.Survey
-	sizes  *brokerinfo.Sizes
+	// scan is the balancer's latest scan, and sizes has its sizes. Both may be some rounds old.
+	scan  *workplan.Scan
+	sizes *brokerinfo.Sizes
 
 	// step is the result. Its After begins without moves, and each move that goes on is added again. The writer
 	// removes the throttles of the others.
@@ -141,8 +141,8 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 		cluster:        c,
 		state:          s,
 		paused:         s.Paused(c.Image),
-		survey:         b.survey,
-		sizes:          b.survey.Sizes,
+		scan:           b.scan,
+		sizes:          b.scan.Sizes,
 		step:           goals.Step{Before: s, After: after},
 		progress:       query.Progress{Blocked: blockedByPlan},
 		changed:        map[goals.Partition]bool{},
@@ -212,7 +212,7 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 	}
 
 	for _, h := range r.handovers {
-		hasEvidence := checksNow && h.verdict.blockedReason == ""
+		hasEvidence := checksNow && h.finding.blockedReason == ""
 		if len(h.successors) == 0 || hasEvidence {
 			r.step.Changes = append(r.step.Changes, h.change)
 			continue
@@ -220,33 +220,33 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 
 		if checksNow {
 			b.lastWaitingCheck = r.cluster.Now
-			goals.Put(&b.waitingHandovers, h.partition.at, h.verdict)
+			goals.Put(&b.waitingHandovers, h.partition.at, h.finding)
 		}
-		if verdict, ok := b.waitingHandovers[h.partition.at]; ok {
-			r.showWaitingHandover(h.partition, verdict)
+		if finding, ok := b.waitingHandovers[h.partition.at]; ok {
+			r.showWaitingHandover(h.partition, finding)
 		}
 	}
 }
 
 // showWaitingHandover shows why the handover of a partition waits. Once it has waited for a replica for longer than
 // handoverTimeout, it counts as blocked and no longer as proceeding.
-func (r *round) showWaitingHandover(p partition, verdict handoverVerdict) {
+func (r *round) showWaitingHandover(p partition, finding handoverFinding) {
 	counts := &r.taskCounts
 	if m, stored := r.step.After.Moves[p.at]; stored {
 		counts = &r.moveCounts
-		r.showRunning(p, m, verdict.blockedReason)
+		r.showRunning(p, m, finding.blockedReason)
 	}
 
 	// The wait for a steady ISR ends by itself, so it never counts as blocked.
-	if verdict.timeToSettle > 0 {
+	if finding.timeToSettle > 0 {
 		if r.progress.Reason == "" {
-			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + verdict.blockedReason
+			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + finding.blockedReason
 		}
 		return
 	}
 
-	if r.cluster.Now.Sub(verdict.waitingSince) > handoverTimeout {
+	if r.cluster.Now.Sub(finding.waitingSince) > handoverTimeout {
 		counts[proceeding]--
-		r.count(counts, p, outcome{status: blocked, reason: verdict.blockedReason})
+		r.count(counts, p, outcome{status: blocked, reason: finding.blockedReason})
 	}
 }

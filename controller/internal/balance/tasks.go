@@ -139,7 +139,7 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 		return action{kind: actionDone}
 	}
 
-	// An automatic move must not take back a new order of the replicas, and with it the preferred leader. The next survey
+	// An automatic move must not take back a new order of the replicas, and with it the preferred leader. The next scan
 	// plans it again.
 	if task.isAutomatic && !slices.Equal(p.Replicas, task.From) {
 		return action{kind: actionDone}
@@ -231,7 +231,7 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 	// Brokers that only look as if they shared a disk should not slow an operator's goal down, unless a move has failed.
 	if m.Automatic || r.failedTargets[m.Add] {
 		room, _ := r.sizes.Room(m.Add, r.state.DiskLimitOf(m))
-		if room < r.survey.Incoming[m.Add]+r.sizes.SpaceNeeded(p.at)+r.incomingBeside(m.Add) {
+		if room < r.scan.Incoming[m.Add]+r.sizes.SpaceNeeded(p.at)+r.incomingBeside(m.Add) {
 			return r.awaitSharedDisk(m.Add)
 		}
 	}
@@ -241,7 +241,7 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 // awaitSharedDisk returns the action for a move that fits its target only if that shares no disk with the brokers that look
 // alike. The end of their copies will show that.
 func (r *round) awaitSharedDisk(target int32) action {
-	if len(r.state.Moves)+len(r.step.After.Moves) > 0 || r.survey.MovedLately {
+	if len(r.state.Moves)+len(r.step.After.Moves) > 0 || r.scan.MovedLately {
 		return waitAs(proceeding)
 	}
 	return block(fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
@@ -278,7 +278,7 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 	}
 
 	// The bytes of an announced move are already among the incoming ones.
-	needed := r.survey.Incoming[m.Add]
+	needed := r.scan.Incoming[m.Add]
 	if announced == nil {
 		needed += r.sizes.SpaceNeeded(p.at)
 	}
@@ -314,8 +314,8 @@ func (r *round) whyAllWait(p partition, m goals.Move) string {
 
 	// While any partition lacks a replica in sync, a move may copy only if it gives such a partition that replica.
 	copies := m.Add != goals.None && p.HasLeader()
-	if r.survey.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {
-		return r.survey.UnderReplicatedNote()
+	if r.scan.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {
+		return r.scan.UnderReplicatedNote()
 	}
 	return ""
 }

@@ -158,8 +158,8 @@ func (s *scratch) kill(broker int32) *plan.Refusal {
 // starting.
 func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setbacks) query.PolicyTrial {
 	s := goals.Read(c.Image)
-	survey := c.Survey(s, sizes)
-	work := policies.Plan(c, s, survey, setbacks)
+	scan := c.Scan(s, sizes)
+	work := policies.Plan(c, s, scan, setbacks)
 
 	trial := query.PolicyTrial{
 		Goals:   slices.DeleteFunc(query.Goals(c.Image), func(g query.Goal) bool { return g.Policy == "" }),
@@ -171,7 +171,7 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 
 	waits := map[int32]string{}
 	for _, g := range trial.Goals {
-		waits[*g.Broker], _ = policies.WhyMoveWaits(c, s, survey, *g.Broker)
+		waits[*g.Broker], _ = policies.WhyMoveWaits(c, s, scan, *g.Broker)
 	}
 	tasks := slices.DeleteFunc(work.Tasks, func(task workplan.Task) bool { return waits[task.Removed()[0]] != "" })
 

@@ -40,7 +40,7 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 	// Beside real brokers, dummies still lead the partitions that they had. So these two decide for each partition.
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:
-		resp := elsewhere.mirror(req).(*kmsg.ProduceResponse)
+		resp := elsewhere.respondTo(req).(*kmsg.ProduceResponse)
 		for _, topic := range resp.Topics {
 			for i := range topic.Partitions {
 				if p := &topic.Partitions[i]; a.isLedHere(topic.Topic, topic.TopicID, p.Partition) {
@@ -52,7 +52,7 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 		return resp, nil
 
 	case *kmsg.ListOffsetsRequest:
-		resp := elsewhere.mirror(req).(*kmsg.ListOffsetsResponse)
+		resp := elsewhere.respondTo(req).(*kmsg.ListOffsetsResponse)
 		for t, topic := range req.Topics {
 			for i, asked := range topic.Partitions {
 				if p := &resp.Topics[t].Partitions[i]; a.isLedHere(topic.Topic, records.ZeroUUID, p.Partition) {
@@ -65,9 +65,9 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 	}
 
 	if _, onlyDummies := a.Place.Coordinator(a.Image); onlyDummies {
-		return ofDummy.mirror(req), nil
+		return ofDummy.respondTo(req), nil
 	}
-	return elsewhere.mirror(req), nil
+	return elsewhere.respondTo(req), nil
 }
 
 // AnswerFetch returns the response to the Fetch of a consumer or a follower that has come for a dummy broker. For any other
@@ -83,7 +83,7 @@ func (a Asker) AnswerFetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
 		return nil, false
 	}
 
-	resp := newFailure(impossible, dummies.NoMessages).mirror(req).(*kmsg.FetchResponse)
+	resp := newFailure(impossible, dummies.NoMessages).respondTo(req).(*kmsg.FetchResponse)
 	resp.ErrorCode = 0 // Clients pass on the errors of partitions, and silently retry after this one.
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {

@@ -5,7 +5,7 @@
 //
 //	versions.go  the APIs, and the versions that each release of Kafka has
 //	answers.go   the error that sends a client to the right broker, and the answers of dummy brokers
-//	mirror.go    builds a response that has an error for each item of its request
+//	failure.go   builds a response that has an error for each item of its request
 package brokerapis
 
 import (

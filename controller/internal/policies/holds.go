@@ -21,7 +21,7 @@ const maxAbsentVoters = 1
 
 // WhyMoveWaits says why no move may start now that takes a replica off source, a broker that only a policy drains or
 // relieves. isHold is false if the wait is no fault, because the dead broker may be coming back.
-func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Survey, source int32) (reason string, isHold bool) {
+func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Scan, source int32) (reason string, isHold bool) {
 	if !s.Repair[source] {
 		return whyNoRelief(c, s, v), true
 	}
@@ -33,7 +33,7 @@ func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Survey, source
 
 // whyNoRelief checks the conditions of a relief. One broker may be down if it is being drained: it is then known to be
 // gone, and a partition that cannot leave it would otherwise hold all reliefs back for ever. v may be nil.
-func whyNoRelief(c *workplan.Cluster, s goals.State, v *workplan.Survey) string {
+func whyNoRelief(c *workplan.Cluster, s goals.State, v *workplan.Scan) string {
 	for _, id := range slices.Sorted(maps.Keys(s.Drain)) {
 		replicas, _ := c.Image.NumReplicas(id)
 		hasReplicas := replicas > 0 || (v != nil && slices.Contains(v.Unregistered, id))
@@ -47,9 +47,9 @@ func whyNoRelief(c *workplan.Cluster, s goals.State, v *workplan.Survey) string 
 // whyNoAutomaticMove checks the conditions that apply to repairs and reliefs alike. dead is the one broker that may be
 // down, or None.
 //
-// v may be nil, which saves a survey. The check then misses brokers that are no longer registered, and sizes that are
+// v may be nil, which saves a scan. The check then misses brokers that are no longer registered, and sizes that are
 // incomplete.
-func whyNoAutomaticMove(c *workplan.Cluster, s goals.State, dead int32, v *workplan.Survey) string {
+func whyNoAutomaticMove(c *workplan.Cluster, s goals.State, dead int32, v *workplan.Scan) string {
 	if reason := whyOperatorHolds(c, s); reason != "" {
 		return reason
 	}
@@ -67,7 +67,7 @@ func whyNoAutomaticMove(c *workplan.Cluster, s goals.State, dead int32, v *workp
 
 // whySizesAreUnfit checks that all live brokers have told their sizes. Otherwise nothing would keep a move from filling
 // a disk.
-func whySizesAreUnfit(v *workplan.Survey) string {
+func whySizesAreUnfit(v *workplan.Scan) string {
 	if v.Sizes.Complete() {
 		return ""
 	}
@@ -99,7 +99,7 @@ func whyQuorumIsUnfit(c *workplan.Cluster) string {
 
 // whyBrokersAreUnfit checks that all brokers with replicas serve, apart from dead. So nothing moves when several
 // brokers fail together, as in the outage of a rack. v may be nil.
-func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Survey) string {
+func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Scan) string {
 	if v != nil {
 		unregistered := workplan.Without(v.Unregistered, dead)
 		if len(unregistered) > 0 {

@@ -5,7 +5,7 @@ package policies
 // the preferred leader unless that is the replica that moves. It keeps the spread over the racks, and stops no writes.
 //
 // Each partition is judged by itself, so one that cannot move holds up no other. The balancer plans again after each
-// survey, which lets the moves follow disks that grow and moves that fail.
+// scan, which lets the moves follow disks that grow and moves that fail.
 
 import (
 	"fmt"
@@ -72,7 +72,7 @@ func (w Work) hasTaskOff(broker int32) bool {
 }
 
 // Plan plans the stored reliefs and repairs. Reliefs come first, since they are small, and a full disk stops its broker.
-func Plan(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setbacks) Work {
+func Plan(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *Setbacks) Work {
 	var dead []int32
 	for _, id := range slices.Sorted(maps.Keys(s.Repair)) {
 		if v.Undrained[id] {
@@ -98,7 +98,7 @@ func Plan(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setb
 type placer struct {
 	cluster  *workplan.Cluster
 	state    goals.State
-	survey   *workplan.Survey
+	scan     *workplan.Scan
 	setbacks *Setbacks
 
 	// targets has the brokers that may get replicas.
@@ -128,8 +128,8 @@ type target struct {
 
 // newPlacer returns a placer whose work has the moves that are announced. They keep their targets, because they are
 // throttled for those.
-func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Survey, setbacks *Setbacks) *placer {
-	p := &placer{cluster: c, state: s, survey: v, setbacks: setbacks, planned: map[goals.Partition]bool{}}
+func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *Setbacks) *placer {
+	p := &placer{cluster: c, state: s, scan: v, setbacks: setbacks, planned: map[goals.Partition]bool{}}
 	p.cordonAdvice = goals.CordonAdvice(c.Image)
 
 	failed := setbacks.FailedTargets()
@@ -224,7 +224,7 @@ type choice struct {
 // place adds the task that moves the source's replica of a partition to the best target. If no target may get it, place
 // returns nil and the reason.
 func (p *placer) place(at goals.Partition, partition *image.Partition, ch choice) (best *target, reason string) {
-	size := p.survey.Sizes.SpaceNeeded(at)
+	size := p.scan.Sizes.SpaceNeeded(at)
 	sourceHasRack := p.cluster.Rack(ch.source) != ""
 
 	var refused refusals
@@ -279,7 +279,7 @@ func (p *placer) explain(refused refusals, source int32) string {
 		return "Its move failed, and will be retried later. " + refused.failure
 	case refused.forRoom != nil:
 		return fmt.Sprintf("No eligible broker has room for it below %d %% disk usage; add a broker, or free some space.%s",
-			p.state.PolicyLimit(), p.survey.Sizes.DescribeFullest(refused.forRoom.ID))
+			p.state.PolicyLimit(), p.scan.Sizes.DescribeFullest(refused.forRoom.ID))
 	case refused.forRack:
 		return fmt.Sprintf("It would be in fewer racks, or less evenly spread over them; add or start a broker in the rack %.100q, "+
 			"or see what `yakt drain %d` would do.", p.cluster.Rack(source), source)

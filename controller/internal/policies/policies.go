@@ -173,8 +173,8 @@ type pass struct {
 	intents []query.Intent
 }
 
-// survey looks at all partitions, with the brokers' present sizes.
-func (p *pass) survey() *workplan.Survey { return p.Cluster.Survey(p.state, p.Sizes()) }
+// scan looks at all partitions, with the brokers' present sizes.
+func (p *pass) scan() *workplan.Scan { return p.Cluster.Scan(p.state, p.Sizes()) }
 
 // stuckPrefix comes before a reason of Facts.Stuck.
 const stuckPrefix = "The move of a partition is stuck, or very slow. "
@@ -197,7 +197,7 @@ func (p *pass) showIfWaiting(intent query.Intent) {
 }
 
 // prepareGoal readies the state for a further goal with some work, which it adds to the totals of the progress.
-func (p *pass) prepareGoal(v *workplan.Survey, work Work) {
+func (p *pass) prepareGoal(v *workplan.Scan, work Work) {
 	s := &p.state
 
 	// The first goal confirms itself, since it would otherwise count as paused.

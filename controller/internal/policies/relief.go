@@ -156,7 +156,7 @@ func (p *pass) fullDisks() (full []diskID) {
 // outcome for each disk.
 func (p *pass) previewReliefs(full []diskID) {
 	e := p.engine
-	v := p.survey()
+	v := p.scan()
 	hold := whyNoRelief(p.Cluster, p.state, v)
 	for _, disk := range full {
 		outcome := reliefOf(disk.broker)
@@ -216,7 +216,7 @@ func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) qu
 		return heldBack(intent, p.whyNothingMoves(disk, result))
 	}
 
-	p.beginRelief(placer.survey, disk, min(excess, result.freed), result, placer.work.Tasks[firstTask:])
+	p.beginRelief(placer.scan, disk, min(excess, result.freed), result, placer.work.Tasks[firstTask:])
 	return intent
 }
 
@@ -335,7 +335,7 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 }
 
 // beginRelief sets the goal that takes some bytes off a disk.
-func (p *pass) beginRelief(v *workplan.Survey, disk *contents, bytes int64, result reliefResult, tasks []workplan.Task) {
+func (p *pass) beginRelief(v *workplan.Scan, disk *contents, bytes int64, result reliefResult, tasks []workplan.Task) {
 	// Moves leave the space for replicas as it is, if they work. The relief has failed if a third of its bytes is missing.
 	space := disk.dir.Free + disk.dir.Held
 	if history := p.engine.histories[disk.diskID]; history.knowsDepartures() {

@@ -123,7 +123,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 // move at present, because the progress of the goal names them.
 func (p *pass) previewRepair(intent query.Intent, isDue bool) query.Intent {
 	broker := intent.Broker
-	v := p.survey()
+	v := p.scan()
 	if reason := whyNoAutomaticMove(p.Cluster, p.state, broker, v); reason != "" {
 		return heldBack(intent, reason)
 	}

@@ -25,7 +25,7 @@ func (p *placer) repair(dead int32) {
 	c := p.cluster
 	rooms := map[*target]int64{}
 	for _, t := range p.targets {
-		rooms[t], _ = p.survey.Sizes.Room(t.ID, p.state.PolicyLimit())
+		rooms[t], _ = p.scan.Sizes.Room(t.ID, p.state.PolicyLimit())
 	}
 
 	// The rack of a broker is in its registration. Without it, the loss of a rack would go unnoticed.

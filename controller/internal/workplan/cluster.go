@@ -6,7 +6,7 @@
 //
 //	cluster.go  what the active controller knows, and the facts about brokers and partitions that follow from it
 //	minisr.go   how many replicas a partition needs in sync
-//	survey.go   one pass over all partitions; leaders.go says which of them should get another leader
+//	scan.go   one pass over all partitions; leaders.go says which of them should get another leader
 //	plan.go     passes the cluster to package planner, and turns its result into tasks
 //	racks.go    warns of tasks that spread a partition worse over the racks
 //	loads.go    what the brokers hold before and after the tasks, and what remains to be copied

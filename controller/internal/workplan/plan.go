@@ -121,9 +121,9 @@ func (p Plan) LacksRoom() bool {
 	return slices.ContainsFunc(p.Blocked, func(b Blocked) bool { return b.Reason == planner.NoRoom })
 }
 
-// Plan plans the drains, the replication factors and the rebalance of a state. The survey must be of the same state.
+// Plan plans the drains, the replication factors and the rebalance of a state. The scan must be of the same state.
 // It leaves out repairs and reliefs, which package policies plans.
-func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
+func (c *Cluster) Plan(s goals.State, v *Scan) Plan {
 	plan := Plan{Sized: v.GoesBySizes(s)}
 	if !v.OperatorHasWork(s) {
 		return plan
@@ -222,7 +222,7 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 // closeUnplannedDrains turns each repair into a broker that merely gets nothing, and also the drains if all of them are
 // reached. The planner evens out the leaders whenever it sees a drain, and neither of these is a reason to do that. Beside
 // one with work, a drain that is reached stays, since it shows whether a rack is drained as a whole.
-func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Survey) {
+func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Scan) {
 	hasWork := func(b planner.Broker) bool { return s.OperatorDrains(b.ID) && v.Undrained[b.ID] }
 	allAreReached := !slices.ContainsFunc(brokers, hasWork)
 	for i := range brokers {
@@ -236,7 +236,7 @@ func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Survey) {
 
 // setRooms sets the bytes that each broker may receive below a disk limit. It returns descriptions of the first few
 // brokers that could get replicas, but lack the room for the largest partition.
-func setRooms(brokers []planner.Broker, v *Survey, limit int) (fullDirNotes []string) {
+func setRooms(brokers []planner.Broker, v *Scan, limit int) (fullDirNotes []string) {
 	for i := range brokers {
 		b := &brokers[i]
 		room, known := v.Sizes.Room(b.ID, limit)
@@ -260,7 +260,7 @@ func setRooms(brokers []planner.Broker, v *Survey, limit int) (fullDirNotes []st
 }
 
 // markOverfull marks the brokers from which a rebalance has to take replicas because they are beyond the disk limit.
-func markOverfull(brokers []planner.Broker, s goals.State, v *Survey) {
+func markOverfull(brokers []planner.Broker, s goals.State, v *Scan) {
 	// A disk shows a move only after the old replica is deleted. Until then, each plan would relieve it once more.
 	if v.MovedLately || len(s.Moves)+v.ForeignReassignments > 0 {
 		return
@@ -283,7 +283,7 @@ func markOverfull(brokers []planner.Broker, s goals.State, v *Survey) {
 }
 
 // plannerTopics returns all topics as the planner needs them, and their ids in the same order.
-func (c *Cluster) plannerTopics(s goals.State, v *Survey) ([]planner.Topic, []records.UUID) {
+func (c *Cluster) plannerTopics(s goals.State, v *Scan) ([]planner.Topic, []records.UUID) {
 	topics := make([]planner.Topic, 0, c.Image.NumTopics())
 	ids := make([]records.UUID, 0, c.Image.NumTopics())
 	for t := range c.Image.Topics() {
@@ -294,7 +294,7 @@ func (c *Cluster) plannerTopics(s goals.State, v *Survey) ([]planner.Topic, []re
 }
 
 // plannerTopic describes the partitions of a topic as they will be after their running moves and reassignments.
-func (c *Cluster) plannerTopic(s goals.State, v *Survey, t *image.Topic) planner.Topic {
+func (c *Cluster) plannerTopic(s goals.State, v *Scan, t *image.Topic) planner.Topic {
 	topic := planner.Topic{
 		Factor:     s.Factors[t.ID],
 		Exempt:     !s.Rebalances(t.Name),
@@ -320,7 +320,7 @@ func (c *Cluster) plannerTopic(s goals.State, v *Survey, t *image.Topic) planner
 
 // BlockedPartitions names the partitions that wait for the reassignment of somebody else, and those that a plan
 // cannot help. The plan may be older than the image.
-func (c *Cluster) BlockedPartitions(v *Survey, plan Plan) query.NamedPartitions {
+func (c *Cluster) BlockedPartitions(v *Scan, plan Plan) query.NamedPartitions {
 	list := query.NamedPartitions{
 		Count: v.awaitsForeign.Count,
 		First: append([]query.NamedPartition{}, v.awaitsForeign.First...), // never nil, for JSON

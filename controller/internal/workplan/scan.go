@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// baseSurveyInterval and surveyIntervalPerPartition make up the time between two surveys.
-	baseSurveyInterval         = time.Second
-	surveyIntervalPerPartition = 50 * time.Microsecond
-	// surveysPerCollection is the number of surveys that may use the same sizes.
-	surveysPerCollection = 3
+	// baseScanInterval and scanIntervalPerPartition make up the time between two scans.
+	baseScanInterval         = time.Second
+	scanIntervalPerPartition = 50 * time.Microsecond
+	// scansPerCollection is the number of scans that may use the same sizes.
+	scansPerCollection = 3
 	// PreviewSizesAge is the age up to which the preview of a goal uses sizes that were collected before.
 	PreviewSizesAge = time.Second
 )
 
-// SurveyInterval returns the time between two surveys. It grows with the cluster, as their cost does.
-func SurveyInterval(img *image.Image) time.Duration {
-	return baseSurveyInterval + time.Duration(img.NumPartitions())*surveyIntervalPerPartition
+// ScanInterval returns the time between two scans. It grows with the cluster, as their cost does.
+func ScanInterval(img *image.Image) time.Duration {
+	return baseScanInterval + time.Duration(img.NumPartitions())*scanIntervalPerPartition
 }
 
-// SizesInterval returns the age up to which surveys use the same sizes again.
-func SizesInterval(img *image.Image) time.Duration { return surveysPerCollection * SurveyInterval(img) }
+// SizesInterval returns the age up to which scans use the same sizes again.
+func SizesInterval(img *image.Image) time.Duration { return scansPerCollection * ScanInterval(img) }
 
-// Survey is what one pass over all partitions has shown, for one set of goals.
-type Survey struct {
-	// Sizes has the sizes with which the survey was made.
+// Scan is what one pass over all partitions has shown, for one set of goals.
+type Scan struct {
+	// Sizes has the sizes with which the scan was made.
 	Sizes *brokerinfo.Sizes
 	// Undrained has the brokers that are to be drained, and still have a replica.
 	Undrained map[int32]bool
@@ -71,9 +71,9 @@ type Survey struct {
 	ForeignThrottles int
 }
 
-// Survey looks at all partitions. sizes may be the zero value, but not nil.
-func (c *Cluster) Survey(s goals.State, sizes *brokerinfo.Sizes) *Survey {
-	v := &Survey{
+// Scan looks at all partitions. sizes may be the zero value, but not nil.
+func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
+	v := &Scan{
 		Sizes:         sizes,
 		Undrained:     map[int32]bool{},
 		Incoming:      map[int32]int64{},
@@ -124,7 +124,7 @@ func (c *Cluster) Survey(s goals.State, sizes *brokerinfo.Sizes) *Survey {
 }
 
 // noteUndrained notes the brokers of a partition that are to be drained, and reports whether there are any.
-func (v *Survey) noteUndrained(drain map[int32]bool, p *image.Partition) (found bool) {
+func (v *Scan) noteUndrained(drain map[int32]bool, p *image.Partition) (found bool) {
 	for _, broker := range p.Replicas {
 		if drain[broker] {
 			v.Undrained[broker] = true
@@ -136,7 +136,7 @@ func (v *Survey) noteUndrained(drain map[int32]bool, p *image.Partition) (found 
 
 // noteReplicasBehind adds to Incoming what those replicas of a partition lacked that were not in sync when the sizes
 // were collected.
-func (v *Survey) noteReplicasBehind(at goals.Partition, p *image.Partition) {
+func (v *Scan) noteReplicasBehind(at goals.Partition, p *image.Partition) {
 	if !v.Sizes.Collected() {
 		return
 	}
@@ -149,7 +149,7 @@ func (v *Survey) noteReplicasBehind(at goals.Partition, p *image.Partition) {
 }
 
 // noteUnregistered adds the brokers of a partition that are not registered to Unregistered, each once.
-func (v *Survey) noteUnregistered(c *Cluster, p *image.Partition) {
+func (v *Scan) noteUnregistered(c *Cluster, p *image.Partition) {
 	for _, broker := range Without(p.Replicas, v.Unregistered...) {
 		if _, registered := c.Accounts[broker]; !registered {
 			v.Unregistered = append(v.Unregistered, broker)
@@ -159,7 +159,7 @@ func (v *Survey) noteUnregistered(c *Cluster, p *image.Partition) {
 
 // noteForeignReassignment counts a reassignment of somebody else. The balancer leaves its partition alone, so a goal
 // that has to change the partition is blocked.
-func (v *Survey) noteForeignReassignment(t *image.Topic, id int32, mustChange bool) {
+func (v *Scan) noteForeignReassignment(t *image.Topic, id int32, mustChange bool) {
 	v.ForeignReassignments++
 	if mustChange {
 		v.BlockedTopics[t.ID] = true
@@ -169,21 +169,21 @@ func (v *Survey) noteForeignReassignment(t *image.Topic, id int32, mustChange bo
 
 // NeedsPlan reports whether a goal may need other replicas. A drain that is reached needs none, so
 // it causes no work while it waits for the broker to be unregistered.
-func (v *Survey) NeedsPlan(s goals.State) bool {
+func (v *Scan) NeedsPlan(s goals.State) bool {
 	return s.Rebalance || len(s.Factors)+len(v.Undrained)+len(s.Relieve) > 0
 }
 
 // OperatorHasWork is NeedsPlan for the goals that no policy has set.
-func (v *Survey) OperatorHasWork(s goals.State) bool {
+func (v *Scan) OperatorHasWork(s goals.State) bool {
 	return s.OperatorHasWork(func(broker int32) bool { return v.Undrained[broker] })
 }
 
 // GoesBySizes reports whether a plan evens out bytes. The goals must have been previewed with sizes: sizes that arrive
 // after a preview by counts would add moves that the operator has not seen.
-func (v *Survey) GoesBySizes(s goals.State) bool { return s.Planned.Sized && v.Sizes.Complete() }
+func (v *Scan) GoesBySizes(s goals.State) bool { return s.Planned.Sized && v.Sizes.Complete() }
 
 // UnderReplicatedNote says that other moves wait until all partitions have their replicas in sync.
-func (v *Survey) UnderReplicatedNote() string {
+func (v *Scan) UnderReplicatedNote() string {
 	return fmt.Sprintf("Only moves that restore a missing replica run while partitions are under-replicated (%d now, for example on "+
 		"broker %d); wait for that broker, or drain it.", v.UnderReplicated, v.MissingBroker)
 }

@@ -64,8 +64,8 @@ func newFailure(err *kerr.Error, message string) failure {
 	return failure{code: err.Code, message: &message}
 }
 
-// mirror returns the response that has this failure for the whole request, and for each of its items.
-func (f failure) mirror(req kmsg.Request) kmsg.Response {
+// respondTo returns the response that has this failure for the whole request, and for each of its items.
+func (f failure) respondTo(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	asked := reflect.ValueOf(req).Elem()
 
