@@ -375,7 +375,7 @@ func TestReassignmentsOfOthersAreLeftAlone(t *testing.T) {
 func TestImpossibleGoalsAreRefused(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(3, 3, 3)...)
-	w.wantRefusal(add(drain(3)), "orders-0 (3 in all). Too few brokers")
+	w.wantRefusal(add(drain(3)), "orders-0 (3 in total). Too few brokers")
 	w.wantRefusal(add(drain(9)), "not registered")
 	w.wantRefusal(add(factor("orders", 4)), "too few brokers")
 	w.wantRefusal(add(factor("order", 2)), "does not exist")

@@ -63,7 +63,7 @@ func TestPartitionOfUnknownSizeDoesNotMove(t *testing.T) {
 			t.Fatal("100 MiB move to a disk with 50")
 		}
 	}
-	w.wantBlocked("single", "broker 1 does not tell")
+	w.wantBlocked("single", "cannot fetch the disk usage of broker 1")
 }
 
 func TestGoalByCountsMovesNoBytesOnceThereAreSizes(t *testing.T) {

@@ -290,7 +290,7 @@ func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
 		w.revive(1)
 		w.slow[1] = 10 * mib
 		w.until("it has joined the ISR", func() bool { return len(w.partition("orders", 0).ISR) == 2 })
-		if text := w.elect(false, nil); !strings.Contains(text, "lacks") && !strings.Contains(text, "steady for 45s") {
+		if text := w.elect(false, nil); !strings.Contains(text, "behind the leader") && !strings.Contains(text, "steady for 45s") {
 			w.Errorf("the answer is %q", text)
 		}
 		w.wantPartition("orders", 2, 1, 2)

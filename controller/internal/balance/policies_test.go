@@ -295,12 +295,12 @@ func TestHoldIsNoWarningForAReliefThatHasEnded(t *testing.T) {
 
 		for range time.Minute / tick {
 			w.step()
-			if w.warns("unavailable broker") {
+			if w.warns("is unavailable") {
 				t.Fatalf("the old replicas are yet to be deleted, and the policy says %+v", w.watched().Intents)
 			}
 		}
 		w.pass(time.Minute)
-		if w.warns("unavailable broker") != staysFull {
+		if w.warns("is unavailable") != staysFull {
 			t.Errorf("the disk is %d %% full, and the policy says %+v", w.fill(1), w.watched().Intents)
 		}
 	}

@@ -344,7 +344,7 @@ func TestRepairMovesWhatCanMoveAndHoldsUpNoRelief(t *testing.T) {
 	w.kill(1)
 	w.wantBlocked("canary", "Too few brokers")
 	w.until("the others have moved", func() bool { return w.replicasOn(1) == 1 })
-	w.within(10*time.Second, "a warning", func() bool { return w.warns("cannot move (1 in all)") })
+	w.within(10*time.Second, "a warning", func() bool { return w.warns("cannot move (1 in total)") })
 
 	w.topic("growing", 100*mib, slices.Repeat([][]int32{{2}}, 9)...)
 	w.within(3*time.Minute, "the relief", func() bool { return w.moves() > 6 && w.fill(2) < 85 })

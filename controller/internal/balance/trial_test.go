@@ -90,7 +90,7 @@ func TestTrialSaysWhatADeathTakesOffline(t *testing.T) {
 	w.exempt(plan.PolicyChange{Exempt: []string{"single"}})
 
 	trial := w.try(query.TrialAssumptions{Dead: []int32{1}})
-	if !strings.Contains(fmt.Sprint(trial.Notes), "offline (1 in all)") ||
+	if !strings.Contains(fmt.Sprint(trial.Notes), "offline (1 in total)") ||
 		!strings.Contains(fmt.Sprint(trial.Blocked), "nothing can be copied") {
 		t.Errorf("the death of the only replica causes %+v", trial)
 	}
