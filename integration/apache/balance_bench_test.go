@@ -61,7 +61,7 @@ func BenchmarkHealthyDrain(b *testing.B) {
 					if err := drain.Wait(10 * time.Minute); err != nil {
 						b.Fatal(err)
 					}
-					if unchecked := strings.Contains(drain.Output().String(), "unchecked"); unchecked != (access.name == "unasked") {
+					if unchecked := strings.Contains(drain.Output().String(), "does not check disk space"); unchecked != (access.name == "unasked") {
 						b.Fatal(drain.Output())
 					}
 				}

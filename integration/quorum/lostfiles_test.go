@@ -276,7 +276,7 @@ func TestBackupWithoutAMajority(t *testing.T) {
 	}
 	current.Kill()
 
-	if out, status := yakt(t, "backup", file, "--dir", lagging.Dir); status == 0 || !strings.Contains(out, "another name") {
+	if out, status := yakt(t, "backup", file, "--dir", lagging.Dir); status == 0 || !strings.Contains(out, "another file name") {
 		t.Errorf("an older copy must not replace the backup; got status %d:\n%s", status, out)
 	}
 	restoreQuorum(t, q, file)
