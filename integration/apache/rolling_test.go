@@ -166,7 +166,7 @@ func (c *movingCluster) waitStatus(t *testing.T, i int, text string) {
 func (c *movingCluster) rollOut(t *testing.T) {
 	t.Helper()
 	runYakt(t, append([]string{"migrate", "out", "--server", c.Addrs[0], "--yes"}, c.asAdmin...)...)
-	c.waitStatus(t, 1, "stop YAKt for good, and start Apache's controller")
+	c.waitStatus(t, 1, "stop and disable YAKt, and start Apache's controller")
 	for i, y := range c.nodes {
 		y.Stop(t)
 		c.start(i)

@@ -170,7 +170,7 @@ func TestStatusWithoutALeaderFitsCombinedNodes(t *testing.T) {
 	first.start(t, kafka, first, second)
 	awaitStep(t, first.addr, "Next: Start YAKt's node at "+second.addr)
 	second.start(t, kafka, first, second)
-	awaitStep(t, first.addr, "continue from the copy of a broker")
+	awaitStep(t, first.addr, "import a broker's metadata log")
 
 	// The operator does that on one node, and the other one joins it.
 	first.stop()
@@ -226,7 +226,7 @@ func TestCheckSaysThatAFormerCombinedNodeMustUnregisterItsBroker(t *testing.T) {
 	state = newCluster(t, &records.UnregisterBroker{BrokerID: 1})
 	state.OnlyController = true
 	kafka.Restart(state)
-	awaitOutput(t, check, true, "stop Apache Kafka for good")
+	awaitOutput(t, check, true, "stop and disable Apache Kafka")
 }
 
 func TestInterruptedCommandSaysThatTheNodesGoOn(t *testing.T) {

@@ -76,8 +76,8 @@ func differenceError(old *migrate.Apache, onlyInApache map[recordSum]int, onlyIn
 			extra = append(extra, describeRecord(record))
 		}
 	}
-	return fmt.Errorf("YAKt's metadata lacks %d records of Apache's checkpoint at offset %d, and has %d records that "+
-		"are not in the checkpoint; report this. Missing: %s. Extra: %s",
+	return fmt.Errorf("YAKt's metadata is missing %d records of Apache's checkpoint at offset %d, and has %d records that are not in the "+
+		"checkpoint; report this. Missing: %s. Extra: %s",
 		len(onlyInApache), old.Checkpoint.EndOffset, len(onlyInImage),
 		strings.Join(missing, ", "), strings.Join(extra, ", "))
 }

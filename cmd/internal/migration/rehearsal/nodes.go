@@ -95,13 +95,13 @@ func (r *Report) checkCombined() {
 	hasControllersFile := r.hasUsableSettings() && r.settings.applied.Beside == nil
 	switch {
 	case !r.combined && hasBrokersFile:
-		r.addProblem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
+		r.addProblem("%s belongs to a broker, but the controllers are not brokers; use a controller's properties file", r.settings.file)
 	case r.combined && r.isUnderStrimzi():
-		r.addProblem("the voters %v are also brokers; under Strimzi, YAKt only replaces controllers that have "+
-			"a node pool of their own%s", combined, ifFormer)
+		r.addProblem("the voters %v are also brokers; under Strimzi, YAKt only replaces controllers that have their own node pool%s",
+			combined, ifFormer)
 	case r.combined && len(combined) < len(r.quorum.Voters()):
-		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
-			"with `kafka-metadata-quorum.sh`%s", combined, ifFormer)
+		r.addProblem("only the voters %v are also brokers; replace them with dedicated controllers first, with "+
+			"`kafka-metadata-quorum.sh`%s", combined, ifFormer)
 	case len(onKafka39) > 0:
 		// Before the election, YAKt verifies each voter with a pre-vote (KIP-996), which Kafka 3.9 does not have.
 		r.addProblem("the voters %v are combined nodes of Kafka 3.9, but a take-over from combined nodes needs Kafka 4.0 "+
@@ -138,7 +138,7 @@ func (r *Report) checkVoters(ctx context.Context) {
 	for i, voter := range voters {
 		switch {
 		case len(voter.Endpoints) == 0:
-			r.addNote("The quorum does not tell the address of node %d, so the connection to it is not checked.", voter.ID)
+			r.addNote("The quorum does not report the address of node %d, so the connection to it is not checked.", voter.ID)
 		case failures[i] != nil && hasPeers:
 			r.Unreachable = append(r.Unreachable,
 				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", voter.ID, voter.Address(), failures[i]))

@@ -108,8 +108,8 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	case errors.As(err, new(datadir.UnfitError)): // Such an error has its own advice.
 		r.addProblem("%v", err)
 	case err != nil:
-		r.addProblem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
-			"keep Apache's controllers and report this line", err)
+		r.addProblem("YAKt cannot import the log: %v; repeat the check, and if this persists, keep Apache's controllers and report this "+
+			"line", err)
 	}
 
 	r.findFormerBrokers(ctx, from)

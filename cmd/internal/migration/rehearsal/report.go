@@ -114,12 +114,11 @@ func (r *Report) printSteps(w io.Writer) {
 	}
 
 	delay := "the time to stop one controller"
-	next := "on one controller after the other, stop Apache Kafka for good, and run in its place\n" +
-		"  yakt server --config FILE --take-over"
+	next := "on one controller at a time, stop and disable Apache Kafka, and run in its place\n  yakt server --config FILE --take-over"
 	if r.isUnderStrimzi() {
 		delay = "the time until a new pod runs and DNS has its address"
-		next = "give the cluster an image with YAKt, and then add JAVA_HOME to the controllers' node pool,\n" +
-			"as in docs/strimzi.md. From there on, `yakt migrate status` names each step."
+		next = "give the cluster an image with YAKt, and then add JAVA_HOME to the controllers' node pool,\nas in docs/strimzi.md. From " +
+			"there on, `yakt migrate status` prints each step."
 	}
 
 	pause := (r.migrationTime + restOfPause).Round(time.Second)

@@ -136,8 +136,7 @@ func (r *Report) checkSettings() {
 		r.addProblem("the cluster has ACLs or delegation tokens, which need settings of the old controllers; " +
 			"repeat the check with --config")
 	case s == nil:
-		r.addNote("No log has the session timeout, the defaults of topics and the rules of listeners. " +
-			"Check them with --config.")
+		r.addNote("The metadata log does not contain the session timeout, topic defaults or listener settings. Check them with --config.")
 	case s.refusal != nil:
 		for line := range strings.Lines(s.refusal.Error()) {
 			r.addProblem("%s", keysForFlags.Replace(strings.TrimSpace(line)))
@@ -295,7 +294,7 @@ func (r *Report) checkDifferences() {
 		return // checkVoters reports it.
 	}
 	for _, risk := range node.Risks((*security.Listener).OnLoopback) {
-		r.addNote("YAKt will warn: %s. To end that, %s.", risk.Warning, risk.Advice)
+		r.addNote("YAKt will warn: %s. To clear the warning, %s.", risk.Warning, risk.Advice)
 	}
 }
 

@@ -12,34 +12,33 @@ import (
 )
 
 // replace is the ordinary step of a take-over.
-const replace = "On node {node}, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
+const replace = "On node {node}, stop and disable Apache's controller, and run `yakt server --config FILE --take-over`."
 
 // lastResort ends the steps that may not lead on.
 const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recovery.md.`
 
 // stepTexts has the words for each action. {node} and {address} stand for the controller that it concerns.
 var stepTexts = map[agreement.Action]string{
-	agreement.StartApache:   "On node {node}, stop YAKt for good, and start Apache's controller.",
-	agreement.AwaitHandBack: "Wait until node {node} has handed back; see its line above.",
+	agreement.StartApache:   "On node {node}, stop and disable YAKt, and start Apache's controller.",
+	agreement.AwaitHandBack: "Wait until node {node} has rolled back; see its line above.",
 	agreement.StartVoter: "Start node {node} with `yakt server --take-over`, or with Apache's controller. If its " +
 		"directory is sealed, Apache needs `yakt migrate seal DIR --undo` first.",
 	agreement.Unblock: "Do not go on until node {node} says so.",
 	agreement.AwaitApache: "Wait until Apache's controller at {address} has a leader; it may still be starting. " +
 		"It needs a majority of the controllers.",
-	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. " +
-		"If this lasts, and it or the active controller was formatted again, stop that one and move its files elsewhere.",
+	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. If this lasts, " +
+		"and it or the active controller was reformatted, stop that controller and move its files elsewhere.",
 	agreement.AddVoter: "Node {node} runs Apache's controller, but does not vote. Add it with " +
 		"`kafka-metadata-quorum.sh add-controller`, after `remove-controller` if it has lost its directory, or stop it.",
 	agreement.StayOrReplace:  "Nothing, if the cluster stays with Apache's controllers. To migrate: " + replace,
 	agreement.Replace:        replace,
-	agreement.MountOrReplace: "Mount the volume that a waiting node lacks. Only if it is lost for good: " + replace,
+	agreement.MountOrReplace: "Mount the waiting node's missing volume. Only if it is permanently lost: " + replace,
 	agreement.StartNode:      "Start the controller at {address} with `yakt server --config FILE --take-over`.",
-	agreement.ShowHandBack: "A node of YAKt has missed the hand-back, and learns of it only from Apache's controller. " +
-		"On node {node}, stop YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, and start Apache's " +
-		"controller. " + lastResort,
+	agreement.ShowHandBack: "A YAKt node has missed the rollback, and learns of it only from Apache's controller. On node {node}, stop " +
+		"YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, and start Apache's controller. " + lastResort,
 	agreement.FollowAdvice: "Node {node} waits; see its line above. " + lastResort,
-	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has " +
-		"lost its data, see \"Restore a quorum\" in docs/recovery.md.",
+	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has lost its data, see " +
+		"\"Recover from quorum loss\" in docs/recovery.md.",
 	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +
 		"waits to join after a minute, restart it.",
 }
@@ -96,11 +95,11 @@ func (c Controller) allFacts() agreement.Controller {
 func (r *Report) nextForBrokers() (step string, complete bool) {
 	switch {
 	case len(r.Lost) > 0:
-		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
+		return fmt.Sprintf("The metadata log of the brokers %s is ahead of the quorum's. Do not restart them, and see \"After a "+
 			"migration from the wrong directory\" in docs/recovery.md.", idList(r.Lost)), false
 	case len(r.Missing) > 0:
-		return fmt.Sprintf("Start the brokers %s. If they run, give them a minute to find the new controllers, and then "+
-			"check that their files list a controller's address.", idList(r.Missing)), false
+		return fmt.Sprintf("Start the brokers %s. If they run, give them a minute to find the new controllers, and then check that their "+
+			"static config lists a controller's address.", idList(r.Missing)), false
 	}
 	return "Nothing. YAKt runs the cluster, and no Apache controller is left to replace.", true
 }

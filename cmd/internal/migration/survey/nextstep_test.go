@@ -29,7 +29,7 @@ func TestNextStep(t *testing.T) {
 		"Node 3 runs Apache's controller, but does not vote. Add": {leader, observer},
 		"after `remove-controller`":                               {leader, formatted},
 		"does not vote or follow":                                 {leader, {NodeID: 3, Runs: takeover.Apache}},
-		"Only if it is lost for good: On node 2, stop":            {leader, node(2, takeover.Apache), empty},
+		"Only if it is permanently lost: On node 2, stop":         {leader, node(2, takeover.Apache), empty},
 		"--undo` first":                                           {leader, node(2, agreement.Silent)},
 	} {
 		r := Report{Controllers: all}
@@ -69,9 +69,9 @@ func TestNextStepBesideCombinedNodes(t *testing.T) {
 		"Start the combined node at kafka:9093": {Controllers: []Controller{down, withLog, withCopy}},
 		"Wait until YAKt's nodes have a leader": {Controllers: []Controller{idle, withLog, withCopy}},
 		"take-over --server yakt:9094 --yes":    {Controllers: []Controller{idle, withCopy}},
-		"YAKt's nodes have handed back":         {Controllers: []Controller{idle, handedBack}},
-		"node 11 has missed the hand-back":      {Controllers: []Controller{leading, withLog}, Active: takeover.Apache},
-		"The brokers 1 know records":            {Controllers: []Controller{idle, withLog}, Active: takeover.Running, Lost: []int32{1}},
+		"YAKt's nodes have rolled back":         {Controllers: []Controller{idle, handedBack}},
+		"node 11 has missed the rollback":       {Controllers: []Controller{leading, withLog}, Active: takeover.Apache},
+		"the brokers 1 is ahead":                {Controllers: []Controller{idle, withLog}, Active: takeover.Running, Lost: []int32{1}},
 	} {
 		r.hasCombined = true
 		r.besideAnswers = true

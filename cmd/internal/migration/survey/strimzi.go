@@ -25,7 +25,7 @@ var strimziStepTexts = map[agreement.Action]string{
 	agreement.StayOrReplace: "Nothing, if the cluster stays with Apache's controllers. To migrate, add JAVA_HOME to " +
 		"their node pool, as in docs/strimzi.md. Strimzi then replaces the first pod.",
 	agreement.Replace:        replacePod,
-	agreement.MountOrReplace: "Give a waiting node its volume back. Only if that is lost for good: " + replacePod,
+	agreement.MountOrReplace: "Reattach the waiting node's volume. Only if it is permanently lost: " + replacePod,
 	agreement.StartVoter:     awaitPod,
 	agreement.StartNode:      awaitPod,
 }
