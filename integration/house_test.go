@@ -328,7 +328,7 @@ var mayImport = map[string][]string{
 	"integration/browser": {"integration/apache", "integration/harness"},
 	"integration/clients": {"integration/harness"},
 	"integration/quorum":  {"integration/harness"},
-	"integration/perf":    {"records", "wire", "controller/image", "integration/apache", "integration/harness"},
+	"integration/perf":    {"records", "wire", "raftlog", "controller/configs", "controller/image", "integration/apache", "integration/harness"},
 	"integration/http":    {"records", "controller", "controller/image", "httpapi", "integration/harness"},
 	"integration/sim": {
 		"records", "controller", "controller/access", "controller/image", "controller/plan", "controller/query",

@@ -60,6 +60,11 @@ func controllersOf(t testing.TB, q *harness.Quorum) *Controllers {
 	return c
 }
 
+// AdoptControllers returns processes that the caller has started as a quorum. They cannot be restarted.
+func AdoptControllers(clusterID string, addrs []string, processes []*harness.Process) *Controllers {
+	return &Controllers{ClusterID: clusterID, Addrs: addrs, process: func(i int) *harness.Process { return processes[i] }}
+}
+
 // kafkaDefaults are the JVM options of Kafka's start scripts.
 var kafkaDefaults = []string{
 	"-Xms1g", "-Xmx1g", "-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",

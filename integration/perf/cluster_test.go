@@ -14,6 +14,7 @@ import (
 type cluster struct {
 	*apache.Controllers
 	ofApache bool
+	profiled bool // -pprof applies to it
 	warmUp   time.Duration
 	leader   string // address of the active controller
 	brokers  []*harness.FakeBroker
@@ -25,7 +26,7 @@ type cluster struct {
 }
 
 func newCluster(b *testing.B, s system) *cluster {
-	c := &cluster{Controllers: s.start(b), ofApache: s.name == "apache", warmUp: s.warmUp}
+	c := &cluster{Controllers: s.start(b), ofApache: s.name == "apache", profiled: s.name == systems[0].name, warmUp: s.warmUp}
 	c.WaitInSync(b)
 	for id := range int32(3) {
 		c.brokers = append(c.brokers, harness.StartFakeBrokerOf(b, c.ClusterID, 101+id, c.Addrs...))

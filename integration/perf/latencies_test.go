@@ -21,7 +21,11 @@ import (
 // observers returns the 99th percentile of the time from an acknowledged CreateTopics to the moment
 // when an observer has received it. 1,000 observers fetch the metadata log, as brokers do.
 func observers(b *testing.B, c *cluster) time.Duration {
-	const count = 1000
+	const (
+		count = 1000
+		// topics is the number of topics for the warm-up, and again for the measurement.
+		topics = 150
+	)
 	ctx, stop := context.WithCancel(b.Context())
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -52,10 +56,9 @@ func observers(b *testing.B, c *cluster) time.Duration {
 	conn := c.dial(b)
 	defer conn.Close()
 	var delays times
-	warm := time.Now().Add(c.warmUp)
-	for time.Since(warm) < *windowFlag {
-		if time.Now().Before(warm) {
-			delays = nil // Only the topic that ends the warm-up stays.
+	for created := range 2 * topics {
+		if created == topics {
+			delays = nil
 		}
 
 		name := rand.Text()

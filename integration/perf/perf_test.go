@@ -3,6 +3,8 @@
 //	perf_test.go          time to the first response, memory of an idle node
 //	transactions_test.go  operations that need a metadata transaction
 //	workloads_test.go     the same load for YAKt's and Apache's controllers
+//	systems_test.go       the systems to compare: Apache, other commits, the floor
+//	floor_test.go         a server that only commits requests, or only answers them
 //	requests_test.go      the requests of that load
 //	latencies_test.go     its rows that measure times instead of rates
 //	cluster_test.go       its nodes and brokers
@@ -21,6 +23,7 @@ package perf
 import (
 	"context"
 	"errors"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,6 +44,10 @@ func TestMain(m *testing.M) {
 		visitAsStrangers(addr)
 		return
 	}
+	if settings := os.Getenv(floorVariable); settings != "" {
+		log.Fatal(serveFloor(settings))
+	}
+	useDefaultSettings()
 	os.Exit(harness.Main(m))
 }
 

@@ -35,7 +35,7 @@ func BenchmarkRecovery(b *testing.B) {
 			setting := fmt.Sprint("yakt.unclean.recovery.enable=", enabled)
 			start := func(t testing.TB) *apache.Controllers { return apache.StartYaktWith(t, setting) }
 			b.Run(setting, func(b *testing.B) {
-				s := newStorm(b, system{name: "yakt", start: start})
+				s := newStorm(b, system{name: systems[0].name, start: start})
 				s.profile(setting)
 				took, killed := s.restartAllWithFailovers(*failoverFlag)
 

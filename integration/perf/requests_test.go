@@ -39,6 +39,22 @@ func (c *cluster) fill(b *testing.B) {
 	}
 }
 
+// createSmallTopics creates topics with one partition and random names.
+func (c *cluster) createSmallTopics(b *testing.B, count int) {
+	b.Helper()
+	conn := c.dial(b)
+	defer conn.Close()
+	for ; count > 0; count -= topicsPerRequest {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		for range min(count, topicsPerRequest) {
+			req.Topics = append(req.Topics, newTopic(rand.Text(), 1))
+		}
+		if _, err := create(conn, req); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 // newTopic describes a topic with three replicas of each partition.
 func newTopic(name string, partitions int32) kmsg.CreateTopicsRequestTopic {
 	topic := kmsg.NewCreateTopicsRequestTopic()

@@ -82,11 +82,13 @@ func BenchmarkStorm(b *testing.B) {
 		}
 	}
 
-	fmt.Printf("\n| %d brokers | Apache | YAKt | ratio |\n", *fleetFlag)
-	fmt.Println("| --- | --- | --- | --- |")
-	for _, row := range stormRows {
-		theirs, ours := results["apache"+row], results["yakt"+row]
-		fmt.Printf("| %s | %v | %v | %.1f |\n", row, theirs, ours, theirs.median()/ours.median())
+	for _, other := range systems[1:] {
+		fmt.Printf("\n| %d brokers | %s | %s | ratio |\n", *fleetFlag, other.name, systems[0].name)
+		fmt.Println("| --- | --- | --- | --- |")
+		for _, row := range stormRows {
+			theirs, ours := results[other.name+row], results[systems[0].name+row]
+			fmt.Printf("| %s | %v | %v | %.1f |\n", row, theirs, ours, theirs.median()/ours.median())
+		}
 	}
 }
 
@@ -103,7 +105,7 @@ type storm struct {
 
 // newStorm starts the controllers and the brokers, and creates the partitions.
 func newStorm(b *testing.B, sys system) *storm {
-	c := &cluster{Controllers: sys.start(b), ofApache: sys.name == "apache"}
+	c := &cluster{Controllers: sys.start(b), ofApache: sys.name == "apache", profiled: sys.name == systems[0].name}
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	c.fleet = c.newBrokers(b, firstStormBroker, *fleetFlag)
 	s := &storm{cluster: c, b: b, witness: c.startWitness(b, c.fleet)}

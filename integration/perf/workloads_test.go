@@ -2,7 +2,6 @@ package perf
 
 import (
 	"cmp"
-	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -16,15 +15,18 @@ import (
 	"testing"
 	"time"
 
-	"yakt/integration/apache"
+	"golang.org/x/sync/errgroup"
+
 	"yakt/integration/harness"
 )
 
 var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads and Storm; the table has the medians")
-	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
+	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row that creates no topics")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
 	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads and Storm")
+	topicsFlag = flag.Int("topics", 0, "topics with one partition that exist before the first row of Workloads")
+	createFlag = flag.Int("create", 20_000, "topics that a row of CreateTopics measures, after as many for its warm-up")
 	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
 
@@ -35,6 +37,8 @@ type workload struct {
 	clients int
 	items   int  // in each request; 0 means 1
 	reads   bool // Apache answers this request on a broker, YAKt on the active controller
+	creates bool // the row ends after a number of topics instead of a time, so that each system has the same ones
+	floor   bool // the floor can answer this request
 	client  func(b *testing.B, c *cluster, i int) request
 	latency func(b *testing.B, c *cluster) time.Duration
 }
@@ -42,39 +46,27 @@ type workload struct {
 // request sends a request and checks the response.
 type request func(*harness.Conn) error
 
-// The rows that read come first, and then the observers, because later rows create more topics with
-// the faster system. Heartbeats come after the rows that create topics, because they add brokers.
+// Each row finds the same number of topics in each system. Heartbeats come after the rows that create topics, because
+// they add brokers.
 var workloads = []workload{
-	{name: "Metadata, one topic, 16 clients", clients: 16, reads: true, client: metadataOfOne},
+	{name: "Metadata, one topic, 16 clients", clients: 16, reads: true, floor: true, client: metadataOfOne},
 	{name: "Metadata, 1,000 topics with 10,000 partitions, 1 client", clients: 1, reads: true, client: metadataOfAll},
 	{name: "DescribeTopicPartitions, first page of the same, 1 client", clients: 1, reads: true, client: describeAll},
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
 	{name: "acknowledged → seen by 1,000 observers, p99, ms", latency: observers},
-	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartitions(1)},
+	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, floor: true, client: alterPartitions(1)},
 	manyISRs,
-	{name: "CreateTopics, 64 clients, one topic each", clients: 64, client: createTopics(1)},
-	{name: "CreateTopics, 256 clients, one topic each", clients: 256, client: createTopics(1)},
-	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, client: createTopics(100)},
-	{name: "heartbeats, 1 connection", clients: 1, client: heartbeats},
-	{name: "heartbeats, 64 connections", clients: 64, client: heartbeats},
+	{name: "CreateTopics, 64 clients, one topic each", clients: 64, creates: true, floor: true, client: createTopics(1)},
+	{name: "CreateTopics, 256 clients, one topic each", clients: 256, creates: true, floor: true, client: createTopics(1)},
+	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, creates: true, floor: true, client: createTopics(100)},
+	{name: "heartbeats, 1 connection", clients: 1, floor: true, client: heartbeats},
+	{name: "heartbeats, 64 connections", clients: 64, floor: true, client: heartbeats},
 	{name: "controlled shutdown of a broker with 100,000 leaders, ms", latency: controlledShutdown},
 }
 
 // manyISRs is what leaders send when a broker returns.
 var manyISRs = workload{
-	name: "AlterPartition, 100 partitions a request, 16 clients", clients: 16, items: 100, client: alterPartitions(100),
-}
-
-// system is one of the compared programs. A JVM needs time to compile before it is fast.
-type system struct {
-	name   string
-	start  func(testing.TB) *apache.Controllers
-	warmUp time.Duration
-}
-
-var systems = []system{
-	{"yakt", apache.StartYaktControllers, time.Second},
-	{"apache", apache.StartApacheControllers, 10 * time.Second},
+	name: "AlterPartition, 100 partitions a request, 16 clients", clients: 16, items: 100, floor: true, client: alterPartitions(100),
 }
 
 // result has the figures of a row in one run. value is a rate, or milliseconds for a latency.
@@ -83,8 +75,8 @@ type result struct {
 	cpu   time.Duration // of all nodes, for each item
 }
 
-// BenchmarkWorkloads compares three of YAKt's controllers with three of Apache's, which run in
-// turn. Each run has new nodes. It prints a table, described in docs/performance.md.
+// BenchmarkWorkloads compares three of YAKt's controllers with three of Apache's, or with the systems of -against. The
+// systems take turns, and each run has new nodes. It prints tables, described in docs/performance.md.
 func BenchmarkWorkloads(b *testing.B) {
 	only, err := regexp.Compile(*onlyFlag)
 	if err != nil {
@@ -94,39 +86,77 @@ func BenchmarkWorkloads(b *testing.B) {
 	if len(rows) == 0 || *runsFlag < 1 {
 		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
 	}
-	values := map[string]figures{} // by system and row
-	cpu := map[string]figures{}    // in microseconds
-	for range *runsFlag {
-		for _, s := range systems {
-			b.Run(s.name, func(b *testing.B) {
-				c := newCluster(b, s)
-				c.fleet = c.simulate(b, 10_000, *fleetFlag)
-				for _, w := range rows {
-					c.leader = c.Addrs[c.WaitInSync(b)]
-					r, err := w.measure(b, c)
-					if err != nil {
-						b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
-						continue
-					}
-					key := s.name + w.name
-					values[key] = append(values[key], r.value)
-					cpu[key] = append(cpu[key], float64(r.cpu)/float64(time.Microsecond))
-					now := time.Now().Format(time.TimeOnly)
-					fmt.Printf("%s %-8s%-60s%10.0f%10v\n", now, s.name, w.name, r.value, r.cpu)
-				}
-			})
+
+	bySystem := make([][]runResults, len(systems))
+	for run := range *runsFlag {
+		for turn := range systems {
+			// Each run begins with another system, so that a machine that becomes slower favors none.
+			i := (run + turn) % len(systems)
+			results := runResults{}
+			b.Run(systems[i].name, func(b *testing.B) { results.measure(b, systems[i], rows) })
+			bySystem[i] = append(bySystem[i], results)
 		}
 	}
-	fmt.Println("\n| workload | Apache | YAKt | times as fast | CPU, Apache, µs | CPU, YAKt, µs |")
-	fmt.Println("| --- | --- | --- | --- | --- | --- |")
+	for i := 1; i < len(systems); i++ {
+		printComparison(rows, systems[i].name, bySystem[i], bySystem[0])
+	}
+}
+
+// runResults has the results of one system in one run, by the name of the row. A row that has failed is missing.
+type runResults map[string]result
+
+// measure starts the nodes of a system, and adds the results of some rows.
+func (results runResults) measure(b *testing.B, s system, rows []workload) {
+	isFloor := s.name == floorSystem.name
+	c := newCluster(b, s)
+	c.createSmallTopics(b, *topicsFlag)
+	if !isFloor {
+		c.fleet = c.simulate(b, 10_000, *fleetFlag)
+	}
+
 	for _, w := range rows {
-		theirs, ours := "apache"+w.name, "yakt"+w.name
-		ratio := values[ours].median() / values[theirs].median()
-		if w.latency != nil {
-			ratio = 1 / ratio
+		if isFloor && !w.floor {
+			continue
 		}
-		fmt.Printf("| %s | %v | %v | %.1f | %s | %s |\n",
-			w.name, values[theirs], values[ours], ratio, rounded(cpu[theirs].median()), rounded(cpu[ours].median()))
+		c.leader = c.Addrs[c.WaitInSync(b)]
+		r, err := w.measure(b, c)
+		if err != nil {
+			b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
+			continue
+		}
+		results[w.name] = r
+		fmt.Printf("%s %-10s%-60s%10.0f%10v\n", time.Now().Format(time.TimeOnly), s.name, w.name, r.value, r.cpu)
+	}
+}
+
+// printComparison prints the table for one other system. Each ratio divides two figures of the same run, and the cells
+// have the median and the range of all runs.
+func printComparison(rows []workload, other string, theirRuns, ourRuns []runResults) {
+	fmt.Printf("\n| workload | %[1]s | %[2]s | times as fast | CPU, %[1]s, µs | CPU, %[2]s, µs | times the CPU |\n",
+		other, systems[0].name)
+	fmt.Println("| --- | --- | --- | --- | --- | --- | --- |")
+
+	for _, w := range rows {
+		var theirValues, ourValues, speedups, theirCPU, ourCPU, cpuRatios figures
+		for run := range ourRuns {
+			theirs, haveTheirs := theirRuns[run][w.name]
+			ours, haveOurs := ourRuns[run][w.name]
+			if !haveTheirs || !haveOurs {
+				continue
+			}
+
+			theirValues = append(theirValues, theirs.value)
+			ourValues = append(ourValues, ours.value)
+			if w.latency != nil {
+				speedups = append(speedups, theirs.value/ours.value)
+				continue
+			}
+			speedups = append(speedups, ours.value/theirs.value)
+			theirCPU = append(theirCPU, theirs.cpu.Seconds()*1e6)
+			ourCPU = append(ourCPU, ours.cpu.Seconds()*1e6)
+			cpuRatios = append(cpuRatios, ours.cpu.Seconds()/theirs.cpu.Seconds())
+		}
+		fmt.Printf("| %s | %v | %v | %v | %v | %v | %v |\n", w.name, theirValues, ourValues, speedups, theirCPU, ourCPU, cpuRatios)
 	}
 }
 
@@ -136,57 +166,67 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	if w.latency != nil {
 		return result{value: float64(w.latency(b, c).Microseconds()) / 1000}, nil
 	}
-	ctx, stop := context.WithCancel(b.Context())
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer stop()
-	var answered atomic.Int64
-	failed := make(chan error, w.clients)
-	for i := range w.clients {
+
+	clients := make([]func() error, w.clients)
+	for i := range clients {
 		send := w.client(b, c, i)
 		if i == 0 {
 			c.awaitFleet(b) // it may still fetch the changes of the row before
 		}
-		conn, err := harness.DialKafka(ctx, c.addr(w.reads), "perf")
+		conn, err := harness.DialKafka(b.Context(), c.addr(w.reads), "perf")
 		if err != nil {
 			b.Fatal(err)
 		}
-		clients.Go(func() {
-			defer conn.Close()
-			for ctx.Err() == nil {
-				if err := send(conn); err != nil {
-					failed <- err
-					return
-				}
-				answered.Add(1)
-			}
-		})
+		defer conn.Close()
+		clients[i] = func() error { return send(conn) }
 	}
-	wait := func(d time.Duration) error {
-		select {
-		case <-time.After(d):
-			return nil
-		case err := <-failed:
-			return err
-		}
-	}
-	if err := wait(c.warmUp); err != nil {
+	if _, err := w.load(clients, c.warmUp); err != nil {
 		return result{}, err
 	}
-	clients.Go(func() { c.saveProfiles(b, w.name) })
-	began, cpu, before := time.Now(), c.cpuTime(b), answered.Load()
-	if err := wait(*windowFlag); err != nil {
-		return result{}, err
-	}
-	count := (answered.Load() - before) * int64(max(w.items, 1))
+
+	var profiling sync.WaitGroup
+	defer profiling.Wait()
+	profiling.Go(func() { c.saveProfiles(b, w.name) })
+
+	began, cpu := time.Now(), c.cpuTime(b)
+	count, err := w.load(clients, *windowFlag)
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
 	each := used / time.Duration(max(count, 1))
-	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, nil
+	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, err
+}
+
+// load lets each client send one request after another, for a time or until they have created the topics of -create.
+// It returns the number of items in all requests.
+func (w workload) load(clients []func() error, d time.Duration) (items int64, err error) {
+	inRequest := int64(max(w.items, 1))
+	deadline := time.Now().Add(d)
+	var begun, answered atomic.Int64
+	goesOn := func() bool {
+		if w.creates {
+			return begun.Add(inRequest) <= int64(*createFlag)
+		}
+		return time.Now().Before(deadline)
+	}
+
+	var all errgroup.Group
+	for _, send := range clients {
+		all.Go(func() error {
+			for goesOn() {
+				if err := send(); err != nil {
+					return err
+				}
+				answered.Add(inRequest)
+			}
+			return nil
+		})
+	}
+	err = all.Wait()
+	return answered.Load(), err
 }
 
 // saveProfiles lets YAKt's active controller and one standby profile themselves for the window, if -pprof asks for it.
 func (c *cluster) saveProfiles(b *testing.B, name string) {
-	if *pprofFlag == "" || c.ofApache {
+	if *pprofFlag == "" || !c.profiled {
 		return
 	}
 	standby := c.Addrs[(slices.Index(c.Addrs, c.leader)+1)%len(c.Addrs)]
