@@ -122,6 +122,15 @@ func TestNewDiskThatNeverLeadsIsBookkeeping(t *testing.T) {
 	}
 }
 
+func TestFollowerThatCatchesUpOnANewDiskIsBookkeeping(t *testing.T) {
+	c := newCluster(t, 1, 1, 3)
+	c.unfence(2, c.restart(2, newDisk))
+	c.write(changes(1, records.LeaderUnchanged, 1, 3, 2)...)
+	if r := c.tally.Report(); len(r.Incidents) > 0 || r.Bookkeeping != 1 || r.Total.Differs > 0 {
+		t.Errorf("got %+v", r)
+	}
+}
+
 func TestUncleanElectionThatOnlyYAKtHoldsIsAnIncident(t *testing.T) {
 	for _, resource := range []records.Config{{ResourceType: image.ConfigTopic, ResourceName: "orders"}, {ResourceType: image.ConfigBroker}} {
 		c := stoppedCluster(t, 3)

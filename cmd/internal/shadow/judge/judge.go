@@ -282,6 +282,8 @@ func (t *trial) view(img *image.Image, settings *plan.Settings) *plan.View {
 		Settings:   settings,
 
 		DirectoryFailed: func(int32, int64, records.UUID) bool { return true },
+		// A follower on a new disk often catches up before its assignment arrives. Without this, YAKt would seem to refuse it.
+		DirectoriesWork: func(int32, int64) bool { return true },
 	}
 }
 
