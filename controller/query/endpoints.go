@@ -15,28 +15,31 @@ import (
 
 // brokerEndpoint returns the endpoint of a broker for the client that asks, or false if the broker has none.
 //
-// Each step narrows the choice, unless that would leave nothing. Of the rest, the broker's first listener wins. That is
-// the one for other brokers, which works inside the cluster's network, where the controllers are too.
-func (q *Context) brokerEndpoint(b *image.Broker) (records.Endpoint, bool) {
-	candidates := b.EndPointsByPreference()
-	if len(candidates) == 0 {
-		return records.Endpoint{}, false
+// The endpoint with the highest rank wins, and among equals the broker's first listener. That is the one for other
+// brokers, which works inside the cluster's network, where the controllers are too.
+func (q *Context) brokerEndpoint(b *image.Broker) (best records.Endpoint, found bool) {
+	if len(b.EndPoints) == 1 {
+		return b.EndPoints[0], true
 	}
 
-	candidates = narrow(candidates, q.isForClients)
-	candidates = narrow(candidates, q.hasClientsProtocol)
-	candidates = narrow(candidates, func(e records.Endpoint) bool { return e.Name == q.Listener })
-	candidates = narrow(candidates, q.leadsToBroker)
-
-	return candidates[0], true
+	bestRank := -1
+	for _, e := range b.EndPointsByPreference() {
+		if rank := q.rankOf(e); rank > bestRank {
+			best, bestRank = e, rank
+		}
+	}
+	return best, bestRank >= 0
 }
 
-// narrow returns the endpoints that are wanted, or all of them if none is. It does not change its argument.
-func narrow(endpoints []records.Endpoint, wanted func(records.Endpoint) bool) []records.Endpoint {
-	if len(endpoints) == 1 || !slices.ContainsFunc(endpoints, wanted) {
-		return endpoints
+// rankOf says how well an endpoint suits the client. Each criterion counts more than all later ones together.
+func (q *Context) rankOf(e records.Endpoint) (rank int) {
+	for _, met := range [...]bool{q.isForClients(e), q.hasClientsProtocol(e), e.Name == q.Listener, q.leadsToBroker(e)} {
+		rank *= 2
+		if met {
+			rank++
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(endpoints), func(e records.Endpoint) bool { return !wanted(e) })
+	return rank
 }
 
 // isForClients reports whether the operator has named a listener as one for the clients of this node.

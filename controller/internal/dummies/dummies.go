@@ -87,9 +87,12 @@ func (p Place) Coordinator(img *image.Image) (*image.Broker, bool) {
 
 // IsLoopback reports whether a host name or an IP address stands for the machine of whoever uses it.
 func IsLoopback(host string) bool {
-	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	if err != nil {
+	// Each Metadata request asks this for each broker, and ParseAddr would allocate an error for each host name.
+	address := strings.Trim(host, "[]")
+	if !strings.HasPrefix(address, "127.") && !strings.Contains(address, ":") {
 		return strings.EqualFold(host, "localhost")
 	}
-	return ip.IsLoopback()
+
+	ip, err := netip.ParseAddr(address)
+	return err == nil && ip.IsLoopback()
 }
