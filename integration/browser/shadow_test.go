@@ -52,5 +52,5 @@ func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
 	}
 
 	kafka.Kill()
-	c.waitVerdict(t, "No majority")
+	c.waitVerdict(t, "Unknown")
 }

@@ -1,12 +1,11 @@
 package shadow
 
-// This file gathers the facts for the health checks. Apache's controllers tell only what DescribeQuorum has: when each
+// This file gathers the facts for the health checks. Apache's controllers report only what DescribeQuorum has: when each
 // voter and broker has last fetched the log, and last had all of it.
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -50,27 +49,17 @@ func (s *shadow) stopFacts(ctx context.Context) (httpapi.Facts, error) {
 		found.Since = since
 		isAwaited := func(m client.Member) bool { return m.Lag >= 0 && found.IsOutdated(m) }
 		if round == maxProofRounds || found.Quorum == nil || !slices.ContainsFunc(found.Quorum.Members, isAwaited) {
-			facts := s.factsOf(ctx, found)
-			if found.Quorum != nil && found.Quorum.AgesUnknown() {
-				leaveLagOpen(&facts)
-			}
-			return facts, ctx.Err()
+			return s.factsOf(ctx, found), ctx.Err()
 		}
 	}
 }
 
-// leaveLagOpen makes `yakt can-stop` answer unknown where the answer depends on whether voters have caught up. No voter
-// counts as behind, which would make it a no, and stale facts never make it a yes.
-func leaveLagOpen(facts *httpapi.Facts) {
-	for i := range facts.Members {
-		facts.Members[i].CaughtUp = true
-	}
-	facts.Stale = true
-	facts.ShadowProblem = cmp.Or(facts.ShadowProblem, "the active controller does not report which nodes have caught up")
-}
-
 func (s *shadow) survey(ctx context.Context) survey.Survey {
-	return survey.Take(ctx, s.lastLeader().Voters, s.askVoter)
+	found := survey.Take(ctx, s.knownVoters(), s.askVoter)
+	if found.Quorum == nil {
+		s.askForLeaders(ctx, found)
+	}
+	return found
 }
 
 func (s *shadow) lastLeader() leader {
@@ -81,14 +70,34 @@ func (s *shadow) lastLeader() leader {
 
 // askVoter is the shadow's survey.Ask.
 func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
-	view, err := client.ViewOf(s.Cluster.Request(ctx, reply.Member.Address, client.NewDescribeQuorum()))
-	if err := cmp.Or(err, view.Refusal); err != nil {
-		reply.Member.Silence = s.explain(err).Error()
-		return err
+	quorum, err := s.describeQuorum(ctx, reply.Member.Address)
+	if err != nil {
+		s.noteSilence(reply, err)
+		return reply.Err
 	}
 	reply.Member.Reachable = true
-	reply.Quorum = view.Quorum
+	reply.Quorum = quorum
 	return nil
+}
+
+// noteSilence notes in a reply why the voter has not answered.
+func (s *shadow) noteSilence(reply *survey.Reply, err error) {
+	reply.Err = s.explain(err)
+	reply.Member.Reachable = false
+	reply.Member.Silence = reply.Err.Error()
+}
+
+// describeQuorum returns the quorum that a controller leads, or nil if it is a standby. The shadow learns from each
+// description, so that no answer relies on a fetch that the streaks have not seen.
+func (s *shadow) describeQuorum(ctx context.Context, addr string) (*client.Quorum, error) {
+	sent := time.Now()
+	view, err := client.ViewOf(s.Cluster.Request(ctx, addr, client.NewDescribeQuorum()))
+	if err := cmp.Or(err, view.Refusal); err != nil || view.Quorum == nil {
+		return nil, err
+	}
+	s.streaks.observe(view.Quorum, sent, time.Now())
+	s.updateVoters(view.Quorum)
+	return view.Quorum, nil
 }
 
 // factsOf returns the facts of a survey. It lets the shadow catch up with the leader.
@@ -97,8 +106,9 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 	facts.ClusterID = s.ClusterID
 	facts.Shadow = true
 	facts.NodeID = noNode
-	facts.Fetches = found.Fetches()
 	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
+	facts.Fetches = s.withoutRestarted(ctx, found.Fetches())
+	markUnknown(&facts, found)
 
 	// A leader that is no voter is about to resign, and its successor may find other nodes alive.
 	if q := found.Quorum; q != nil && !slices.ContainsFunc(q.Members, func(m client.Member) bool { return m.Leads }) {
@@ -109,12 +119,9 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 		facts.Stale = true
 		facts.ShadowProblem = err.Error()
 	}
+	// A refusal is the cause of any other problem.
 	for _, voter := range facts.Members {
-		// A controller that refuses the shadow runs, so this says nothing against the quorum. The last known leader stands.
-		if refusal := s.explain(found.Replies[voter.ID].Err); errors.As(refusal, new(lastingError)) {
-			facts.LeaderID = s.lastLeader().Leader
-			facts.Led = true
-			facts.Stale = true
+		if refusal := found.Replies[voter.ID].Err; isLasting(refusal) {
 			facts.ShadowProblem = refusal.Error()
 		}
 	}

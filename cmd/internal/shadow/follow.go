@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"time"
@@ -31,6 +30,8 @@ type lastingError struct{ error }
 
 func (e lastingError) Unwrap() error { return e.error }
 
+func isLasting(err error) bool { return errors.As(err, new(lastingError)) }
+
 // follow fetches the log until ctx ends. It only fails before it has first caught up, while the operator is watching.
 func (s *shadow) follow(ctx context.Context) error {
 	if err := s.Cluster.CheckReleases(ctx); err != nil {
@@ -48,9 +49,9 @@ func (s *shadow) follow(ctx context.Context) error {
 			return nil
 		}
 
-		lasting := errors.As(err, new(lastingError))
-		neverLed := s.leader.Leader == noNode && time.Since(began) > s.Cluster.Timeout
-		if s.caughtUp.IsZero() && (lasting || neverLed) {
+		lasting := isLasting(err)
+		neverConnected := !s.resumed && s.leader.Leader == noNode && time.Since(began) > s.Cluster.Timeout
+		if s.caughtUp.IsZero() && (lasting || neverConnected) {
 			return err
 		}
 		if s.caughtUp.After(attempt) {
@@ -75,15 +76,10 @@ func (s *shadow) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := s.Cluster.Dial(ctx, addr)
 	if client.RejectsCredentials(err) {
 		peers.Pause(ctx, time.Second)
+	} else if err != nil && !slices.Contains(s.Cluster.Servers, addr) {
+		err = fmt.Errorf("a controller advertises %s, and the shadow must be able to connect to that address: %w", addr, err)
 	}
 	return conn, err
-}
-
-// servers returns the addresses of --server, and those of the voters.
-func (s *shadow) servers() []string {
-	all := slices.AppendSeq(slices.Clone(s.Cluster.Servers), maps.Values(s.leader.Voters))
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 // explain names the cause of a refusal, and marks it as lasting.
@@ -91,9 +87,9 @@ func (s *shadow) explain(err error) error {
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return lastingError{errors.New("the controllers answer CLUSTER_AUTHORIZATION_FAILED; " +
-			"allow the shadow's principal ClusterAction and Describe on the cluster")}
+			"grant the shadow's principal ClusterAction and Describe on the cluster")}
 	case errors.Is(err, kerr.InconsistentClusterID):
-		return lastingError{fmt.Errorf("a controller belongs to another cluster than %s; correct --server or --cluster-id, "+
+		return lastingError{fmt.Errorf("a controller does not belong to cluster %s; correct --server or --cluster-id, "+
 			"or use another --data-dir", s.ClusterID)}
 	case client.RejectsCredentials(err):
 		return lastingError{fmt.Errorf("%w; correct --command-config", err)}

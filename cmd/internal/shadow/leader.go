@@ -14,6 +14,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/survey"
 	"yakt/wire"
 )
 
@@ -35,36 +36,48 @@ type leader struct {
 	warning string
 }
 
-// identifyCluster checks that a controller answers, and sets ClusterID if that tells it.
+// identifyCluster checks the addresses of --server, and asks for the cluster's id unless it is known.
 func (s *shadow) identifyCluster(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, s.Cluster.Timeout)
+	timeout := s.Cluster.Timeout
+	if s.resumed {
+		timeout = min(timeout, survey.Timeout)
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	var told string
-	err := s.Cluster.Ask(limited, func(ctx context.Context, addr string) (err error) {
+	err := s.Cluster.Ask(limited, func(ctx context.Context, addr string) error {
 		if _, err := security.ProbeApache(ctx, addr, s.Cluster.TLS); errors.Is(err, security.ErrBroker) {
-			return client.Final{Err: fmt.Errorf("%s is a broker's listener; set --server to the listener of a controller", addr)}
+			return client.Final{Err: lastingError{fmt.Errorf("%s is a broker's listener; set --server to a controller's listener", addr)}}
 		}
-		told, err = s.Cluster.ClusterIDAt(ctx, addr)
+		err := s.greet(ctx, addr)
 		if client.RejectsCredentials(err) {
 			return client.Final{Err: err}
 		}
 		return err
 	})
+	err = s.explain(err)
 
 	switch {
 	case ctx.Err() != nil:
-	case err != nil:
-		return s.explain(err)
-	case told == "" && s.ClusterID == "":
-		s.Logger.Warn("the controller does not tell its cluster id; add --cluster-id, so that no other cluster can be taken for it")
-	case told == "":
-	case s.ClusterID != "" && s.ClusterID != told:
-		return fmt.Errorf("the controllers belong to cluster %s, not to %s; correct --server or --cluster-id", told, s.ClusterID)
-	default:
-		s.ClusterID = told
+	case err != nil && (isLasting(err) || !s.resumed): // A shadow that has run before waits, or finds another controller.
+		return err
+	case s.ClusterID == "":
+		s.Logger.Warn("the cluster id is unknown; add --cluster-id, so that the shadow cannot follow the wrong cluster")
 	}
 	return nil
+}
+
+// greet sends a first request to a controller, which tests the credentials.
+//
+// Apache's controllers report the cluster's id only to a principal with ALTER on the cluster, and write a denial to their
+// audit log. So a shadow asks for it only on its first start, and only if it must. A known id is checked by each Fetch.
+func (s *shadow) greet(ctx context.Context, addr string) (err error) {
+	if s.ClusterID == "" && !s.resumed {
+		s.ClusterID, err = s.Cluster.ClusterIDAt(ctx, addr)
+	} else {
+		_, err = s.Cluster.Request(ctx, addr, client.NewDescribeQuorum())
+	}
+	return err
 }
 
 // askLeader finds out which program leads a quorum, and with which settings.
@@ -93,8 +106,8 @@ func (s *shadow) askLeader(ctx context.Context, q wire.Quorum) (leader, error) {
 	}
 	properties, err := staticProperties(resp.(*kmsg.DescribeConfigsResponse))
 	if err != nil {
-		warning := fmt.Sprintf("the active controller does not tell its settings (%v), so Kafka's defaults are assumed; "+
-			"allow the shadow's principal DescribeConfigs on the cluster, and restart the shadow", err)
+		warning := fmt.Sprintf("the active controller does not report its static config (%v), so Kafka's defaults are assumed; "+
+			"grant the shadow's principal DescribeConfigs on the cluster, and restart the shadow", err)
 		return leader{Quorum: q, warning: warning}, nil
 	}
 	return leader{Quorum: q, properties: properties}, nil

@@ -77,6 +77,11 @@ func (m *mirror) Leader(q wire.Quorum) error {
 	if s.tally.LogLost {
 		return s.logLostError()
 	}
+	// This leader would reject each fetch with INVALID_REQUEST. It may only be a deposed one, so the tally does not end.
+	if epoch := m.committedEpoch(); q.Epoch < epoch {
+		return lastingError{fmt.Errorf("the active controller is in epoch %d, but the shadow has followed the log up to epoch %d; %s",
+			q.Epoch, epoch, otherLogAdvice)}
+	}
 	current, err := m.askLeader(q)
 	if err != nil {
 		return err
@@ -87,11 +92,23 @@ func (m *mirror) Leader(q wire.Quorum) error {
 	if current.warning != "" && current.warning != s.leader.warning {
 		s.Logger.Warn("the comparison is limited", "reason", current.warning)
 	}
-	s.change(func() { s.leader = current })
+	s.change(func() {
+		s.leader = current
+		s.voters = q.Voters
+	})
 
 	// The new leader may have replaced these batches, so only a committed one can show that it has the same log.
 	m.uncommitted = nil
 	return nil
+}
+
+// committedEpoch returns the latest epoch in which this shadow, or an earlier run of it, has seen a committed record.
+func (m *mirror) committedEpoch() int32 {
+	epoch := m.cutter.Head().Epoch()
+	if m.last.Batch != nil {
+		epoch = max(epoch, m.last.Batch.LeaderEpoch())
+	}
+	return epoch
 }
 
 func (m *mirror) LastBatch() (batch records.Batch, epochBefore int32) {
@@ -187,9 +204,11 @@ func (m *mirror) otherLog() error {
 	return s.logLostError()
 }
 
+const otherLogAdvice = "if the cluster was reformatted or restored from a backup, restart the shadow with a new --data-dir"
+
 func (s *shadow) logLostError() error {
-	return lastingError{fmt.Errorf("the controllers no longer have the log that was followed up to offset %d; "+
-		"if the cluster was formatted again or restored, start the shadow with another --data-dir", s.tally.To)}
+	return lastingError{fmt.Errorf("the controllers no longer have the log that the shadow has followed up to offset %d; %s",
+		s.tally.To, otherLogAdvice)}
 }
 
 func (m *mirror) Committed(highWatermark int64) (done bool, err error) {

@@ -162,7 +162,7 @@ func TestCountsOfAnotherLogAreNotContinued(t *testing.T) {
 	}
 	f = startFollower(t, dir)
 	must(t, f.Append(batchAt(t, 0, 1, began+5000, bootstrap)))
-	if _, err := f.Committed(1); err == nil || !strings.Contains(err.Error(), "formatted again") {
+	if _, err := f.Committed(1); err == nil || !strings.Contains(err.Error(), "--data-dir") {
 		t.Errorf("a new cluster with the same id gives %v", err)
 	}
 }
@@ -276,6 +276,7 @@ func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
 		f.send(1, &records.RegisterBroker{BrokerID: 101 + id, IncarnationID: records.UUID{1}})
 	}
 
+	f.shadow.streaks.byNode = map[int32]streak{101: {answered: true}, 102: {answered: true}}
 	canStop := func(lastFetchMillis int64, epoch int32) httpapi.CanStop {
 		f.commitAll()
 		q := &client.Quorum{Leader: 1, Epoch: epoch, End: 3, Members: []client.Member{
@@ -304,7 +305,7 @@ func TestRefusedShadowDoesNotBlameTheQuorum(t *testing.T) {
 	f.commitAll()
 
 	for _, refusal := range []error{kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed} {
-		facts := f.shadow.factsOf(t.Context(), surveyOfLeader(refusal))
+		facts := f.shadow.factsOf(t.Context(), surveyOfLeader(f.shadow.explain(refusal)))
 		report := facts.Status(f.shadow.Image())
 		if report.Verdict != "warning" || !strings.Contains(report.Summary, "_FAILED") || facts.CanStop(f.shadow.Image(), 101).Answer == "yes" {
 			t.Errorf("%v: got %+v", refusal, report)

@@ -45,13 +45,22 @@ type fakeQuorum struct {
 	refusal int16
 	// omitsLeader leaves a leader that is no voter out of DescribeQuorum.
 	omitsLeader bool
-	requests    []kmsg.Request
+	// brokerServes makes the broker's listener answer as a broker's. Otherwise it stands for a proxy without a broker.
+	brokerServes bool
+	// brokerSilence is the age of the broker's last fetch.
+	brokerSilence time.Duration
+	// hidden has the nodes that drop each connection of the shadow, but still fetch from the leader.
+	hidden map[int32]bool
+	// session is the leader's broker.session.timeout.ms.
+	session  string
+	requests []kmsg.Request
 }
 
 func startFakeQuorum(t *testing.T, broker int32, voters ...int32) *fakeQuorum {
 	q := &fakeQuorum{
 		t: t, voters: voters, broker: broker, ports: map[int32]uint16{}, grown: make(chan struct{}),
 		leader: voters[0], epoch: 1, image: new(image.Image), batches: map[int64]records.Batch{},
+		hidden: map[int32]bool{}, session: "3600000",
 	}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
@@ -106,7 +115,9 @@ func (q *fakeQuorum) serve(node int32, conn net.Conn) {
 	defer context.AfterFunc(q.t.Context(), func() { conn.Close() })()
 	for {
 		req, correlationID := q.readRequest(conn)
-		if req == nil {
+		drops := false
+		q.locked(func() { drops = q.hidden[node] || node == q.broker && !q.brokerServes })
+		if req == nil || drops {
 			return
 		}
 		if fetch, ok := req.(*kmsg.FetchRequest); ok {
@@ -171,10 +182,16 @@ func (q *fakeQuorum) answer(node int32, req kmsg.Request) kmsg.Response {
 	switch resp := response.(type) {
 	case *kmsg.ApiVersionsResponse:
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Vote.Int16()}}
+		if node == q.broker {
+			resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Produce.Int16()}}
+		}
 	case *kmsg.DescribeClusterResponse:
 		resp.ClusterID = "one"
 	case *kmsg.DescribeConfigsResponse:
-		resp.Resources = make([]kmsg.DescribeConfigsResponseResource, 1)
+		static := []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+			{Name: "broker.session.timeout.ms", Value: &q.session, Source: kmsg.ConfigSourceStaticBrokerConfig},
+		}
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{Configs: []kmsg.DescribeConfigsResponseResourceConfig{{ConfigSynonyms: static}}}}
 	case *kmsg.DescribeQuorumResponse:
 		q.describe(node, resp)
 	case *kmsg.FetchResponse:
@@ -193,13 +210,17 @@ func (q *fakeQuorum) describe(node int32, resp *kmsg.DescribeQuorumResponse) {
 		log.ErrorCode = kerr.NotLeaderForPartition.Code
 	}
 	type position = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-	log.Observers = []position{{ReplicaID: q.broker, LogEndOffset: end}}
+	now := time.Now().UnixMilli()
+	at := func(id int32, fetched int64) position {
+		return position{ReplicaID: id, LogEndOffset: end, LastFetchTimestamp: fetched, LastCaughtUpTimestamp: fetched}
+	}
+	log.Observers = []position{at(q.broker, now-q.brokerSilence.Milliseconds())}
 	// Apache's leader is an observer between its removal and its resignation.
 	if !slices.Contains(q.voters, q.leader) && !q.omitsLeader {
-		log.Observers = append(log.Observers, position{ReplicaID: q.leader, LogEndOffset: end})
+		log.Observers = append(log.Observers, at(q.leader, now))
 	}
 	for _, id := range q.voters {
-		log.CurrentVoters = append(log.CurrentVoters, position{ReplicaID: id, LogEndOffset: end})
+		log.CurrentVoters = append(log.CurrentVoters, at(id, now))
 		listeners := []kmsg.DescribeQuorumResponseNodeListener{{Name: "CONTROLLER", Host: loopback, Port: q.ports[id]}}
 		resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: id, Listeners: listeners})
 	}

@@ -98,12 +98,17 @@ func (q *fakeQuorum) checkRequests() {
 
 // runShadow runs a whole shadow until stop is called or the test ends.
 func runShadow(t *testing.T, server string) (url string, stop func()) {
+	return runShadowWith(t, server, Config{DataDir: t.TempDir()})
+}
+
+// runShadowWith is runShadow with the data directory and the cluster id of a config.
+func runShadowWith(t *testing.T, server string, config Config) (url string, stop func()) {
 	listener, err := net.Listen("tcp", loopback+":0")
 	must(t, err)
-	config := Config{
-		Cluster: &client.Client{Servers: []string{server}, Timeout: time.Minute},
-		DataDir: t.TempDir(), Listener: listener, Logger: slog.New(slog.DiscardHandler), OnReady: func(string) {},
-	}
+	config.Cluster = &client.Client{Servers: []string{server}, Timeout: time.Minute}
+	config.Listener = listener
+	config.Logger = slog.New(slog.DiscardHandler)
+	config.OnReady = func(string) {}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)

@@ -6,14 +6,18 @@
 //	mirror.go     applies its committed part
 //	authors.go    tells the history which records belong together
 //	leader.go     asks the controllers for the cluster's id and for their settings
+//	voters.go     remembers their addresses
 //	facts.go      asks them for the facts of the health checks
+//	unknown.go    decides what those facts leave unknown about the controllers
+//	restarts.go   finds the brokers that fetch, but may have restarted
 //	serve.go      HTTP and the metrics
 //
 // The log has passwords and keys. So the metadata stays in memory, and is fetched again after a restart. The disk gets
-// only the history, the tally and one batch without metadata, which have neither.
+// only the history, the tally, the voters' addresses and one batch without metadata, which have neither.
 package shadow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,11 +74,16 @@ type shadow struct {
 	Config
 	history *history.History
 	surveys survey.Shared[survey.Survey]
+	streaks streaks
+	// resumed says that an earlier run has followed a cluster with this data directory.
+	resumed bool
 	// started is closed once the shadow has first caught up.
 	started chan struct{}
 
-	// mu guards the remaining fields. Only the follower changes them, so it reads them without the lock.
+	// mu guards the remaining fields. Except for voters, only the follower changes them, so it reads them without the lock.
 	mu sync.Mutex
+	// voters has the address of each voter by its id. The map is replaced, and never changed.
+	voters map[int32]string
 	// image is the committed metadata. published is closed when it is replaced.
 	image     *image.Image
 	published chan struct{}
@@ -94,6 +103,8 @@ type savedState struct {
 	judge.Tally
 	// Landmark is missing in the file of an older release.
 	Landmark landmark `json:"landmark,omitzero"`
+	// Voters is missing there too.
+	Voters map[int32]string `json:"voters,omitempty"`
 }
 
 // Run runs a shadow until ctx ends. It fails if it cannot begin. Once it has caught up, it outlasts any problem, and shows it.
@@ -110,6 +121,7 @@ func Run(ctx context.Context, config Config) error {
 	}
 
 	s := newShadow(config)
+	s.recallCluster()
 	if err := s.identifyCluster(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -133,6 +145,17 @@ func newShadow(config Config) *shadow {
 	return s
 }
 
+// recallCluster reads which cluster an earlier run has followed. It comes before the lock on the directory, which is only
+// created once --server has proved to be right. If the file is damaged, open reports that.
+func (s *shadow) recallCluster() {
+	var saved savedState
+	if migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &saved) == nil && saved.To > 0 {
+		s.resumed = true
+		s.voters = saved.Voters
+		s.ClusterID = cmp.Or(s.ClusterID, saved.ClusterID)
+	}
+}
+
 func (s *shadow) run(ctx context.Context) error {
 	if err := s.open(historyBytes); err != nil {
 		return err
@@ -142,6 +165,7 @@ func (s *shadow) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() { s.serve(ctx) })
+	parts.Go(func() { s.watchFetches(ctx) })
 	parts.Go(func() {
 		for peers.Pause(ctx, saveInterval) {
 			if err := s.save(); err != nil {
@@ -170,11 +194,8 @@ func (s *shadow) open(maxBytes int64) error {
 		s.storedLandmark = saved.Landmark
 	}
 
-	switch stored := s.tally.ClusterID; {
-	case s.ClusterID == "":
-		s.ClusterID = stored
-	case stored != "" && stored != s.ClusterID && s.tally.To > 0:
-		return fmt.Errorf("%s has the counts of cluster %s, not of %s; correct --server, or use another --data-dir",
+	if stored := s.tally.ClusterID; stored != "" && stored != s.ClusterID && s.tally.To > 0 {
+		return fmt.Errorf("%s has the counts of cluster %s, not of %s; correct --cluster-id, or use another --data-dir",
 			s.DataDir, stored, s.ClusterID)
 	}
 	s.tally.ClusterID = s.ClusterID
@@ -197,7 +218,7 @@ func (s *shadow) open(maxBytes int64) error {
 
 func (s *shadow) save() error {
 	s.mu.Lock()
-	saved := savedState{Tally: s.tally.Report().Tally, Landmark: s.storedLandmark}
+	saved := savedState{Tally: s.tally.Report().Tally, Landmark: s.storedLandmark, Voters: s.voters}
 	s.mu.Unlock()
 	return migrate.WriteNote(filepath.Join(s.DataDir, tallyFile), saved)
 }
@@ -248,7 +269,7 @@ func (s *shadow) ready() error {
 	case s.caughtUp.IsZero():
 		return errors.New("the shadow is still reading the log")
 	case time.Since(s.caughtUp) > maxSilence:
-		return fmt.Errorf("the shadow has been behind the leader since %s", s.caughtUp.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the shadow has been behind the active controller since %s", s.caughtUp.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

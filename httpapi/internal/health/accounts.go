@@ -38,6 +38,9 @@ const (
 	emptyDirectory query.Condition = "empty-directory"
 	otherDirectory query.Condition = "other-directory"
 	outdatedLog    query.Condition = "outdated"
+
+	// unknownToShadow is the only condition of a controller without evidence either way.
+	unknownToShadow query.Condition = "unknown"
 )
 
 // meaning explains a condition to an operator.
@@ -82,6 +85,8 @@ var controllerMeanings = map[query.Condition]meaning{
 	emptyDirectory: {"has an empty data directory", AskReadiness},
 	otherDirectory: {"is running on a different data directory", ReplaceDirectory},
 	outdatedLog:    {"has an outdated log that is missing the current members", ListMembers},
+
+	unknownToShadow: {"is not confirmed healthy or down", noAction},
 }
 
 // classifyBrokers decides for each registered broker whether it serves, and stores the results in the cluster.
@@ -254,13 +259,15 @@ func (c *cluster) brokerAccount(broker int32) Account {
 	case !condition.Known():
 		state = MayServe
 	}
-	return Account{State: state, Reason: condition, Detail: "It " + brokerMeanings[condition].words + "."}
+	return Account{State: state, Reason: condition, Detail: "It " + c.brokerWords(condition) + "."}
 }
 
 // controllerCondition says whether a member can help to commit a change. Of several reasons against that, it returns
 // the first one below.
 func (c *cluster) controllerCondition(m Member) query.Condition {
 	switch {
+	case m.isUnknown():
+		return unknownToShadow
 	case m.isSetAside():
 		return setAside
 	case m.OtherDirectory:
@@ -309,6 +316,8 @@ func (c *cluster) controllerAccount(m Member) Account {
 	state := DoesNotServe
 	if condition.Serves() {
 		state = Serves
+	} else if condition == unknownToShadow {
+		state = MayServe
 	}
 	return Account{State: state, Reason: condition, Detail: "It " + controllerMeanings[condition].words + "."}
 }

@@ -100,7 +100,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	c.facts.Offset = img.EndOffset()
 
 	// A leader that has lost its majority may not have noticed that yet, but it can commit nothing.
-	reachable := c.countVoters(func(m Member) bool { return m.Reachable })
+	reachable := c.countVoters(func(m Member) bool { return m.Reachable || m.isUnknown() })
 	if reachable < majority(c.numVoters()) && !facts.Led {
 		c.facts.LeaderID = -1
 	}

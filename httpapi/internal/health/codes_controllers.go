@@ -73,7 +73,9 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_CUT_OFF", severity: Warning,
 		meaning: `A controller cannot open a connection to another one. Existing connections may still work, but the next election
-			may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.`,
+			may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.
+
+			The alert {KafkaControllerCutOff} also fires for a removed controller that is still running. Stop that controller.`,
 		action: `Check credentials, DNS, firewalls and the MTU, and do not stop another controller meanwhile. After a pod gets a new
 			IP address, the warning lasts until DNS has caught up.`,
 	},
@@ -149,6 +151,19 @@ var controllerCodes = []codeEntry{
 		meaning: `The command could not reach the active controller. The responding node is behind or was removed from the quorum,
 			so the result may be out of date. A [shadow](shadow.md) reports why it is behind.`,
 		action: `Retry with the active controller's address in {--server}.`,
+	},
+	{
+		code: "QUORUM_UNKNOWN", severity: Warning,
+		meaning: `A [shadow](shadow.md#what-a-shadow-cannot-see) cannot reach an active controller. Either the controllers are down, or
+			the shadow is cut off or rejected. The rest of the result describes the last metadata that the shadow received.`,
+		action: `Check the quorum from another host with {kafka-metadata-quorum.sh describe --status}. If it is healthy, check the
+			shadow's network and credentials.`,
+	},
+	{
+		code: "CONTROLLER_UNKNOWN", severity: Warning,
+		meaning: `A shadow cannot tell whether a controller is healthy. For example, the controller fetches the metadata log, but does
+			not answer the shadow. This also lasts for a few seconds after a controller has stopped.`,
+		action: `Check that the shadow can connect to the controller's advertised address.`,
 	},
 	{
 		code: "SHADOW_UNCHECKED", severity: Note,

@@ -56,7 +56,10 @@ var stopCodes = []codeEntry{
 	{
 		code: "MIN_ISR_UNKNOWN", severity: Warning,
 		meaning: `The answer depends on {min.insync.replicas}, but neither the topic nor the cluster sets it, and {can-stop} does not
-			read the brokers' static configs. This happens only without ELR, because enabling ELR stores a value.`,
+			read the brokers' static configs. This happens only without ELR, because enabling ELR stores a value.
+
+			A shadow's {status} shows this code as a warning while such a partition is under-replicated, because producers with
+			{acks=all} may already be failing.`,
 		action: `[Set the brokers' value for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
 	},
 }

@@ -26,7 +26,7 @@ const pageIntro = `# Health checks
 	Start with the remedy in their output, which lists the affected nodes. Most partition checks clear automatically once the
 	nodes are back. This page is generated from {httpapi/internal/health/codes.go}.
 
-	- A *failure* means that some requests fail. With the [alert rules](monitoring.md), it pages someone after a minute.
+	- A *failure* means that some requests fail. With the [alert rules](monitoring.md), it pages someone after two minutes.
 	- A *warning* means that someone should act.
 	- A *note* may be intended, and leaves the verdict *ok*.`
 

@@ -27,7 +27,7 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	var found finding
 	var fix remedy
 	for _, m := range c.facts.Members {
-		if m.votes() && !m.Reachable && !m.OtherDirectory {
+		if m.votes() && !m.Reachable && !m.OtherDirectory && !m.isUnknown() {
 			detail := m.Address + ": " + m.Silence
 			if c.isUnresolved(m.ID) {
 				detail += "; its name does not resolve, which is normal only for a stopped container"
@@ -59,7 +59,7 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
 		// Members that are joining, down, outdated or set aside have checks of their own.
-		if !m.votes() || !m.Reachable || m.isSetAside() || c.isOutdated(m) {
+		if !m.votes() || !m.Reachable || m.isSetAside() || c.isOutdated(m) || m.isUnknown() {
 			continue
 		}
 		switch {

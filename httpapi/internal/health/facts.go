@@ -41,6 +41,8 @@ type Facts struct {
 	Led bool
 	// ShadowProblem says why a shadow is behind, if it knows.
 	ShadowProblem string
+	// QuorumUnknown says that a shadow has found no leader, but cannot rule out that there is one.
+	QuorumUnknown bool
 }
 
 // Member is a controller with what it has said about itself.
@@ -62,6 +64,8 @@ type Member struct {
 	OtherDirectory bool
 	// OtherCluster says that a node of another cluster answers at the member's address.
 	OtherCluster bool
+	// WhyUnknown says why a shadow cannot tell whether the member is healthy. It is empty if the shadow can.
+	WhyUnknown string
 }
 
 // votes reports whether the member is a voter. A new member is an observer until it has copied the log.

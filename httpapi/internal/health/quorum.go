@@ -40,6 +40,10 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	if c.hasLeader() {
 		return
 	}
+	if c.facts.QuorumUnknown {
+		c.checkQuorumUnknown(checks)
+		return
+	}
 
 	var found finding
 	var fix remedy
@@ -91,9 +95,6 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		fix.hint = strings.TrimSpace(c.shortenedVoterListHint() + " " + fix.hint)
 	}
 	summary := reason + ", so no topic, leader or ISR can change. "
-	if c.facts.Shadow && answering == 0 {
-		summary = "The shadow reaches no controller, so either they are down or it is cut off. "
-	}
 	checks.addAlways("NO_QUORUM", Failure, found, summary+caveat, fix)
 }
 
@@ -199,7 +200,7 @@ func (c *cluster) checkOtherClusters(checks *checkList) {
 // checkNextControllerFailure warns if the majority needs every voter that still serves. For a single controller that
 // was never meant to have peers, it is only a note.
 func (c *cluster) checkNextControllerFailure(checks *checkList) {
-	if c.spareControllers() > 0 {
+	if c.spareControllers()+c.countVoters(Member.isUnknown) > 0 {
 		return
 	}
 

@@ -1,50 +1,148 @@
 package health
 
 // This file has what differs in the answers of a shadow, which watches Apache's controllers. They do not report on
-// themselves, and none of YAKt's commands can change their cluster.
+// themselves, and none of YAKt's commands can change their cluster. What a shadow cannot see is reported as unknown:
+// a warning, and never a yes or an outage.
 
 import (
 	"cmp"
 	"fmt"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
-// checkShadowBlind notes what a shadow cannot see, so that nobody takes its ok for more than it is.
+// checkShadowBlind notes what a shadow never sees, so that nobody takes its ok for more than it is.
 func (c *cluster) checkShadowBlind(checks *checkList) {
 	if c.facts.Shadow {
-		summary := "A shadow sees the metadata, and which nodes fetch it. Heartbeats, disks, certificates, logins, settings " +
-			"and the calls between controllers are unchecked."
+		summary := "A shadow sees only the metadata and which nodes fetch it. It does not check heartbeats, disks, " +
+			"certificates, authentication, static configs or the connections between controllers."
 		checks.addAlways("SHADOW_UNCHECKED", Note, finding{}, summary, remedy{})
 	}
 }
 
 // checkShadowBehind is checkStaleAnswer for a shadow.
 func (c *cluster) checkShadowBehind(checks *checkList) {
-	summary := fmt.Sprintf("This answer has the metadata up to offset %d, and may be out of date: %s.",
-		c.facts.Offset, cmp.Or(c.facts.ShadowProblem, "the shadow is behind the leader"))
-	fix := remedy{hint: "If that lasts, check the shadow's log."}
+	summary := fmt.Sprintf("This answer is based on the metadata up to offset %d, and may be out of date: %s.",
+		c.facts.Offset, cmp.Or(c.facts.ShadowProblem, "the shadow is behind the active controller"))
+	fix := remedy{hint: "If this persists, check the shadow's log."}
 	checks.addAlways("STALE_ANSWER", Warning, finding{}, summary, fix)
+}
+
+// checkQuorumUnknown is checkNoQuorum for a shadow that has found no active controller, and no proof that there is none.
+func (c *cluster) checkQuorumUnknown(checks *checkList) {
+	summary := "The cluster's state is unknown: the shadow cannot reach an active controller"
+	if c.facts.ShadowProblem != "" {
+		summary += " (" + c.facts.ShadowProblem + ")"
+	}
+	summary += ". Brokers and partitions are shown as of the shadow's latest metadata."
+	fix := remedy{hint: "Check that the controllers are running, and that the shadow can connect to them."}
+	checks.addAlways("QUORUM_UNKNOWN", Warning, c.findUnknownControllers(), summary, fix)
+}
+
+// checkControllersUnknown warns of the voters that a shadow can call neither healthy nor down.
+func (c *cluster) checkControllersUnknown(checks *checkList) {
+	found := c.findUnknownControllers()
+	summary := "The state of " + nameAll(kindController, found.ids) + " is unknown to the shadow."
+	fix := remedy{hint: "If this persists, check that the shadow can connect to each controller's advertised address."}
+	checks.add("CONTROLLER_UNKNOWN", Warning, found, summary, fix)
+}
+
+// checkStopNeedsUnknownControllers warns if the majority after a stop would depend on such a voter.
+func (c *cluster) checkStopNeedsUnknownControllers(checks *checkList, stopping []int32) {
+	healthy := c.countVoters(func(m Member) bool { return c.controllerServes(m) && !slices.Contains(stopping, m.ID) })
+	if c.hasLeader() && healthy < majority(c.numVoters()) {
+		c.checkControllersUnknown(checks)
+	}
+}
+
+func (c *cluster) findUnknownControllers() finding {
+	var found finding
+	for _, m := range c.facts.Members {
+		if m.isUnknown() {
+			found.addNode(kindController, m.ID, m.WhyUnknown)
+		}
+	}
+	return found
+}
+
+// isUnknown reports whether a shadow has no evidence either way about the member.
+func (m Member) isUnknown() bool { return m.WhyUnknown != "" }
+
+// brokerWords describes the condition of a broker, in words that follow its name. A shadow must not claim anything about
+// heartbeats.
+func (c *cluster) brokerWords(condition query.Condition) string {
+	switch {
+	case c.facts.Shadow && condition == query.Unheard:
+		return "is not confirmed healthy, and may be down or restarting"
+	case c.facts.Shadow && condition == query.Lagging:
+		return "is behind on metadata"
+	}
+	return brokerMeanings[condition].words
+}
+
+// mayRejectWrites reports whether a shadow cannot tell if a partition still accepts acks=all. Brokers never demand more
+// than all replicas, so that needs a missing replica and a min.insync.replicas that only the brokers' static configs have.
+func (c *cluster) mayRejectWrites(p *partition) bool {
+	return c.facts.Shadow && !p.margin.Known && p.state.severity() != Failure && p.hasOutOfSyncReplica()
+}
+
+// describeUnknownMinISR returns a sentence about such a partition, after a space, and otherwise "".
+func (c *cluster) describeUnknownMinISR(p *partition) string {
+	if !c.mayRejectWrites(p) {
+		return ""
+	}
+	return " Producers with acks=all may be failing, because the shadow cannot see the brokers' min.insync.replicas."
+}
+
+// checkWritesUnknown warns of those partitions.
+func (c *cluster) checkWritesUnknown(checks *checkList) {
+	if !c.facts.Shadow || c.img.ELREnabled() { // With ELR, the cluster always stores a value.
+		return
+	}
+
+	var found finding
+	c.img.EachPartition(func(topic *image.Topic, id int32, stored *image.Partition) bool {
+		if len(stored.ISR) >= len(stored.Replicas) {
+			return true
+		}
+		switch p := c.classify(topic, id, stored); {
+		case !c.mayRejectWrites(&p):
+		case len(found.objects) < MaxListed && c.visible(topic):
+			found.add("partition", p.name(), describeInSync(&p))
+		default:
+			found.total++
+		}
+		return true
+	})
+
+	summary := "Producers with acks=all may be failing on " + counted(found.total, "under-replicated partition") +
+		": the shadow cannot see the min.insync.replicas in the brokers' static configs."
+	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
 
 // kafkaSentences replaces the sentences that name YAKt's commands, or that rely on its rules.
 var kafkaSentences = map[Action]string{
 	RemoveBroker: "If NODES will not return, move the replicas with `kafka-reassign-partitions.sh`, and then run " +
-		"`kafka-cluster.sh unregister`. Otherwise change advertised.listeners before the next start.",
+		"`kafka-cluster.sh unregister`. Otherwise, change advertised.listeners before the next start.",
 	RemoveDummies: "Remove NODES with `kafka-cluster.sh unregister`.",
-	Reassign:      "Move the replicas of NODES, which the cluster no longer has, with `kafka-reassign-partitions.sh`.",
+	Reassign:      "Move the replicas off the unregistered NODES with `kafka-reassign-partitions.sh`.",
 	ElectUnclean:  "If you accept the loss of records, run `kafka-leader-election.sh --election-type unclean`.",
 	AddReplicas:   "Give each topic more replicas than its min.insync.replicas, with `kafka-reassign-partitions.sh`.",
-	Rebalance:     "Even them out with `kafka-reassign-partitions.sh`.",
+	Rebalance:     "Rebalance the replicas with `kafka-reassign-partitions.sh`.",
 	RepairDisk: "Repair the failed disk of NODES, and restart the process. " +
-		"Replace it with an empty one only once each of its partitions has a leader on another broker.",
+		"Replace it with an empty one only after each of its partitions has a leader on another broker.",
 }
 
 // kafkaHints does the same for the hints of checks.
 var kafkaHints = map[string]string{
-	"BROKER_FENCED": "If a broker is gone for good, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
+	"BROKER_FENCED": "If a broker will not return, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
 		"`kafka-cluster.sh unregister`.",
-	"BROKER_UNKNOWN":  "The active controller has had no recent fetch of the metadata from there. If that lasts, check the process.",
-	"CONTROLLER_DOWN": "If a controller of a dynamic quorum is gone for good, run `kafka-metadata-quorum.sh remove-controller`.",
-	"NO_QUORUM":       "If they run, check that the shadow can reach them.",
+	"BROKER_UNKNOWN":  "A broker is unknown if it has stopped fetching metadata, or may have just restarted. If this persists, check its process.",
+	"BROKER_LAGGING":  "Check the broker's disk, load and connection to the active controller.",
+	"CONTROLLER_DOWN": "If a controller of a dynamic quorum will not return, run `kafka-metadata-quorum.sh remove-controller`.",
+	"NO_QUORUM":       "If the controllers are running, check the network between them.",
 }
 
 // withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.

@@ -3,8 +3,10 @@ package health
 import (
 	"encoding/json"
 	"regexp"
+	"strings"
 	"testing"
 
+	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -55,4 +57,47 @@ func TestShadowAdvisesNothingThatNeedsYAKt(t *testing.T) {
 			t.Errorf("%s: the verdict is %s, and the answers contain %q", name, report.Verdict, found)
 		}
 	}
+}
+
+func TestShadowClaimsNeitherSafetyNorAnOutageWithoutEvidence(t *testing.T) {
+	w := newShadowWorld()
+	w.Members[2].Reachable = false
+	w.Members[2].WhyUnknown = "no route"
+	report := w.Status(w.img)
+	if got := codes(report.Checks); got != "CONTROLLER_UNKNOWN SHADOW_UNCHECKED" || report.Controllers[2].State != MayServe {
+		t.Errorf("with an unknown controller: %s, %+v", got, report.Controllers[2])
+	}
+	for want, ids := range map[Answer][]int32{Yes: {3}, Unknown: {2}, No: {1, 2}} {
+		if got := w.CanStop(w.img, ids...); got.Answer != want {
+			t.Errorf("can-stop %v: got %+v, want %s", ids, got, want)
+		}
+	}
+
+	w.LeaderID = -1
+	w.QuorumUnknown = true
+	report = w.Status(w.img)
+	why, stop := w.Why(w.img, w.topic(), AllPartitions), w.CanStop(w.img, 101)
+	if got := codes(report.Checks); got != "QUORUM_UNKNOWN SHADOW_UNCHECKED" || why.Verdict != Warning || stop.Answer != Unknown {
+		t.Errorf("with an unknown quorum: status has %s, why %s and can-stop %s", got, why.Verdict, stop.Answer)
+	}
+}
+
+func TestShadowSaysThatWritesMayFailIfMinISRIsUnknown(t *testing.T) {
+	w := newShadowWorld()
+	w.replay(&records.FeatureLevel{Name: "eligible.leader.replicas.version"},
+		&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+	expect := func(when string, doubt bool) {
+		t.Helper()
+		inStatus := strings.Contains(codes(w.Status(w.img).Checks), "MIN_ISR_UNKNOWN")
+		inWhy := strings.Contains(w.why().Reason, "acks=all")
+		if inStatus != doubt || inWhy != doubt {
+			t.Errorf("%s, status has the doubt: %t, and why: %t", when, inStatus, inWhy)
+		}
+	}
+
+	expect("with all replicas in sync", false)
+	w.fence(true, 102)
+	expect("without a replica", true)
+	w.setMinISR(image.ConfigTopic, "t", 2)
+	expect("with a value for the topic", false)
 }

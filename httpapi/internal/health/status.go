@@ -104,12 +104,14 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// Does each controller keep up with the leader?
 	if c.canJudgeMembers() {
 		c.checkControllersDown(&checks)
+		c.checkControllersUnknown(&checks)
 		c.checkControllersBehind(&checks)
 		c.checkControllersJoining(&checks)
 		c.checkControllersUnchecked(&checks)
 	}
 
 	// Do the partitions have their replicas, and are those well placed?
+	c.checkWritesUnknown(&checks)
 	c.checkPartitionStates(&checks, &partitions.groups)
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)

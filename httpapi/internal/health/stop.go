@@ -84,6 +84,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 
 	// This also applies if only brokers stop, because their controlled shutdown needs a majority.
 	c.checkStopLosesMajority(&checks, controllers)
+	c.checkStopNeedsUnknownControllers(&checks, controllers)
 	c.checkStopNeedsLogin(&checks, controllers, brokers)
 	c.checkCertificateNotLoaded(&checks, func(id int32) bool { return slices.Contains(controllers, id) })
 
@@ -155,17 +156,17 @@ func (c *cluster) describeHarmed(p *partition, stopping []int32) string {
 	if p.HasLeader() || len(withNewDisk) == 0 {
 		return describeInSync(p)
 	}
-	return fmt.Sprintf("it is offline already, and a restart of %s with the old disk may bring it back",
+	return fmt.Sprintf("it is already offline, and restarting %s with the old disk may bring it back",
 		nameAll(kindBroker, withNewDisk))
 }
 
 // describeInSync names the replicas of a partition that run and are in sync.
 func describeInSync(p *partition) string {
 	if !p.HasLeader() {
-		return "it is offline already, and could not recover"
+		return "it is already offline, and could not recover"
 	}
 	if len(p.margin.Serving) == 0 {
-		return "none of its in-sync replicas serves"
+		return "none of its in-sync replicas is healthy"
 	}
 
 	brokers := slices.Sorted(slices.Values(p.margin.Serving))

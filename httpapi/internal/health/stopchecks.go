@@ -12,10 +12,11 @@ import (
 )
 
 // checkStopLosesMajority fails if too few voters would be left to elect a leader and to commit changes. A voter only
-// counts if it serves. Without a leader the check says nothing, because NO_QUORUM fails already.
+// counts if it is healthy, or if checkStopNeedsUnknownControllers covers it. Without a leader the check says nothing,
+// because checkNoQuorum has reported that.
 func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 	stops := func(m Member) bool { return slices.Contains(stopping, m.ID) }
-	remains := func(m Member) bool { return c.controllerServes(m) && !stops(m) }
+	remains := func(m Member) bool { return (c.controllerServes(m) || m.isUnknown()) && !stops(m) }
 
 	voters := c.numVoters()
 	left := c.largestFollowing(remains)
@@ -38,7 +39,7 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 			found.addNode(kindController, m.ID, "it "+controllerMeanings[c.controllerCondition(m)].words)
 			c.addControllerStep(&fix, m)
 		case c.countVoters(isCutOffFrom) > 0:
-			found.addNode(kindController, m.ID, "it and another voter that would remain cannot call each other")
+			found.addNode(kindController, m.ID, "it has no working connection to another remaining voter")
 			fix.add(RepairCalls, kindController, m.ID)
 		}
 	}
@@ -92,7 +93,7 @@ func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 // more replicas than would remain, and the facts only have their values where a stored default overrides them.
 func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
-	summary := "Only the brokers' own files have the min.insync.replicas of " + counted(found.total, "partition") + "."
+	summary := "The min.insync.replicas of " + counted(found.total, "partition") + " is unknown: only the brokers' static configs can set it."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
 
@@ -104,7 +105,7 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 	for b := range c.img.Brokers() {
 		condition, doubtful := c.doubtAbout(b, stopping)
 		if doubtful {
-			found.addNode(kindBroker, b.ID, "it "+brokerMeanings[condition].words)
+			found.addNode(kindBroker, b.ID, "it "+c.brokerWords(condition))
 			fix.add(brokerMeanings[condition].action, kindBroker, b.ID)
 		}
 	}
@@ -117,10 +118,10 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 		condition := c.controllerCondition(m)
 		switch {
 		case !condition.Serves():
-			found.addNode(kindController, m.ID, "it leads, but "+controllerMeanings[condition].words)
+			found.addNode(kindController, m.ID, "it is the active controller, but "+controllerMeanings[condition].words)
 			c.addControllerStep(&fix, m)
-		case c.active.Brokers == nil && !c.facts.Shadow: // A shadow has waited for a new fetch of each broker instead.
-			found.addNode(kindController, m.ID, "it leads, but does not report whether brokers have crashed or lack metadata")
+		case c.active.Brokers == nil && !c.facts.Shadow: // A shadow goes by the fetches of each broker instead.
+			found.addNode(kindController, m.ID, "it is the active controller, but does not report the brokers' states")
 			fix.add(Upgrade, kindController, m.ID)
 		}
 	}
@@ -175,10 +176,10 @@ func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
 			return true
 		})
 	}
-	fix.hint = "If it does not, check that it can connect to that broker."
+	fix.hint = "If the broker does not catch up, check its connection to that leader."
 
-	summary := "A broker may be unable to follow the next leader of a partition, " +
-		"which would then lack in-sync replicas."
+	summary := "A broker may be unable to replicate from a partition's next leader, " +
+		"which would leave too few in-sync replicas."
 	checks.add("STOP_NEEDS_FOLLOWER", Warning, found, summary, fix)
 }
 
@@ -239,7 +240,7 @@ func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
 		}
 	}
 
-	summary := counted(found.total, "partition") + " would lack in-sync replicas once a running move has ended."
+	summary := counted(found.total, "partition") + " would have too few in-sync replicas once a running move finishes."
 	checks.add("STOP_DURING_MOVE", Warning, found, summary, newRemedy(PauseGoals, noNode))
 }
 

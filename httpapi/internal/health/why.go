@@ -42,6 +42,8 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 		why.Verdict = Warning
 	}
 	switch {
+	case c.facts.QuorumUnknown:
+		why.Summary += " This may be out of date, because the shadow cannot reach an active controller."
 	case !c.hasLeader():
 		why.Summary += " There is no active controller, so this may be out of date, and no leader can be elected."
 	case c.facts.Stale && c.facts.Shadow:
@@ -214,7 +216,7 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Offline {
 		explained.Reason, explained.UncleanElection = c.explainOffline(p, awaited)
 	} else {
-		explained.Reason = c.explainOnline(p, awaited) + c.describeDoubts(p)
+		explained.Reason = c.explainOnline(p, awaited) + c.describeDoubts(p) + c.describeUnknownMinISR(p)
 	}
 
 	var fix remedy
@@ -351,7 +353,7 @@ func (c *cluster) describeReplica(p *partition, broker int32) string {
 	case c.onFailedDisk(p, broker):
 		return "has lost the log directory of its replica"
 	case !condition.Serves():
-		return brokerMeanings[condition].words
+		return c.brokerWords(condition)
 	}
 	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader)
 }

@@ -67,7 +67,7 @@ func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Report{Flags: c.Flags}, io.Discard), "is no shadow")
 
 	cmdtest.StopNode(t, n)
-	expect("GET", "/v1/health", "NO_QUORUM")
+	expect("GET", "/v1/health", "QUORUM_UNKNOWN")
 	expect("GET", "/readyz", "cannot follow the log")
 	var text strings.Builder
 	err := cmdtest.Execute(t, &Report{Flags: client.Flags{Server: c.Addr, Timeout: time.Minute}}, &text)

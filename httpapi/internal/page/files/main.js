@@ -74,7 +74,10 @@ function judge(report, problem) {
       return unknown('Unknown', 'This node cannot report the cluster’s health', problem.message);
   }
   const text = report.overview.headline;
-  if (report.leaderId < 0) return { tone: 'failure', word: 'No majority', title: 'This node cannot reach a quorum', text };
+  if (report.verdict === 'warning' && report.checks[0].code === 'QUORUM_UNKNOWN') {
+    return unknown('Unknown', 'The shadow cannot reach an active controller', text);
+  }
+  if (report.leaderId < 0 && !report.shadow) return { tone: 'failure', word: 'No majority', title: 'This node cannot reach a quorum', text };
   switch (report.verdict) {
     case 'ok':
       return { tone: 'ok', word: 'Healthy', title: 'The cluster is healthy', text: 'Nothing needs your attention.' };

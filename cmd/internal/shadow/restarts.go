@@ -1,0 +1,181 @@
+package shadow
+
+// This file finds the brokers that may have restarted. A fetch of the metadata log does not prove that a broker is healthy:
+// after a crash, the new process fetches at once, but the controller rejects its registration until the session of the old
+// process has expired. Until then the broker is unfenced and in its ISRs, and serves no client.
+//
+// A shadow sees no heartbeats, but it sees the pause in the fetches. After a pause, and after its own start, it trusts a
+// broker again on either of two proofs:
+//
+//   - A listener of the broker answers. Brokers open their listeners only after they have been unfenced.
+//   - The broker has fetched for a whole session without a pause. A session without heartbeats would have ended in a fencing.
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/survey"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+const (
+	// pollInterval is how often the shadow asks the active controller when each node has last fetched.
+	pollInterval = time.Second
+	// maxFetchPause is the longest time between two known fetches that rules out a restart of a JVM. Brokers fetch twice a second.
+	maxFetchPause = 2 * time.Second
+	// probeTimeout limits the wait for a broker's listeners, which a firewall may hide from the shadow.
+	probeTimeout = 2 * time.Second
+	// defaultSession is Kafka's default for broker.session.timeout.ms.
+	defaultSession = 9 * time.Second
+)
+
+// A streak is a series of fetches by one node without a pause, so all of them come from the same process.
+type streak struct {
+	began, lastFetch time.Time
+	// answered says that a listener of the broker has answered since the streak began.
+	answered bool
+}
+
+// streaks has the current streak of each node. The zero value is ready, and any goroutine may use it.
+type streaks struct {
+	mu     sync.Mutex
+	epoch  int32
+	byNode map[int32]streak
+}
+
+// observe notes the fetches in a response to DescribeQuorum, which the active controller has made between sent and received.
+func (s *streaks) observe(q *client.Quorum, sent, received time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// A new active controller gives each broker a new session, even a dead one.
+	if s.byNode == nil || q.Epoch != s.epoch {
+		s.epoch = q.Epoch
+		s.byNode = map[int32]streak{}
+	}
+	for id, age := range fetchAges(q) {
+		current := s.byNode[id]
+		if received.Add(-age).Sub(current.lastFetch) > maxFetchPause {
+			current = streak{began: received}
+		}
+		if fetched := sent.Add(-age); fetched.After(current.lastFetch) {
+			current.lastFetch = fetched
+		}
+		s.byNode[id] = current
+	}
+}
+
+// fetchAges returns the time since each node's last fetch. A node is listed once for each of its recent directories.
+func fetchAges(q *client.Quorum) map[int32]time.Duration {
+	ages := map[int32]time.Duration{}
+	for _, m := range q.Members {
+		age := time.Duration(m.HeardAgo) * time.Millisecond
+		if other, listed := ages[m.ID]; age >= 0 && (!listed || age < other) {
+			ages[m.ID] = age
+		}
+	}
+	return ages
+}
+
+// mayHaveRestarted reports whether a broker has given neither proof.
+func (s *streaks) mayHaveRestarted(id int32, session time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// Apache's controller looks for expired sessions eight times per session. The margin is twice that interval.
+	fencedWithin := session + session/4
+	current := s.byNode[id]
+	return !current.answered && current.lastFetch.Sub(current.began) < fencedWithin
+}
+
+// noteAnswer notes that a broker has answered a request that was sent at some time.
+func (s *streaks) noteAnswer(id int32, sent time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if current, known := s.byNode[id]; known && !sent.Before(current.began) {
+		current.answered = true
+		s.byNode[id] = current
+	}
+}
+
+// watchFetches polls the active controller until ctx ends. The health checks alone run too rarely to see a pause.
+func (s *shadow) watchFetches(ctx context.Context) {
+	for peers.Pause(ctx, pollInterval) {
+		if s.ready() != nil {
+			continue
+		}
+		active := s.lastLeader()
+		limited, cancel := context.WithTimeout(ctx, survey.Timeout)
+		_, _ = s.describeQuorum(limited, active.Voters[active.Leader]) // A failure counts as a pause of all nodes.
+		cancel()
+	}
+}
+
+// withoutRestarted removes the brokers that may have restarted from some conditions, which makes their state unknown.
+func (s *shadow) withoutRestarted(ctx context.Context, conditions map[int32]query.Condition) map[int32]query.Condition {
+	session := s.lastLeader().brokerSession()
+	var suspects []*image.Broker
+	for b := range s.Image().Brokers() {
+		if conditions[b.ID].Serves() && s.streaks.mayHaveRestarted(b.ID, session) {
+			suspects = append(suspects, b)
+		}
+	}
+
+	var probes sync.WaitGroup
+	for _, b := range suspects {
+		probes.Go(func() { s.probe(ctx, b) })
+	}
+	probes.Wait()
+
+	for _, b := range suspects {
+		if s.streaks.mayHaveRestarted(b.ID, session) {
+			delete(conditions, b.ID)
+		}
+	}
+	return conditions
+}
+
+// probe sends ApiVersions, which needs no login, to a broker's listeners until one answers. An open port alone would be
+// no proof, because it may be that of a proxy.
+func (s *shadow) probe(ctx context.Context, b *image.Broker) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+
+	sent := time.Now()
+	for _, endpoint := range b.EndPoints {
+		tls := s.Cluster.TLS
+		if !usesTLS(endpoint) {
+			tls = nil
+		} else if tls == nil {
+			continue
+		}
+		if _, err := security.ProbeApache(ctx, peers.Addr(endpoint.Host, endpoint.Port), tls); errors.Is(err, security.ErrBroker) {
+			s.streaks.noteAnswer(b.ID, sent)
+			return
+		}
+	}
+}
+
+func usesTLS(e records.Endpoint) bool {
+	const ssl, saslSSL = 1, 3
+	return e.SecurityProtocol == ssl || e.SecurityProtocol == saslSSL
+}
+
+// brokerSession returns the active controller's broker.session.timeout.ms.
+func (l leader) brokerSession() time.Duration {
+	millis, err := strconv.Atoi(strings.TrimSpace(l.properties["broker.session.timeout.ms"]))
+	if err != nil {
+		return defaultSession
+	}
+	return time.Duration(millis) * time.Millisecond
+}

@@ -1,0 +1,100 @@
+package shadow
+
+import (
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/integration/harness"
+	"yakt/records"
+)
+
+func TestBrokerIsTrustedAfterASessionWithoutAPause(t *testing.T) {
+	var all streaks
+	now, epoch := time.Now(), int32(1)
+	// poll lets some seconds pass, with a poll after each. The broker either fetches or is silent.
+	poll := func(seconds int, fetches bool) {
+		for second := range seconds {
+			now = now.Add(time.Second)
+			broker := client.Member{ID: 101, HeardAgo: 400}
+			if !fetches {
+				broker.HeardAgo += int64(second+1) * 1000
+			}
+			formerDirectory := client.Member{ID: 101, HeardAgo: 100_000}
+			all.observe(&client.Quorum{Epoch: epoch, Members: []client.Member{broker, formerDirectory}}, now, now)
+		}
+	}
+	expect := func(when string, suspect bool) {
+		t.Helper()
+		if got := all.mayHaveRestarted(101, defaultSession); got != suspect {
+			t.Errorf("%s, mayHaveRestarted is %t", when, got)
+		}
+	}
+
+	for _, doubt := range []struct {
+		name  string
+		cause func()
+	}{
+		{"the start of the shadow", func() {}},
+		{"a pause of the broker", func() { poll(2, false) }},
+		{"a pause of the shadow", func() { now = now.Add(3 * time.Second) }},
+		{"a failover", func() { epoch++ }},
+	} {
+		doubt.cause()
+		poll(10, true)
+		expect("just one session after "+doubt.name, true)
+		poll(5, true)
+		expect("well over a session after "+doubt.name, false)
+	}
+
+	beforeCrash := now
+	poll(2, false)
+	poll(1, true)
+	all.noteAnswer(101, beforeCrash)
+	expect("after an answer of the earlier process", true)
+	all.noteAnswer(101, now)
+	expect("after an answer of the new process", false)
+}
+
+// registerBroker commits the metadata of a cluster with the quorum's broker.
+func (q *fakeQuorum) registerBroker() {
+	endpoints := []records.Endpoint{{Name: "PLAINTEXT", Host: loopback, Port: q.ports[q.broker]}}
+	q.commit(bootstrap, &records.RegisterBroker{BrokerID: q.broker, IncarnationID: records.UUID{1}, EndPoints: endpoints},
+		&records.RegisterBroker{BrokerID: 102, IncarnationID: records.UUID{2}, Fenced: true})
+}
+
+func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
+	harness.Slow(t)
+	q := startFakeQuorum(t, 101, 1)
+	q.locked(func() {
+		q.registerBroker()
+		q.brokerServes = true
+	})
+	url, _ := runShadow(t, q.addr(1))
+	await(t, url+"/v1/can-stop?ids=102", `"yes"`)
+
+	q.locked(func() {
+		q.brokerServes = false
+		q.brokerSilence = time.Minute
+	})
+	await(t, url+"/v1/health", "BROKER_UNKNOWN")
+	time.Sleep(maxFetchPause)
+	q.locked(func() { q.brokerSilence = 0 })
+	if stop := get[struct{ Answer string }](t, url+"/v1/can-stop?ids=102"); stop.Answer != "unknown" {
+		t.Errorf("while the new process only fetches, the answer is %s", stop.Answer)
+	}
+
+	q.locked(func() { q.brokerServes = true })
+	await(t, url+"/v1/can-stop?ids=102", `"yes"`)
+}
+
+func TestCalmClusterGetsAYesWithoutAccessToItsBrokers(t *testing.T) {
+	harness.Slow(t)
+	q := startFakeQuorum(t, 101, 1)
+	q.locked(func() {
+		q.registerBroker()
+		q.session = "1000"
+	})
+	url, _ := runShadow(t, q.addr(1))
+	await(t, url+"/v1/can-stop?ids=102", `"yes"`)
+}
