@@ -46,7 +46,8 @@ var stopCodes = []codeEntry{
 		meaning: `A broker with {BROKER_LOGIN_OUTDATED} or {BROKER_LOGIN_FAILED} would have to authenticate again. This applies to the
 			brokers that you stop, and to all running brokers if you stop the active controller.`,
 		action: `Correct the broker's credentials, and restart it before you stop a controller. The controllers cannot see the
-			corrected files, so go ahead with that restart if this is the only check.`,
+			corrected files, so confirm the fix with {yakt can-stop ID --credentials-fixed}.
+			That flag covers only brokers that you stop.`,
 	},
 	{
 		code: "STOP_DURING_MOVE", severity: Warning,

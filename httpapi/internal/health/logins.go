@@ -301,7 +301,7 @@ func (c *cluster) checkStopNeedsLogin(checks *checkList, controllers, brokers []
 
 	summary := found.subjectWith("may", "may") + " be unable to log in again."
 	fix := found.remedyForAll(FixLogin)
-	fix.hint = "Once a broker's files are right, this check is no reason against the restart of that broker."
+	fix.hint = "Once you have corrected a broker's files, check its restart with `yakt can-stop ID --credentials-fixed`."
 	checks.add("STOP_NEEDS_LOGIN", Warning, found, summary, fix)
 }
 

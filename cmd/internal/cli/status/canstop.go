@@ -19,6 +19,8 @@ type CanStop struct {
 	client.Flags
 	cli.Format
 	IDs []string `arg:"" name:"ID" help:"Brokers and controllers that would be down at the same time."`
+
+	CredentialsFixed bool `help:"Confirm that these brokers' credentials are corrected, so STOP_NEEDS_LOGIN does not count for them."`
 }
 
 // Help implements kong.HelpProvider.
@@ -43,7 +45,11 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	return prediction{stop}, exitFor(stop.Answer)
+	result := prediction{CanStop: stop}
+	if c.CredentialsFixed {
+		result.trustCredentials()
+	}
+	return result, exitFor(result.Answer)
 }
 
 // nodeIDs checks the arguments, and returns them as plain decimal numbers. They are strings to kong, because a wrong
@@ -61,7 +67,11 @@ func (c *CanStop) nodeIDs() ([]string, error) {
 }
 
 // prediction is the result of CanStop.
-type prediction struct{ *httpapi.CanStop }
+type prediction struct {
+	*httpapi.CanStop
+	// Ignored has the codes of the checks that do not count, because of --credentials-fixed.
+	Ignored []string `json:"ignored,omitempty"`
+}
 
 func (p prediction) Text(w io.Writer) {
 	cli.Line(w, "%s: %s", strings.ToUpper(string(p.Answer)), p.Summary)

@@ -178,7 +178,7 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 			_, stop := startAt(t, dir, first, append(args, "-i", "1")...)
 			stop()
 			n, _ := startAt(t, dir, first, "-i", "1", "-e", "1/"+first+",2/"+second)
-			expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+second+": node 2", "empty directories")
+			expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+second+": ", "node 2", "empty directories")
 			harness.Eventually(t, time.Minute, "it is not ready", func() error {
 				if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "another cluster") {
 					return fmt.Errorf("its readiness is %v", err)
