@@ -41,6 +41,7 @@
 //	fetchers.go        whether they reach the address that the active controller advertises
 //	internaltopics.go  the topics that they create for themselves, or for clients
 //	settings.go        whether settings agree with each other, and with what the cluster stores
+//	legacyconfigs.go   configs that only Kafka 3.9 accepts
 //	partitions.go      partitions
 //	goals.go           the balancer
 //	policies.go        the brokers' disks, and what policies are about to do

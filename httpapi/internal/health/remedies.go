@@ -45,6 +45,7 @@ const (
 	StoreSetting     Action = "store-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
 	ReplaceRules     Action = "replace-rules"
+	ReplaceConfigs   Action = "replace-configs"
 	AlignListeners   Action = "align-listeners"
 	RemoveBroker     Action = "remove-broker"
 	RemoveDummies    Action = "remove-dummies"
@@ -155,6 +156,7 @@ var sentences = []struct {
 		"Alternatively, grant All to every broker and administrator in the first command that adds a cluster ACL."},
 	{ReplaceRules, "Create each rule in its corrected form, which takes effect at once, and then delete the old one; " +
 		"see RULES_WITHOUT_EFFECT in docs/health.md."},
+	{ReplaceConfigs, "Change or delete each config with kafka-configs.sh before you upgrade the brokers; see docs/kafka-3.9.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart each changed broker."},
 	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID` and then `yakt unregister ID`. " +

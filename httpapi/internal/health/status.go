@@ -135,6 +135,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkSettingsOverridden(&checks)
 	c.checkBrokersWithoutACL(&checks)
 	c.checkIneffectiveRules(&checks)
+	c.checkLegacyConfigs(&checks)
 
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)
