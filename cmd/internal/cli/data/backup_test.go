@@ -100,6 +100,9 @@ func TestLossWithoutABackup(t *testing.T) {
 		!strings.Contains(printed.String(), "may be missing the latest changes") {
 		t.Fatal(err, printed.String())
 	}
+	if strings.Contains(printed.String(), "OLD-DIR") {
+		t.Error("the recovery prints the steps of a migration from Apache's controllers:", printed.String())
+	}
 	undo := &migration.In{Dir: in.Dir, DataDir: in.DataDir, Undo: true}
 	for _, command := range []*migration.In{undo, in} {
 		if err := cmdtest.Execute(t, command, io.Discard); err != nil {
@@ -207,5 +210,17 @@ func TestBackupCountsOneThingInTheSingular(t *testing.T) {
 	text := backupSummary{Topics: 0, Partitions: 2, Brokers: 1}.String()
 	if !strings.HasSuffix(text, "\n0 topics, 2 partitions, 1 broker") {
 		t.Error(text)
+	}
+}
+
+func TestRestoreOffersARehearsalWithoutSecurityOnlyOnLoopback(t *testing.T) {
+	for addr, want := range map[string]bool{"127.0.0.1:5050": true, "localhost:5050": true, "10.0.0.1:9093": false} {
+		var printed strings.Builder
+		restored{DataDir: "rehearsal", NodeID: 1, Addr: addr, Written: true}.Text(&printed)
+
+		command := "yakt server -i 1 -a " + addr + " -d rehearsal --allow-less-security\n"
+		if strings.Contains(printed.String(), command) != want {
+			t.Errorf("for %s, expected a rehearsal: %v, and got:\n%s", addr, want, &printed)
+		}
 	}
 }

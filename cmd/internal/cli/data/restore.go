@@ -259,11 +259,16 @@ On each other controller, with a new directory (keep the old one):
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
 `, dir, r.NodeID, addr)
 	}
+	// FILE would connect a rehearsal to the real controllers. Without FILE there is no security, so only loopback qualifies.
+	if host, _, _ := net.SplitHostPort(r.Addr); query.IsLoopback(host) && !r.nested {
+		fmt.Fprintf(w, "To only rehearse the restore, leave the real controllers running, and start the node without FILE:\n"+
+			"  yakt server -i %d -a %s -d %s --allow-less-security\n", r.NodeID, addr, dir)
+	}
 	if r.ownedByRoot {
 		fmt.Fprintf(w, "The files belong to root. If the node runs as another user, first run `chown -R USER %s`.\n", dir)
 	}
-	fmt.Fprintf(w, "Never start an old controller again. To list the brokers whose metadata log is ahead of the backup, run:\n  yakt "+
-		"quorum status --server %s\n", addr)
+	fmt.Fprintf(w, "After a real recovery, never start an old controller again.\n"+
+		"To list the brokers whose metadata log is ahead of the backup, run:\n  yakt quorum status --server %s\n", addr)
 }
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.

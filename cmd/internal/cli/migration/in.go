@@ -145,15 +145,21 @@ func (c *In) migrateOrUndo(ctx context.Context, job *byhand.In) (cli.Result, err
 // compareLogs returns the result of a dry run. The operator is to compare the logs with those of the other controllers,
 // or with those of the other brokers if all of them are copies that brokers keep.
 func compareLogs(logs []*migrate.Apache) comparison {
-	result := comparison{others: "brokers"}
+	result := comparison{others: "controllers"}
+	if areOfBrokers(logs) {
+		result.others = "brokers"
+	}
 	for _, old := range logs {
 		result.Logs = append(result.Logs, byhand.EndOf(old))
-		isOfBroker := old.Follows() // A broker only follows the log, and has no vote.
-		if !isOfBroker {
-			result.others = "controllers"
-		}
 	}
 	return result
+}
+
+// areOfBrokers reports whether all logs come from brokers, which only follow the quorum. Their import is a disaster
+// recovery, not a migration.
+func areOfBrokers(logs []*migrate.Apache) bool {
+	isOfController := func(old *migrate.Apache) bool { return !old.Follows() }
+	return len(logs) > 0 && !slices.ContainsFunc(logs, isOfController)
 }
 
 // prepared is the result of In while the old controllers run, without --yes.
@@ -213,10 +219,14 @@ func (c continued) Text(w io.Writer) {
 		return
 	}
 
-	if c.beside {
+	switch {
+	case c.beside:
 		fmt.Fprintln(w, ".\nStart YAKt's nodes as before, the others with empty directories, and seal nothing else.\n"+
 			"Keep their old directories until the cluster is healthy.")
-	} else {
+	case areOfBrokers(c.logs):
+		fmt.Fprintf(w, ".\nStart controller %d with its usual settings, and then the other controllers with empty directories.\n"+
+			"Keep their old directories, but never start a controller on them again.\n", c.NodeID)
+	default:
 		fmt.Fprintf(w, `.
 FILE is the properties file of the old controller. Start the node now:
   yakt server -i %d -a %s -d %s --config FILE
@@ -230,7 +240,7 @@ On each of the other controllers:
 	for _, old := range c.logs {
 		isOfBroker := old.Follows()
 		if isOfBroker {
-			fmt.Fprintf(w, "Once the node runs, let the broker start again:\n  %s\n",
+			fmt.Fprintf(w, "If a broker uses this directory itself, unseal it once the node runs:\n  %s\n",
 				query.Command("migrate seal", []string{old.Dir()}, "--undo"))
 		}
 	}
