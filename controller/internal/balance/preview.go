@@ -37,6 +37,8 @@ type previewer struct {
 	plan  workplan.Plan
 	// offsetsErr says why a broker does not tell its log ends. It is nil if all do, or if none was asked.
 	offsetsErr error
+	// countsOldReplicas says that the disks may still hold replicas that the brokers are about to delete.
+	countsOldReplicas bool
 }
 
 // preview describes the plan. With listMoves it also has the final replicas of each partition that changes.
@@ -155,8 +157,8 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 			v.offsetsErr))
 	}
 
-	if v.state.Rebalance && v.scan.MovedLately && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
-		notes = append(notes, "Replicas have just moved, and this preview counts the old replicas as used space, because brokers delete "+
+	if v.state.Rebalance && v.countsOldReplicas && (v.plan.AwaitsSpace || v.anyDiskIsAtItsLimit()) {
+		notes = append(notes, "This preview may count moved or deleted replicas as used space, because brokers delete "+
 			"them only after a minute. Run the command again in a minute for accurate disk usage.")
 	}
 	return notes

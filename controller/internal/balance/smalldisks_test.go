@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/policies"
+	"yakt/records"
 )
 
 func TestRebalanceWithASmallDiskMakesTheMovesOfItsPreviewAndEnds(t *testing.T) {
@@ -59,5 +60,37 @@ func TestPreviewDoesNotRelieveADiskOfWhatHasJustLeftIt(t *testing.T) {
 	preview, _ := w.ask(add(rebalance))
 	if preview.Moves > 0 || !strings.Contains(strings.Join(preview.Notes, " "), "again in a minute") {
 		t.Errorf("the preview is %+v", preview)
+	}
+}
+
+func TestPreviewWarnsOfOldReplicasWhoeverHasRemovedThem(t *testing.T) {
+	for name, cause := range map[string]func(*world){
+		"a failover":   func(w *world) { w.failOver(nil) },
+		"another tool": func(w *world) { w.reassign("extra", 0, 2) },
+		"a deletion": func(w *world) {
+			extra, _ := w.img.TopicByName("extra")
+			w.write(&records.RemoveTopic{TopicID: extra.ID})
+		},
+	} {
+		w := newWorld(t, brokers(2)...)
+		w.watches = true
+		w.disks[1] = []int64{1000 * mib}
+		w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}}, 9)...)
+		w.topic("extra", mib, []int32{1, 2})
+		warns := func() bool {
+			preview, _ := w.ask(add(rebalance))
+			return strings.Contains(strings.Join(preview.Notes, " "), "again in a minute")
+		}
+		w.pass(2 * policies.DeletionDelay)
+
+		cause(w)
+		w.pass(5 * time.Second)
+		if !warns() {
+			t.Errorf("just after %s, the preview does not warn", name)
+		}
+		w.pass(policies.DeletionDelay)
+		if warns() {
+			t.Errorf("long after %s, the preview still warns", name)
+		}
 	}
 }

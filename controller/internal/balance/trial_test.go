@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -59,6 +60,27 @@ func TestTrialOfAReliefIsWhatHappens(t *testing.T) {
 	w.set("relieve.above=85%")
 	w.relieve()
 	w.wantMoved(trial)
+}
+
+func TestTrialSaysWhenToRepeatItAfterADeletion(t *testing.T) {
+	w := crowded(t)
+	w.set("relieve.above=off")
+	w.otherFiles[1] = 100 * mib
+	w.size["large"] = 200 * mib
+	w.topic("empty", 0, []int32{1})
+	w.pass(2 * policies.DeletionDelay)
+
+	empty, _ := w.img.TopicByName("empty")
+	w.write(&records.RemoveTopic{TopicID: empty.ID})
+	w.pass(5 * time.Second)
+	if trial := w.try(query.TrialAssumptions{}); !strings.Contains(fmt.Sprint(trial.Waits), "again in 75 seconds") {
+		t.Errorf("just after the deletion, the trial is %+v", trial)
+	}
+
+	w.pass(75 * time.Second)
+	if trial := w.try(query.TrialAssumptions{}); trial.Moves == 0 {
+		t.Errorf("75 seconds later, the trial is %+v", trial)
+	}
 }
 
 func TestTrialOfADeathIsWhatHappens(t *testing.T) {

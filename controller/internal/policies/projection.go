@@ -88,6 +88,18 @@ func (e *Engine) noteReplicaCounts(c *workplan.Cluster) {
 	}
 }
 
+// MayHaveOldReplicas reports whether a broker may have yet to delete a replica that it has lost, whoever has moved or deleted
+// it. Just after a failover, that cannot be ruled out.
+func (e *Engine) MayHaveOldReplicas(now time.Time) bool {
+	latest := e.termStart
+	for _, at := range e.lastShrink {
+		if at.After(latest) {
+			latest = at
+		}
+	}
+	return now.Sub(latest).Abs() < DeletionDelay
+}
+
 // projection says how full a disk is about to be, in bytes.
 type projection struct {
 	// lasting is what remains if all that is under way succeeds. It includes what replicas have yet to copy.

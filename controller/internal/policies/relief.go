@@ -243,6 +243,8 @@ func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64,
 	case kind == waitsForDeletions && isOverdue:
 		// Files are discarded as fast as they are deleted, so they take their space for good.
 		return expected.lasting + expected.deleting, wait
+	case kind == waitsForDeletions && !p.engine.histories[disk.diskID].knowsDepartures():
+		wait.Reason = fmt.Sprintf("%s Their size is unknown; check again in %d seconds.", deletionReason, DeletionDelay/time.Second)
 	case kind == waitsForDeletions:
 		wait.Reason = deletionReason
 	case kind == waitsForMoves && isOverdue:
