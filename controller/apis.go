@@ -60,8 +60,9 @@ type answer struct {
 	// notController reports that only the active controller can serve the request, and that it is
 	// another node. A broker that forwarded the request learns this from the envelope alone.
 	notController bool
-	// end is the end offset of the metadata that the response to a change depends on, or 0.
-	end int64
+	// change is the place of a change in the log. The response depends on the metadata up to its end. It is zero for
+	// any other request.
+	change observers.Change
 }
 
 // supports reports whether a version of the API is served. forwarded says that the request is inside an envelope.
@@ -79,7 +80,7 @@ func (row *api) answer(req kmsg.Request, outcome writer.Outcome) answer {
 	if refusal != nil {
 		return answer{response: row.refuse(req, refusal), notController: refusal.Err == kerr.NotController}
 	}
-	return answer{response: outcome.Response, end: outcome.End}
+	return answer{response: outcome.Response, change: observers.Change{Begin: outcome.Begin, End: outcome.End}}
 }
 
 // apis is the table of APIs by key. Clients are also told of those that only brokers serve, see clients.go.

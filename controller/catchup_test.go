@@ -147,6 +147,31 @@ func TestSlowBrokerIsLeftOutUntilItIsPrompt(t *testing.T) {
 	})
 }
 
+// TestNoResponseWaitsForABrokerThatIsFarBehind has a broker that keeps up, but has yet to fetch a change of 2,000 records.
+func TestNoResponseWaitsForABrokerThatIsFarBehind(t *testing.T) {
+	inSite(t, longSessions, func(s *site) {
+		a, b := s.startBroker(11, ""), s.startBroker(12, "")
+		a.follow(time.Millisecond)
+		b.follow(30 * time.Millisecond)
+		large := func(name string) *kmsg.CreateTopicsRequest {
+			req := createTopics(name)
+			req.Topics[0].NumPartitions = 2000
+			return req
+		}
+
+		handle[*kmsg.CreateTopicsResponse](s.t, s.c, large("unawaited"))
+		s.pass(2 * time.Millisecond)
+		a.wantWaits(11, 40) // Once the broker has caught up, it is awaited again.
+
+		// The client of the large change itself reads its write.
+		began := time.Now()
+		finish, _ := s.c.Begin(s.t.Context(), access.Caller{ClientID: "admin"}, large("awaited"))
+		if _, err := finish(); err != nil || time.Since(began) != 40*time.Millisecond {
+			s.t.Errorf("the large change takes %v, want 40ms: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestFencedBrokersAndOtherObserversDelayNobody(t *testing.T) {
 	inSite(t, longSessions, func(s *site) {
 		a, fenced, crashed := s.startBroker(11, ""), s.startBroker(12, ""), s.startBroker(13, "")

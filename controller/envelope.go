@@ -85,7 +85,7 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 			resp.ErrorCode = kerr.NotController.Code
 		} else {
 			// The client reads from the brokers, so the response to a change waits until they have fetched it.
-			c.observers.AwaitBrokers(ctx, a.end, brokerIDOf(broker))
+			c.observers.AwaitBrokers(ctx, a.change, brokerIDOf(broker))
 			c.putIntoEnvelope(resp, inner, a.response, broker.Host)
 		}
 		return answer{response: &envelopeResponse{EnvelopeResponse: resp, inner: a.response}}, nil

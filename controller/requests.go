@@ -17,6 +17,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/internal/brokerapis"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/observers"
 	"yakt/controller/internal/shared"
 	"yakt/controller/internal/writer"
 	"yakt/wire/shares"
@@ -57,7 +58,7 @@ func (c *Controller) Begin(
 			return a.response, errFindController
 		}
 
-		c.awaitBrokersForDirectRequest(ctx, a.end)
+		c.awaitBrokersForDirectRequest(ctx, a.change)
 		return a.response, err
 	}
 	return finish, ready
@@ -81,14 +82,14 @@ func (c *Controller) isClientChange(from access.Caller, req kmsg.Request) bool {
 	return !isBroker
 }
 
-// awaitBrokersForDirectRequest waits until the brokers have fetched the records below end, unless too many
+// awaitBrokersForDirectRequest waits until the brokers have fetched a change, unless too many
 // responses are waiting already.
-func (c *Controller) awaitBrokersForDirectRequest(ctx context.Context, end int64) {
+func (c *Controller) awaitBrokersForDirectRequest(ctx context.Context, change observers.Change) {
 	waiting := c.directWaits.Add(1)
 	defer c.directWaits.Add(-1)
 
 	if waiting <= maxDirectWaits {
-		c.observers.AwaitBrokers(ctx, end, noBroker) // No broker has forwarded the request.
+		c.observers.AwaitBrokers(ctx, change, noBroker) // No broker has forwarded the request.
 	}
 }
 

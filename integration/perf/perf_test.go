@@ -9,6 +9,7 @@
 //	latencies_test.go     its rows that measure times instead of rates
 //	cluster_test.go       its nodes and brokers
 //	leaving_test.go       a broker with many leaders crashes or shuts down
+//	massfencing_test.go   how long others wait while brokers with many topics are fenced
 //	storm_test.go         a rack fails and returns, and then all brokers restart
 //	witness_test.go       replays the log of that storm, to tell when the cluster has recovered
 //	simulated_test.go     brokers with the sockets and the timing of real ones

@@ -5,6 +5,9 @@ package observers
 // (progress.go), and for the forwarder, the broker that has passed the client's request on. Nothing shows when a
 // broker has applied a record, so a fixed pause follows.
 //
+// A broker must apply all earlier records first. If it lacks too many of them, as when a rack has failed, it would not
+// have the change after that pause either. The response does not wait for such a broker.
+//
 // The wait holds no lock and no part of the writer, and ends after a fixed time whatever happens. So it cannot block
 // the Fetch that it waits for. See docs/decisions/0029-read-your-writes.md.
 
@@ -22,25 +25,35 @@ const (
 	// if it is idle. But the same thread then creates the logs of new partitions, and the client's next change would
 	// queue behind that.
 	applyTime = 10 * time.Millisecond
+	// maxBacklog is the number of records before a change from which a broker that lacks them is too far behind. It is the
+	// shortest step of a mass change, and more than a broker applies within applyTime.
+	maxBacklog = 1000
 )
 
-// AwaitBrokers waits until the brokers that keep up have fetched the committed records below end,
+// Change is the place of a change in the log: from the offset Begin to just before End.
+type Change struct{ Begin, End int64 }
+
+// isInReach reports whether a broker whose log ends at an offset is near enough to be waited for. The records of the change
+// itself do not count, so a large change in a calm cluster waits like any other.
+func (c Change) isInReach(brokerEnd int64) bool { return c.Begin-brokerEnd < maxBacklog }
+
+// AwaitBrokers waits until the brokers that keep up have fetched a committed change,
 // and a moment longer. It allows more time for the broker that forwarded the request; that id is
 // -1 if none did.
-func (s *Server) AwaitBrokers(ctx context.Context, end int64, forwarder int32) {
-	if end <= 0 {
+func (s *Server) AwaitBrokers(ctx context.Context, change Change, forwarder int32) {
+	if change.End <= 0 {
 		return
 	}
 
 	c := s.catchUp
 	began := time.Now()
-	round := c.hurryForwarder(end, forwarder)
+	round := c.hurryForwarder(change.End, forwarder)
 
 	// Under load the brokers get the log in rounds (pace.go). It may take one until the next round begins, and another
 	// until that reaches the last broker.
-	c.waitForAwaited(ctx, end, maxBrokersWait+2*round)
-	c.waitForForwarder(ctx, end, forwarder, maxForwarderWait-time.Since(began))
-	c.pauseForApply(ctx, end, forwarder)
+	c.waitForAwaited(ctx, change, maxBrokersWait+2*round)
+	c.waitForForwarder(ctx, change.End, forwarder, maxForwarderWait-time.Since(began))
+	c.pauseForApply(ctx, change, forwarder)
 }
 
 // hurryForwarder lets the broker that has forwarded a change fetch it at once. It returns the time that
@@ -57,24 +70,37 @@ func (c *catchUp) hurryForwarder(end int64, forwarder int32) time.Duration {
 	return c.roundLength()
 }
 
-// waitForAwaited waits until all awaited brokers have fetched the records below end, or until the timeout.
-func (c *catchUp) waitForAwaited(ctx context.Context, end int64, timeout time.Duration) {
+// waitForAwaited waits until all awaited brokers in reach have fetched a change, or until the timeout.
+func (c *catchUp) waitForAwaited(ctx context.Context, change Change, timeout time.Duration) {
 	c.waitUntil(ctx, timeout, func(timedOut bool) *signal {
 		if timedOut {
-			c.dropLateBrokers(end)
+			c.dropLateBrokers(change)
 		}
-		if c.lowestEnd >= end {
+		lowestEnd, found := c.lowestEndInReach(change)
+		if !found || lowestEnd >= change.End {
 			return nil
 		}
-		return &c.lowestRose
+		return &c.offsetLeft
 	})
 }
 
-// dropLateBrokers stops awaiting the brokers that have not reached an end offset in time, so that they do not delay
+// lowestEndInReach returns how far all awaited brokers in reach of a change have fetched. It returns false if there is
+// no such broker. The caller holds mu.
+func (c *catchUp) lowestEndInReach(change Change) (lowestEnd int64, found bool) {
+	for end := range c.awaitedAt {
+		if change.isInReach(end) && (!found || end < lowestEnd) {
+			lowestEnd = end
+			found = true
+		}
+	}
+	return lowestEnd, found
+}
+
+// dropLateBrokers stops awaiting the brokers that have not fetched a change in time, so that they do not delay
 // the next response too. The caller holds mu.
-func (c *catchUp) dropLateBrokers(end int64) {
+func (c *catchUp) dropLateBrokers(change Change) {
 	for _, p := range c.brokers {
-		if p.awaited && p.end < end {
+		if p.awaited && p.end < change.End && change.isInReach(p.end) {
 			p.misses++
 			c.update(p, p.end, false)
 		}
@@ -102,8 +128,8 @@ func (c *catchUp) waitForForwarder(ctx context.Context, end int64, forwarder int
 
 // pauseForApply gives the brokers time to apply what they have fetched. One pause serves all changes
 // that were fetched before it, so the requests in a connection's pipeline do not add theirs up.
-func (c *catchUp) pauseForApply(ctx context.Context, end int64, forwarder int32) {
-	fetchedEnd, needed := c.needsPause(end, forwarder)
+func (c *catchUp) pauseForApply(ctx context.Context, change Change, forwarder int32) {
+	fetchedEnd, needed := c.needsPause(change, forwarder)
 	if !needed {
 		return
 	}
@@ -117,20 +143,18 @@ func (c *catchUp) pauseForApply(ctx context.Context, end int64, forwarder int32)
 	}
 }
 
-// needsPause reports whether some brokers have fetched the records below end, but may not have applied them.
-// fetchedEnd is how far all awaited brokers have fetched, or 0 if none is awaited.
-func (c *catchUp) needsPause(end int64, forwarder int32) (fetchedEnd int64, needed bool) {
+// needsPause reports whether some brokers have fetched a change, but may not have applied it.
+// fetchedEnd is how far all awaited brokers in reach have fetched, or 0 if there is none.
+func (c *catchUp) needsPause(change Change, forwarder int32) (fetchedEnd int64, needed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if len(c.awaitedAt) > 0 {
-		fetchedEnd = c.lowestEnd
-	}
-	awaitedAreApplying := fetchedEnd >= end && c.appliedEnd < end
+	fetchedEnd, _ = c.lowestEndInReach(change)
+	awaitedAreApplying := fetchedEnd >= change.End && c.appliedEnd < change.End
 
 	// appliedEnd says nothing about a forwarder that is not among the awaited brokers.
 	p := c.brokers[forwarder]
-	forwarderIsApplying := p != nil && !p.awaited && p.end >= end
+	forwarderIsApplying := p != nil && !p.awaited && p.end >= change.End
 
 	return fetchedEnd, awaitedAreApplying || forwarderIsApplying
 }

@@ -9,7 +9,6 @@ package observers
 // twice. See docs/decisions/0029-read-your-writes.md.
 
 import (
-	"math"
 	"sync"
 	"time"
 )
@@ -37,10 +36,8 @@ type catchUp struct {
 
 	// awaitedAt counts the awaited brokers at each end offset.
 	awaitedAt map[int64]int
-	// lowestEnd is the lowest of these offsets. It is math.MaxInt64 if no broker is awaited.
-	lowestEnd int64
-	// lowestRose wakes the waiting responses when lowestEnd has risen.
-	lowestRose signal
+	// offsetLeft wakes the waiting responses when the last awaited broker has left one of these offsets.
+	offsetLeft signal
 	// appliedEnd is an offset that the awaited brokers reached at least applyTime ago.
 	appliedEnd int64
 
@@ -100,7 +97,6 @@ func newCatchUp() *catchUp {
 		brokers:   map[int32]*progress{},
 		fenced:    map[int32]bool{},
 		awaitedAt: map[int64]int{},
-		lowestEnd: math.MaxInt64,
 	}
 }
 
@@ -178,7 +174,6 @@ func (p *progress) settleOffer(end int64, round time.Duration, now time.Time) (r
 func (c *catchUp) update(p *progress, end int64, awaited bool) {
 	if awaited {
 		c.awaitedAt[end]++
-		c.lowestEnd = min(c.lowestEnd, end)
 	}
 	if p.awaited {
 		c.uncount(p.end)
@@ -190,7 +185,7 @@ func (c *catchUp) update(p *progress, end int64, awaited bool) {
 	p.awaited = awaited
 }
 
-// uncount counts one awaited broker less at an end offset. If that was the last one at the lowest offset, it wakes
+// uncount counts one awaited broker less at an end offset. If that was the last one there, it wakes
 // the waiting responses. The caller holds mu.
 func (c *catchUp) uncount(end int64) {
 	c.awaitedAt[end]--
@@ -198,15 +193,7 @@ func (c *catchUp) uncount(end int64) {
 		return
 	}
 	delete(c.awaitedAt, end)
-	if end != c.lowestEnd {
-		return
-	}
-
-	c.lowestEnd = math.MaxInt64
-	for other := range c.awaitedAt {
-		c.lowestEnd = min(c.lowestEnd, other)
-	}
-	c.lowestRose.send()
+	c.offsetLeft.send()
 }
 
 // remove forgets a broker, which ends all waits for it. The caller holds mu.

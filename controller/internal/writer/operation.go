@@ -48,6 +48,8 @@ type Operation struct {
 	response kmsg.Response
 	// begun says that the first of several steps is planned, so that a part of the work may be done.
 	begun bool
+	// begin is the end offset of the image on which the first step was planned.
+	begin int64
 	// end is the end offset of the first image that has the records of the latest step.
 	end int64
 	// refusal is set if the plan has panicked, or its records could not be written.
@@ -73,6 +75,8 @@ type Operation struct {
 type Outcome struct {
 	// Response is that of the operation's last plan.
 	Response kmsg.Response
+	// Begin is the end offset of the last image that has none of the operation's records.
+	Begin int64
 	// End is the end offset of the first image that has the operation's records.
 	End int64
 	// Err is nil if everything that the response depends on is committed.
@@ -114,7 +118,7 @@ func (op *Operation) finish(err error) {
 		return
 	}
 
-	outcome := Outcome{Response: op.response, End: op.end, Err: op.firstErr}
+	outcome := Outcome{Response: op.response, Begin: op.begin, End: op.end, Err: op.firstErr}
 	if outcome.Err == nil && op.refusal != nil {
 		outcome.Err = op.refusal
 	}

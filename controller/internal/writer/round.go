@@ -217,6 +217,9 @@ func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	r.view.Tokens = w.tokens.Load()
 	r.view.Denied = access.Denial{} // The plan sets it if the caller lacks a permission.
 
+	if !op.begun {
+		op.begin = head.EndOffset()
+	}
 	result := w.tryDecide(r, op)
 
 	LogDenial(w.cfg.Logger, op.Caller, op.api(), r.view.Denied)
