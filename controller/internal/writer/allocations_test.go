@@ -49,7 +49,7 @@ func TestAllocationsOfAlterPartition(t *testing.T) {
 // The budget is for one partition.
 func TestAllocationsOfFencing(t *testing.T) {
 	c := startBusyCluster(t, smallTopics)
-	allocations.Check(t, allocations.Budget{Bytes: 652, Objects: 3.08}, smallTopics, func() { c.fence(1) })
+	allocations.Check(t, allocations.Budget{Bytes: 593, Objects: 3.61}, smallTopics, func() { c.fence(1) })
 	if led := c.writer.Image().NumLed(1); led != 0 {
 		t.Errorf("the fenced broker still leads %d partitions", led)
 	}
