@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"yakt/controller/image"
 	"yakt/integration/harness/allocations"
@@ -14,9 +15,13 @@ import (
 // TestAllocationsOfHistory measures one pass over the queue. The budgets are for one new topic or one changed partition.
 func TestAllocationsOfHistory(t *testing.T) {
 	allocations.SkipIfInstrumented(t)
+	synctest.Test(t, testAllocationsOfHistory)
+}
+
+func testAllocationsOfHistory(t *testing.T) {
 	const topics = 5000
 
-	// The history has no goroutines here, so each pass takes the same batches in each run.
+	// The history has no goroutines here and the clock stands still, so each run stores the same bytes.
 	l := &fakeLog{t: t, epoch: 1}
 	l.image.Store(new(image.Image))
 	l.History = New(Config{
@@ -40,13 +45,12 @@ func TestAllocationsOfHistory(t *testing.T) {
 		return changes
 	}
 	check := func(name string, budget allocations.Budget) {
-		t.Run(name, func(t *testing.T) {
-			sizeBefore := l.store.size()
-			allocations.Check(t, budget, topics, l.processQueue)
-			if stored := l.store.size() - sizeBefore; stored < topics {
-				t.Errorf("the history has stored only %d bytes", stored)
-			}
-		})
+		t.Log(name)
+		sizeBefore := l.store.size()
+		allocations.Check(t, budget, topics, l.processQueue)
+		if stored := l.store.size() - sizeBefore; stored < topics {
+			t.Errorf("the history has stored only %d bytes", stored)
+		}
 	}
 
 	commitInSteps(toggleBroker3(), 1000, `[{"n":%d,"api":"BrokerSessionExpiry","more":true}]`)
