@@ -54,10 +54,10 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 		}
 	}
 
-	summary := fmt.Sprintf("%d of %d voters would remain and have caught up; a majority is %d.",
+	summary := fmt.Sprintf("Only %d of %d voters would remain healthy, but the quorum needs %d.",
 		left, voters, majority(voters))
 	if voters == 1 {
-		summary = "No working voter would remain, because the quorum has only one."
+		summary = "The quorum has only one voter, and no healthy voter would remain."
 	}
 	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
 }

@@ -83,7 +83,7 @@ func TestStatusPrintsATable(t *testing.T) {
 		"1     leader    100      0    0s ago     no            d          CONTROLLER://k:1  ok\n",
 		"3     voter     100      0    never      yes           d          CONTROLLER://k:1  behind\n",
 		"101   observer  90       10   1m0s ago   unknown",
-		"\nnot safe to stop node 1: without it, 1 of 3 voters would remain and have caught up; a majority is 2\n",
+		"\nnot safe to stop node 1: without it, only 1 of 3 voters would remain healthy, but the quorum needs 2\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, out.String())

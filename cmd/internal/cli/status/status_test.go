@@ -75,7 +75,7 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1,101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"01 +101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1", "0x10"}}, 3, `"0x10" is not a node id`)
-	expect(t, &CanStop{Flags: flags, IDs: []string{"1"}}, 2, "No working voter would remain")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"1"}}, 2, "STOP_LOSES_MAJORITY", "only one voter")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"7"}}, 3, "Node 7 is neither")
 	expect(t, &Why{Flags: flags, Topic: "t", Partition: new(uint32(1))}, 3, "has no partition 1")
 	expect(t, &Why{Flags: flags, Topic: "t-0"}, 3, "does not exist", "yakt why t 0")
