@@ -240,6 +240,9 @@ func suggestServerFlag(err error, args []string) error {
 	if slices.ContainsFunc(args, isKafkasFlag) && slices.ContainsFunc(flags, isServerFlag) {
 		return fmt.Errorf("%w; use --server with the address of a controller", err)
 	}
+	if len(args) > 0 && strings.HasPrefix(args[0], "--server") {
+		return fmt.Errorf("%w; put --server after the command, as in `yakt status --server HOST:PORT`", err)
+	}
 	return err
 }
 

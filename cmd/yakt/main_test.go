@@ -103,6 +103,7 @@ func TestServicesIgnoreTheVariableForTheServer(t *testing.T) {
 func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
 	for line, want := range map[string]string{
 		"server.properties":                        "--config",
+		"--server a:1 status":                      "after the command",
 		"shadow --bootstrap-server a:1":            "use --server",
 		"quorum status --bootstrap-controller=a:1": "use --server",
 	} {

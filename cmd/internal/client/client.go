@@ -83,8 +83,9 @@ type Client struct {
 	// controllerAddr is the address of the controller whose credentials this client uses. It is empty if the client
 	// has credentials of its own, or none.
 	controllerAddr string
-	// packagedHint is what an error says about the packaged controller if the default server does not answer. It may be empty.
-	packagedHint string
+	// connectHint is added to the error of a server that does not answer. It says why that server was tried, or in which way.
+	// It may be empty.
+	connectHint string
 }
 
 // Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection, except to
@@ -114,6 +115,10 @@ func (f Flags) Client() (*Client, error) {
 	}
 
 	switch {
+	case f.serverIsVariable:
+		c.connectHint = serverVariable + " has this address"
+	case needsTLS && !c.HasConfig:
+		c.connectHint = "if the controller does not use TLS, write http:// instead of https://"
 	case f.serverIsDefault && c.controllerAddr != "":
 		c.Servers = []string{c.controllerAddr}
 	case f.serverIsDefault && config.InImage(os.Environ()):
@@ -194,7 +199,7 @@ func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Con
 // open opens a connection with the TLS of the client, and sends nothing.
 func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := security.Connect(ctx, addr, c.TLS)
-	return conn, c.withPackagedHint(err)
+	return conn, c.withConnectHint(err)
 }
 
 // explainHangUp adds the likely causes to an error if the controller has closed the connection, and the user gave no

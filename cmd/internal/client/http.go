@@ -180,7 +180,7 @@ func (c *Client) roundTrip(
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
-		return nil, c.withPackagedHint(c.diagnoseNoHTTP(ctx, addr, req.Method))
+		return nil, c.withConnectHint(c.diagnoseNoHTTP(ctx, addr, req.Method))
 	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated:
 		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}

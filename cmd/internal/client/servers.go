@@ -138,7 +138,7 @@ func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Wri
 		// This is no reason to give up: the default may be about to start, and the command may wait for it.
 		hint = fmt.Sprintf("cannot use the controller of this host in %s: %v", file, err)
 	}
-	c.packagedHint = hint
+	c.connectHint = hint
 }
 
 // answers reports whether this client can talk to a node at an address. A node that is slow or refuses the request counts.
@@ -171,10 +171,10 @@ func (c *Client) useControllerOf(file string) error {
 	return nil
 }
 
-// withPackagedHint names the packaged controller's file in the error of a server that has not answered, if that may help.
-func (c *Client) withPackagedHint(err error) error {
-	if err == nil || c.packagedHint == "" {
+// withConnectHint adds the client's hint, if it has one, to the error of a server that has not answered.
+func (c *Client) withConnectHint(err error) error {
+	if err == nil || c.connectHint == "" {
 		return err
 	}
-	return fmt.Errorf("%w (%s)", err, c.packagedHint)
+	return fmt.Errorf("%w (%s)", err, c.connectHint)
 }

@@ -47,6 +47,14 @@ func TestServerComesFromTheFlagThenTheVariableThenTheDefault(t *testing.T) {
 		cmdtest.CheckRefused(t, err, "YAKT_SERVER")
 	}
 
+	// A variable that was exported long ago is easy to forget.
+	t.Setenv("YAKT_SERVER", harness.FreeAddr(t))
+	stopped, err := client.Flags{Timeout: time.Minute}.OrLocal().Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmdtest.CheckRefused(t, stopped.Change(t.Context(), "GET", "/v1/topics", nil, new(any)), "YAKT_SERVER")
+
 	// For some commands the presence of a server selects the operation.
 	if c, err := (client.Flags{}).Client(); err != nil || len(c.Servers) > 0 {
 		t.Errorf("a command without a default got %+v, %v", c, err)

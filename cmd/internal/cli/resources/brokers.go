@@ -30,7 +30,7 @@ func (c *Brokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return brokerList{Brokers: all.Brokers}, nil
+	return brokerList{Brokers: all.Brokers, servers: all.servers}, nil
 }
 
 // broker is an entry of GET /v1/brokers.
@@ -50,9 +50,15 @@ type broker struct {
 // brokerList is the result of Brokers.
 type brokerList struct {
 	Brokers []object[broker] `json:"brokers"`
+	servers []string
 }
 
 func (l brokerList) Text(w io.Writer) {
+	if len(l.Brokers) == 0 {
+		printEmpty(w, "brokers", l.servers)
+		return
+	}
+
 	table := newTable(w)
 	cli.Line(table, "ID\tSTATE\tRACK\tREPLICAS\tLEADERS\tLISTENERS")
 	for _, entry := range l.Brokers {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 )
 
@@ -41,6 +42,8 @@ type page struct {
 	Topics  []object[topic]  `json:"topics"`
 	Brokers []object[broker] `json:"brokers"`
 	Next    string           `json:"next"`
+	// servers are the addresses that were asked.
+	servers []string
 }
 
 // readPages returns all pages of a list as one, whose slices are not nil. search may be empty.
@@ -50,7 +53,7 @@ func readPages(ctx context.Context, flags client.Flags, path, search string) (pa
 		return page{}, err
 	}
 
-	all := page{Topics: []object[topic]{}, Brokers: []object[broker]{}}
+	all := page{Topics: []object[topic]{}, Brokers: []object[broker]{}, servers: cluster.Servers}
 	parameters := url.Values{"limit": {strconv.Itoa(pageSize)}, "search": {search}}
 	for {
 		var one page
@@ -64,6 +67,11 @@ func readPages(ctx context.Context, flags client.Flags, path, search string) (pa
 		}
 		parameters.Set("after", one.Next)
 	}
+}
+
+// printEmpty prints a list without entries. It names the servers, because a forgotten --server also gives an empty list.
+func printEmpty(w io.Writer, entries string, servers []string) {
+	cli.Line(w, "Found no %s at %s.", entries, cli.List(servers))
 }
 
 // newTable returns a writer that aligns cells which are separated by tabs. The caller flushes it.

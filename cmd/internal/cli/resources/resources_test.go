@@ -93,7 +93,9 @@ func (c *cluster) wantTopics(n int) {
 func TestTopicsAreCreatedListedDescribedAndDeleted(t *testing.T) {
 	c := newCluster(t, config.Default())
 	c.wantRows("topics list --json", `"topics": []`)
-	c.wantRows("topics create orders returns -p 2 -r 3 -c cleanup.policy=compact,delete", "orders created", "returns created")
+	c.wantRows("topics list", "Found no topics at "+c.addr+".")
+	c.wantRows("topics create orders -p 2 -r 3 -c cleanup.policy=compact,delete", "orders created")
+	c.wantRows("topics create returns --partitions 2 --replication-factor 3 --config retention.ms=1000", "returns created")
 	c.wantRows("topics", "NAME PARTITIONS REPLICAS STATE", "orders 2 3 ok", "returns 2 3 ok")
 	c.wantRows("topics describe orders", "NAME orders", "cleanup.policy compact,delete", "PARTITION LEADER EPOCH REPLICAS ISR ELR STATE")
 

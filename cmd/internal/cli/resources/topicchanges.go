@@ -19,8 +19,8 @@ type CreateTopics struct {
 	cli.Format
 	Topics      []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the new topics."`
 	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
-	Replicas    *int32   `short:"r" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor)."`
-	TopicConfig []string `short:"c" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=60000. Can be repeated."`
+	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor)."`
+	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=60000. Can be repeated."`
 }
 
 // createRequest is the body of POST /v1/topics.

@@ -49,7 +49,7 @@ func (c *ListTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return topicList{Topics: all.Topics}, nil
+	return topicList{Topics: all.Topics, servers: all.servers}, nil
 }
 
 // topic is an entry of GET /v1/topics.
@@ -64,10 +64,16 @@ type topic struct {
 
 // topicList is the result of ListTopics.
 type topicList struct {
-	Topics []object[topic] `json:"topics"`
+	Topics  []object[topic] `json:"topics"`
+	servers []string
 }
 
 func (l topicList) Text(w io.Writer) {
+	if len(l.Topics) == 0 {
+		printEmpty(w, "topics", l.servers)
+		return
+	}
+
 	table := newTable(w)
 	cli.Line(table, "NAME\tPARTITIONS\tREPLICAS\tSTATE")
 	for _, entry := range l.Topics {
