@@ -115,7 +115,8 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 		facts.Stale = true
 		facts.ShadowProblem = fmt.Sprintf("the active controller, node %d, is leaving the quorum", q.Leader)
 	}
-	if err := s.ready(); err != nil {
+	// Without a leader the answer is stale anyway, and lists each voter with its error.
+	if err := s.ready(); err != nil && found.Quorum != nil {
 		facts.Stale = true
 		facts.ShadowProblem = err.Error()
 	}

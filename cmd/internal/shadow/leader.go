@@ -70,9 +70,9 @@ func (s *shadow) identifyCluster(ctx context.Context) error {
 // greet sends a first request to a controller, which tests the credentials.
 //
 // Apache's controllers report the cluster's id only to a principal with ALTER on the cluster, and write a denial to their
-// audit log. So a shadow asks for it only on its first start, and only if it must. A known id is checked by each Fetch.
+// audit log. So a shadow does not ask if it knows the id, from --cluster-id or an earlier run. Each Fetch then checks it.
 func (s *shadow) greet(ctx context.Context, addr string) (err error) {
-	if s.ClusterID == "" && !s.resumed {
+	if s.ClusterID == "" {
 		s.ClusterID, err = s.Cluster.ClusterIDAt(ctx, addr)
 	} else {
 		_, err = s.Cluster.Request(ctx, addr, client.NewDescribeQuorum())

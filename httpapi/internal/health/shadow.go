@@ -142,7 +142,7 @@ var kafkaHints = map[string]string{
 	"BROKER_UNKNOWN":  "A broker is unknown if it has stopped fetching metadata, or may have just restarted. If this persists, check its process.",
 	"BROKER_LAGGING":  "Check the broker's disk, load and connection to the active controller.",
 	"CONTROLLER_DOWN": "If a controller of a dynamic quorum will not return, run `kafka-metadata-quorum.sh remove-controller`.",
-	"NO_QUORUM":       "If the controllers are running, check the network between them.",
+	"NO_QUORUM":       "The controllers' logs show why no election succeeds.",
 }
 
 // withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.
