@@ -176,7 +176,7 @@ func (b banner) String() string {
 		b.writeFirstBroker(&w)
 	}
 	if b.needsBroker && b.newDir && b.minISR != "" {
-		w.line("The cluster stores min.insync.replicas=%s, which overrides the brokers' static config.", b.minISR)
+		w.line("The cluster-wide min.insync.replicas=%s overrides the brokers' static config.", b.minISR)
 	}
 	return w.text.String()
 }
