@@ -4,6 +4,7 @@ package shadow
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -47,8 +48,8 @@ type fakeQuorum struct {
 	omitsLeader bool
 	// brokerServes makes the broker's listener answer as a broker's. Otherwise it stands for a proxy without a broker.
 	brokerServes bool
-	// brokerSilence is the age of the broker's last fetch.
-	brokerSilence time.Duration
+	// brokerCrashed is the timestamp of the broker's last fetch, or 0 while it is fetching.
+	brokerCrashed int64
 	// hidden has the nodes that drop each connection of the shadow, but still fetch from the leader.
 	hidden map[int32]bool
 	// session is the leader's broker.session.timeout.ms.
@@ -214,7 +215,7 @@ func (q *fakeQuorum) describe(node int32, resp *kmsg.DescribeQuorumResponse) {
 	at := func(id int32, fetched int64) position {
 		return position{ReplicaID: id, LogEndOffset: end, LastFetchTimestamp: fetched, LastCaughtUpTimestamp: fetched}
 	}
-	log.Observers = []position{at(q.broker, now-q.brokerSilence.Milliseconds())}
+	log.Observers = []position{at(q.broker, cmp.Or(q.brokerCrashed, now))}
 	// Apache's leader is an observer between its removal and its resignation.
 	if !slices.Contains(q.voters, q.leader) && !q.omitsLeader {
 		log.Observers = append(log.Observers, at(q.leader, now))

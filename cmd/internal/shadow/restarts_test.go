@@ -1,10 +1,12 @@
 package shadow
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/records"
 )
@@ -75,11 +77,16 @@ func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
 
 	q.locked(func() {
 		q.brokerServes = false
-		q.brokerSilence = time.Minute
+		q.brokerCrashed = time.Now().UnixMilli()
 	})
-	await(t, url+"/v1/health", "BROKER_UNKNOWN")
-	time.Sleep(maxFetchPause)
-	q.locked(func() { q.brokerSilence = 0 })
+	crashed := time.Now()
+	harness.Eventually(t, time.Minute, "the broker is unknown after a pause", func() error {
+		if brokers := get[httpapi.Health](t, url+"/v1/health").Brokers; brokers[0].State != "unknown" || time.Since(crashed) <= maxFetchPause {
+			return fmt.Errorf("got %+v", brokers)
+		}
+		return nil
+	})
+	q.locked(func() { q.brokerCrashed = 0 })
 	if stop := get[struct{ Answer string }](t, url+"/v1/can-stop?ids=102"); stop.Answer != "unknown" {
 		t.Errorf("while the new process only fetches, the answer is %s", stop.Answer)
 	}
