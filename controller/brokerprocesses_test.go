@@ -252,3 +252,11 @@ func (s *site) wantLeader(want int32) {
 
 // unreachable is the result of a probe whose packets are lost.
 var unreachable = os.ErrDeadlineExceeded
+
+// slowDown lets each commit take some virtual time. With 0, the log is quick again.
+func (l *fakeLog) slowDown(commit time.Duration) {
+	l.hook(func(records.Batch) error {
+		time.Sleep(commit)
+		return nil
+	}, nil)
+}

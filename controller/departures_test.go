@@ -17,14 +17,6 @@ const slowCommit = 200 * time.Millisecond
 
 func stepsOfOne(cfg *Config) { cfg.Settings.StepRecords = 1 }
 
-// slowDown lets each commit take some virtual time. With 0, the log is quick again.
-func (l *fakeLog) slowDown(commit time.Duration) {
-	l.hook(func(records.Batch) error {
-		time.Sleep(commit)
-		return nil
-	}, nil)
-}
-
 // numInSync counts the partitions of the topic "orders" that have a broker in their ISR.
 func (s *site) numInSync(broker int32) (count int) {
 	topic, _ := s.c.Image().TopicByName("orders")
