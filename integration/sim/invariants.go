@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
@@ -72,7 +73,10 @@ func (o *oracle) countChange(r *records.PartitionChange, offset int64, by author
 		(by.API == "BrokerSessionExpiry" || by.API == "BrokerCrash" || by.API == "BrokerHeartbeat")
 	leaderless := r.Leader == records.NoLeader || r.Leader == records.LeaderUnchanged && e.leader == records.NoLeader
 	reported := by.API == "AssignReplicasToDirs" && e.leader == records.NoLeader
-	o.mayLackLeader[key] = reported || fencingStep && leaderless
+	restoresELR := strings.HasSuffix(by.API, "AlterConfigs") && leaderless // That holds no election, so a pending one stays so.
+	if !restoresELR {
+		o.mayLackLeader[key] = reported || fencingStep && leaderless
+	}
 	e.partitionEpoch++
 	if r.Leader != records.LeaderUnchanged {
 		if r.Leader == e.leader && r.Replicas == nil {
