@@ -238,7 +238,7 @@ func brokerSection(s *Settings) section {
 		{Key: "yakt.early.fencing.enable", Common: true, Value: boolean(&s.EarlyFencing), Default: "true",
 			Meaning: "Fence a broker [as soon as its process has ended](failures.md#when-a-broker-crashes)."},
 		{Key: "yakt.unclean.recovery.enable", Common: true, Value: boolean(&s.UncleanRecovery), Default: "true",
-			Meaning: "Run an [unclean recovery](failures.md#elections-by-the-logs) if no replica is known to have all records."},
+			Meaning: "Run an [unclean recovery](failures.md#unclean-recovery) if no replica is known to have all records."},
 		{Key: "yakt.unclean.recovery.timeout.ms", Common: true, Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
 			Meaning: "How long an unclean recovery waits for a broker that is down. A running broker gets twice as long to respond."},
 		{Key: "yakt.unclean.recovery.startup.timeout.ms", Common: true, Value: duration(&s.RecoveryStartupTimeout, ms, 0, maxInt),

@@ -131,7 +131,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_LOGS_UNCHECKED", severity: Note,
 		meaning: `The active controller cannot query a broker's log end offsets and leader epochs, or
-			{yakt.unclean.recovery.enable} is false. If all replicas crash, [unclean recovery](reference/failures.md#elections-by-the-logs)
+			{yakt.unclean.recovery.enable} is false. If all replicas crash, [unclean recovery](reference/failures.md#unclean-recovery)
 			may then skip the most complete replica, as Apache's controller can. Logs moved to a new disk would need a manual election.
 
 			The controller tests one topic per broker, so it misses permission problems on other topics. After a failover, it detects

@@ -126,7 +126,7 @@ var policyCodes = []codeEntry{
 	{
 		code: "RELIEF_PENDING", severity: Note,
 		meaning: `A disk is above {relieve.above}, but pending deletions or moves should free enough space.`,
-		action:  `No action is needed. Disk balancing waits [for a limited time](reference/policies.md#waits-that-end-by-themselves).`,
+		action:  `No action is needed. Disk balancing waits [for a limited time](reference/policies.md#temporary-delays).`,
 	},
 	{
 		code: "POLICY_HELD_BACK", severity: Warning,
