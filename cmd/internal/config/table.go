@@ -293,7 +293,7 @@ func metadataLogSection(s *Settings) section {
 		// Kafka writes one every 500 ms. Brokers report the age of the last record as their lag (KIP-835), but alerts
 		// on that use minutes, and each record costs an fsync on every controller. See decision 22.
 		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",
-			Meaning: "Write a NoOp record after this time without a change. 0: never."},
+			Meaning: "Write a NoOp record after this time without a change, if a real broker is unfenced. 0: never."},
 		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),
 			Default: "20971520", Meaning: "Take a snapshot after this many bytes of new records."},
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
