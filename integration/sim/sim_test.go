@@ -32,7 +32,7 @@ var (
 	hoursFlag   = flag.Int("hours", 0, "simulated hours with faults, at the normal pace, instead of -steps")
 )
 
-// TestSeeds runs one simulation for each seed. docs/internals/simulation.md describes the flags.
+// TestSeeds runs one simulation for each seed. The package comment describes the flags.
 func TestSeeds(t *testing.T) { runSeeds(t, Chaos) }
 
 // TestGoals sets and undoes goals of the balancer during the same faults.

@@ -1,6 +1,6 @@
 // Package upstream runs Apache Kafka's own integration tests, unchanged, with YAKt as their
 // controller. The tests come from Maven's test jars, and a Java agent makes the exchange.
-// docs/internals/tested.md has the results, and says what the agent replaces.
+// docs/internals/tested.md has the results.
 //
 //	YAKT_UPSTREAM=all go test -v -timeout 0 ./integration/upstream -run Suite -out /tmp/upstream
 //
@@ -19,4 +19,25 @@
 //
 // The tests need what package apache needs, and javac. They listen on all interfaces and name hosts
 // such as example.com, so they only run in a network namespace of their own, made by unshare and ip.
+//
+// The tests of quotas need an idle machine with either controller, because a slow producer is never throttled.
+//
+// A test that is expected to fail must fail at an assertion that known.txt lists, by its line and its text. The test then
+// continues, unless it needs a JVM in the controller. Any other failure counts, so a different error text cannot hide a
+// wrong result. A test passes only if YAKt has started and had an active controller, and Apache's controller has not run.
+//
+// # What the agent replaces
+//
+// The agent changes a few of Kafka's methods as they are loaded, and no test class:
+//
+//   - ControllerServer starts and stops a YAKt process, with the same properties, ports, cluster id, features and users.
+//     If YAKt exits unexpectedly, the test fails.
+//   - Test utilities that read or write the controller's internal objects, such as its offset, ACLs and configs, send a
+//     request to YAKt instead. Any other use of these objects fails.
+//   - If a test stops only a controller's replication, the whole process stops.
+//   - If a test chooses a voter's directory id, it gets the id that YAKt has chosen.
+//   - The unreleased metadata.version 4.5-IV0 becomes 4.4-IV2.
+//   - A combined node becomes two nodes. The variant is skipped if the test has another one with separate nodes.
+//   - If a principal builder or a subclass of StandardAuthorizer defines a test's users, the controller gets
+//     StandardAuthorizer and super.users. The brokers keep the plug-ins.
 package upstream

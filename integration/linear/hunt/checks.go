@@ -11,7 +11,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// check is the name of a promise. docs/internals/simulation.md lists them.
+// check is the name of a promise. The package comment lists them.
 type check string
 
 const (

@@ -47,4 +47,69 @@
 //	watch.go         a clock that stands still while the machine stalls
 //
 // It needs Linux and root, and runs only with YAKT_HUNT=1.
+//
+// # Flags
+//
+//   - -seed N, -round N: the schedule, and only one of its rounds, with all its events
+//   - -duration D, -passes N, -first: when to end; by default after one pass, which takes about an hour and a half
+//   - -faults disk,member, -except slow: only faults and operations whose names contain one of these texts, or all but those
+//   - -cluster tls,aliases: only clusters with these choices
+//   - -single: one fault or operation in a round
+//   - -no-brokers: only controllers, which needs no Java and little CPU
+//   - -commit ID: that commit instead of the checkout
+//   - -apache: Apache's controllers in the cluster sasl,names,voters,direct, with the faults that apply to them; needs gcc,
+//     and findings do not fail the test
+//   - -keep DIR: where the logs of findings go
+//
+// # Operations
+//
+// In a pass, each operation comes before a fault, which hits in its middle or after it. Each operation also runs during a
+// fault. The clients pause for a restore or a recovery, so all their changes have to survive it.
+//
+//   - add-member, add-waiting-member: starts a fourth controller with -e, or with --wait and yakt quorum add; after the
+//     fault, removes it
+//   - remove-member: runs yakt quorum remove, and stops the node; after the fault, adds it again
+//   - move-member: restarts a controller at another port; after the fault, moves it back
+//   - wipe-member: starts a crashed controller with an empty directory
+//   - superseded-volume: gives a controller an empty volume, and then its first one again
+//   - outdated-volume: replaces the disks of two controllers, and puts the third one's volume back to before that
+//   - emptied-majority: starts two controllers on empty volumes, and does what the third one advises
+//   - backup: runs yakt backup, restores the file elsewhere, and looks into it
+//   - restore, restore-everywhere: restores from a backup, on one controller or by mistake on all
+//   - recover: loses two directories, and runs yakt quorum recover on the third
+//   - upgrade-from-COMMIT, for each release from 6b80c1f on: begins to upgrade a cluster that this release has started, with
+//     can-stop and status at each step; after the fault, upgrades the other nodes
+//
+// After the faults, the operator follows the remedies of yakt status: start a server, confirm a move, replace a directory
+// that is quarantined or does not rejoin, recover a quorum, or reset a broker whose metadata log is ahead of the quorum's. A
+// remedy needs a cause. For example, if nobody has moved a node, a cluster that waits for the confirmation of a move is a
+// finding.
+//
+// # Checks
+//
+//   - nothing-is-lost: Controllers, brokers and backups keep each acknowledged topic and config, and brokers each record.
+//   - voters-agree: No two servers show different changes, and all images are equal after the round.
+//   - copies-stay-apart: No change on a clone appears in the original, and no change on the original appears in a clone.
+//   - changes-succeed, sound-nodes-follow: A sound majority takes changes, and under a sound leader each sound node shows
+//     them.
+//   - live-brokers-serve, dead-brokers-are-fenced: Meanwhile live brokers are unfenced, follow the log, forward changes and
+//     take records. The others are fenced.
+//   - stalls-fence-nobody: If controllers are only late (disk, log, a frozen process), no live broker is ever fenced.
+//   - ok-means-it-works: If no change succeeds, neither /readyz nor status of any node keeps saying that all is well.
+//   - yes-means-no-harm: After a yes from can-stop, that controller is stopped, and changes go on.
+//   - processes-stay-up: Only a failed write or a wrong password ends a process.
+//   - healthy-voters-stay: No member is quarantined, even if a remedy would heal that, unless several were restored.
+//   - operations-succeed: The operator's commands succeed, unless a fault can be in their way.
+//   - recovers: After the faults and the remedies, all controllers are healthy and all replicas are in sync.
+//   - status-stays-ok, can-stop-stays-yes: Each node then says ok, and each controller may stop, for ten seconds without a
+//     break. An answer that turns bad for the third time is a finding.
+//   - calm-logs-no-error: No controller logs an ERROR between faults, or because of a restart or a backup.
+//
+// The first three checks run all the time. The faults get 15 seconds to take effect, and the cluster then has 30 more to
+// meet a demand, on a clock that excludes stalls of the machine. The faults end one by one, and the demands apply again
+// within 90 seconds after each. If a volume is reset to an older state while the other nodes cannot commit, changes of that
+// round may be lost, and only ok-means-it-works applies.
+//
+// Without DNS, a node that restarts or moves is not sound. A node of an earlier release keeps its old bugs, so it is only
+// restarted, killed or frozen, meets no clone, and is not asked for its status.
 package hunt

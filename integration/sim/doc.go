@@ -1,0 +1,220 @@
+// Package sim runs the real controller on several nodes over a model of raft. One goroutine runs
+// one event after another, and one seed decides every choice. So the same seed repeats a failure
+// exactly.
+//
+// The simulated cluster has up to five nodes:
+//
+//	log.go          the metadata log of a node, as raftlog provides it
+//	raft.go         the model of raft below that log
+//	membership.go   changes of the quorum
+//	snapshots.go    checkpoints
+//
+// Clients send requests to the nodes:
+//
+//	clients.go      connections, timeouts and retries
+//	brokers.go      brokers, with their log directories (directories.go)
+//	answers.go      what brokers tell a controller about their logs
+//	questions.go    the time that such an answer takes
+//	follower.go     the copy of the metadata log on a broker
+//	goals.go        an operator who sets goals of the balancer, and their invariants
+//	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
+//
+// These files cause faults of raft, processes, disks, networks, brokers and operators:
+//
+//	faults.go        faults that happen from time to time
+//	faultpoints.go   faults that can happen at a certain place in the model
+//	brokerfaults.go  brokers that send outdated facts
+//	crashes.go       true and false signs that a broker has crashed, and their invariants
+//	clocks.go        clocks that jump
+//	reserve.go       disks that are nearly full
+//	mistakes.go      empty and older directories, migrations and recoveries
+//
+// All of that is the scenario Chaos. In the others, brokers store records, and decisions are
+// tested by what happens to those:
+//
+//	replicas.go    logs of partitions, page caches, and the acknowledged records
+//	longpoll.go    Fetches that travel and wait
+//	outages.go     the scenario Outages, and the faults of both
+//	losses.go      lost records and their events
+//	judgements.go  the scenario Judgements: status and can-stop
+//	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles, retention and compaction
+//	policies.go    the scenario Policies: racks, small disks, and goals that no operator sets
+//	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
+//	disks.go       the scenario Disks: brokers that return with empty disks
+//	elections.go   the scenario Elections: all replicas go down, and return in any order
+//	hardships.go   slow starts, late routes, slow answers and crashing controllers, for Outages and Elections
+//	guarantee.go   when no acknowledged record may be lost
+//	bestlogs.go    elections by the logs are no worse than those by the metadata
+//	waits.go       they wait long enough, and no longer
+//	remedies.go    an operator who does what remedies say
+//
+// An oracle replays the batches that the quorum has committed. It checks all nodes and responses
+// against them. Each invariant has a name, and the main ones are listed below:
+//
+//	oracle.go              replay
+//	invariants.go          records, partitions and images
+//	partitionchanges.go    single changes of partitions
+//	deaths.go              the order in which brokers leave an ISR
+//	leaderless.go          elections without a timer
+//	waiting.go             brokers that know lost records, and their remedy
+//	transactions.go        operations in several batches
+//	sessions.go            broker sessions
+//	responses.go           responses; partitionresponses.go has those about partitions
+//	steadyheartbeats.go    responses that do not wait for a majority
+//	histories.go           linearizability, with porcupine
+//	recovery.go            recovery after the last fault
+//
+// Code in this package must follow three rules, or seeds do not repeat. Only events change
+// anything. An event never calls back into the one that runs. Every random choice comes from the
+// seed.
+//
+// # Flags
+//
+// docs/internals/simulation.md introduces the tests. They accept these flags:
+//
+//   - -seeds N runs N seeds instead of 60, beginning with -from. -seed N runs one seed, and prints its result.
+//   - -steps N sets the number of events with faults. -minutes N and -hours N set a simulated time instead, with Kafka's
+//     timeouts.
+//   - -step-records N sets the partitions in one step of a mass change. By default, even seeds have steps of one to three.
+//   - -ignore-logs turns unclean recovery off, so that elections use only the metadata.
+//   - -compare enables TestEarlyFencingAgainstSessions.
+//   - -v counts the losses by cause, and the time offline in rounds of 250 ms.
+//
+// # Invariants of all scenarios
+//
+// A failure reports the name of its invariant. Search this package for the name to find the rule. These are examples:
+//
+//   - the log: offsets-dense, one-leader-per-epoch, operations-whole, transactions-are-whole
+//   - nodes: published-is-committed, nodes-agree, checkpoint-restores-the-image
+//   - brokers: committed-is-never-truncated, histories-never-mix, fenced-only-when-silent
+//   - crashes, with signs that are wrong at random: early-fencing-is-limited, unclean-elections-await-the-session
+//   - responses: acknowledged-survives, histories-linearizable, recovers-within-bound
+//   - partitions: leader-in-isr, elections-are-clean, elr-keeps-leaving-replicas
+//   - the balancer: moves-keep-partitions-safe, nothing-moves-unasked, others-reassignments-stay, reached-means-reached,
+//     no-throttle-remains
+//
+// # Invariants of the scenarios with records
+//
+//   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it.
+//   - steps-keep-the-order-of-deaths: Between the steps of a fencing, no broker that died later leaves an ISR to the broker
+//     that is being fenced.
+//   - lost-records-have-an-event: A partitions.unclean event follows each acknowledged record that is lost.
+//   - empty-disks-wipe-nothing: Without power failures and unclean.leader.election.enable, no replica deletes an
+//     acknowledged record, whichever disks are replaced. A follower copies only once its directory is known.
+//   - only-old-disks-are-awaited: A partition needs the operator only if one of several replicas still has its disk.
+//   - ok-means-it-works: After the status ok, every partition takes a record and a change commits.
+//   - yes-means-no-harm: After a yes from can-stop, the nodes stop. Changes still commit, and no partition stalls that works
+//     in a second run without the stop.
+//   - remedies-end-their-checks: The operator does the steps of one remedy and nothing else, and its finding clears.
+//     Repeating that leads to ok.
+//   - goals-lose-no-records: The balancer's new leader has all records of a working predecessor, apart from the last three
+//     seconds. If brokers refuse their offsets, it may lag as far as the ISR allows.
+//   - sufficient-rates-are-not-blamed: The balancer never asks for more than a rate that is three times what producers
+//     write.
+//
+// The operator asks for the status only when every fault could have been noticed: half a second after a process was killed,
+// five seconds after a silent death, and fifteen seconds after a broker stopped getting metadata.
+//
+// In TestDisks and TestElections, no broker repeats a directory assignment that was acknowledged. In half of the seeds,
+// brokers send full requests for offline partitions, which the controller acknowledges although it defers them.
+//
+// In TestMoves, producers continue with acks=1 below min.insync.replicas. Followers have a limited speed and obey the
+// throttles of both sides. Retention shortens the leaders' logs, and some brokers have compacted their logs.
+//
+// In TestGoals, the operator ends by deleting topics that have lost a partition, and by cancelling goals that have too few
+// brokers. All other goals must then be reached. The brokers have no racks and report no disk usage; the tests of
+// controller/internal/balance cover both.
+//
+// # Invariants of the guarantee
+//
+// The first two apply with ELR and without unclean elections, including an operator's. A replica counts as crashed until it
+// is back in an ISR that accepts writes. If min.insync.replicas changes, its lowest value counts.
+//
+//   - few-crashes-lose-nothing: No record is lost while fewer than min.insync.replicas replicas have stopped uncleanly or
+//     lost their disks. Setting that config empties the ELR of a partition with a leader, and then only the next invariant
+//     applies.
+//   - surviving-records-are-found: No record is lost while fewer than that many have lost power or their disks. The
+//     exceptions are brokers that refuse to answer or miss the wait, and unordered timestamps when the controller may not
+//     read the topic.
+//   - no-worse-log-wins: By its last epoch and its length, the winner's log is at least as good as that of the replica which
+//     the metadata alone would elect. A log without records is worse than any log that ends later. Only yakt elect may guess
+//     if an epoch is hidden.
+//   - waits-for-logs-end: A partition gets a leader within the limit for its replicas, despite failovers and further
+//     crashes.
+//   - returning-brokers-end-the-outage: Once all brokers are back, a partition needs the operator only if the replica that
+//     is eligible to lead is in a new directory, and another log may be better.
+//   - unheard-brokers-inherit-nothing: A shutdown leaves no ISR to brokers that answer pings, but have sent no heartbeat for
+//     a session.
+//
+// A broker answers ListOffsets and Fetch only shortly after its first unfencing, and reports no more than an Apache broker.
+// For example, it knows no leader epoch for a log that was empty when it started. Timestamps are unordered in half of the
+// seeds, and the controller cannot send Fetch in a quarter. In half of the seeds of TestSeeds, unclean recovery uses logs
+// that the brokers make up.
+//
+// The limit of a wait counts from when the metadata first allowed an election. Half of the seeds of TestElections use the
+// shorter limit in parentheses:
+//
+//   - The broker is down: one minute (15 seconds).
+//   - The broker is running, or has died and is not fenced yet: two minutes (30 seconds).
+//   - The broker is recovering its logs or finished less than one timeout ago, and unclean elections are off: ten minutes
+//     (one minute).
+//
+// A controller gets one session to notice that a broker has died, and 25 seconds to notice that it can answer again. Last
+// calls may add seven seconds under one controller, and 35 seconds in total. Even at the limit, a loss is a failure if the
+// broker has been able to answer for long enough.
+//
+// # Hardships
+//
+// TestOutages and TestElections draw each of these faults independently:
+//
+//   - blackout (1 in 4 seeds): All brokers crash at the same moment, and one of them loses power. The active controller, or
+//     all three, crash with them.
+//   - controller crash loop (1 in 6 seeds): The active controller crashes every 6 to 30 seconds, for up to four minutes.
+//   - late connectivity (1 in 5 seeds): A restarted broker sends heartbeats, but the controllers cannot reach it for up to
+//     90 seconds. Requests time out, or fail at once.
+//   - late logins (1 in 10 seeds): A restarted broker rejects the controller's credentials for up to 8 seconds.
+//   - slow log recovery (1 in 8 seeds): After a crash, a broker registers but stays fenced for up to 150 seconds. The
+//     metadata offset in its heartbeats stands still.
+//   - overload (1 in 5 seeds): A restarted broker needs up to 8 seconds for each request.
+//   - cold disk (1 in 5 seeds): A restarted broker needs up to 12 seconds to find the highest timestamp of a log.
+//   - short retention (1 in 6 seeds): Retention or DeleteRecords removes all acknowledged records twice a minute, so a power
+//     failure leaves an empty log. A record that any replica has deleted in this way does not count as lost.
+//
+// The controller's own code sends the requests and sets their timeouts. The simulator runs that code in coroutines, and
+// suspends them until a response or a timeout is due in simulated time.
+//
+// # Invariants of the policies
+//
+// TestPolicies runs five or six brokers with repair.after=1m and relieve.above=85%. Their disks are small and of unequal
+// sizes, and a deleted replica frees its space after a minute. The seed decides whether brokers have racks, whether two
+// share a disk, whether a topic is exempt, and whether brokers report their offsets and their min.insync.replicas. In each
+// run, other files fill a disk and two short faults occur. The seed adds some of these faults, most of which last until the
+// run ends:
+//
+//   - A broker dies permanently, or crashes at each start, either while it loads its logs or after it has served for some
+//     seconds.
+//   - A rack loses power, or other files take most of the room on all disks.
+//   - Topics are created and deleted, once or every few seconds.
+//   - A follower gets no records from one leader. So it lags, and moves between the two are stuck.
+//   - An operator asks for a rebalance, a drain or a replication factor, and walks away.
+//
+// Every second, package policycheck tries each replica of a dead or full broker on each other broker. A clock runs while it
+// finds a safe move and the policy has no documented reason to wait. The search accepts only moves that stay three points
+// below the disk limit, so a policy may do more than the search finds.
+//
+//   - full-disks-are-relieved: Within ten minutes on that clock, the disk is below the threshold, or no safe move is left.
+//   - dead-brokers-are-repaired: Within repair.after and ten minutes, no replica that can move is left. The clock pauses
+//     while a process of the broker runs.
+//   - policies-keep-racks, policies-keep-preferred-leaders: An automatic move spreads no partition worse, and changes the
+//     preferred leader only if that replica moves.
+//   - policies-stop-no-writes: A partition that takes writes with acks=all does so during and after the move, by the
+//     brokers' own min.insync.replicas.
+//   - policies-fill-no-disk: A move starts only if it fits its target's file system, together with all that is on its way
+//     there.
+//   - exempt-topics-stay: No policy moves an exempt topic.
+//   - repairs-wait-their-time, policies-wait-for-outages: A policy drains no broker before its time. It starts no move while
+//     a broker is down, apart from one that is being drained.
+//   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
+//     minutes, and no partition returns to a broker.
+//   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
+package sim
