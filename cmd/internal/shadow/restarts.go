@@ -13,6 +13,7 @@ package shadow
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,6 +37,8 @@ const (
 	probeTimeout = 2 * time.Second
 	// defaultSession is Kafka's default for broker.session.timeout.ms.
 	defaultSession = 9 * time.Second
+	// longestSession stands in for that setting if the shadow may not read it. A shorter guess could trust a restarted broker.
+	longestSession = 4 * time.Minute
 )
 
 // A streak is a series of fetches by one node without a pause, so all of them come from the same process.
@@ -153,6 +156,9 @@ func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 
 	sent := time.Now()
 	for _, endpoint := range b.EndPoints {
+		if isShared(s.Image(), b.ID, endpoint) {
+			continue
+		}
 		tls := s.Cluster.TLS
 		if !usesTLS(endpoint) {
 			tls = nil
@@ -166,6 +172,19 @@ func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 	}
 }
 
+// isShared reports whether another broker advertises the same address as a listener, and could answer in its place.
+func isShared(img *image.Image, broker int32, listener records.Endpoint) bool {
+	sameAddress := func(e records.Endpoint) bool {
+		return e.Port == listener.Port && strings.EqualFold(e.Host, listener.Host)
+	}
+	for other := range img.Brokers() {
+		if other.ID != broker && slices.ContainsFunc(other.EndPoints, sameAddress) {
+			return true
+		}
+	}
+	return false
+}
+
 func usesTLS(e records.Endpoint) bool {
 	const ssl, saslSSL = 1, 3
 	return e.SecurityProtocol == ssl || e.SecurityProtocol == saslSSL
@@ -173,6 +192,9 @@ func usesTLS(e records.Endpoint) bool {
 
 // brokerSession returns the active controller's broker.session.timeout.ms.
 func (l leader) brokerSession() time.Duration {
+	if l.properties == nil {
+		return longestSession
+	}
 	millis, err := strconv.Atoi(strings.TrimSpace(l.properties["broker.session.timeout.ms"]))
 	if err != nil {
 		return defaultSession

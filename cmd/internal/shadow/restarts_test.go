@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/controller/image"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/records"
@@ -104,4 +105,16 @@ func TestCalmClusterGetsAYesWithoutAccessToItsBrokers(t *testing.T) {
 	})
 	url, _ := runShadow(t, q.addr(1))
 	await(t, url+"/v1/can-stop?ids=102", `"yes"`)
+}
+
+func TestAnswerAtASharedAddressProvesNothing(t *testing.T) {
+	own, shared := records.Endpoint{Host: "b1", Port: 9092}, records.Endpoint{Host: "balancer", Port: 9092}
+	edit := new(image.Image).Edit()
+	edit.Replay(&records.RegisterBroker{BrokerID: 1, EndPoints: []records.Endpoint{own, shared}}, 0)
+	edit.Replay(&records.RegisterBroker{BrokerID: 2, EndPoints: []records.Endpoint{{Host: "Balancer", Port: 9092}}}, 1)
+	img := edit.Image()
+
+	if isShared(img, 1, own) || !isShared(img, 1, shared) {
+		t.Error("only the address of the load balancer must count as shared")
+	}
 }
