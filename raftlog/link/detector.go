@@ -92,6 +92,7 @@ func (t *Transport) standIfSupported(newestTerm uint64) {
 	}
 
 	termBefore := t.node.Term()
+	_, epochBefore := t.node.LastLeader()
 	if !t.majorityGrantsPreVote(noLeader, int32(newestTerm)) {
 		return
 	}
@@ -99,7 +100,7 @@ func (t *Transport) standIfSupported(newestTerm uint64) {
 	// A new term would depose a voter that has stood or won meanwhile.
 	_, epoch := t.node.LastLeader()
 	_, leads := t.node.Leading()
-	hasLeader := leads || uint64(epoch) > newestTerm
+	hasLeader := leads || epoch != epochBefore || uint64(epoch) > newestTerm
 	if hasLeader || t.node.Term() != termBefore {
 		return
 	}
