@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,5 +146,49 @@ func TestWaitingDeparturesEndWithTheTerm(t *testing.T) {
 		if waiting := s.c.writer.Waiting(); waiting != 0 {
 			t.Errorf("%d operations wait on a standby", waiting)
 		}
+	})
+}
+
+// TestWaitingDeparturesKeepTheirOrder lets two requests wait for a fencing. The later one comes from a client that has
+// used none of the writer's time, and would be served first.
+func TestWaitingDeparturesKeepTheirOrder(t *testing.T) {
+	inSite(t, stepsOfOne, func(s *site) {
+		for _, id := range []int32{13, 14, 15} {
+			s.startFollower(id, "")
+		}
+		createOn(s.t, s.c, "other", 13, 14, 15)
+		s.beginFencingInSteps(testSession - time.Second)
+
+		answered := make(chan int32, 3)
+		for i, id := range []int32{14, 15, 13} {
+			caller := access.Caller{Host: fmt.Sprint("192.0.2.", i/2), Port: uint16(id)}
+			if err := s.c.Submit(caller, unregisterRequest(id), func(kmsg.Response) { answered <- id }); err != nil {
+				t.Fatal(err)
+			}
+			s.pass(2 * slowCommit)
+		}
+		if order, want := []int32{<-answered, <-answered, <-answered}, []int32{14, 15, 13}; !slices.Equal(order, want) {
+			t.Errorf("the brokers have left in the order %v, want %v", order, want)
+		}
+		s.l.slowDown(0)
+		s.pass(testSession)
+	})
+}
+
+func TestShutdownDoesNotOvertakeAFencingThatALostBatchHasCalledOff(t *testing.T) {
+	inSite(t, stepsOfOne, func(s *site) {
+		first, last := s.beginFencingInSteps(testSession - time.Second)
+		wantShutdown := func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }
+
+		var once sync.Once
+		s.l.hook(func(records.Batch) (err error) {
+			once.Do(func() { err = errors.New("the batch is lost") })
+			return err
+		}, nil)
+		s.pass(2 * slowCommit)
+		last.beat(wantShutdown)
+		s.run(2*time.Second, last)
+		last.beat(wantShutdown)
+		s.wantLastToLead(first, last)
 	})
 }

@@ -225,7 +225,7 @@ func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 		t.Errorf("the client %s; waiting: %v", got, c.WaitingBrokers())
 	}
 	c.Close() // ends all writes to out
-	if n := strings.Count(out.String(), "metadata log is ahead"); n != 1 {
+	if n := strings.Count(out.String(), `msg="broker's metadata log is ahead`); n != 1 {
 		t.Errorf("%d log lines name the broker:\n%s", n, out.String())
 	}
 }
@@ -340,7 +340,7 @@ func TestLongerHistoryIsReportedOnceForEachBroker(t *testing.T) {
 			t.Errorf("%d lines about %s", n, want)
 		}
 	}
-	if n := strings.Count(text, "metadata log is ahead"); n != 2 {
+	if n := strings.Count(text, `msg="broker's metadata log is ahead`); n != 2 {
 		t.Errorf("%d lines, want 2:\n%s", n, text)
 	}
 }

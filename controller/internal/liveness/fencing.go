@@ -62,9 +62,9 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	}
 
 	f := t.expiryFencing(b.ID, b.Epoch)
-	t.setExpiryQueued(b.ID, true)
+	t.setExpiryFencing(b.ID, f)
 	settled := func(result fencingResult) {
-		t.setExpiryQueued(b.ID, false)
+		t.setExpiryFencing(b.ID, nil)
 		if result == committed && !b.Fenced {
 			t.Expired.Add(1)
 		}
@@ -75,11 +75,31 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	t.queueFencing("BrokerSessionExpiry", f, settled)
 }
 
-// setExpiryQueued notes whether the fencing for the end of a broker's session is in the writer.
-func (t *Tracker) setExpiryQueued(id int32, queued bool) {
+// setExpiryFencing notes the fencing for the end of a broker's session while it is in the writer, and nil afterwards.
+func (t *Tracker) setExpiryFencing(id int32, f *fencing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ensureRecord(id).expiryQueued = queued
+	t.ensureRecord(id).expiry = f
+}
+
+// anyFencingOwed reports whether the session of an unfenced broker is over, although no fencing is about to remove it from
+// its ISRs. That happens while it answers pings, and after a lost batch has called its fencing off. A broker that shut down
+// meanwhile would leave it as the last member of those ISRs. Plans call this as plan.View.ShutdownsWait.
+func (t *Tracker) anyFencingOwed(head *image.Image, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for b := range head.Brokers() {
+		s := t.sessionOf(b.ID, b.Epoch)
+		sessionOver := s.begun() && !t.sessionValid(s, now) && s.unanswered == 0
+		if b.Fenced || !sessionOver {
+			continue
+		}
+		if queued := t.brokers[b.ID].expiry; queued == nil || queued.recordsLost() {
+			return true
+		}
+	}
+	return false
 }
 
 // sweepRecords forgets the processes of brokers that are not registered. It also stops waiting for brokers that were
@@ -133,7 +153,10 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 		// An early fencing in the queue does not count. It may yet be called off, and the broker would then have lost its
 		// place before those that died later.
 		record := t.brokers[b.ID]
-		if record != nil && record.expiryQueued {
+		if record != nil && record.expiry != nil {
+			if record.expiry.recordsLost() {
+				t.expiryLostAt = now // It will be queued again, and no later expiry may overtake it.
+			}
 			continue
 		}
 

@@ -130,8 +130,8 @@ type brokerRecord struct {
 	holds int
 	// fencings counts those of these operations that fence the broker. There can be an early one and an expiry.
 	fencings int
-	// expiryQueued says that one of the fencings is for the end of the session.
-	expiryQueued bool
+	// expiry is the one of those fencings that is for the end of the session, or nil.
+	expiry *fencing
 	// fencedEarlyEpoch is the broker epoch of the latest early fencing. It is nil if there was none.
 	fencedEarlyEpoch *int64
 }
@@ -219,7 +219,7 @@ func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 		DirectoriesWork: t.directoriesWork,
 		Awaited:         t.isAwaited,
 		Impaired:        t.cachedImpaired(head, now),
-		ShutdownsWait:   func() bool { return t.anySpared(head, now) },
+		ShutdownsWait:   func() bool { return t.anyFencingOwed(head, now) },
 	}
 	if t.earlyFencingEnabled() {
 		view.Crashed = t.crashed

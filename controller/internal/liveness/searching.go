@@ -121,22 +121,6 @@ func (t *Tracker) shutdownWanted(head *image.Image, now time.Time) bool {
 	return false
 }
 
-// anySpared reports whether a broker is unfenced only because it has answered pings. Plans call it as
-// plan.View.ShutdownsWait.
-func (t *Tracker) anySpared(head *image.Image, now time.Time) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	for b := range head.Brokers() {
-		s := t.sessionOf(b.ID, b.Epoch)
-		sessionOver := s.begun() && !t.sessionValid(s, now)
-		if !b.Fenced && sessionOver && s.pings.answered.After(s.lastContact) {
-			return true
-		}
-	}
-	return false
-}
-
 // isRecentAnswer reports whether an answer to a ping has come within the last half of a session.
 func (t *Tracker) isRecentAnswer(at, now time.Time) bool {
 	return now.Sub(at).Abs() < t.cfg.SessionTimeout/2

@@ -8,7 +8,8 @@ package writer
 // ISRs, and lead them later without the records that it lost with its page cache.
 //
 // So there is one rule: a departure begins only after the one before it has planned its last step. Fencings wait in the
-// order of the deaths, and requests wait until no fencing is left. All other operations run between the steps.
+// order of the deaths. Requests wait until no fencing is left, and then run in the order of their arrival. All other
+// operations run between the steps.
 // See docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md.
 
 import (
@@ -47,7 +48,13 @@ func (w *Writer) isCurrentDeparture(op *Operation) bool {
 
 // waitsForDepartures reports whether an operation is known to be a departure, and another one comes before it.
 func (w *Writer) waitsForDepartures(op *Operation) bool {
-	return op.isDeparture && len(w.departures) > 0 && !w.isCurrentDeparture(op)
+	switch {
+	case !op.isDeparture || w.isCurrentDeparture(op):
+		return false
+	case len(w.departures) > 0:
+		return true
+	}
+	return op.Source != ownSource && len(w.requestedDepartures) > 0 && w.requestedDepartures[0] != op
 }
 
 // holdDeparture makes an operation that has just left the queue wait for the departures before it. A request waits on
@@ -55,14 +62,31 @@ func (w *Writer) waitsForDepartures(op *Operation) bool {
 func (w *Writer) holdDeparture(op *Operation) {
 	if op.Source == ownSource {
 		w.setDepartures(append(w.departures, op))
-	} else {
-		w.mailbox.suspend(op)
+		return
+	}
+
+	if !slices.Contains(w.requestedDepartures, op) {
+		w.requestedDepartures = append(w.requestedDepartures, op)
+	}
+	w.mailbox.suspend(op)
+}
+
+// endWaitOfDeparture lets the next request try again, if this one has waited and has now been planned or dropped.
+func (w *Writer) endWaitOfDeparture(op *Operation) {
+	if !op.isDeparture {
+		return
+	}
+	if i := slices.Index(w.requestedDepartures, op); i >= 0 {
+		w.requestedDepartures = slices.Delete(w.requestedDepartures, i, i+1)
+		w.mailbox.resumeAll()
 	}
 }
 
 // noteDepartureStep takes a planned step of any operation into account. A departure with further steps holds back all
 // others, and its last step lets the next one begin.
 func (w *Writer) noteDepartureStep(op *Operation, step plan.Result) {
+	w.endWaitOfDeparture(op)
+
 	continues := op.continuesAfter(step)
 	switch {
 	case continues && op.isDeparture && len(w.departures) == 0:
@@ -89,13 +113,14 @@ func (op *Operation) isBeingUndone() bool {
 // refuseDepartures ends the controller's own departures that wait, and returns the waiting requests to the queue.
 // The current departure is in the queue already.
 func (w *Writer) refuseDepartures() {
+	w.requestedDepartures = nil
+	w.mailbox.resumeAll()
 	if len(w.departures) == 0 {
 		return
 	}
+
 	waiting := w.departures[1:]
 	w.setDepartures(nil)
-
-	w.mailbox.resumeAll()
 	for _, op := range waiting {
 		op.finish(errNotActive)
 	}

@@ -37,5 +37,5 @@ func (w *Writer) refuseAfterPanic(r *round, op *Operation) {
 	op.refusal = ErrPanicked
 
 	// The plans of a round share the caches of the view, and this one may have left them half built.
-	r.view = w.View(r.now)
+	w.resetView(r)
 }

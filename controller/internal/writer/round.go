@@ -76,14 +76,19 @@ func (w *Writer) runRound() bool {
 		now:    now,
 		edit:   w.head.Edit(),
 		flight: &flight{plannedAt: now},
-		view:   w.View(now),
 	}
-	r.view.OnLeave = r.noteLeaving
+	w.resetView(r)
 	w.fillRound(r, first)
 	if len(r.flight.operations) > 0 {
 		w.endRound(r)
 	}
 	return true
+}
+
+// resetView gives a round a view with empty caches.
+func (w *Writer) resetView(r *round) {
+	r.view = w.View(r.now)
+	r.view.OnLeave = r.noteLeaving
 }
 
 // nextOperation takes the operation whose turn it is, or returns nil if none waits. On the way it ends
@@ -101,6 +106,7 @@ func (w *Writer) nextOperation() *Operation {
 		if op == nil || !op.clientLeft() {
 			return op
 		}
+		w.endWaitOfDeparture(op)
 		op.finish(ErrGone)
 	}
 }

@@ -126,6 +126,8 @@ type Writer struct {
 	// departures has the departure that may run now, followed by those of the controller itself that wait for it
 	// (departures.go). Only the first is in the queue.
 	departures []*Operation
+	// requestedDepartures has the requests that wait for those, in the order of their arrival. They stay in the queue.
+	requestedDepartures []*Operation
 	// commits knows how fast the log is.
 	commits commitTimes
 }
