@@ -44,11 +44,15 @@ const Current = "4.4.0"
 // cluster.
 const latestLevel = "4.4-IV2"
 
+// kafka39 is the version with which the tests check the oldest release that YAKt supports.
+const kafka39 = "3.9.1"
+
 // olderBrokers lists further versions whose brokers work with YAKt, and the highest
 // metadata.version of each. Earlier versions lack features that YAKt requires.
 var olderBrokers = []struct{ version, level string }{
 	{"4.0.2", "4.0-IV3"},
 	{"4.3.2", "4.3-IV0"},
+	{kafka39, "3.9-IV0"},
 }
 
 // selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
@@ -56,7 +60,7 @@ var olderBrokers = []struct{ version, level string }{
 var selectors = []string{
 	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES",
 	"YAKT_LIVES", "YAKT_UPSTREAM", "YAKT_BALANCE", "YAKT_HUNT", "YAKT_COMBINED", "YAKT_MISHAP", "YAKT_DISKS",
-	"YAKT_UNATTENDED", "YAKT_CLIENTS",
+	"YAKT_UNATTENDED", "YAKT_CLIENTS", "YAKT_KAFKA39",
 }
 
 // minJava is the oldest version of Java that runs Kafka's brokers.
@@ -210,23 +214,31 @@ type project struct {
 }
 
 type dependency struct {
+	GroupID    string     `xml:"groupId"`
+	ArtifactID string     `xml:"artifactId"`
+	Version    string     `xml:"version"`
+	Exclusions []artifact `xml:"exclusions>exclusion"`
+}
+
+type artifact struct {
 	GroupID    string `xml:"groupId"`
 	ArtifactID string `xml:"artifactId"`
-	Version    string `xml:"version"`
 }
 
 // pom returns a Maven POM that depends on Kafka's server and tools, and on a logger. Only Current
 // has the shell, because Maven's repository lacks that of some other versions.
 func pom(version string) ([]byte, error) {
 	const log4j = "2.24.3"
+	// Kafka 3.9 brings another logger. The JVM might choose that one, and the brokers' logs would be empty.
+	otherLogger := []artifact{{"org.slf4j", "slf4j-reload4j"}}
 	dependencies := []dependency{
-		{"org.apache.kafka", "kafka_2.13", version},
-		{"org.apache.kafka", "kafka-tools", version},
-		{"org.apache.logging.log4j", "log4j-slf4j-impl", log4j},
-		{"org.apache.logging.log4j", "log4j-core", log4j},
+		{"org.apache.kafka", "kafka_2.13", version, otherLogger},
+		{"org.apache.kafka", "kafka-tools", version, otherLogger},
+		{"org.apache.logging.log4j", "log4j-slf4j-impl", log4j, nil},
+		{"org.apache.logging.log4j", "log4j-core", log4j, nil},
 	}
 	if version == Current {
-		dependencies = append(dependencies, dependency{"org.apache.kafka", "kafka-shell", version})
+		dependencies = append(dependencies, dependency{"org.apache.kafka", "kafka-shell", version, nil})
 	}
 	return xml.MarshalIndent(project{
 		ModelVersion: "4.0.0", GroupID: "yakt", ArtifactID: "kafka", Version: version, Packaging: "pom",

@@ -23,7 +23,7 @@ var migrations = []migration{
 	{name: "Kafka40Dynamic", version: "4.0.2", brokers: 3, dynamic: true, checkpoints: true},
 	{name: "Level39", version: "4.0.2", release: "3.9-IV0", brokers: 3},
 	{name: "Level39Dynamic", version: Current, release: "3.9-IV0", brokers: 3, dynamic: true},
-	{name: "Kafka39", version: "3.9.1", brokers: 3},
+	{name: "Kafka39", version: kafka39, brokers: 3},
 	{name: "LargeLog", version: Current, brokers: 1, large: true},
 }
 

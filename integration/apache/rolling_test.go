@@ -27,6 +27,9 @@ var rollingMigrations = []migration{
 	{name: "Dynamic5", version: Current, voters: 5, brokers: 3, certificates: true, dynamic: true},
 	{name: "Secured", version: Current, brokers: 1, secured: true},
 	{name: "Kafka40", version: "4.0.2", brokers: 3},
+	{name: "Kafka39", version: kafka39, brokers: 2, patient: true},
+	{name: "Kafka39Secured", version: kafka39, brokers: 2, patient: true, secured: true},
+	{name: "Kafka39Dynamic", version: kafka39, brokers: 2, patient: true, certificates: true, dynamic: true},
 }
 
 // TestRollingRestartMovesInAndOut replaces one of Apache's controllers after the other, hands back,
