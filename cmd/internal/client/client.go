@@ -11,6 +11,7 @@
 //	view.go           reads a response to DescribeQuorum
 //	quorum.go         the state of the quorum as a value
 //	roles.go          what one controller says about itself
+//	release.go        whether YAKt supports the release of a controller
 //	stops.go          whether each member is safe to stop
 //
 // A BrokerClient is how a controller talks to brokers:
