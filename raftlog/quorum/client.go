@@ -83,7 +83,7 @@ func (q *Quorum) askPeer(ctx context.Context, peer Peer, kind RequestKind, self 
 
 	// Only the handshake tells the cluster id. An approval without one is of no use, so the caller asks again.
 	if err == nil && reply.Outcome == Done && answering.Cluster == "" {
-		err = errors.New("it became part of a quorum during this request, so its cluster id is still unknown here")
+		err = errors.New("the peer joined a quorum during this request, so its cluster id is still unknown; try again")
 	}
 	if err != nil {
 		return peerReply{}, fmt.Errorf("node %v: %w", peer, err)

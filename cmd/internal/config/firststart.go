@@ -84,6 +84,6 @@ func (s *Settings) checkNotMoved() error {
 	if newDir == "" {
 		return nil
 	}
-	return fmt.Errorf("%s has no log, and `yakt migrate` has moved that of %s to %s; "+
-		"correct -d, or join the other controllers with -e and without --standalone", s.DataDir, oldDir, newDir)
+	return fmt.Errorf("%s has no log, and `yakt migrate` has moved the log of %s to %s; "+
+		"correct the data directory (-d), or list the other controllers with -e and remove --standalone", s.DataDir, oldDir, newDir)
 }

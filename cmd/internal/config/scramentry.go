@@ -78,7 +78,7 @@ func parseScramPairs(pairs string) (map[string]string, error) {
 	for pair := range strings.SplitSeq(strings.TrimRight(pairs, ","), ",") {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return nil, errors.New("a part has no equals sign; a password with a comma must be a saltedpassword")
+			return nil, errors.New("the entry has a part that is not KEY=VALUE; give a password that contains a comma as saltedpassword")
 		}
 
 		isQuoted := len(value) > 1 && strings.HasPrefix(value, `"`) && strings.HasSuffix(value, `"`)

@@ -151,7 +151,7 @@ func (d Directory) CheckStart() error {
 // apacheDirError refuses a directory of Apache Kafka, with the advice that fits how far a migration has come there.
 func apacheDirError(dir string) error {
 	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote) {
-		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it; "+
+		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it against a start of Kafka; "+
 			"start this node with --take-over again", dir)
 	}
 

@@ -140,7 +140,8 @@ func (t *Tracker) warnOfSecondProcess(p *process, next *connection) {
 
 	p.fetchTurns++
 	if p.fetchTurns == secondProcessTurns {
-		t.cfg.Logger.Warn("two processes seem to fetch with the id of one broker, so early fencing is off for it", "broker", p.id)
+		t.cfg.Logger.Warn("two processes seem to fetch with the id of one broker, so early fencing is off for it, "+
+			"and a crash is only detected when its session expires", "broker", p.id)
 	}
 }
 

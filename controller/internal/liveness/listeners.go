@@ -111,7 +111,8 @@ func (t *Tracker) discoverListeners(p *process, now time.Time) {
 	}
 	if !p.unreachable && now.Sub(p.discoveryBegan) >= discoveryTimeout {
 		p.unreachable = true
-		t.cfg.Logger.Warn("cannot reach any listener of the broker, so early fencing is off for it",
+		t.cfg.Logger.Warn("cannot reach any listener of the broker, so early fencing is off for it, "+
+			"and a crash is only detected when its session expires",
 			"broker", p.id, "listeners", unreached)
 	}
 }

@@ -239,7 +239,7 @@ func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Cal
 		return Referral{ByClient: !canRelay}
 	}
 
-	r.cfg.Logger.Warn("a client keeps asking for a topic that only a broker creates; closing its connection",
+	r.cfg.Logger.Warn("a client keeps asking for a missing topic, but only brokers auto-create topics; closing its connection",
 		"client", from.Host, "client.id", from.ClientID,
 		"advice", "if this repeats, create the topic or give the client a broker's address")
 	r.delayReconnection(from)

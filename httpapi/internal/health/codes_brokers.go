@@ -68,7 +68,7 @@ var brokerCodes = []codeEntry{
 			clears when the broker registers or the rejections stop.`,
 		action: `| reason | what to do |
 			| --- | --- |
-			| different cluster id | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
+			| different cluster id, or {INCONSISTENT_CLUSTER_ID} in the broker's log | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
 			| Kafka release too old | Upgrade the broker. If the cluster is new and empty, you can instead [create it again](kafka-3.9.md#start-a-new-cluster) with a lower {--metadata-version}. |
 			| duplicate broker id | Stop one of the two processes. After a crash, this clears when the previous session expires. |
 			| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process. Restart the broker, or stop it permanently. |

@@ -173,7 +173,7 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "DISK_FULL", severity: Failure,
-		meaning: `A controller has less than 64 MiB free, and gives up leadership if it can. While active, it rejects users' changes
+		meaning: `Disk full: a controller has less than 64 MiB free, and gives up leadership if it can. While active, it rejects users' changes
 			except topic deletions. Below 4 MiB it rejects all changes, including the fencing of dead brokers. If all controllers are
 			that full, leadership keeps moving and a dead broker may show as unknown.`,
 		action: `Free space or [grow the volume](reference/deployment.md#sizing); the controller resumes automatically.

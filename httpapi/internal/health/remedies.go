@@ -110,17 +110,17 @@ var sentences = []struct {
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, move their data directories " +
 		"elsewhere, and start them with empty directories and -e. Keep the old directories: " +
 		"they may have the only copy of some changes."},
-	{ReplaceDirectory, "An old directory rejoins automatically within a minute if the active controller can verify its log. " +
+	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute if the active controller can verify its log. " +
 		"Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, and start it with " +
-		"an empty one and -e. Never delete the old directory: if topics are missing, it may have the only copy; " +
+		"an empty one and its peers in -e. Never delete the old directory: if topics are missing, it may have the only copy; " +
 		"see docs/recovery.md."},
 	{ListMembers, "Change the configuration of NODES as CONTROLLER_OUTDATED describes, and restart only the changed " +
 		"controllers, with the same data."},
 	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, and start the node " +
 		"with an empty one and -e. Never delete the old directory: it may have the only copy of some changes. " +
 		"To keep these changes instead of the quorum's, see docs/recovery.md."},
-	{Readmit, "If the data directory of NODES is the original, run `yakt quorum readmit ID/HOST:PORT`; " +
-		"upgrade the node first if it runs an older release. If the node is a clone, stop it."},
+	{Readmit, "If the data directory of NODES is the original, end the quarantine with `yakt quorum readmit ID/HOST:PORT`; " +
+		"upgrade the node first if it runs an older release. If the node runs on a cloned disk, stop it."},
 	{CompareLogs, "Do not stop any controller. Run `yakt backup`, and bring back the controllers that are down so that a " +
 		"majority can decide. If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a cloned cluster, or if all controllers have moved, list only the new addresses in each controller's " +
@@ -167,7 +167,7 @@ var sentences = []struct {
 		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
-		"that disk may have all records. Go ahead even though `yakt can-stop` lists the offline partitions. " +
+		"that disk may have all records. Restart it even though `yakt can-stop` lists the offline partitions. " +
 		"Accept an unclean election only if the disk is gone or did not help."},
 	{Start, "Start NODES with the same data, or repair the network if the process is running."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},

@@ -82,7 +82,7 @@ func TestMoveOutAndIn(t *testing.T) {
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &again, io.Discard), "was migrated to "+in.DataDir)
 	mistyped := cmdtest.SettingsIn(again.DataDir)
 	mistyped.Properties["log.dirs"] = apache
-	cmdtest.CheckRefused(t, mistyped.CheckFirstStart(), in.DataDir+"; correct -d")
+	cmdtest.CheckRefused(t, mistyped.CheckFirstStart(), in.DataDir+"; correct the data directory")
 
 	s, err := datadir.OpenStopped(in.DataDir)
 	if err != nil {

@@ -137,7 +137,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 			"Mount the right volume, or replace the controller that has the whole log. If those records are permanently lost, start each "+
 			"waiting node with --accept-loss", f.describeEvidence()))
 	case agreement.Bound:
-		return f.withPeers(fmt.Errorf("this node has agreed that node %d imports the log, and is waiting for that node", own.Vote.Node))
+		return f.withPeers(fmt.Errorf("this node has agreed that node %d imports Apache's metadata log, and is waiting for it; start that node if it is down", own.Vote.Node))
 	case agreement.Agreeing:
 		return ordinaryStep("the controllers are agreeing on one log")
 	}
