@@ -59,6 +59,6 @@ var codeTable = []codeSection{
 		codes:       stopCodes,
 		againstStop: true,
 		intro: `{yakt can-stop} answers *no* or *unknown* for the reasons below. It can also report {NO_QUORUM},
-			{CONTROLLER_NOT_ADMITTED}, {QUORUM_UNKNOWN}, {CONTROLLER_UNKNOWN} and {STALE_ANSWER}.`,
+			{CONTROLLER_NOT_ADMITTED}, {QUORUM_UNKNOWN}, {CONTROLLER_UNKNOWN}, {CERTIFICATE_NOT_LOADED} and {STALE_ANSWER}.`,
 	},
 }

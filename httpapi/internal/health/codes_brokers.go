@@ -60,7 +60,8 @@ var brokerCodes = []codeEntry{
 
 			The check also reports an in-sync replica that cannot lead because it is assigned to a directory that the broker no longer
 			has. Older releases and Apache's controller can leave such assignments. The active controller corrects them once it has heard
-			from all brokers, unless a disk has failed. In that case, restart the broker while the partitions have a leader.`,
+			from all brokers, unless this broker has a failed disk. In that case, restart the broker while the partitions have a
+			leader, so that it reports its directories again.`,
 	},
 	{
 		code: "BROKER_REFUSED", severity: Warning,

@@ -84,7 +84,7 @@ var controllerCodes = []codeEntry{
 		meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
 			[rejoins automatically](quorum.md#return-to-an-older-volume) if the leader can verify that the quorum has all of its
 			changes. If it has not rejoined after a minute, the leader's log says why, for example compaction.`,
-		action: `Start the controller on its original volume, or move the directory away and
+		action: `Start the controller on its original volume, or stop it, move the directory away and
 			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
 			you may need it to [recover the quorum](recovery.md#recover-from-quorum-loss).`,
 	},

@@ -7,7 +7,7 @@ var partitionCodes = []codeEntry{
 		meaning: `Partitions have no leader, so clients cannot read or write them. The replicas with all acknowledged messages are
 			down, and electing another replica could lose messages.`,
 		action: `Start **all** brokers in the remedy, with their data. One may not be enough, because the controller learns whether a
-			shutdown was clean only when the broker registers. Then see [Bring back an offline partition](offline-partitions.md).`,
+			shutdown was clean only when the broker registers. If that does not help, see [Recover an offline partition](offline-partitions.md).`,
 	},
 	{
 		code: "PARTITIONS_BELOW_MIN_ISR", severity: Failure,
@@ -84,7 +84,7 @@ var balancerCodes = []codeEntry{
 		code: "GOALS_REACHED", severity: Note,
 		meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
 		action: `Stop and unregister the broker, or repeat the goal's command with {--undo}. A
-			[policy's drain](reference/policies.md#repairs) cannot be undone, but ends automatically if the broker returns.`,
+			[policy's drain](reference/policies.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
 	},
 	{
 		code: "BROKERS_UNEVEN", severity: Note,

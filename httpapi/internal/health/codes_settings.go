@@ -63,7 +63,7 @@ var settingCodes = []codeEntry{
 	{
 		code: "RULES_WITHOUT_EFFECT", severity: Note,
 		meaning: `Some stored ACLs, quotas or dynamic broker configs never apply, whichever tool created them. Kafka accepts them
-			silently, so a DENY may protect nothing.
+			silently, so a DENY may protect nothing. Quotas and configs are listed only for callers with DescribeConfigs on the cluster.
 
 			| rule | mistake | example | correct form |
 			| --- | --- | --- | --- |

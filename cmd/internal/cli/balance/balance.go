@@ -109,7 +109,7 @@ type Options struct {
 
 // Limits apply to all goals together, and end once the last one is reached.
 type Limits struct {
-	Rate         Rate   `placeholder:"100MiB" help:"Replication throttle per broker, in bytes/s (default: 50MiB)."`
+	Rate         Rate   `placeholder:"100MiB" help:"Replication throttle per receiving broker, in bytes/s (default: 50MiB)."`
 	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"Highest disk usage that a move may cause (default: at most 80)."`
 	AcceptStalls bool   `help:"Also move partitions that will reject acks=all writes during the move."`
 }

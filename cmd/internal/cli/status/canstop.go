@@ -25,7 +25,7 @@ type CanStop struct {
 
 // Help implements kong.HelpProvider.
 func (*CanStop) Help() string {
-	return "The exit code is 0 if the stop is safe, 1 if that is unknown, 2 if it is not safe, and 3 if no controller responds."
+	return "The exit code is 0 if the stop is safe, 1 if that is unknown, 2 if it is not safe, and 3 if the check itself fails."
 }
 
 // Run implements cli.Command.

@@ -42,7 +42,7 @@ type Status struct {
 
 // Help implements kong.HelpProvider.
 func (*Status) Help() string {
-	return "The exit code is 0 if healthy, 1 for a warning, 2 for a failure, and 3 if no controller responds."
+	return "The exit code is 0 if healthy, 1 for a warning, 2 for a failure, and 3 if the check itself fails."
 }
 
 // Run implements cli.Command.
