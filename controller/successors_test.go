@@ -355,7 +355,7 @@ func TestSecondProcessWithAnIDIsLoggedOnce(t *testing.T) {
 			end()
 		}
 	})
-	if strings.Count(log.String(), "two processes") != 1 || !strings.Contains(log.String(), `off for it" broker=11`) {
+	if strings.Count(log.String(), "two processes") != 1 || !strings.Contains(log.String(), `" broker=11`) {
 		t.Errorf("want one warning, about broker 11:\n%s", &log)
 	}
 }

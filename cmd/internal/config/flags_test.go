@@ -41,18 +41,18 @@ func TestInvalidFirstUsersAreRefusedWithoutTheirSecrets(t *testing.T) {
 	}
 	long, salt := strings.Repeat("secret", 6000), strings.Repeat("AAAA", 100_000)
 	for want, entry := range map[string]string{
-		"entry 2: write SCRAM-SHA-512=[": "SCRAM-SHA-512=name=a,password=secret",
-		"a comma must be":                "SCRAM-SHA-512=[name=a,password=x,secret]",
-		"a key is unknown":               "SCRAM-SHA-512=[name=a,password=x,secret=secret]",
-		"the value of salt is not valid": "SCRAM-SHA-512=[name=a,password=secret,salt=secret!]",
-		"iterations is 4095; use 4096":   "SCRAM-SHA-512=[name=a,password=secret,iterations=4095]",
-		"add name=NAME":                  "SCRAM-SHA-512=[password=secret]",
-		"add password=PASSWORD":          "SCRAM-SHA-512=[name=a]",
-		"add salt=SALT":                  "SCRAM-SHA-512=[name=a,saltedpassword=secret==]",
-		"longer than 32767 bytes":        "SCRAM-SHA-512=[name=" + long + ",password=secret]",
-		"remove one of them":             "SCRAM-SHA-512=[name=first,password=secret]",
-		"users line 2: a part has no":    "@" + file,
-		"too many users; add some later": "SCRAM-SHA-512=[name=a,password=secret,salt=" + salt + "]",
+		"entry 2: write SCRAM-SHA-512=[":     "SCRAM-SHA-512=name=a,password=secret",
+		"a comma as saltedpassword":          "SCRAM-SHA-512=[name=a,password=x,secret]",
+		"a key is unknown":                   "SCRAM-SHA-512=[name=a,password=x,secret=secret]",
+		"the value of salt is not valid":     "SCRAM-SHA-512=[name=a,password=secret,salt=secret!]",
+		"iterations is 4095; use 4096":       "SCRAM-SHA-512=[name=a,password=secret,iterations=4095]",
+		"add name=NAME":                      "SCRAM-SHA-512=[password=secret]",
+		"add password=PASSWORD":              "SCRAM-SHA-512=[name=a]",
+		"add salt=SALT":                      "SCRAM-SHA-512=[name=a,saltedpassword=secret==]",
+		"longer than 32767 bytes":            "SCRAM-SHA-512=[name=" + long + ",password=secret]",
+		"remove one of them":                 "SCRAM-SHA-512=[name=first,password=secret]",
+		"users line 2: the entry has a part": "@" + file,
+		"too many users; add some later":     "SCRAM-SHA-512=[name=a,password=secret,salt=" + salt + "]",
 	} {
 		_, err := cmdtest.ParseSettings(t, "", "--add-scram", "SCRAM-SHA-512=[name=first,password=secret]",
 			"--add-scram", entry)
