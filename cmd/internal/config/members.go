@@ -144,6 +144,15 @@ func (s *Settings) NamedVoters() int {
 	return max(len(s.Voters), len(s.Peers))
 }
 
+// StaticVoters returns the number of entries in controller.quorum.voters, or 0 if that setting has no effect.
+// Unlike Voters, it also counts a list that has only this node.
+func (s *Settings) StaticVoters() int {
+	if s.inputs.peersFlag != nil {
+		return 0
+	}
+	return len(s.inputs.listedVoters)
+}
+
 // HowToList returns the advice on where to add the address of a controller to these settings, and in which form.
 func (s *Settings) HowToList(node int32, addr string) string {
 	place, separator := s.ControllerListOrigin()

@@ -91,7 +91,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Directory:      n.log.DirectoryID().String(),
 		BrokersAhead:   n.controller.BrokersAhead(),
 		NamedVoters:    n.settings.NamedVoters(),
-		StaticVoters:   len(n.settings.Voters),
+		StaticVoters:   n.settings.StaticVoters(),
 		FreeBytes:      log.FreeBytes,
 		EndOffset:      log.EndOffset,
 		DiskFull:       n.log.Full(),
