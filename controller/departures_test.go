@@ -192,3 +192,19 @@ func TestShutdownDoesNotOvertakeAFencingThatALostBatchHasCalledOff(t *testing.T)
 		s.wantLastToLead(first, last)
 	})
 }
+
+func TestShutdownDoesNotWaitForABrokerWithoutAProcess(t *testing.T) {
+	inSite(t, stepsOfOne, func(s *site) {
+		running := s.startFollower(11, "")
+		if _, err := s.c.RegisterManually(s.t.Context(), access.Caller{Internal: true}, manualBroker(200, 1)); err != nil {
+			t.Fatal(err)
+		}
+		s.failOver() // The new term begins a session for each unfenced broker.
+		s.run(2*testSession, running)
+
+		running.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+		if b, _ := s.c.Image().Broker(running.id); !b.Fenced {
+			t.Error("a broker that leads nothing has not been allowed to stop")
+		}
+	})
+}

@@ -92,7 +92,7 @@ func (t *Tracker) anyFencingOwed(head *image.Image, now time.Time) bool {
 	for b := range head.Brokers() {
 		s := t.sessionOf(b.ID, b.Epoch)
 		sessionOver := s.begun() && !t.sessionValid(s, now) && s.unanswered == 0
-		if b.Fenced || !sessionOver {
+		if b.Fenced || b.Manual() || !sessionOver { // A broker without a process is never fenced for its silence.
 			continue
 		}
 		if queued := t.brokers[b.ID].expiry; queued == nil || queued.recordsLost() {
