@@ -27,7 +27,11 @@ func (s *shadow) updateVoters(q *client.Quorum) {
 	if s.problem != nil || q.Leader != s.leader.Leader || q.Epoch != s.leader.Epoch {
 		return
 	}
+	// An active controller that has been removed is the only one to ask until it resigns.
 	voters := map[int32]string{}
+	if addr, known := s.voters[q.Leader]; known {
+		voters[q.Leader] = addr
+	}
 	for _, voter := range q.Voters() {
 		known := s.voters[voter.ID]
 		if slices.ContainsFunc(voter.Endpoints, func(e string) bool { return strings.HasSuffix(e, "://"+known) }) {
