@@ -23,6 +23,8 @@ const (
 	isrClients = 8
 	// fencingPollInterval is the time between two looks at the progress of the fencing.
 	fencingPollInterval = 10 * time.Millisecond
+	// idleCPU is above what three idle controllers use in a second, and far below what any work on 80,000 topics does.
+	idleCPU = 250 * time.Millisecond
 	// firstFencedTopic has a partition with each of the dead brokers as its leader. A fencing goes by the names of the
 	// topics, so its first step changes this one.
 	firstFencedTopic = "a"
@@ -137,7 +139,7 @@ func (c *cluster) awaitIdle(b *testing.B) {
 	harness.Eventually(b, 5*time.Minute, "idle controllers", func() error {
 		before := c.cpuTime(b)
 		harness.Pause(b.Context(), time.Second)
-		if used := c.cpuTime(b) - before; used > 60*time.Millisecond {
+		if used := c.cpuTime(b) - before; used > idleCPU {
 			return fmt.Errorf("they have used %v in a second", used)
 		}
 		return nil
