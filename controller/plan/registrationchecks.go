@@ -193,12 +193,27 @@ func checkListeners(node string, listeners []records.Endpoint) *Refusal {
 	return nil
 }
 
-// checkFeatures refuses a broker that does not support the cluster's finalized features (KIP-584).
+// checkFeatures refuses a broker that cannot work in this cluster. Except for Confluent Server, the feature levels decide
+// that, as in Apache Kafka, and the broker's release only explains the refusal.
 func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	if refusal := v.checkBrokerRelease(req); refusal != nil {
-		return refusal
+	var features []records.FeatureRange
+	for _, f := range req.Features {
+		features = append(features, records.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
+	release := records.ReleaseOf(features)
 
+	refusal := v.checkFeatureLevels(req)
+	if refusal == nil && !release.ConfluentServer {
+		return nil
+	}
+	if named := v.checkBrokerRelease(req.BrokerID, release); named != nil {
+		return named
+	}
+	return refusal
+}
+
+// checkFeatureLevels refuses a broker that does not support the cluster's finalized features (KIP-584).
+func (v *View) checkFeatureLevels(req *kmsg.BrokerRegistrationRequest) *Refusal {
 	reported := make(map[string]bool, len(req.Features))
 	for _, feature := range req.Features {
 		refusal := v.checkBrokerSupports(req.BrokerID, feature.Name,
@@ -235,26 +250,19 @@ func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
 	return nil
 }
 
-// checkBrokerRelease refuses a broker whose release does not fit the cluster, and names that release. The checks of the
-// single features would refuse the broker too, but could only name levels.
-func (v *View) checkBrokerRelease(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	var features []records.FeatureRange
-	for _, f := range req.Features {
-		features = append(features, records.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
-	}
-	release := records.ReleaseOf(features)
-
+// checkBrokerRelease refuses a broker whose release does not fit the cluster, and names that release.
+func (v *View) checkBrokerRelease(broker int32, release records.Release) *Refusal {
 	// A shadow plans with the log of Apache's controllers, where kraft.version may be 0 and older brokers work.
 	needsKafka39 := v.featureLevel(records.FeatureKRaftVersion) > 0
 	switch {
 	case release.Unsupported() && needsKafka39:
 		return refuse(kerr.UnsupportedVersion,
-			"Broker %d runs %v, which YAKt does not support; use Apache Kafka 3.9 or later.", req.BrokerID, release)
+			"Broker %d runs %v, which YAKt does not support; use Apache Kafka 3.9 or later.", broker, release)
 	case !release.Unsupported() && release.Highest.Known() && release.Highest < v.level():
 		return refuse(kerr.UnsupportedVersion,
 			"Broker %d runs %v, which is too old for the cluster's metadata.version %v; upgrade the broker. "+
 				"If the cluster is new and empty, create it again with --metadata-version %v instead.",
-			req.BrokerID, release, v.level(), release.Highest)
+			broker, release, v.level(), release.Highest)
 	}
 	return nil
 }
