@@ -1,22 +1,6 @@
-// Package apache tests the built yakt binary with the unmodified brokers and tools of Apache Kafka.
-//
-//	kafka.go       downloads Kafka's jars through Maven, once per version
-//	java.go        starts a JVM for one tool or one server
-//	archive.go     lets JVMs start faster
-//	toolbox.go     runs many tools in one JVM
-//	broker.go      formats, starts, watches and stops a broker
-//	controller.go  starts Apache's own controller, for comparisons
-//	controllers.go starts three controllers of YAKt or Apache, for benchmarks
-//
-// Every test that starts a JVM belongs to the long suites (YAKT_LONG=1).
-//
-// The tests need Java 17, and mvn for the download. Those of librdkafka and /openapi.json need
-// python3 with venv and pip. A test that lacks something is skipped with a message. With
-// YAKT_REQUIRE_APACHE=1 it fails instead.
-//
-// Kafka and librdkafka stay in the directory YAKT_KAFKA_CACHE, by default in the user's cache
-// directory. pip installs librdkafka and schemathesis there, into virtual environments.
 package apache
+
+// This file downloads Kafka's jars through Maven, once per version.
 
 import (
 	"context"

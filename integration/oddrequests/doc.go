@@ -1,6 +1,6 @@
 // Package oddrequests checks that no request harms more than itself. Its tests send the built program
 // each request in each version that it serves, directly and inside an Envelope, with odd values in each
-// field. docs/internals/simulation.md explains how to run them.
+// field. Some cases also get damaged bytes, or an odd client id or principal.
 //
 //	oddrequests_test.go  the flags and the tests
 //	rounds_test.go       a series of odd requests to one controller
@@ -11,4 +11,30 @@
 //	cluster_test.go      a controller with brokers and topics
 //	checks_test.go       what counts as a finding
 //	panics_test.go       a build with a deliberate panic, which must fail only its requests
+//
+// # Rounds
+//
+// A round sends 2,000 cases to a new controller, restarts it, and repeats a quarter of them. Every second round has an
+// authorizer.
+//
+//	YAKT_LONG=1 go test -v -timeout 0 ./integration/oddrequests -run TestOddRequests -seed 7 -duration 20m
+//	go test ./integration/oddrequests -run TestOddRequests -seed 7 -round 3               # repeat a finding
+//	go test ./integration/oddrequests -run TestOddRequests -duration 1m -commit COMMIT    # or -program FILE
+//
+// Without flags, the test sends a few hundred cases. CI runs rounds for 30 seconds, and checks that they still crash an
+// earlier release with a known bug.
+//
+// A round fails, and prints the command that repeats it, if:
+//
+//   - the process ends, catches a panic or logs an ERROR;
+//   - a response is malformed, or a request that the protocol allows gets none;
+//   - the controller no longer commits a change, serves its HTTP pages or starts again;
+//   - with YAKT_LONG=1, Kafka's own code cannot replay and apply the log of the round.
+//
+// # Limits
+//
+// The test uses one controller and one connection without TLS or SASL, so DescribeDelegationToken is always refused. It never
+// changes a listener's port, because the controller would connect to it. It allows the ERROR about a broker whose metadata log
+// is ahead, which a Fetch with an odd offset rightly causes. The replay omits broker configs, because the forwarding broker
+// validates them.
 package oddrequests

@@ -1,7 +1,7 @@
 package migrate
 
 // This file writes a backup: a tar archive with a metadata log in the layout of Apache Kafka. unpack.go reads it.
-// The archive has these files, in this order (docs/internals/formats.md):
+// The archive has these files, in this order:
 //
 //	backup.json                        the type Backup
 //	meta.properties                    the cluster id

@@ -1,7 +1,8 @@
 package history
 
 // This file decodes who has sent the records of a batch. The active controller notes that beside the batch, in the
-// raft entry, as a JSON list in the order of the records. docs/internals/formats.md describes it.
+// raft entry, as a JSON list in the order of the records. The type author has the fields that the
+// history reads. One more field, "begin", has the offset at which a transaction begins.
 
 import (
 	"bytes"
@@ -41,6 +42,7 @@ type author struct {
 	// Logs describes the logs on which elections rest, by the index of their records among those of this author.
 	Logs map[int]string `json:"logs"`
 	// Compared has a character for each of the first records: y if its election has compared all logs, and n if not.
+	// A record that is no unclean election has a hyphen.
 	Compared string `json:"compared"`
 }
 

@@ -11,6 +11,9 @@ package history
 //
 // The origin and the effect each begin with a flag that they repeat those of the row before. Then only the topic
 // follows. A fullFrame, which earlier releases use, has no such flags and lacks a few fields.
+//
+// Numbers are signed varints. A text is its length and its bytes, or -1 to repeat the previous row's text. In a rowsFrame,
+// a partition stores only the lists that have changed.
 
 import (
 	"cmp"

@@ -1,6 +1,6 @@
 package history
 
-// This file has the frames that files and transfers between nodes consist of. docs/internals/formats.md describes them too.
+// This file has the frames that files and transfers between nodes consist of. One file may have both rowsFrames and fullFrames.
 // Their bytes are a stored format, which earlier and later releases read.
 
 import (
@@ -78,11 +78,13 @@ const (
 	// filterFrame follows the rows of a finished segment, and has a Bloom filter of what they mention.
 	filterFrame frameKind = 'F'
 	// summaryFrame may follow the filter, and has a copy of the rows that a query without a topic sees.
+	// It exists only if these rows take at most an eighth of the file.
 	summaryFrame frameKind = 'S'
 	// endFrame comes last in a finished segment. Its payload is the size of the frames of filter and summary.
 	endFrame frameKind = 'Z'
 
 	// thinnedBit is set in the stored kind of a frame whose span is thinned. It turns the letter into lower case.
+	// A file with such frames is written as .thinned, and then renamed.
 	thinnedBit = 'a' - 'A'
 )
 

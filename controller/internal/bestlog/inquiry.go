@@ -120,7 +120,7 @@ func (e *Evidence) AnswerOf(b *image.Broker, partitionEpoch int32) *Answer {
 // Marks says for each record of an operation, up to its last election without a clean claim, whether all logs were compared.
 type Marks []byte
 
-// The marks are a stored format; docs/internals/formats.md describes them.
+// The marks are a stored format; cmd/internal/history/authors.go reads them.
 const (
 	markOther    = '-'
 	markComplete = 'y'

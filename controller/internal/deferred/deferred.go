@@ -6,7 +6,7 @@
 //
 // The assignments are therefore stored apart from their partitions, beside the balancer's goals: as configs of a broker
 // that does not exist. Brokers, Apache's controller and older releases keep such configs, and ignore them. Every broker
-// copies all of them at each change, so one config, a page, holds hundreds of assignments. docs/internals/formats.md has its form.
+// copies all of them at each change, so one config, a page, holds hundreds of assignments. format.go has its form.
 package deferred
 
 import (

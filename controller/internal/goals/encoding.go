@@ -1,7 +1,7 @@
 package goals
 
 // This file converts between a State and the configs of the broker BrokerID. Keys and values are a stored format,
-// which other releases read too; docs/internals/formats.md describes them. A release skips what it does not understand.
+// which other releases read too; format.go describes them. A release skips what it does not understand.
 
 import (
 	"fmt"

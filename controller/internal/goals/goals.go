@@ -2,7 +2,7 @@
 // which moves and throttles are the balancer's own.
 //
 // The state is a set of configs of a broker that does not exist. Every broker and Apache's
-// controller can read such records, and ignore them. docs/internals/formats.md lists the keys. Package deferred uses the same broker.
+// controller can read such records, and ignore them. format.go lists the keys. Package deferred uses the same broker.
 //
 //	goals.go     the state, and what follows from it
 //	encoding.go  reads the state from the configs, and writes it as records

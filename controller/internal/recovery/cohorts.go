@@ -2,7 +2,7 @@ package recovery
 
 // This file stores when each wait began, as configs of a broker that does not exist. Otherwise each new active controller
 // would begin anew, and controllers that keep failing would keep a partition offline for ever. For the same reason
-// each last call lists its outage once more. Keys and values are a stored format; docs/internals/formats.md describes them.
+// each last call lists its outage once more. Keys and values are a stored format; format.go describes them.
 
 import (
 	"fmt"

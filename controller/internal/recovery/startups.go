@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// startingKey is the config that lists the brokers, as docs/internals/formats.md describes. Older releases ignore it.
+	// startingKey is the config that lists the brokers, as format.go describes. Older releases ignore it.
 	startingKey = goals.RecoveryPrefix + "starting"
 	// maxStoredStartups limits the list. Each broker takes up to 45 bytes, and the value of a config must not exceed 32,767.
 	maxStoredStartups = 700

@@ -61,6 +61,22 @@
 //     and findings do not fail the test
 //   - -keep DIR: where the logs of findings go
 //
+// # Faults
+//
+// A node must keep working under the faults with a star.
+//
+//   - the disk: hung-disk, crawling-disk (3 s a sync), slow-disk* (120 ms), read-only-disk, full-disk, low-disk (32 MiB free)
+//   - the process: frozen-process, stalled-log*, clock-ahead* and clock-behind* (an hour), release-COMMIT* for two earlier
+//     releases
+//   - links between controllers: calls-out-dropped, calls-in-dropped, new-calls-out-dropped, new-calls-in-dropped,
+//     large-packets-dropped, slow-link, network-down-for-all
+//   - the proxy: proxy-hangs-up-in-turn and proxy-hangs-up-at-random, on half of the new connections from controllers
+//   - names: dns-refused*, dns-silent*, dns-down-for-all*, new-ip*, dns-stale (a new IP address that the others do not get)
+//   - credentials: password-sent-wrong, password-expected-wrong
+//   - volumes: copy-with-list* and copy-without-list* of controllers, a staging-cluster* of three clones, an old-volume*
+//   - only as the second fault of a round: killed-process, restart*, a power-cut* after which all controllers start at once,
+//     a blackout of all servers, broker-killed, broker-frozen
+//
 // # Operations
 //
 // In a pass, each operation comes before a fault, which hits in its middle or after it. Each operation also runs during a

@@ -1,0 +1,51 @@
+package goals
+
+// This file describes the stored format of the goals, which other releases read too. encoding.go reads and writes it.
+//
+// Each key begins with "yakt.balance.". Numbers are decimal, and the parts of a value are separated by a space.
+//
+// The goals:
+//
+//   - drain.BROKER, demote.BROKER, even: "true". The key "even" is a rebalance. A drain that a policy has set is "repair".
+//   - even.in: a rebalance of some topics. The first part has the patterns to include, and the second the patterns to leave
+//     alone. Each part is a list with commas, and may be empty.
+//   - return.BROKER: "true" after a demotion is undone, until the broker has its leaders back.
+//   - factor.TOPICID: the new replication factor.
+//   - relieve.BROKER: disk balancing. The parts are the bytes of replicas that may stay in a log directory; the required sum
+//     of those bytes and the free space afterwards; the directory's path, in Go's quotes; then, optionally, the bytes that it
+//     was to move and the brokers that were to get them.
+//   - relieved.BROKER: the same value after disk balancing has ended, until the disk is clearly below the threshold.
+//
+// The settings of the goals, which are deleted with the last goal at the latest:
+//
+//   - confirmed: the leader epoch in which an operator has asked for the goals. They are paused without it, and after a
+//     continuation (a migration, recovery or restore) with a later epoch.
+//   - rate: bytes a second.
+//   - fill: the disk limit in percent.
+//   - stalls: "true" if partitions may move although they take no writes meanwhile.
+//   - planned: the preview that an operator has agreed to: its moves, its bytes, whether it had sizes, and its offset.
+//
+// The moves:
+//
+//   - move.TOPICID.PARTITION: the broker that gets a replica; the one that loses it, or -1; "true" if the balancer has added
+//     the replica to the topic's throttled ones; then the list of replicas after the second step, if the move has one.
+//   - policy.origin.TOPICID.PARTITION: the same two brokers; "true" if a policy has asked for the move; then the same three
+//     parts for a move that this one interrupts, if any.
+//   - throttle: the follower.replication.throttled.rate that the balancer has set for all brokers; the one before it, if
+//     any. It is deleted with the last move.
+//
+// An origin is not a policy. It has the prefix "policy." because older releases ignore unknown keys there. They neither write
+// nor delete an origin, so it applies only to a move between its two brokers. A move without an origin belongs to a policy if
+// its source broker has a repair or disk balancing goal.
+//
+// The policies:
+//
+//   - policy.NAME: a policy, in milliseconds, percent, bytes a second or as a count.
+//   - policy.hold.until: the end of a maintenance window, in milliseconds since 1970.
+//   - policy.protect.PATTERN, policy.exempt.PATTERN: "true".
+//   - policy.confirmed: like "confirmed", for the policies that move replicas.
+//   - policy.confirmed.exempting: takes the place of policy.confirmed while there are exemptions, so that a release without
+//     exemptions finds the policies paused.
+//
+// A controller whose release knows goals registers the feature yakt.balance. Its level is 2 if the release knows even.in,
+// return and moves in two steps, 3 if it knows policies, and 4 if it knows exemptions.
