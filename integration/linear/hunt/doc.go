@@ -61,6 +61,16 @@
 //     and findings do not fail the test
 //   - -keep DIR: where the logs of findings go
 //
+// # Clusters
+//
+// The flag -cluster selects setups by these words:
+//
+//   - security: plain; tls, with client certificates; sasl, with PLAIN and no TLS
+//   - addressing: names; addresses (IP addresses); aliases, where a node advertises its full name and the lists have its
+//     short name
+//   - discovery: voters (a list of voters); bootstrap (bootstrap servers); join, with -e; add, with --wait and yakt quorum add
+//   - route: direct; proxy, with a TCP proxy in front of each controller
+//
 // # Faults
 //
 // A node must keep working under the faults with a star.

@@ -110,7 +110,7 @@ func selectLayouts(filter string) ([]layout, error) {
 	for word := range strings.SplitSeq(filter, ",") {
 		i := slices.IndexFunc(all, func(l layout) bool { return slices.Contains(l.words(), word) })
 		if i < 0 {
-			return nil, fmt.Errorf("no cluster is set up with %q; docs/internals/simulation.md lists the choices", word)
+			return nil, fmt.Errorf("no cluster is set up with %q; `go doc ./integration/linear/hunt` lists the choices", word)
 		}
 		choice := slices.Index(all[i].words(), word)
 		allowed[choice] = append(allowed[choice], word)
