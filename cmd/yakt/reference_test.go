@@ -16,67 +16,78 @@ var rewrite = flag.Bool("rewrite", false, "write docs/reference/commands.md")
 
 const commandsIntro = `# Commands
 
-This page is generated from the program; 'yakt COMMAND --help' says the same. A command exits with 0
-on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
-and otherwise with 1. Some, such as 'status', have codes of their own, which their sections give.
-'yakt help COMMAND' is the same as 'yakt COMMAND --help', and 'yakt version' or 'yakt --version' prints the version.
+This page lists all commands with their arguments and flags, and is generated from the program. 'yakt COMMAND --help' or
+'yakt help COMMAND' explains each flag and gives its default. 'yakt version' or 'yakt --version' prints the version.
 
-Commands that talk to a cluster share these flags, and most commands have '--json'. See also
+A command exits with 0 on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
+and otherwise with 1. 'status', 'why' and 'can-stop' have [their own exit codes](status.md#exit-codes). The help of 'elect',
+'goals', 'drain', 'rebalance', 'replicas' and 'demote' says when they exit with 1.
+
+Commands that talk to a cluster share the flags below, and most commands have '--json'. See also
 [How a command finds its server](configuration.md#how-a-command-finds-its-server).
 
 | flag | meaning |
 | --- | --- |
 `
 
+// commandsWithSettings describes the arguments of the commands whose flags are on the page of settings.
+var commandsWithSettings = map[string]string{
+	"server": "[Settings](settings.md) lists its flags.",
+	"config": "It takes a properties file, as in `yakt config controller.properties`,\nand the server's [flags](settings.md).",
+	"probe":  "It takes the node's [settings](settings.md), and `--live` to ask `/livez`.",
+}
+
 func TestReferencePageIsTheHelp(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(strings.ReplaceAll(commandsIntro, "'", "`"))
+
 	leaves := newParser().Model.Leaves(true)
-	shared := map[string]bool{}
-	ofDrain := map[string]bool{} // the page lists these only once
 	status := leaves[slices.IndexFunc(leaves, func(c *kong.Node) bool { return c.Path() == "quorum status" })]
+	shared := map[string]bool{}
 	for _, f := range status.Flags {
 		harness.WriteRow(&page, "`"+f.String()+"`", f.Help)
 		shared[f.Name+f.Help] = true
 	}
+
 	for _, c := range leaves {
 		fmt.Fprintf(&page, "\n## yakt %s\n\n%s", c.Path(), c.Help)
-		if c.Name == "server" {
-			page.WriteString(" [Settings](settings.md) lists its flags.\n")
+		if text, found := commandsWithSettings[c.Path()]; found {
+			fmt.Fprintf(&page, " %s\n", text)
 			continue
 		}
-		if c.Name == "config" {
-			page.WriteString(" It takes a properties file, as in `yakt config controller.properties`,\n" +
-				"and the server's [flags](settings.md).\n")
-			continue
-		}
-		if c.Name == "probe" {
-			page.WriteString(" It takes the node's [settings](settings.md), and `--live` to ask `/livez`.\n")
-			continue
-		}
-		if i := strings.Index(c.Detail, "The exit code"); i >= 0 {
-			page.WriteString(" " + c.Detail[i:])
-		}
-		likeDrain := slices.Contains([]string{"rebalance", "replicas", "demote"}, c.Name)
-		if likeDrain {
-			page.WriteString(" It also takes the flags of [`yakt drain`](#yakt-drain), apart from `--partial`.")
-		}
-		var rows strings.Builder
-		for _, arg := range c.Positional {
-			harness.WriteRow(&rows, "`"+arg.Summary()+"`", arg.Help)
-		}
-		for _, f := range c.Flags {
-			if shared[f.Name+f.Help] || likeDrain && ofDrain[f.Name+f.Help] {
-				continue
-			}
-			harness.WriteRow(&rows, "`"+f.String()+"`", f.Help)
-			if c.Name == "drain" {
-				ofDrain[f.Name+f.Help] = true
-			}
-		}
-		if page.WriteString("\n"); rows.Len() > 0 {
-			page.WriteString("\n| argument or flag | meaning |\n| --- | --- |\n" + rows.String())
+
+		page.WriteString("\n")
+		ownFlags := slices.DeleteFunc(slices.Clone(c.Flags), func(f *kong.Flag) bool { return shared[f.Name+f.Help] })
+		if len(c.Positional)+len(ownFlags) > 0 {
+			fmt.Fprintf(&page, "\n%s\n", synopsis(c, ownFlags))
 		}
 	}
 	harness.CheckGenerated(t, "../../docs/reference/commands.md", page.String(), *rewrite)
+}
+
+// synopsis returns a command with its arguments and the given flags, as an indented code block.
+func synopsis(c *kong.Node, flags []*kong.Flag) string {
+	var parts []string
+	for _, arg := range c.Positional {
+		parts = append(parts, arg.Summary())
+	}
+	for _, f := range flags {
+		part := strings.Replace(f.String(), ", --", "|--", 1) // A short form comes first, as in "-n, --limit=N".
+		if !f.Required {
+			part = "[" + part + "]"
+		}
+		parts = append(parts, part)
+	}
+
+	const width = 100
+	var block string
+	line := "    yakt " + c.Path()
+	for _, part := range parts {
+		if len(line)+len(part) >= width {
+			block += line + "\n"
+			line = "       "
+		}
+		line += " " + part
+	}
+	return block + line
 }
