@@ -73,7 +73,7 @@ func alertTable(t *testing.T) string {
 	must(t, yaml.Unmarshal(text, &file))
 
 	var table strings.Builder
-	harness.WriteRow(&table, "alert", "group", "severity", "for", "meaning and action")
+	harness.WriteRow(&table, "alert", "group", "severity", "for", "meaning")
 	harness.WriteRow(&table, "---", "---", "---", "---", "---")
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
@@ -84,11 +84,23 @@ func alertTable(t *testing.T) string {
 			if notes["summary"] == "" || notes["description"] == "" || notes["runbook"] == "" {
 				t.Errorf("%s needs a summary, a description and a runbook", rule.Alert)
 			}
-			meaning := placeholder.ReplaceAllString(notes["summary"]+". "+notes["description"], "*$1*")
+			meaning := placeholder.ReplaceAllString(notes["summary"]+". "+advice(notes), "*$1*")
 			harness.WriteRow(&table, "`"+rule.Alert+"`", group.Name, rule.Labels["severity"], rule.For, meaning)
 		}
 	}
 	return table.String()
+}
+
+// advice returns a link to an alert's runbook, or the alert's description if its runbook is this table.
+func advice(annotations map[string]string) string {
+	runbook := annotations["runbook"]
+	if strings.HasPrefix(runbook, "docs/reference/metrics.md") {
+		return annotations["description"]
+	}
+	if strings.Contains(runbook, "{{") { // The anchor depends on a label.
+		runbook, _, _ = strings.Cut(runbook, "#")
+	}
+	return "[Runbook](../" + strings.TrimPrefix(runbook, "docs/") + ")"
 }
 
 // metricTable reads the source code, because no single node exports all metrics.
