@@ -24,6 +24,7 @@ func (s *Server) classicReads() []route {
 		method:        "GET",
 		pattern:       "/get_metadata",
 		summary:       "Read all metadata",
+		description:   "`controllers` includes former controllers until they are unregistered.",
 		needsDescribe: true,
 		read:          s.getMetadata,
 		responses:     jsonOf[metadataJSON](),
@@ -61,6 +62,7 @@ func (s *Server) classicReads() []route {
 		method:        "GET",
 		pattern:       "/get_producer_ids",
 		summary:       "Read the blocks of producer ids",
+		description:   "A node may list fewer `blocks` after a restart, but `nextProducerId` is always correct.",
 		needsDescribe: true,
 		read:          s.getProducerIDs,
 		responses:     jsonOf[allProducerIDsJSON](),
@@ -68,40 +70,44 @@ func (s *Server) classicReads() []route {
 		method:        "GET",
 		pattern:       "/broker_mgmt/{timestamp}",
 		summary:       "Read the metadata records after a time",
+		description:   changesDescription,
 		parameters:    changesParameters(),
 		needsDescribe: true,
 		read:          s.brokerMgmt,
 		responses:     jsonOf[brokerChangesJSON](),
 	}, {
-		method:     "GET",
-		pattern:    "/client_mgmt/{timestamp}",
-		summary:    "Read the records for clients after a time",
-		parameters: changesParameters(),
-		read:       s.clientMgmt,
-		responses:  jsonOf[clientChangesJSON](),
+		method:      "GET",
+		pattern:     "/client_mgmt/{timestamp}",
+		summary:     "Read the records for clients after a time",
+		description: "It covers only topics, partitions and unfenced brokers. " + changesDescription,
+		parameters:  changesParameters(),
+		read:        s.clientMgmt,
+		responses:   jsonOf[clientChangesJSON](),
 	}}
 }
 
 // classicChanges returns the six routes that change metadata. The controller checks their permissions.
 func (s *Server) classicChanges() []route {
 	return []route{{
-		method:      "POST",
-		pattern:     "/register_broker",
-		summary:     "Register a broker that has no process",
-		description: envelopeDescription("RegisterBrokerRecord"),
-		change:      changeOrEnvelopeBy(s.registerBroker, s.registerBrokerByRecord, "internalUUID", "epoch"),
+		method:  "POST",
+		pattern: "/register_broker",
+		summary: "Register a broker that has no process",
+		description: "It is safe to repeat. A real broker with the same id replaces this dummy broker. " +
+			envelopeDescription("RegisterBrokerRecord"),
+		change: changeOrEnvelopeBy(s.registerBroker, s.registerBrokerByRecord, "internalUUID", "epoch"),
 	}, {
-		method:     "PUT",
-		pattern:    "/delete_broker/{broker_id}",
-		summary:    "Unregister a broker",
-		parameters: brokerIDParameters(),
+		method:      "PUT",
+		pattern:     "/delete_broker/{broker_id}",
+		summary:     "Unregister a broker",
+		description: "It removes even a running broker or a partition's only replica. Prefer `DELETE /v1/brokers/{id}`.",
+		parameters:  brokerIDParameters(),
 		change: changeOrEnvelopeBy(s.deleteBroker, s.deleteBroker,
 			"internalUUID", "brokerId", "brokerHost", "brokerPort", "securityProtocol", "brokerStatus", "rackId", "epoch"),
 	}, {
 		method:      "PUT",
 		pattern:     "/broker_registration_change",
 		summary:     "Change the registration of a broker",
-		description: envelopeDescription("RegistrationChangeBrokerRecord"),
+		description: "It elects leaders as needed. " + envelopeDescription("RegistrationChangeBrokerRecord"),
 		change:      changeOrEnvelopeBy(s.changeRegistration, s.changeRegistrationByRecord, "internalUUID", "rackId", "epoch"),
 	}, {
 		method:      "POST",
@@ -133,6 +139,12 @@ func brokerIDParameters() []param {
 	return []param{{name: "broker_id", description: "The id of the broker.", schema: brokerIDSchema()}}
 }
 
+// changesDescription has what clients of /broker_mgmt and /client_mgmt must know.
+const changesDescription = "Start with 0, and then pass each response's `timestamp`. The records omit default values, secrets and " +
+	"the balancer's state. `full` contains all metadata if the time is 0, is older than the log, or is ambiguous because a " +
+	"controller's clock was set back. A node detects a clock change only while its log has those records, so restart from 0 " +
+	"if a clock was set back during a long pause of your client."
+
 // changesParameters describes the parameters of /broker_mgmt and /client_mgmt.
 func changesParameters() []param {
 	milliseconds := integerIn(0, math.MaxInt64)
@@ -151,7 +163,7 @@ func changesParameters() []param {
 		schema: schema{AnyOf: []schema{milliseconds, timeFrom1970, originalTime}},
 	}, {
 		name:        "limit",
-		description: "About how many changes to return.",
+		description: "About how many changes to return. The default is the maximum.",
 		schema:      integerIn(1, controller.MaxChanges),
 	}}
 }

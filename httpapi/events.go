@@ -35,10 +35,15 @@ func (s *Server) eventRoutes() []route {
 		method:  "GET",
 		pattern: "/v1/events",
 		summary: "Read or follow the history of changes",
-		description: "By default a page has the newest events. With `after` or `since`, it has the oldest events from that " +
-			"point. With `Accept: " + eventStreamType + "`, each event is a server-sent message without a name, and the stream " +
-			"starts now unless `Last-Event-ID`, `after` or `since` say otherwise. A message named `end` has the " +
-			"problem that ends it. Callers see what their ACLs allow; authors need Describe on the cluster.",
+		description: "A page lists events oldest first, and a `limit` above 1,000 gets 400. By default you get the newest page; " +
+			"pass `previous` as `before` to go back. With `after` or `since`, the page starts at that point; pass `next` as " +
+			"`after` while `more` is true. A `gap` event marks missing events and passes all filters. ISR and leader changes " +
+			"before `thinned` may have been dropped without a `gap`.\n\n" +
+			"With `Accept: " + eventStreamType + "`, each event is a server-sent message without a name. The stream starts now, " +
+			"or at `Last-Event-ID`, `after` or `since`. You can resume at any node; a lagging node returns 409. After a restore, " +
+			"the stream resumes with `cluster.continued`. A final message named `end` has the problem that ends the stream, " +
+			"such as revoked access, or 15 s without an active controller.\n\n" +
+			"Callers see what their ACLs allow. Seeing an event's author needs Describe on the cluster.",
 		parameters:      eventParameters(),
 		read:            s.getEvents,
 		responses:       append(jsonOf[events.Page](), textOf(eventStreamType)...),

@@ -22,13 +22,15 @@ import (
 // goalRoutes returns the routes of /v1/goals.
 func (s *Server) goalRoutes() []route {
 	return []route{{
-		method:      "GET",
-		pattern:     "/v1/goals",
-		summary:     "Show the balancer's goals and their progress",
-		description: "Only the active controller knows the progress, so any other node asks it.",
+		method:  "GET",
+		pattern: "/v1/goals",
+		summary: "Show the balancer's goals and their progress",
+		description: "Only the active controller knows the progress, so any other node asks it. Without an active controller, " +
+			"the status is 503. `state` is `reached` when no moves or throttles remain. A finished rebalance or replication " +
+			"factor change disappears from `goals`, like an undone goal; the events tell them apart.",
 		parameters: []param{{
 			name:        "brokers",
-			description: "If false, the response leaves out the load of each broker, which is quicker.",
+			description: "If false, the response leaves out the brokers' load, which avoids a scan of all partitions. Use it for polling.",
 			schema:      booleanSchema(),
 		}},
 		needsDescribe: true,
@@ -62,7 +64,7 @@ type goalsJSON struct {
 	PoliciesPaused    bool      `json:"policiesPaused" doc:"If true, no automatic move starts until the goals are resumed."`
 	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero" doc:"No automatic move starts before this time."`
 
-	Brokers     []query.BrokerLoad `json:"brokers" doc:"What each broker holds now and once the goals are reached. Empty with brokers=false."`
+	Brokers     []query.BrokerLoad `json:"brokers" doc:"Each broker's load now and after the goals are reached. Empty with brokers=false."`
 	Controllers []string           `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
 	Offset      int64              `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
@@ -134,7 +136,7 @@ type goalsBody struct {
 	Undo         goalList `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
 	Rate         *int64   `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
 	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"The percentage of a log directory that moves may fill."`
-	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that take no writes while they move."`
+	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that reject acks=all writes during their move."`
 	Partial      *bool    `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
 	Pause        *bool    `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
 	ListMoves    *bool    `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`

@@ -66,12 +66,12 @@ type Preview struct {
 	Drops         int              `json:"drops" doc:"Replicas to remove without a copy on another broker."`
 	LeaderChanges int              `json:"leaderChanges" doc:"The number of partitions that get another leader."`
 	Bytes         int64            `json:"bytes" doc:"The bytes to copy, or 0 if the sizes are unknown."`
-	Sized         bool             `json:"sized" doc:"Whether all serving brokers have reported their replicas' sizes."`
-	Rate          int64            `json:"rate" doc:"Bytes a second that each broker may receive."`
+	Sized         bool             `json:"sized" doc:"Whether all healthy brokers have reported their replicas' sizes."`
+	Rate          int64            `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`
 	Seconds       int64            `json:"seconds" doc:"The expected duration, or 0 if the sizes are unknown."`
-	Brokers       []BrokerLoad     `json:"brokers" doc:"What each broker holds now and once the goals are reached."`
+	Brokers       []BrokerLoad     `json:"brokers" doc:"Each broker's load now and after the goals are reached."`
 	Blocked       NamedPartitions  `json:"blocked" doc:"The partitions that cannot move now."`
-	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that take no writes while they move."`
+	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that reject acks=all writes during their move."`
 	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
 	Endless       string           `json:"endless,omitempty" doc:"Why the moves can never finish, if they go to dummy brokers that do not catch up."`
 	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
@@ -83,8 +83,8 @@ type Preview struct {
 type BrokerLoad struct {
 	Broker int32  `json:"broker" doc:"The id of the broker."`
 	Rack   string `json:"rack,omitempty" doc:"The broker's rack. Missing if it has none."`
-	Now    Load   `json:"now" doc:"What it holds at present, without replicas that are still being copied to it."`
-	Goal   Load   `json:"goal" doc:"What it will hold after the planned moves."`
+	Now    Load   `json:"now" doc:"The broker's current load, without replicas that it is still copying."`
+	Goal   Load   `json:"goal" doc:"The broker's load after the planned moves."`
 }
 
 // Load is what a broker holds.
@@ -133,7 +133,7 @@ const (
 
 // Progress says how far the stored goals are.
 type Progress struct {
-	Goals      []Goal          `json:"goals" doc:"The stored goals, also those that policies have set."`
+	Goals      []Goal          `json:"goals" doc:"The stored goals, including the goals of policies."`
 	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
 	Endless    string          `json:"endless,omitempty" doc:"Why a running move can never finish, if it goes to a dummy broker that does not catch up."`
@@ -141,8 +141,8 @@ type Progress struct {
 	MovesLeft  int             `json:"movesLeft" doc:"The replicas that remain to be copied, including those that are being copied."`
 	Bytes      int64           `json:"bytes" doc:"The bytes to copy, as of the latest change of the goals."`
 	BytesLeft  int64           `json:"bytesLeft" doc:"The bytes that remain to be copied."`
-	Sized      bool            `json:"sized" doc:"Whether all serving brokers have reported their replicas' sizes. If not, the bytes may be too low."`
-	Rate       int64           `json:"rate" doc:"Bytes a second that each broker may receive."`
+	Sized      bool            `json:"sized" doc:"Whether all healthy brokers have reported their replicas' sizes. If not, the bytes may be too low."`
+	Rate       int64           `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`
 	RateNeeded int64           `json:"rateNeeded,omitempty" doc:"The rate that a move needs to catch up, if the present one is too low."`
 	Running    []RunningMove   `json:"running" doc:"The moves that run now, in topics that the caller may describe."`
 	Blocked    NamedPartitions `json:"blocked" doc:"The partitions that cannot move now."`
@@ -155,7 +155,7 @@ type RunningMove struct {
 	From      int32  `json:"from" doc:"The broker whose replica the move replaces, or -1 if it only adds one."`
 	To        int32  `json:"to" doc:"The broker that gets the replica."`
 	Bytes     int64  `json:"bytes" doc:"The bytes that the new replica has to copy in all, or 0 if that is unknown."`
-	Copied    int64  `json:"copied" doc:"The part of those bytes that it had at its last report."`
+	Copied    int64  `json:"copied" doc:"The bytes that the new replica had copied at its last report."`
 	Problem   string `json:"problem,omitempty" doc:"Why the move is slow, or what it waits for."`
 }
 
