@@ -37,7 +37,7 @@ var controllerCodes = []codeEntry{
 
 			| reason | what to do |
 			| --- | --- |
-			| Its committed log has diverged from the majority's, or the leader is missing changes that it committed. | [Choose a side](recovery.md#resolve-a-split-brain). |
+			| Its committed log has diverged from the majority's, or the active controller is missing changes that it committed. | [Choose a side](recovery.md#resolve-a-split-brain). |
 			| A backup was restored on several controllers, and another one runs the cluster. | Choose a side in the same way. |
 			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](quorum.md#clone-a-cluster). If it is the real voter, [readmit it](quorum.md#readmit-a-voter). |`,
 	},
@@ -67,7 +67,7 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_STUCK", severity: Warning, except: exception{Failure, "for the active controller"},
 		meaning: `A disk write or a queued change has been blocked for five seconds. The controller fails {/readyz}, and {can-stop}
-			does not count it. If a majority is healthy, another controller takes over; a hanging disk triggers that after two seconds.`,
+			does not count it. If a majority is healthy, [a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
 		action: `Check its disk and load. It resumes automatically.`,
 	},
 	{
@@ -82,8 +82,8 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_OTHER_DIRECTORY", severity: Warning,
 		meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
-			[rejoins automatically](quorum.md#return-to-an-older-volume) if the leader can verify that the quorum has all of its
-			changes. If it has not rejoined after a minute, the leader's log says why, for example compaction.`,
+			[rejoins automatically](quorum.md#return-to-an-older-volume) if the active controller can verify that the quorum has all of its
+			changes. If it has not rejoined after a minute, the active controller's log says why, for example compaction.`,
 		action: `Start the controller on its original volume, or stop it, move the directory away and
 			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
 			you may need it to [recover the quorum](recovery.md#recover-from-quorum-loss).`,

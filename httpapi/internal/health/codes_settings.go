@@ -56,7 +56,7 @@ var settingCodes = []codeEntry{
 		code: "LEGACY_CONFIGS", severity: Note, except: exception{Warning, "if a registered broker cannot start because of one"},
 		meaning: `Some topics or brokers have configs from Kafka 3.9 that newer brokers reject or ignore. Brokers of Kafka 4.1 and
 			later exit at startup while any topic has a {segment.bytes} below 1 MiB. Removed configs, such as
-			{message.format.version}, are ignored. The check ends once {metadata.version} is 4.1 or later.`,
+			{message.format.version}, are ignored. The check clears once {metadata.version} is 4.1 or later.`,
 		action: `Raise or delete each small {segment.bytes} with {kafka-configs.sh} before you
 			[upgrade the brokers](kafka-3.9.md#upgrade-the-brokers). If a broker has already exited, do the same and start it again.`,
 	},
