@@ -88,18 +88,23 @@ func (v *View) registrationRecord(req *kmsg.BrokerRegistrationRequest) *records.
 		IncarnationID: req.IncarnationID,
 		BrokerEpoch:   v.NextOffset,
 		EndPoints:     brokerEndPoints(req),
+		Features:      brokerFeatures(req),
 		Rack:          req.Rack,
 		Fenced:        true,
-	}
-	for _, feature := range req.Features {
-		registration.Features = append(registration.Features, records.FeatureRange{
-			Name: feature.Name, Min: feature.MinSupportedVersion, Max: feature.MaxSupportedVersion,
-		})
 	}
 	if v.level().HasDirectories() {
 		registration.LogDirs = uuids(req.LogDirs)
 	}
 	return registration
+}
+
+// brokerFeatures returns the supported features of a request as a record has them.
+func brokerFeatures(req *kmsg.BrokerRegistrationRequest) []records.FeatureRange {
+	var features []records.FeatureRange
+	for _, f := range req.Features {
+		features = append(features, records.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
+	}
+	return features
 }
 
 // brokerEndPoints returns the listeners of a request as a record has them.

@@ -196,11 +196,7 @@ func checkListeners(node string, listeners []records.Endpoint) *Refusal {
 // checkFeatures refuses a broker that cannot work in this cluster. Except for Confluent Server, the feature levels decide
 // that, as in Apache Kafka, and the broker's release only explains the refusal.
 func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	var features []records.FeatureRange
-	for _, f := range req.Features {
-		features = append(features, records.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
-	}
-	release := records.ReleaseOf(features)
+	release := records.ReleaseOf(brokerFeatures(req))
 
 	refusal := v.checkFeatureLevels(req)
 	if refusal == nil && !release.ConfluentServer {

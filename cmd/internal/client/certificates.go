@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
+	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire/ssl"
 )
@@ -20,9 +21,8 @@ const (
 	// certificateInterval is the usual time between two handshakes with a listener. It is long, because a listener that
 	// requires a client certificate logs each anonymous handshake as a failed login.
 	certificateInterval = time.Hour
-	// renewalInterval replaces it during the last renewalPeriod of a certificate, so that a renewal soon clears the warning.
+	// renewalInterval replaces it while a certificate is about to expire, so that a renewal soon clears the warning.
 	renewalInterval = time.Minute
-	renewalPeriod   = 7 * 24 * time.Hour
 	// firstCertificateRetry is the pause after a failed handshake. It doubles up to certificateInterval.
 	firstCertificateRetry = 2 * time.Second
 	// maxHandshakes limits the handshakes of one poll, which run at the same time.
@@ -99,7 +99,7 @@ func (c *BrokerCertificates) dueListeners(img *image.Image, now time.Time) map[b
 			continue
 		}
 		for _, endpoint := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
-			if !usesTLS(protocolOf(endpoint)) {
+			if !UsesTLS(endpoint) {
 				continue
 			}
 			listener := brokerListener{broker: b.ID, epoch: b.Epoch, name: endpoint.Name}
@@ -123,7 +123,7 @@ func (s certificateState) after(expiry, now time.Time) certificateState {
 
 	remaining := expiry.Sub(now)
 	interval := certificateInterval
-	if remaining < renewalPeriod {
+	if remaining < httpapi.ExpiryWarningPeriod {
 		interval = renewalInterval
 	}
 	if remaining > 0 {
@@ -148,18 +148,11 @@ func (bc *BrokerClient) certificateExpiry(ctx context.Context, listener records.
 	}
 
 	// The server sends its certificate before it refuses an anonymous client.
-	var expiry time.Time
-	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, // Nothing is sent on this connection.
-		VerifyConnection: func(state tls.ConnectionState) error {
-			expiry = expiryOf(state)
-			return nil
-		},
-	}}
-	if conn, err := dialer.DialContext(ctx, "tcp", addr); err == nil {
+	var seen handshake
+	if conn, err := dialUnverifiedTLS(ctx, addr, &seen); err == nil {
 		conn.Close()
 	}
-	return expiry
+	return seen.expiry
 }
 
 // expiryOf returns when the server's own certificate expires. crypto/tls refuses a server without one.

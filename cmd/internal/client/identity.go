@@ -224,6 +224,19 @@ func addressesOf(img *image.Image, b *image.Broker, wanted func(records.Endpoint
 	return slices.Concat(own, shared)
 }
 
+// OwnListeners returns the listeners of a broker at whose address no other broker may answer.
+func OwnListeners(img *image.Image, b *image.Broker) []records.Endpoint {
+	var own []records.Endpoint
+	for _, at := range addressesOf(img, b, anyListener) {
+		if !at.shared() {
+			own = append(own, at.Endpoint)
+		}
+	}
+	return own
+}
+
+func anyListener(records.Endpoint) bool { return true }
+
 // advertises reports whether a broker has a listener with the host and port of e.
 func advertises(b *image.Broker, e records.Endpoint) bool {
 	return slices.ContainsFunc(b.EndPoints, func(own records.Endpoint) bool {

@@ -54,7 +54,6 @@ func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) (runs, proved
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 
-	anyListener := func(records.Endpoint) bool { return true }
 	addresses := addressesOf(bc.Cluster.Image(), b, anyListener)
 	arriving := make(chan pong, len(addresses)) // With room for all results, no ping blocks after an early return.
 	for _, at := range addresses {
@@ -114,11 +113,10 @@ func (bc *BrokerClient) pingAt(ctx context.Context, broker int32, at address) po
 
 // pingAnonymously pings one listener without any credentials.
 func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at address) pong {
-	protocol := protocolOf(at.Endpoint)
-	asksForCertificate := false
+	var seen handshake
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		if usesTLS(protocol) {
-			return dialUnverifiedTLS(ctx, addr, func() { asksForCertificate = true })
+		if UsesTLS(at.Endpoint) {
+			return dialUnverifiedTLS(ctx, addr, &seen)
 		}
 		return security.Connect(ctx, addr, nil)
 	}
@@ -127,24 +125,34 @@ func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at ad
 	if err != nil {
 		// A listener with mutual TLS lets no anonymous client get further, so its demand for a certificate is the only
 		// sign of life that it can give.
-		return pong{at: at, answered: asksForCertificate}
+		return pong{at: at, answered: seen.asksForCertificate}
 	}
 	defer c.Close()
 
 	// Before a login, a broker answers ApiVersions once, and checks no ids in it. So there is no proof to get.
-	if usesSASL(protocol) {
+	if usesSASL(protocolOf(at.Endpoint)) {
 		return pong{at: at, answered: true}
 	}
 	return bc.pongOf(ctx, c, broker, at)
 }
 
-// dialUnverifiedTLS opens a TLS connection that accepts any server and shows no certificate. It calls
-// onCertificateRequest if the server asks for one.
-func dialUnverifiedTLS(ctx context.Context, addr string, onCertificateRequest func()) (net.Conn, error) {
+// handshake has what a TLS server has shown to an anonymous client, even if it has then refused that client.
+type handshake struct {
+	// expiry is when the server's certificate expires. It is zero if the server has shown none.
+	expiry             time.Time
+	asksForCertificate bool
+}
+
+// dialUnverifiedTLS opens a TLS connection that accepts any server and shows no certificate. It fills in seen.
+func dialUnverifiedTLS(ctx context.Context, addr string, seen *handshake) (net.Conn, error) {
 	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, // An anonymous ping sends nothing that needs protection.
+		InsecureSkipVerify: true, // An anonymous client sends nothing that needs protection.
+		VerifyConnection: func(state tls.ConnectionState) error {
+			seen.expiry = expiryOf(state)
+			return nil
+		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			onCertificateRequest()
+			seen.asksForCertificate = true
 			return new(tls.Certificate), nil
 		},
 	}}
@@ -157,6 +165,9 @@ func (bc *BrokerClient) pongOf(ctx context.Context, c *connection, broker int32,
 	who, err := bc.identify(ctx, c, broker)
 	return pong{at: at, answered: err == nil, who: who}
 }
+
+// UsesTLS reports whether a listener's security protocol is SSL or SASL_SSL.
+func UsesTLS(e records.Endpoint) bool { return usesTLS(protocolOf(e)) }
 
 // protocolOf returns the name of a listener's security protocol, or "" for an unknown one.
 func protocolOf(e records.Endpoint) string {

@@ -190,3 +190,8 @@ func (s *Settings) ControllerAddrs() []string {
 	addrs = slices.Compact(addrs)
 	return slices.DeleteFunc(addrs, s.isOwnAddr)
 }
+
+// ListsControllers reports whether the settings have peers to join, or a list of voters.
+func (s *Settings) ListsControllers() bool {
+	return len(s.Peers) > 0 || len(s.Voters) > 0
+}

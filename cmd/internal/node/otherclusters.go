@@ -29,7 +29,7 @@ const (
 // ends with the first broker: of several clusters, the one with brokers is the one to keep.
 func (n *Node) watchOtherClusters(ctx context.Context) {
 	defer n.isolated.Store(false)
-	if !n.settingsNameControllers() {
+	if !n.settings.ListsControllers() {
 		return
 	}
 

@@ -152,18 +152,13 @@ func (n *Node) warnOfRisks() {
 	}
 
 	credentialErr := n.security.CheckOwnCredential()
-	if credentialErr != nil && n.settingsNameControllers() {
+	if credentialErr != nil && n.settings.ListsControllers() {
 		n.logger.Warn("other controllers may refuse this node's connections", "err", credentialErr)
 	}
 
 	for _, warning := range n.brokerClient.Warnings {
 		n.logger.Warn(warning)
 	}
-}
-
-// settingsNameControllers reports whether the settings have peers to join, or a list of voters.
-func (n *Node) settingsNameControllers() bool {
-	return len(n.settings.Peers) > 0 || len(n.settings.Voters) > 0
 }
 
 // createController creates the controller, and connects the parts that need it. None of them has a log yet.

@@ -13,7 +13,6 @@ package shadow
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,7 +24,6 @@ import (
 	"yakt/cmd/internal/survey"
 	"yakt/controller/image"
 	"yakt/controller/query"
-	"yakt/records"
 )
 
 const (
@@ -149,18 +147,16 @@ func (s *shadow) withoutRestarted(ctx context.Context, conditions map[int32]quer
 }
 
 // probe sends ApiVersions, which needs no login, to a broker's listeners until one answers. An open port alone would be
-// no proof, because it may be that of a proxy.
+// no proof, because it may be that of a proxy. That is why it does not use BrokerClient.Runs, which also accepts a mere
+// request for a client certificate.
 func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	sent := time.Now()
-	for _, endpoint := range b.EndPoints {
-		if isShared(s.Image(), b.ID, endpoint) {
-			continue
-		}
+	for _, endpoint := range client.OwnListeners(s.Image(), b) {
 		tls := s.Cluster.TLS
-		if !usesTLS(endpoint) {
+		if !client.UsesTLS(endpoint) {
 			tls = nil
 		} else if tls == nil {
 			continue
@@ -170,24 +166,6 @@ func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 			return
 		}
 	}
-}
-
-// isShared reports whether another broker advertises the same address as a listener, and could answer in its place.
-func isShared(img *image.Image, broker int32, listener records.Endpoint) bool {
-	sameAddress := func(e records.Endpoint) bool {
-		return e.Port == listener.Port && strings.EqualFold(e.Host, listener.Host)
-	}
-	for other := range img.Brokers() {
-		if other.ID != broker && slices.ContainsFunc(other.EndPoints, sameAddress) {
-			return true
-		}
-	}
-	return false
-}
-
-func usesTLS(e records.Endpoint) bool {
-	const ssl, saslSSL = 1, 3
-	return e.SecurityProtocol == ssl || e.SecurityProtocol == saslSSL
 }
 
 // brokerSession returns the active controller's broker.session.timeout.ms.

@@ -114,7 +114,8 @@ func TestAnswerAtASharedAddressProvesNothing(t *testing.T) {
 	edit.Replay(&records.RegisterBroker{BrokerID: 2, EndPoints: []records.Endpoint{{Host: "Balancer", Port: 9092}}}, 1)
 	img := edit.Image()
 
-	if isShared(img, 1, own) || !isShared(img, 1, shared) {
-		t.Error("only the address of the load balancer must count as shared")
+	b, _ := img.Broker(1)
+	if probed := client.OwnListeners(img, b); len(probed) != 1 || probed[0].Host != own.Host {
+		t.Errorf("the shadow would probe %v, want only %v", probed, own)
 	}
 }

@@ -118,7 +118,7 @@ func startWarnings(settings config.Settings, nodeSecurity *security.Node) []stri
 	otherLogs, otherDirsErr := settings.CheckOtherDirs()
 	warnings = append(warnings, otherLogs...)
 	certificateErr := nodeSecurity.CheckCertificates()
-	if err := nodeSecurity.CheckOwnCredential(); err != nil && len(settings.Peers)+len(settings.Voters) > 0 {
+	if err := nodeSecurity.CheckOwnCredential(); err != nil && settings.ListsControllers() {
 		warnings = append(warnings, "controllers with the same settings would refuse this node's connections: "+err.Error())
 	}
 
