@@ -241,6 +241,30 @@ func TestPageFollowsADrain(t *testing.T) {
 	c.waitText(t, "#balance", "Paused", "yakt goals --resume")
 }
 
+func TestPageFormatsTheCommandInASummary(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t)
+	register(t, y, 101, "left")
+	register(t, y, 102, "right")
+	y.Send(t, "POST", "/v1/topics", `{"name":"orders","numPartitions":1,"replicationFactor":2,"configs":{"min.insync.replicas":1}}`)
+	fence := func(id int, fenced bool) {
+		y.Send(t, "PUT", "/broker_registration_change", fmt.Sprintf(`{"brokerId":%d,"fenced":%t}`, id, fenced))
+	}
+	fence(101, true)
+	fence(102, true)
+	fence(101, false)
+	out, err := harness.RunYakt(t, "elect", "orders", "0", "--unclean", "--yes", "--server", y.Addr)
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitText(t, ".finding summary code", "yakt events --type partitions.unclean")
+	c.waitFor(t, "document.body.textContent.includes('`')", "false")
+}
+
 func TestPageShowsStrangersTextAsText(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
@@ -263,6 +287,10 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 	c.waitText(t, "#broker", markup, "not a broker id")
 	c.waitText(t, "#events", "No event matches")
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
+
+	c.open(t, page+"?"+url.Values{"node": {"`a` b` "}}.Encode())
+	c.waitText(t, "#broker", "`a` b` ", "not a broker id")
+	c.waitFor(t, "document.querySelectorAll('#broker code').length", "0")
 
 	y.Kill()
 	c.waitVerdict(t, "No answer") // although the proxy answers

@@ -7,7 +7,7 @@ import { arrangedChecks, checkRows, nodeBadge } from './cluster.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
 import {
-  badge, bytes, capitalized, empty, facts, notice, number, Pager, plain, section, table, visible,
+  badge, bytes, capitalized, empty, facts, notice, number, Pager, plain, section, sentence, table, visible,
 } from './parts.js';
 import { topicTable } from './topics.js';
 
@@ -164,7 +164,7 @@ function describe({ detail: b, stop, topics }) {
   const lines = (items) => items.length > 0 && items.map((item) => h('div', null, item));
   return [
     facts([
-      ['State', [stateBadge(b), account.reason !== 'serving' && h('div.faint', null, account.detail)]],
+      ['State', [stateBadge(b), account.reason !== 'serving' && h('div.faint', null, sentence(account.detail))]],
       ['Replicas', `${number(b.numReplicas)}, of which it leads ${number(b.numLeaders)}`],
       ['Rack', b.rack && plain(b.rack)],
       ['Listeners', lines(b.endpoints.map((e) => [plain(e.name), '://', address(e),
@@ -178,7 +178,7 @@ function describe({ detail: b, stop, topics }) {
     checks.length > 0 && section('Checks', checkRows(checks)),
     section('Can it stop?', notice(stop.problem), stop.answer && h('div.finding', null,
       badge({ yes: 'ok', no: 'failure' }[stop.answer] ?? 'unknown', capitalized(stop.answer)),
-      h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, visible(summary)))))),
+      h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, sentence(summary)))))),
     section('Topics', notice(topics.problem),
       topics.total === 0 && empty('It has no replicas in topics that you are authorized to describe.'),
       topics.total > 0 && [topicTable(topics.topics), topicPager.buttons(topics)]),

@@ -2,7 +2,7 @@
 
 import { link, topicLink } from './address.js';
 import { byId, h, show } from './dom.js';
-import { badge, capitalized, count, heading, number, plain, prose } from './parts.js';
+import { badge, capitalized, count, heading, number, plain, prose, sentence } from './parts.js';
 
 // arrangedChecks returns the checks with the causes first, and each remedy only once.
 export const arrangedChecks = (report) =>
@@ -18,7 +18,7 @@ export const checkRows = (checks) => h('ul.rows.checks', null, checks.map((check
   badge(check.severity, capitalized(check.severity)),
   h('div', null,
     h('details', null,
-      h('summary', null, h('span.title', null, summaryOf(check)), h('span.code', null, check.code)),
+      h('summary', null, h('span.title', null, sentence(summaryOf(check))), h('span.code', null, check.code)),
       objects(check)),
     check.remedy && h('p', null, prose(check.remedy))))));
 
@@ -28,7 +28,7 @@ const summaryOf = ({ code, summary }) => (code === 'GOALS_RUNNING' ? summary.rep
 
 function objects({ objects: listed, total }) {
   return h('ul.objects', null,
-    listed.map((o) => h('li', { key: `${o.kind} ${o.name}` }, h('strong', null, objectName(o)), ': ', plain(o.detail))),
+    listed.map((o) => h('li', { key: `${o.kind} ${o.name}` }, h('strong', null, objectName(o)), ': ', sentence(o.detail))),
     total > listed.length && h('li.faint', null, `${number(total - listed.length)} more are not listed here.`),
     total === 0 && h('li.faint', null, 'This concerns the whole cluster.'));
 }

@@ -7,7 +7,7 @@ import { showChecks, showControllers } from './cluster.js';
 import { byId, h, set, show } from './dom.js';
 import { nodeChanged } from './history.js';
 import { showTrouble } from './partitions.js';
-import { badge, button, number, onAction, time, visible } from './parts.js';
+import { badge, button, number, onAction, sentence, time, visible } from './parts.js';
 import { policies } from './policies.js';
 import { showComparison } from './shadow.js';
 import { topic, topics } from './topics.js';
@@ -100,7 +100,7 @@ function showVerdict({ tone, word, title, text }, report, problem) {
   show(byId('state'), badge(tone, word));
   show(byId('source'), report?.clusterId && `Cluster ${visible(report.clusterId)} · `,
     report && (report.shadow ? 'shadow' : `controller ${report.nodeId}`));
-  show(byId('verdict-words'), h('h1', null, title), [text].flat().map((line) => h('p', null, visible(line))));
+  show(byId('verdict-words'), h('h1', null, title), [text].flat().map((line) => h('p', null, sentence(line))));
   show(byId('verdict-more'), advice(report, problem), report?.offset > 0 && totals(report));
 }
 

@@ -2,7 +2,7 @@
 
 import { topicLink } from './address.js';
 import { byId, h, show } from './dom.js';
-import { badge, empty, heading, number, prose, time } from './parts.js';
+import { badge, empty, heading, number, prose, sentence, time } from './parts.js';
 
 // states has the tone and the name of each state of a partition, the worst first.
 export const states = {
@@ -49,7 +49,7 @@ export function findings(partitions, full) {
       h('p.title', null, !full && [topicLink(p.topic), ' '], h(full ? 'span' : 'span.faint', null,
         `${full ? 'P' : 'p'}artition${numbers.length > 1 ? 's' : ''} ${shown.join(', ')}`,
         numbers.length > shown.length && ` and ${numbers.length - shown.length} more`)),
-      h('p', null, p.reason),
+      h('p', null, sentence(p.reason)),
       full && p.remedy && h('p', null, prose(p.remedy)),
       full && p.uncleanElection && h('p.faint', null,
         `An unclean election${group.length > 1 ? ` for partition ${p.partition}` : ''}: `, prose(p.uncleanElection)),

@@ -44,6 +44,11 @@ export const visible = (text) =>
 // prose shows a remedy, in which backquotes enclose commands.
 export const prose = (text) => visible(text).split('`').map((part, i) => (i % 2 ? h('code', null, part) : part));
 
+// sentence shows a message that may quote a stranger's text. Only a command of YAKt or of Kafka's tools loses its
+// backquotes, so that any other text appears as it was written.
+export const sentence = (text) => h('bdi', null,
+  visible(text).split(/`((?:yakt |kafka-)[^`]*)`/).map((part, i) => (i % 2 ? h('code', null, part) : part)));
+
 export const ids = (brokers) => (brokers?.length ? brokers.join(', ') : 'none');
 
 // badge shows a state by shape, color and word. The tone is ok, note, warning, failure or unknown.
@@ -61,7 +66,7 @@ export function notice(problem, outdated) {
   if (!problem) return null;
   const cause = { 401: 'You are not signed in.', 403: 'You are not authorized to see this.' }[problem.status];
   return h('p.notice', { key: 'notice' }, cause && h('strong', null, `${cause} `),
-    problem.status !== 401 && plain(problem.message), outdated && ' This is the last known state.');
+    problem.status !== 401 && sentence(problem.message), outdated && ' This is the last known state.');
 }
 
 // table has columns such as 'Leaders.number', whose classes go to their cells. A row is a key and its cells; a single

@@ -2,7 +2,7 @@
 
 import { get, Poller } from './api.js';
 import { byId, h, show } from './dom.js';
-import { badge, capitalized, count, facts, notice, number, plain, prose, table, time } from './parts.js';
+import { badge, capitalized, count, facts, notice, number, plain, prose, sentence, table, time } from './parts.js';
 
 let isShadow = false;
 
@@ -28,7 +28,7 @@ export function showComparison(report) {
 
 const name = (kind) => capitalized(kind.replaceAll('-', ' ').replace(/^(isr|acl|scram)\b/, (word) => word.toUpperCase()));
 
-const warnings = (r) => r.warnings.map((warning) => h('p.notice', null, plain(`${capitalized(warning)}.`)));
+const warnings = (r) => r.warnings.map((warning) => h('p.notice', null, sentence(`${capitalized(warning)}.`)));
 
 const incidents = (r) => r.incidentsSince && [
   h('div.goals', { key: 'incidents' }, h('p', null,
