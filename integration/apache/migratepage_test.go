@@ -109,12 +109,26 @@ func startNetwork(t *testing.T) *network {
 	return n
 }
 
-// waitForLeader returns when c1 leads, as in the document.
+// waitForLeader returns when c1 leads, as in the document, and each voter has a record of that epoch. WaitInSync alone
+// would let the next step stop a voter that has fetched nothing yet, because the whole log is short.
 func (n *network) waitForLeader(t *testing.T) {
 	t.Helper()
 	if i := n.quorum.WaitInSync(t); i != 0 {
 		t.Fatalf("c%d leads, although it has the longer election timeout", i+1)
 	}
+	harness.Eventually(t, 2*time.Minute, "each voter has all committed records", func() error {
+		p, err := n.quorum.Describe(t.Context())
+		if err != nil {
+			return err
+		}
+		for _, v := range p.CurrentVoters {
+			// The high watermark is -1 until the leader has committed a record of its epoch.
+			if p.HighWatermark < 0 || v.LogEndOffset < p.HighWatermark {
+				return fmt.Errorf("voter %d is at offset %d of %d", v.ReplicaID, v.LogEndOffset, p.HighWatermark)
+			}
+		}
+		return nil
+	})
 }
 
 func (n *network) run(t *testing.T, b pageBlock) {
