@@ -288,9 +288,9 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 	c.waitText(t, "#events", "No event matches")
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
 
-	c.open(t, page+"?"+url.Values{"node": {"`a` b` "}}.Encode())
-	c.waitText(t, "#broker", "`a` b` ", "not a broker id")
-	c.waitFor(t, "document.querySelectorAll('#broker code').length", "0")
+	c.open(t, page+"?"+url.Values{"show": {"`a`b`"}}.Encode())
+	c.waitText(t, "#topic .notice", "`a`b`")
+	c.waitFor(t, "document.querySelectorAll('#topic code').length", "0")
 
 	y.Kill()
 	c.waitVerdict(t, "No answer") // although the proxy answers
