@@ -56,7 +56,7 @@ type Controller interface {
 // lacksMethod returns the response of a route if the controller lacks a further method that the route needs.
 func lacksMethod(name string) *problem {
 	return newProblem(http.StatusInternalServerError,
-		"The controller of this server lacks the method %s; use Kafka's protocol instead.", name)
+		"The controller of this server does not implement the method %s; use Kafka's protocol instead.", name)
 }
 
 // Config configures a Server. A zero limit or timeout means its default.

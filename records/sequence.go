@@ -87,7 +87,7 @@ func (s *Sequence) NextBytes(data []byte, term int32) (b Batch, counts int, err 
 func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 	// Apache's controllers may be continuing the log already. A further batch here would make two logs of it.
 	if s.handedBack {
-		return 0, fmt.Errorf("%w: the log was handed back", ErrNotNext)
+		return 0, fmt.Errorf("%w: the log has ended with a rollback", ErrNotNext)
 	}
 
 	continuesTransaction := s.continuesHeld(b, term)

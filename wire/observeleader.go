@@ -92,7 +92,7 @@ func (o *observation) askForLeader(ctx context.Context, addr string) (leader, er
 	}
 
 	if named.id < 0 || named.addr == "" {
-		return leader{}, leaderLostError{fmt.Errorf("the controller at %s knows no leader", addr)}
+		return leader{}, leaderLostError{fmt.Errorf("the controller at %s reports no leader", addr)}
 	}
 	if named.epoch < o.epoch {
 		return leader{}, leaderLostError{fmt.Errorf(

@@ -116,7 +116,7 @@ func (d *aclDeletion) removeMatching(filter *access.Filter) ([]kmsg.DeleteACLsRe
 		}
 		if len(d.recs) > maxRecords {
 			return nil, refuse(kerr.InvalidRequest,
-				"The filters match more than %d ACLs; delete those of one principal or resource at a time.", maxRecords)
+				"The filters match more than %d ACLs; delete the ACLs of one principal or resource at a time.", maxRecords)
 		}
 	}
 	return matching, nil

@@ -236,7 +236,7 @@ func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.
 	}
 	if !d.query.answersFor(int32(id)) {
 		return nil, kerr.InvalidRequest, fmt.Sprintf(
-			"This is node %d; ask node %d for its configs, or leave the name empty for those of all brokers.",
+			"This is node %d; ask node %d for its configs, or leave the name empty for the defaults of all brokers.",
 			d.query.NodeID, id)
 	}
 

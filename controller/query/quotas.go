@@ -87,7 +87,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (*
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
 			return kerr.InvalidRequest, fmt.Sprintf("There is no match type %d; use 0, 1 or 2.", c.MatchType)
 		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
-			return kerr.InvalidRequest, "The filter lacks a name; send one, or ask for the default."
+			return kerr.InvalidRequest, "The filter has no name; send one, or ask for the default."
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
 			return kerr.InvalidRequest, "Only an exact match has a name; remove the name."
 		}

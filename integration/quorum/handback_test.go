@@ -221,9 +221,9 @@ func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
 	q.StartAll(t)
 	u := &upgrade{Quorum: q, t: t}
 	u.lead(2)
-	handBack(t, q.Nodes[0], false, yes, old.Addr+": the node accepts no hand-back requests")
+	handBack(t, q.Nodes[0], false, yes, old.Addr+": the node does not accept rollback requests")
 	u.lead(0)
-	handBack(t, q.Nodes[0], false, yes, "node 3: the node accepts no hand-back requests", "NOT READY")
+	handBack(t, q.Nodes[0], false, yes, "node 3: the node does not accept rollback requests", "NOT READY")
 	old.Stop(t)
 	handBack(t, q.Nodes[0], false, yes, "node 3: it does not answer, and may have a release", "NOT READY")
 	register(t, q, q.Leader(t), 101)

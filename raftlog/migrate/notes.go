@@ -55,7 +55,7 @@ func readNote(fs vfs.FS, path string, value any) error {
 		return err // The note may be intact, so the operator must not be told to remove it.
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged: %w; restore it from a copy, or else move it elsewhere", path, err)
+		return fmt.Errorf("%s is damaged: %w; restore it from a backup, or else move it elsewhere", path, err)
 	}
 
 	if stored.Version != noteVersion {

@@ -182,7 +182,7 @@ func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Requ
 func (q *Quorum) objectionToReplacing(ctx context.Context, member Member) (reply Reply, objects bool) {
 	up, known := q.awaitResponse(ctx, member.ReplicaKey)
 	if !known {
-		return notNow("the request ended before the leader could tell whether node %d still runs with directory %s",
+		return notNow("the request ended before the leader could check whether node %d still runs with directory %s",
 			member.ID, member.DirectoryID), true
 	}
 	if up {

@@ -62,7 +62,7 @@ func (q *Quorum) decideStandalone(
 func (q *Quorum) answerStandalone(asker records.ReplicaKey) Reply {
 	state := &q.startup
 	if state.knownCluster != "" {
-		return notNow("its directory is empty, but it knows of cluster %s", state.knownCluster)
+		return notNow("its directory is empty, but it has already found cluster %s", state.knownCluster)
 	}
 
 	hasPrecedence := q.config.Standalone && q.config.NodeID < asker.ID

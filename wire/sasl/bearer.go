@@ -146,7 +146,7 @@ func (b *Bearer) check(ctx context.Context, text string) (Identity, error) {
 func (b *Bearer) checkClaims(claims jwt.Claims) error {
 	// The library skips the check of a missing claim. A token without exp would be valid for ever.
 	if claims.Expiry == nil || claims.IssuedAt == nil {
-		return refuse("the token lacks the iat or exp claim")
+		return refuse("the token's iat or exp claim is missing")
 	}
 
 	// As in Kafka, the time of issue may lie in the future. So it is removed from this copy of the claims.

@@ -176,7 +176,7 @@ func checkAsJava(certPath []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	limitsKeyUsage := leaf.KeyUsage != 0
 	maySign := leaf.KeyUsage&x509.KeyUsageDigitalSignature != 0
 	if limitsKeyUsage && !maySign {
-		return errors.New("the key usage of the certificate lacks digitalSignature")
+		return errors.New("the key usage of the certificate does not include digitalSignature")
 	}
 
 	for i, certificate := range belowAnchor {

@@ -29,7 +29,7 @@ func (c *Client) IsAlsoBroker(ctx context.Context, addr string, id int32) (bool,
 		return false, err
 	}
 	if len(resource.Configs) != 1 || resource.Configs[0].Value == nil {
-		return false, fmt.Errorf("%s does not tell its process.roles", addr)
+		return false, fmt.Errorf("the controller at %s did not report its process.roles", addr)
 	}
 	return strings.Contains(*resource.Configs[0].Value, "broker"), nil
 }
@@ -47,7 +47,7 @@ func (c *Client) NodeIDAt(ctx context.Context, addr string) (int32, error) {
 		match = expectedID.FindStringSubmatch(*resource.ErrorMessage)
 	}
 	if match == nil {
-		return unknown, fmt.Errorf("%s does not tell its node id", addr)
+		return unknown, fmt.Errorf("the controller at %s did not report its node id", addr)
 	}
 	id, err := strconv.ParseInt(match[1], 10, 32)
 	return int32(id), err

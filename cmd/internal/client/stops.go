@@ -144,7 +144,7 @@ func judgeBrokerLocally(risk *query.StopRisk) (Verdict, string) {
 	if endangered > 0 {
 		return Harmful, fmt.Sprintf("without it, %d of its partitions would have too few in-sync replicas", endangered)
 	}
-	return Uncertain, "the leader does not report which brokers serve, because it is Apache's controller or an older " +
+	return Uncertain, "the leader does not report which brokers are healthy, because it is Apache's controller or an older " +
 		"YAKt; check the ISRs with kafka-topics.sh --describe"
 }
 

@@ -120,7 +120,7 @@ func checkImageProperties(properties map[string]string) error {
 	for _, key := range quorumKeys {
 		onlyInBitnamiForm := properties["cfg."+key] != "" && properties[key] == ""
 		if onlyInBitnamiForm {
-			return errors.New("the variables KAFKA_CFG_* are for Bitnami's image, and this one takes those of " +
+			return errors.New("the variables KAFKA_CFG_* are for Bitnami's image, but this image uses the variables of " +
 				"apache/kafka. Rename them to KAFKA_*; docs/install.md lists the other changes")
 		}
 	}

@@ -151,7 +151,7 @@ func TestRefusedFormatChangesNothing(t *testing.T) {
 	for _, refused := range []struct{ property, options, want string }{
 		{alone, "", "--cluster-id is missing"},
 		{alone, "-t", "-t needs a value"},
-		{alone, "-t id --new-option", "does not know the option --new-option"},
+		{alone, "-t id --new-option", "does not support the option --new-option"},
 		{alone, "-t id -S SCRAM-SHA-512=[name=a,password=b hunter]", "belongs to no option"},
 		{alone, "-t id -S SCRAM-SHA-512=[name=a,hunter]", "--add-scram"},
 		{alone, "-t id -r 9.9", `release version "9.9" is not supported`},

@@ -94,7 +94,7 @@ func (o *formatOptions) parseNext(args []string) (rest []string, err error) {
 	name, value, hasValue := splitOption(args[0])
 	found, isKnown := o.find(name)
 	if !isKnown {
-		return rest, fmt.Errorf("format: YAKt does not know the option %s; remove it", name)
+		return rest, fmt.Errorf("format: YAKt does not support the option %s; remove it", name)
 	}
 
 	if found.flag != nil {

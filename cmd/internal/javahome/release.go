@@ -43,7 +43,7 @@ func (p process) defaultMetadataVersion() (records.MetadataVersion, error) {
 			return min(version, records.LatestMetadataVersion), nil
 		}
 	}
-	return 0, fmt.Errorf("YAKt knows no metadata.version for %s; add --release-version with the brokers' release of "+
+	return 0, fmt.Errorf("cannot determine the metadata.version for %s; add --release-version with the brokers' release of "+
 		"Apache Kafka, from %v to %v", jar, records.MinMetadataVersion, records.LatestMetadataVersion)
 }
 

@@ -191,7 +191,7 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
 	if t.wasFencedEarly(b) {
-		return "it was fenced early once before and has not registered anew since, so its session has to end first"
+		return "it was fenced early once before and has not registered again since, so its session has to end first"
 	}
 
 	if !t.limit.allows(domainOf(b), now) {

@@ -25,7 +25,7 @@ import (
 // handBack is Out with --server.
 func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if c.hasFlagsForStoppedNode() {
-		return nil, errors.New("--server rolls back a running quorum, whose nodes know their directories; it cannot be combined with a " +
+		return nil, errors.New("--server rolls back a running quorum, and cannot be combined with a " +
 			"directory, --to, -c, --undo or --accept-loss")
 	}
 	cluster, err := c.Client()
@@ -36,7 +36,7 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	if !c.Yes {
 		return c.askQuorum(ctx, cluster, screen)
 	}
-	return reportInterruption(ctx, "hand-back", func(ctx context.Context) (cli.Result, error) {
+	return reportInterruption(ctx, "rollback", func(ctx context.Context) (cli.Result, error) {
 		return c.askQuorum(ctx, cluster, screen)
 	})
 }

@@ -24,7 +24,7 @@ const unregisterTimeout = 10 * time.Second
 // UnregisterAdvice tells the operator how to remove the registrations of controllers that are gone.
 func UnregisterAdvice(ids []int32) string {
 	return fmt.Sprintf("The former controllers %v are still registered, so Apache refuses any metadata.version that they do not "+
-		"know. At metadata.version 4.4-IV2 or later, remove each with "+
+		"support. At metadata.version 4.4-IV2 or later, remove each with "+
 		"`kafka-cluster.sh unregister-controller --bootstrap-server HOST:PORT --id ID`.", ids)
 }
 

@@ -119,8 +119,8 @@ const (
 )
 
 // ErrOlder means that a node does not know the question.
-var ErrOlder = errors.New("the node accepts no hand-back requests, because it runs an older release of YAKt, is shutting down, or has " +
-	"not finished its take-over")
+var ErrOlder = errors.New("the node does not accept rollback requests, because it runs an older release of YAKt, " +
+	"is shutting down, or has not finished its take-over; check its release and its log")
 
 // Ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
 func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {

@@ -222,7 +222,7 @@ func (t *Takeover) logReadiness(lastReason string) string {
 
 	switch {
 	case err == nil && !f.apacheHasLeader:
-		t.logger.Warn("go on at once: neither Apache's controllers nor YAKt's have a majority")
+		t.logger.Warn("neither Apache's controllers nor YAKt's have a majority; continue the take-over immediately")
 	case err == nil:
 		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
 			"advice", fmt.Sprintf("node %d leads; replace it last for the shortest pause", f.apacheLeader))
