@@ -268,7 +268,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/migration": {
 		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/combined",
 		"migration/election", "migration/handback",
-		"migration/logcopy", "migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
+		"migration/inspection", "migration/logcopy", "migration/rehearsal", "migration/signpost", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "client", "config", "datadir", "security"},
 	"cmd/internal/cmdtest":        {"cli", "config", "datadir", "node", "security"},
@@ -303,7 +303,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
-	"cmd/internal/migration/survey": {
+	"cmd/internal/migration/inspection": {
 		"client", "config", "migration/agreement", "migration/combined", "migration/handback", "migration/takeover",
 	},
 	"cmd/internal/migration/byhand": {

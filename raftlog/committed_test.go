@@ -97,7 +97,7 @@ func (c rewinding) mustSetSurvivorAside(had []records.Batch) {
 	n := c.nodes[survivor]
 	c.net.isolate(address(survivor), false)
 	await(c.t, n, "a verdict", func() bool { return n.Verdict() != "" })
-	c.mustHaveNoVerdict(0, 1)
+	c.mustNotBeQuarantined(0, 1)
 
 	c.stop(survivor)
 	n = c.join(survivor)
@@ -135,7 +135,7 @@ func (c rewinding) mustHealFrom(chosen int, name string) {
 	time.Sleep(15 * time.Second) // virtual
 	c.converge()
 
-	c.mustHaveNoVerdict(0, 1, 2)
+	c.mustNotBeQuarantined(0, 1, 2)
 	if leader.machine.get(name) == "" {
 		c.t.Errorf("%q is lost; the quorum has %v", name, leader.machine.copy())
 	}
@@ -296,7 +296,7 @@ func TestSetAsideSurvivorCanBeReplaced(t *testing.T) {
 		c.awaitVoters(n, 1, 2, 3)
 		c.mustWrite("healed")
 		c.converge()
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 	})
 }
 
@@ -341,7 +341,7 @@ func TestOneRewoundVolumeSetsNobodyAside(t *testing.T) {
 		c.mustWrite("again")
 		time.Sleep(15 * time.Second) // virtual
 		c.converge()
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 	})
 }
 
@@ -369,7 +369,7 @@ func TestUncommittedEntriesAreStillReplaced(t *testing.T) {
 				time.Sleep(15 * time.Second) // virtual
 
 				c.converge()
-				c.mustHaveNoVerdict(0, 1, 2)
+				c.mustNotBeQuarantined(0, 1, 2)
 				if c.nodes[survivor].machine.get("uncommitted") != "" {
 					t.Error("the uncommitted change counts")
 				}

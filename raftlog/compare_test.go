@@ -84,12 +84,12 @@ func TestLogAtOtherOffsetsIsReportedUntilAMajorityDecides(t *testing.T) {
 		c.net.unblock(leader.config.Advertise, address(survivor))
 		await(t, n, "a difference", func() bool { return n.Standing().Differing[leader.config.NodeID] != "" })
 		time.Sleep(15 * time.Second) // virtual
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 
 		c.net.unblock(address(survivor), address(follower))
 		c.net.unblock(address(follower), address(survivor))
 		await(t, n, "a verdict", func() bool { return n.Verdict() != "" })
-		c.mustHaveNoVerdict(0, 1)
+		c.mustNotBeQuarantined(0, 1)
 	})
 }
 
@@ -120,6 +120,6 @@ func TestFollowerThatIsFarBehindIsNotJudged(t *testing.T) {
 
 		c.net.isolate(address(survivor), false)
 		c.converge()
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 	})
 }

@@ -6,8 +6,8 @@
 // watermark is the end of the committed and applied log. Raft's indexes and terms stay inside.
 //
 // A committed batch "counts" if it becomes a part of the metadata log, and is "dropped" otherwise. records.Sequence
-// has the rule. A node is "set aside" if it keeps its data but takes no part in its quorum; the reason is its
-// "verdict".
+// has the rule. A node is "set aside" if it keeps its data but takes no part in its quorum; messages call that
+// "quarantined".
 //
 //	config.go       the settings, and the state machine that gets the log
 //	log.go          Log: read, wait
@@ -21,8 +21,8 @@
 //	localnode.go    this node as link and quorum see it
 //	voters.go       the voters' addresses in records
 //	contacts.go     the calls between members
-//	verdict.go      the verdict that sets a directory aside
-//	readmit.go      ends the verdict that a node is a copy, for an operator
+//	quarantine.go   sets a directory aside, and stores the reason
+//	readmit.go      ends the quarantine of a supposed clone, for an operator
 //	committed.go    refuses a leader that lacks committed entries; terms.go lets a snapshot show that
 //	fingerprint.go  refuses a leader that has another entry with the same index and term
 //	requests.go     requests about the quorum on a connection; protocol.go has their bytes

@@ -131,7 +131,7 @@ type Log struct {
 	quarantineReason atomic.Pointer[string]
 	// lostFile is the file whose loss has stopped the log, or nil.
 	lostFile atomic.Pointer[store.Damage]
-	// endingQuarantine lets one EndVerdict run at a time.
+	// endingQuarantine lets one EndQuarantine run at a time.
 	endingQuarantine sync.Mutex
 	// recordedVoters is the latest KRaftVoters record that this node knows, or nil.
 	recordedVoters atomic.Pointer[records.KRaftVoters]

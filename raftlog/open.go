@@ -141,9 +141,9 @@ func (l *Log) openDirectory() error {
 	l.loadSuperseded()
 
 	// Neither step needs the other's result. Both run, and the errors of both are reported.
-	verdictErr := l.loadVerdict()
+	quarantineErr := l.loadQuarantine()
 	snapshotsErr := l.openSnapshots()
-	if err := errors.Join(verdictErr, snapshotsErr); err != nil {
+	if err := errors.Join(quarantineErr, snapshotsErr); err != nil {
 		return err
 	}
 
@@ -418,7 +418,7 @@ func (l *Log) start() {
 
 // enterQuorum returns when this node may serve: as a member, or as a node that waits to be added.
 func (l *Log) enterQuorum() error {
-	// A node that is set aside (see verdict.go) takes no part in the quorum. It only runs to report that.
+	// A node that is set aside (see quarantine.go) takes no part in the quorum. It only runs to report that.
 	if l.Verdict() != "" {
 		return nil
 	}

@@ -1,8 +1,8 @@
 package raftlog
 
-// A node is set aside from its quorum, with a stored verdict, if the others reach another process at its address: it is
+// A node is set aside from its quorum, with a stored reason, if the others reach another process at its address: it is
 // then taken for a copy of that member. This file has both ends of `yakt quorum readmit`, with which an operator ends
-// this one kind of verdict. Package contact decides whether it may end: a majority must reach this very process at its
+// this one kind of quarantine. Package contact decides whether it may end: a majority must reach this very process at its
 // address, and no member may object (docs/decisions/0015).
 
 import (
@@ -19,8 +19,8 @@ import (
 	"yakt/raftlog/store"
 )
 
-// AskReadmit asks the node at the other end of a new connection to end the verdict that it is a copy.
-// It returns nil if that node has no verdict afterwards. The node must have the given id.
+// AskReadmit asks the node at the other end of a new connection to end its quarantine as a clone.
+// It returns nil if that node is not quarantined afterwards. The node must have the given id.
 func AskReadmit(c net.Conn, node int32) error {
 	hello, err := link.Greet(c, link.Hello{})
 	if err != nil {
@@ -52,9 +52,9 @@ func AskReadmit(c net.Conn, node int32) error {
 func (l *Log) TakenForCopy() bool { return IsCopyVerdict(l.Verdict()) }
 
 // IsCopyVerdict is TakenForCopy for the Verdict of another node, of any release.
-func IsCopyVerdict(verdict string) bool { return contact.IsCopyVerdict(verdict) }
+func IsCopyVerdict(verdict string) bool { return contact.IsCloneReason(verdict) }
 
-// answerReadmit answers the request of AskReadmit. If package contact agrees, it calls EndVerdict.
+// answerReadmit answers the request of AskReadmit. If package contact agrees, it calls EndQuarantine.
 func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 	err := l.contacts.Readmit(ctx)
 	if err != nil {
@@ -63,18 +63,18 @@ func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 	return quorum.Reply{Outcome: quorum.Done}
 }
 
-// EndVerdict implements contact.Node. It lets this node take part in its quorum again, if why is still its verdict.
-func (n contactNode) EndVerdict(why string) error {
+// EndQuarantine implements contact.Node. It lets this node take part in its quorum again, if why is still the reason.
+func (n contactNode) EndQuarantine(why string) error {
 	l := n.log
 
-	// A second request must not erase a verdict that has followed the first one's end.
+	// A second request must not erase a quarantine that has followed the first one's end.
 	l.endingQuarantine.Lock()
 	defer l.endingQuarantine.Unlock()
 	if l.Verdict() != why {
 		return errors.New("the reason for its quarantine has just changed; try again")
 	}
 
-	// The stored verdict goes first. No new one can be given before the next step, so this write erases none.
+	// The stored reason goes first. No new one can be given before the next step, so this write erases none.
 	err := l.store.SetValue(store.KeyVerdict, nil)
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func TestDroppedConnectionsSetNobodyAside(t *testing.T) {
 				c.converge() // over the connections that were open before
 				flaky.Store(false)
 
-				c.mustHaveNoVerdict(0, 1, 2)
+				c.mustNotBeQuarantined(0, 1, 2)
 				c.crash(0)
 				c.leader(1, 2).set("a", "3")
 			})
@@ -85,8 +85,8 @@ func TestDroppedConnectionsSetNobodyAside(t *testing.T) {
 	}
 }
 
-// wrongVerdict is what release 4171c717 stores after a broken handshake.
-const wrongVerdict = "it is a copy: the controllers [1 2] reach another process with its ids at node3:9093. " +
+// wrongReason is what release 4171c717 stores after a broken handshake.
+const wrongReason = "it is a copy: the controllers [1 2] reach another process with its ids at node3:9093. " +
 	"A copy needs addresses of its own"
 
 // readmit does what `yakt quorum readmit` does for the node that listens at an address.
@@ -99,12 +99,12 @@ func (c *cluster) readmit(node int32, address string) error {
 	return AskReadmit(conn, node)
 }
 
-// TestOnlyAnOperatorEndsAWrongVerdict has two such voters, so no leader can help.
-func TestOnlyAnOperatorEndsAWrongVerdict(t *testing.T) {
+// TestOnlyAnOperatorEndsAWrongQuarantine has two such voters, so no leader can help.
+func TestOnlyAnOperatorEndsAWrongQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for _, i := range []int{1, 2} {
-			contactNode{c.nodes[i].Log}.SetAside(wrongVerdict)
+			contactNode{c.nodes[i].Log}.SetAside(wrongReason)
 		}
 		c.stop(2)
 		c.join(2)
@@ -123,7 +123,7 @@ func TestOnlyAnOperatorEndsAWrongVerdict(t *testing.T) {
 		c.join(2)
 		c.crash(0)
 		c.mustWrite("3")
-		c.mustHaveNoVerdict(1, 2)
+		c.mustNotBeQuarantined(1, 2)
 	})
 }
 
@@ -135,7 +135,7 @@ func TestACLsReadmitNobody(t *testing.T) {
 		n := c.moveTo(2, address(2), func(config *Config) {
 			config.Sender = func(net.Conn) Sender { return Sender{Operator: true} }
 		})
-		contactNode{n.Log}.SetAside(wrongVerdict)
+		contactNode{n.Log}.SetAside(wrongReason)
 
 		if err := c.readmit(3, address(2)); !mentions(err, "super user") || n.Verdict() == "" {
 			t.Errorf("got %v, and the verdict is %q", err, n.Verdict())
@@ -184,7 +184,7 @@ func TestNodeWithAnotherLogIsNotReadmitted(t *testing.T) {
 				n := c.join(2)
 				await(t, n, "a difference", func() bool { return len(n.Standing().Differing) > 0 || n.Verdict() != "" })
 				if takenForCopyFirst {
-					contactNode{n.Log}.SetAside(wrongVerdict)
+					contactNode{n.Log}.SetAside(wrongReason)
 				}
 				c.join(1)
 				await(t, n, "a verdict", func() bool { return n.Verdict() != "" })

@@ -113,7 +113,7 @@ func (n contactNode) MarkInUse() {
 
 // loadUsedByBroker reads what MarkInUse has stored.
 func (l *Log) loadUsedByBroker() {
-	// A missing value means no. If the store is damaged, loadVerdict reports that, which Open calls right after this.
+	// A missing value means no. If the store is damaged, loadQuarantine reports that, which Open calls right after this.
 	usedDirectory, _ := l.store.Value(store.KeyInUse)
 	l.usedByBroker.Store(string(usedDirectory) == l.self.DirectoryID.String())
 }

@@ -102,7 +102,7 @@ func (d *Directory) open() error {
 	if err := d.checkStore(); err != nil {
 		return err
 	}
-	if err := d.loadVerdict(); err != nil {
+	if err := d.loadQuarantine(); err != nil {
 		return err
 	}
 	if err := d.openSnapshots(); err != nil {
@@ -181,9 +181,9 @@ func (d *Directory) checkStore() error {
 	return err
 }
 
-// loadVerdict reads why the node is set aside, if it is. The stored value is a directory id followed by the
+// loadQuarantine reads why the node is set aside, if it is. The stored value is a directory id followed by the
 // reason. It no longer counts once a recovery has given the directory another id.
-func (d *Directory) loadVerdict() error {
+func (d *Directory) loadQuarantine() error {
 	stored, err := d.store.Value(store.KeyVerdict)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil

@@ -91,7 +91,7 @@ type Member struct {
 	// DirectoryID is the id of the member's data directory (KIP-853).
 	DirectoryID records.UUID `json:"-"`
 	// Stop says whether the member is safe to stop. Quorum.JudgeStops sets it.
-	Stop Verdict `json:"-"`
+	Stop StopAnswer `json:"-"`
 }
 
 // silent reports whether the leader has not heard from a member lately. Its position says little

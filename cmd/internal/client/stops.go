@@ -28,16 +28,16 @@ type nodeStops = map[int32]httpapi.NodeStop
 // another controller that is down.
 const stopsTimeout = 10 * time.Second
 
-// A Verdict says whether a node is safe to stop.
-type Verdict string
+// A StopAnswer says whether a node is safe to stop.
+type StopAnswer string
 
 const (
 	// Safe means that the node can stop without harm.
-	Safe Verdict = "yes"
+	Safe StopAnswer = "yes"
 	// Harmful means that the quorum or a partition would suffer.
-	Harmful Verdict = "no"
+	Harmful StopAnswer = "no"
 	// Uncertain means that the evidence for either answer is missing.
-	Uncertain Verdict = "unknown"
+	Uncertain StopAnswer = "unknown"
 )
 
 // DescribeStops is like Describe, and also says in each member whether it is safe to stop.
@@ -93,7 +93,7 @@ func (q *Quorum) JudgeStops(reachable map[int32]bool) {
 	for i := range q.Members {
 		m := &q.Members[i]
 		stop, judged := stops[m.ID]
-		m.Stop = Verdict(stop.Answer)
+		m.Stop = StopAnswer(stop.Answer)
 		m.StopReason = stop.Why
 
 		// A member is known to be no broker only if the leader has listed the brokers.
@@ -132,10 +132,10 @@ func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
 	return facts.Stops(new(image.Image))
 }
 
-// judgeBrokerLocally returns the verdict and its reason for a broker that no controller has judged. risk is nil if the
-// leader has reported none. The verdict is never Safe: an older YAKt computes the risk as if brokers that have crashed
+// judgeBrokerLocally returns the answer and its reason for a broker that no controller has judged. risk is nil if the
+// leader has reported none. The answer is never Safe: an older YAKt computes the risk as if brokers that have crashed
 // or lack metadata could take over, so a risk of zero proves nothing.
-func judgeBrokerLocally(risk *query.StopRisk) (Verdict, string) {
+func judgeBrokerLocally(risk *query.StopRisk) (StopAnswer, string) {
 	endangered := 0
 	if risk != nil {
 		endangered = risk.Offline + risk.BelowMinISR

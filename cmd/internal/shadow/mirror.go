@@ -286,7 +286,7 @@ func (m *mirror) judge(stretch *judge.Stretch) {
 	decisions := stretch.Decisions(judge.Settings{ControllerID: s.leader.Leader, Properties: s.leader.properties, Known: known})
 	s.change(func() { s.tally.Add(stretch.After, decisions) })
 	for _, d := range decisions {
-		if d.Verdict == judge.Differs {
+		if d.Result == judge.Differs {
 			s.Logger.Warn("YAKt would have decided otherwise; see `yakt shadow report`", "kind", d.Kind, "offset", d.Offset)
 		}
 	}

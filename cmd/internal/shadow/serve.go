@@ -136,9 +136,9 @@ func (s *shadow) collect(out chan<- prometheus.Metric) {
 	report := s.report()
 	for _, kind := range judge.Kinds() {
 		c := report.Kinds[kind]
-		counts := map[judge.Verdict]int64{judge.Same: c.Same, judge.ByDesign: c.ByDesign, judge.Differs: c.Differs, judge.NotJudged: c.NotJudged}
-		for verdict, n := range counts {
-			out <- prometheus.MustNewConstMetric(decisionsMetric, prometheus.CounterValue, float64(n), string(kind), string(verdict))
+		counts := map[judge.Result]int64{judge.Same: c.Same, judge.ByDesign: c.ByDesign, judge.Differs: c.Differs, judge.NotJudged: c.NotJudged}
+		for result, n := range counts {
+			out <- prometheus.MustNewConstMetric(decisionsMetric, prometheus.CounterValue, float64(n), string(kind), string(result))
 		}
 	}
 	out <- prometheus.MustNewConstMetric(missedMetric, prometheus.CounterValue, float64(report.Missed))

@@ -61,8 +61,8 @@ type Replica struct {
 	HasClaim bool
 }
 
-// Verdict is the result of a Contest.
-type Verdict struct {
+// Outcome is the result of a Contest.
+type Outcome struct {
 	// Leader is the winner, or records.NoLeader.
 	Leader int32
 	// Awaited has the brokers for which the election waits. Without those and a leader, an operator has to decide.
@@ -73,8 +73,8 @@ type Verdict struct {
 	Indefinite bool
 }
 
-// Decide returns the verdict on what is known so far.
-func (c *Contest) Decide() Verdict {
+// Decide returns the outcome on what is known so far.
+func (c *Contest) Decide() Outcome {
 	if slices.ContainsFunc(c.Replicas, c.mayTellMore) {
 		c = c.withoutUnfinishedLogs()
 	}
@@ -114,9 +114,9 @@ func (c *Contest) Clone() *Contest {
 const usualReplicas = 4
 
 // challenge elects the favorite, unless another replica is provably better.
-func (c *Contest) challenge(favorite Replica) Verdict {
+func (c *Contest) challenge(favorite Replica) Outcome {
 	if favorite.Log == nil && !favorite.Expected {
-		return Verdict{Leader: favorite.Broker} // Nothing can be proved better than a log that stays unknown.
+		return Outcome{Leader: favorite.Broker} // Nothing can be proved better than a log that stays unknown.
 	}
 
 	rivals := make([]Replica, 0, usualReplicas)
@@ -133,21 +133,21 @@ func (c *Contest) challenge(favorite Replica) Verdict {
 	threats := appendThreats(make([]Replica, 0, usualReplicas), winner, rivals)
 	if winner.Moved && len(threats) > 0 && !c.Unclean {
 		if favorite.Moved {
-			return Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats), Indefinite: true}
+			return Outcome{Leader: records.NoLeader, Awaited: brokersOf(threats), Indefinite: true}
 		}
 		winner = best(favorite, slices.DeleteFunc(rivals, func(r Replica) bool { return r.Moved }))
 	}
 
 	threats = slices.DeleteFunc(threats, func(r Replica) bool { return !c.waitsFor(r) })
 	if len(threats) == 0 {
-		return Verdict{Leader: winner.Broker}
+		return Outcome{Leader: winner.Broker}
 	}
 
-	verdict := Verdict{Leader: records.NoLeader, Awaited: brokersOf(threats)}
+	outcome := Outcome{Leader: records.NoLeader, Awaited: brokersOf(threats)}
 	for _, r := range threats {
-		verdict.LastStage = max(verdict.LastStage, c.lastStageFor(r))
+		outcome.LastStage = max(outcome.LastStage, c.lastStageFor(r))
 	}
-	return verdict
+	return outcome
 }
 
 // hasForked reports whether the favorite has the last leader's log, and a rival is known to have forked from it.
@@ -208,13 +208,13 @@ func (c *Contest) lastStageFor(r Replica) Patience {
 
 // confirmClaim decides a contest without a favorite. A moved replica with the claim leads if all replicas have answered,
 // and none has more. Without that evidence it may be empty, and its election would cost every copy.
-func (c *Contest) confirmClaim() Verdict {
-	verdict := Verdict{Leader: records.NoLeader, Indefinite: true}
+func (c *Contest) confirmClaim() Outcome {
+	outcome := Outcome{Leader: records.NoLeader, Indefinite: true}
 	var claimants, silent []Replica
 	for _, r := range c.Replicas {
 		switch {
 		case r.Log == nil && !r.Expected:
-			return verdict
+			return outcome
 		case r.Log == nil:
 			silent = append(silent, r)
 		}
@@ -226,11 +226,11 @@ func (c *Contest) confirmClaim() Verdict {
 	switch {
 	case len(claimants) == 0:
 	case len(silent) > 0:
-		verdict.Awaited = brokersOf(silent)
+		outcome.Awaited = brokersOf(silent)
 	default:
-		verdict.Leader = claimants[0].Broker
+		outcome.Leader = claimants[0].Broker
 	}
-	return verdict
+	return outcome
 }
 
 // outdone reports whether another replica has a better log, or a longer one that is not provably worse.

@@ -289,7 +289,7 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 	sinceRelief := now.Sub(e.latest(e.lastRelief, disk.broker)).Abs()
 	sinceShrink := now.Sub(e.latest(e.lastShrink, disk.broker)).Abs()
 
-	// A wrong verdict would let the disk fill up, so the relief gets the benefit of each doubt.
+	// A wrong conclusion would let the disk fill up, so the relief gets the benefit of each doubt.
 	switch {
 	case shortfall <= 0:
 		if isKnown {
@@ -297,7 +297,7 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 		}
 		return intent
 	case isKnown:
-		// The verdict stands.
+		// The conclusion stands.
 	case sinceRelief > maxWaitForSpace || shortfall >= 2*last.Bytes:
 		return intent // A loss that shows much later, or far exceeds what has moved, is due to other files.
 	case sinceRelief < DeletionDelay:

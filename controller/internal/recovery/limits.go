@@ -61,32 +61,32 @@ type clock struct {
 	called     bool
 }
 
-// decideInTime decides a contest that has a favorite, at the stage that its wait has reached. If the verdict has no leader,
+// decideInTime decides a contest that has a favorite, at the stage that its wait has reached. If the outcome has no leader,
 // deadline says when the wait ends at the latest.
-func (r *Recovery) decideInTime(w *wait, p bestlog.Contested, now time.Time) (_ bestlog.Verdict, deadline time.Time) {
+func (r *Recovery) decideInTime(w *wait, p bestlog.Contested, now time.Time) (_ bestlog.Outcome, deadline time.Time) {
 	r.noteDue(w, p.State.PartitionEpoch, now)
-	decideAt := func(stage bestlog.Patience) bestlog.Verdict {
+	decideAt := func(stage bestlog.Patience) bestlog.Outcome {
 		w.evidence.Patience = stage
 		p.Contest.Patience = stage
 		return p.Contest.Decide()
 	}
 
 	stage := r.cfg.stageAt(now.Sub(w.began))
-	verdict := decideAt(stage)
+	outcome := decideAt(stage)
 
 	endOfLastCall := w.dueSince.Add(min(lastCall, r.cfg.Timeout))
 	mayCall := now.Before(endOfLastCall) && (w.called || w.lastCalls < maxLastCalls)
-	if verdict.Leader == records.NoLeader || stage <= bestlog.ForRunning || !mayCall {
-		return verdict, w.began.Add(r.cfg.endOf(verdict.LastStage))
+	if outcome.Leader == records.NoLeader || stage <= bestlog.ForRunning || !mayCall {
+		return outcome, w.began.Add(r.cfg.endOf(outcome.LastStage))
 	}
 
-	verdict = decideAt(bestlog.ForRunning)
-	if verdict.Leader == records.NoLeader && !w.called {
+	outcome = decideAt(bestlog.ForRunning)
+	if outcome.Leader == records.NoLeader && !w.called {
 		w.called = true
 		w.lastCalls++
 		r.cohorts.join(w.outage, now)
 	}
-	return verdict, endOfLastCall
+	return outcome, endOfLastCall
 }
 
 // noteDue notes that the metadata alone would elect a leader now. The first time in an outage, that begins the wait.

@@ -86,7 +86,7 @@ type wait struct {
 type undecided struct {
 	at       goals.Partition
 	contest  *bestlog.Contest
-	verdict  bestlog.Verdict
+	outcome  bestlog.Outcome
 	deadline time.Time
 }
 
@@ -182,32 +182,32 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place,
 	var listed []undecided
 	total := 0
 	r.eachContest(v, nil, func(w *wait, p bestlog.Contested) {
-		var verdict bestlog.Verdict
+		var outcome bestlog.Outcome
 		var deadline time.Time
 		if p.Contest.Favorite == records.NoLeader {
-			verdict = p.Contest.Decide()
+			outcome = p.Contest.Decide()
 		} else {
-			verdict, deadline = r.decideInTime(w, p, v.Now)
+			outcome, deadline = r.decideInTime(w, p, v.Now)
 			if w.evidence.FirstFavorite == nil {
 				w.evidence.FirstFavorite = new(p.Contest.Favorite)
 			}
 		}
 
-		if verdict.Leader != records.NoLeader {
+		if outcome.Leader != records.NoLeader {
 			winners = append(winners, image.Place{Topic: p.Topic.Name, Partition: p.At.ID})
 			evidence[p.At] = w.evidence
 			return
 		}
 
 		longestPause := maxRetryPause
-		if verdict.Indefinite {
+		if outcome.Indefinite {
 			deadline = time.Time{}
 			longestPause = maxIdleRetryPause
 		}
 		r.collectQuestions(v, w, p, longestPause, due)
 		total++
 		if len(listed) < maxListed {
-			listed = append(listed, undecided{at: p.At, contest: p.Contest.Clone(), verdict: verdict, deadline: deadline})
+			listed = append(listed, undecided{at: p.At, contest: p.Contest.Clone(), outcome: outcome, deadline: deadline})
 		}
 	})
 
@@ -261,9 +261,9 @@ func (r *Recovery) Report(img *image.Image) *query.Recoveries {
 // describe says what an election waits for.
 func (u undecided) describe() query.Recovery {
 	described := query.Recovery{
-		TopicID: u.at.Topic, Partition: u.at.ID, Awaited: u.verdict.Awaited, Until: u.deadline, Logs: u.contest.DescribeLogs(),
+		TopicID: u.at.Topic, Partition: u.at.ID, Awaited: u.outcome.Awaited, Until: u.deadline, Logs: u.contest.DescribeLogs(),
 	}
-	described.ForStartup = u.verdict.LastStage == bestlog.ForStarting
+	described.ForStartup = u.outcome.LastStage == bestlog.ForStarting
 	for _, replica := range u.contest.Replicas {
 		if replica.Log == nil && !replica.Expected {
 			described.Skipped = append(described.Skipped, replica.Broker)

@@ -76,8 +76,8 @@ func coverageOf(req *kmsg.ElectLeadersRequest) func(image.Place) bool {
 // awaitsAnswer reports whether a request has a reason to wait with a contest.
 func awaitsAnswer(contest *bestlog.Contest) bool {
 	contest.Patience = bestlog.ForRunning // The request has its own time, whatever is left of the partition's wait.
-	verdict := contest.Decide()
-	return len(verdict.Awaited) > 0 && !verdict.Indefinite
+	outcome := contest.Decide()
+	return len(outcome.Awaited) > 0 && !outcome.Indefinite
 }
 
 // judgeRequests releases the requests that have their answers or have run out of time, and collects the questions for

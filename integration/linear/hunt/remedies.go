@@ -55,7 +55,7 @@ func (r *round) noteRemedy(format string, args ...any) {
 
 // followRemedies runs `yakt status` at a controller, and does the steps that it prints.
 func (r *round) followRemedies() error {
-	// Otherwise a remedy would hide a crash or a wrong verdict.
+	// Otherwise a remedy would hide a crash or a wrong quarantine.
 	if err := r.checkServers(); err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func (r *round) checkServers() error {
 	if r.ledger.doubtful() {
 		return nil
 	}
-	return errors.Join(r.checkProcesses(), r.checkVerdicts())
+	return errors.Join(r.checkProcesses(), r.checkQuarantines())
 }
 
 // checkProcesses returns a violation if a process has ended without a fault that allows it.
@@ -101,9 +101,9 @@ func (r *round) checkProcesses() error {
 // setAsideMessage is what a controller logs when it takes itself out of the quorum for good.
 const setAsideMessage = "this node takes no part in its quorum"
 
-// checkVerdicts returns a violation if a member has been set aside in this round. No fault gives a member
+// checkQuarantines returns a violation if a member has been set aside in this round. No fault gives a member
 // another log than its quorum, so that is wrong even if a remedy heals it.
-func (r *round) checkVerdicts() error {
+func (r *round) checkQuarantines() error {
 	if r.Apache {
 		r.tally.skip(apacheLacksIt, healthyVotersStay)
 		return nil

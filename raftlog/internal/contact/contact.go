@@ -4,8 +4,7 @@
 //
 // The results protect the quorum from a copy of a member's data directory, and from a volume that has gone back in
 // time. Both have the ids of a member, but may have another log. Such a node is either refused, which stores
-// nothing, or it sets itself aside: it keeps its data, takes no part in the quorum, and stores the reason as its
-// verdict.
+// nothing, or it sets itself aside: it keeps its data, takes no part in the quorum, and stores the reason.
 //
 //	contact.go    the Monitor, and what it needs from the local node
 //	calls.go      the periodic calls, and the transfer of leadership away from a leader that is cut off
@@ -15,7 +14,7 @@
 //	messages.go   what two nodes tell each other in a call
 //	rpc.go        sends and answers those messages
 //	callers.go    tells members from copies of their directories
-//	duplicates.go sets aside a copy that advertises the address of its member; readmit.go ends that verdict
+//	duplicates.go sets aside a copy that advertises the address of its member; readmit.go ends that quarantine
 //	moves.go      decides whether a member gets another address
 //	superseded.go lets a node rejoin that has returned to an earlier directory
 //	spellings.go  recognizes a member under another spelling of its address
@@ -73,10 +72,10 @@ type Node interface {
 
 	// SetAside ends this node's part in the quorum, also after a restart.
 	SetAside(why string)
-	// Verdict returns the reason that SetAside has stored. It is empty unless the node is set aside.
-	Verdict() string
-	// EndVerdict undoes SetAside, if this is still the reason.
-	EndVerdict(why string) error
+	// QuarantineReason returns the reason that SetAside has stored. It is empty unless the node is set aside.
+	QuarantineReason() string
+	// EndQuarantine undoes SetAside, if this is still the reason.
+	EndQuarantine(why string) error
 
 	// MarkInUse keeps NodeState.UsedByBroker set for as long as this node has its directory.
 	MarkInUse()
@@ -168,8 +167,8 @@ func (m *Monitor) isRunning() bool {
 	}
 }
 
-// isSetAside reports whether this node has a verdict, and so takes no part in the quorum.
-func (m *Monitor) isSetAside() bool { return m.node.Verdict() != "" }
+// isSetAside reports whether this node is quarantined, and so takes no part in the quorum.
+func (m *Monitor) isSetAside() bool { return m.node.QuarantineReason() != "" }
 
 // ownState returns the complete state of this node, as it tells it to others.
 func (m *Monitor) ownState() NodeState {

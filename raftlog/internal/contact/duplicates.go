@@ -6,9 +6,9 @@ package contact
 //
 //   - A member refuses the duplicate when that calls, in admitProcess.
 //   - The members would forget this at a restart, and the copy could then be elected while its original is down. So
-//     the duplicate sets itself aside, in countDuplicateProof: it stores a verdict, and takes no part in the quorum.
+//     the duplicate sets itself aside, in countDuplicateProof: it stores the reason, and takes no part in the quorum.
 //
-// That verdict lasts until an operator ends it (readmit.go). So it needs repeated, positive proof: a call that fails,
+// That quarantine lasts until an operator ends it (readmit.go). So it needs repeated, positive proof: a call that fails,
 // or that names no process, shows nothing. See docs/decisions/0015-addresses-in-a-table.md.
 
 import (
@@ -33,8 +33,8 @@ const (
 	proofInterval = time.Second
 )
 
-// IsCopyVerdict reports whether a verdict sets a node aside as a copy, and not for its log.
-func IsCopyVerdict(why string) bool { return strings.HasPrefix(why, phrases.CopyVerdict) }
+// IsCloneReason reports whether a node with this reason is quarantined as a clone, and not for its log.
+func IsCloneReason(why string) bool { return strings.HasPrefix(why, phrases.CloneReason) }
 
 // duplicateError refuses a caller because another process answers at its address.
 type duplicateError struct {
@@ -122,7 +122,7 @@ func (m *Monitor) forgetDuplicateProofs(witness raft.ServerID) {
 	m.updateRecord(witness, func(r *memberRecord) { r.duplicateProofs = 0 })
 }
 
-// setAsideIfProvenDuplicate stores the verdict that this node is a copy, if each voter of a majority has enough proofs.
+// setAsideIfProvenDuplicate quarantines this node as a clone, if each voter of a majority has enough proofs.
 func (m *Monitor) setAsideIfProvenDuplicate() {
 	others, majority := m.otherMembers()
 	var witnesses []int32
@@ -135,9 +135,9 @@ func (m *Monitor) setAsideIfProvenDuplicate() {
 		return
 	}
 
-	verdict := fmt.Sprintf(phrases.CopyVerdict+"the controllers %v reach another process with the same ids at %s. A clone needs its own "+
+	reason := fmt.Sprintf(phrases.CloneReason+"the controllers %v reach another process with the same ids at %s. A clone needs its own "+
 		"addresses", witnesses, m.config.Address)
-	m.node.SetAside(verdict)
+	m.node.SetAside(reason)
 }
 
 // ownAddressLeadsToOtherProcess dials the address that this node advertises, and reports whether another process

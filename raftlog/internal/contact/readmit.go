@@ -1,7 +1,7 @@
 package contact
 
 // A node sets itself aside as a copy if the other voters reach another process at its address (duplicates.go). It then
-// stores that verdict, and takes no part in the quorum. This file ends the verdict, for `yakt quorum readmit`.
+// stores that reason, and takes no part in the quorum. This file ends the quarantine, for `yakt quorum readmit`.
 // The operator may be mistaken, and a real copy that votes could lose committed changes, so the node asks for evidence.
 
 import (
@@ -15,23 +15,23 @@ import (
 // errCalleeSetAside is the failure of a call to a node that is set aside.
 var errCalleeSetAside = errors.New(phrases.CalleeSetAside)
 
-// Readmit ends the verdict that this node is a copy, for an operator. This node and the voters that reach this very
-// process at its address must be a majority, and no member may object. Readmit ends no other verdict, and does
+// Readmit ends the quarantine of this node as a clone, for an operator. This node and the voters that reach this very
+// process at its address must be a majority, and no member may object. Readmit ends no other quarantine, and does
 // nothing without one.
 func (m *Monitor) Readmit(ctx context.Context) error {
 	if !m.isRunning() {
 		return errStarting
 	}
 
-	verdict := m.node.Verdict()
-	if verdict == "" {
+	reason := m.node.QuarantineReason()
+	if reason == "" {
 		return nil
 	}
-	if !IsCopyVerdict(verdict) {
-		return fmt.Errorf("it was not quarantined as a clone, but because %s", verdict)
+	if !IsCloneReason(reason) {
+		return fmt.Errorf("it was not quarantined as a clone, but because %s", reason)
 	}
 
-	// A node keeps only its first verdict, so a log that differs has not led to another one. If this node took part
+	// A node keeps only its first reason, so a log that differs has not led to another one. If this node took part
 	// again, the leader would overwrite that log before the next comparison.
 	if len(m.Standing().Differing) > 0 {
 		return errors.New("its committed log has diverged from another controller's")
@@ -45,7 +45,7 @@ func (m *Monitor) Readmit(ctx context.Context) error {
 	for _, member := range others {
 		m.forgetDuplicateProofs(member.ID)
 	}
-	return m.node.EndVerdict(verdict)
+	return m.node.EndQuarantine(reason)
 }
 
 // checkIsTheMember asks all members who runs at the address of this node, which is set aside. It returns nil if a

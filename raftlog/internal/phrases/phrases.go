@@ -5,9 +5,9 @@
 package phrases
 
 const (
-	// CopyVerdict begins the stored verdict on a node that seems to run on a copy, and no other verdict. An operator may
+	// CloneReason begins the stored reason of a node that is quarantined as a clone, and no other reason. An operator may
 	// readmit only such a node.
-	CopyVerdict = "it is a copy: "
+	CloneReason = "it is a copy: "
 
 	// CalleeSetAside is the failure of a call to a node that is set aside. It shows a node that asks to be readmitted that
 	// its address leads to it.

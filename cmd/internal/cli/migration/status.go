@@ -10,10 +10,10 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/escape"
-	"yakt/cmd/internal/migration/survey"
+	"yakt/cmd/internal/migration/inspection"
 )
 
-// Status is `yakt migrate status`, which shows how far a migration has come, in either direction. Package survey asks all
+// Status is `yakt migrate status`, which shows how far a migration has come, in either direction. Package inspection asks all
 // controllers, Apache's and YAKt's, and decides on the next step. This file prints its report.
 type Status struct {
 	client.Flags `set:"server_help=Addresses of Apache or YAKt controllers; one that responds is enough."`
@@ -26,17 +26,17 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	report, err := survey.Take(ctx, cluster, screen)
+	report, err := inspection.Run(ctx, cluster, screen)
 	if err != nil {
 		return nil, err
 	}
-	return surveyResult{report}, nil
+	return statusResult{report}, nil
 }
 
-// surveyResult is the result of Status.
-type surveyResult struct{ *survey.Report }
+// statusResult is the result of Status.
+type statusResult struct{ *inspection.Report }
 
-func (r surveyResult) Text(w io.Writer) {
+func (r statusResult) Text(w io.Writer) {
 	r.printControllers(w)
 	r.printFollowers(w)
 	r.printPlainBrokerSettings(w)
@@ -44,7 +44,7 @@ func (r surveyResult) Text(w io.Writer) {
 }
 
 // printControllers prints a table that says what runs at the address of each controller.
-func (r surveyResult) printControllers(w io.Writer) {
+func (r statusResult) printControllers(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS")
 	for _, c := range r.Controllers {
@@ -75,7 +75,7 @@ func (r surveyResult) printControllers(w io.Writer) {
 }
 
 // printFollowers prints the brokers that follow the active controller, or that no controller is active.
-func (r surveyResult) printFollowers(w io.Writer) {
+func (r statusResult) printFollowers(w io.Writer) {
 	if r.Active == "" && r.Unsupported != "" {
 		fmt.Fprintln(w, "\nThe active controller is unknown.")
 		return
@@ -94,7 +94,7 @@ func (r surveyResult) printFollowers(w io.Writer) {
 
 // printPlainBrokerSettings prints the properties with which a combined node, which is broker and controller in one
 // process, becomes a broker only.
-func (r surveyResult) printPlainBrokerSettings(w io.Writer) {
+func (r statusResult) printPlainBrokerSettings(w io.Writer) {
 	for _, c := range r.Controllers {
 		if len(c.PlainBroker) == 0 {
 			continue

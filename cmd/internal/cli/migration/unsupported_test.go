@@ -13,7 +13,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/migration/survey"
+	"yakt/cmd/internal/migration/inspection"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -77,7 +77,7 @@ func TestCommandsNameAnUnsupportedRelease(t *testing.T) {
 			_, err = cluster.Describe(t.Context())
 			cmdtest.CheckRefused(t, err, release)
 
-			report, err := survey.Take(t.Context(), cluster, io.Discard)
+			report, err := inspection.Run(t.Context(), cluster, io.Discard)
 			if err != nil || !strings.Contains(report.Unsupported, release) || !strings.Contains(report.Next, release) {
 				t.Errorf("got %+v, %v", report, err)
 			}

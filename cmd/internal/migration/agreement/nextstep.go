@@ -1,7 +1,7 @@
 package agreement
 
 // `yakt migrate status` asks what runs at the address of each controller, and tells the operator one thing to do. This
-// file chooses that step, for a take-over by YAKt and for a hand-back to Apache's controllers. Package survey collects
+// file chooses that step, for a take-over by YAKt and for a hand-back to Apache's controllers. Package inspection collects
 // the facts, and has the words for each action.
 
 import "slices"

@@ -15,7 +15,7 @@ func TestNoLeaderIsAnnouncedToAnotherHistory(t *testing.T) {
 		Records: func(yield func(records.Record) bool) { yield(&records.RegisterBroker{BrokerID: 1}) },
 	}.Batches(4, 10_000_101, 11)
 	must(t, err)
-	img, err := datadir.Replay(n.mirror.image.Load(), func(yield func(records.Batch, error) bool) {
+	img, err := datadir.Replay(n.localLog.image.Load(), func(yield func(records.Batch, error) bool) {
 		_ = yield(first[0], nil) && yield(first[1], nil)
 	})
 	must(t, err)

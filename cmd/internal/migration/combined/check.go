@@ -229,7 +229,7 @@ func listsExactly(rows []Row, nodes []agreement.Voter) bool {
 // checkVoters checks all voters of Apache's quorum at the same time.
 func (n *Node) checkVoters(ctx context.Context, state sharedState, quorum *client.Quorum) []Row {
 	caller := Caller{Cluster: state.cluster, Self: voterOf(n.settings, records.ZeroUUID), Security: n.security}
-	registered := Former(n.mirror.image.Load())
+	registered := Former(n.localLog.image.Load())
 	members := quorum.Voters()
 
 	return peers.All(members, func(m client.Member) Row {

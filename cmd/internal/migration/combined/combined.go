@@ -1,15 +1,15 @@
 // Package combined takes over from nodes of Apache Kafka that are broker and controller in one, and gives the log
 // back to them. Those combined nodes keep running, and YAKt never touches their directories.
 //
-// A node of YAKt has an id and a port of its own. While it waits, it keeps a copy of their metadata log, the mirror.
+// A node of YAKt has an id and a port of its own. While it waits, it keeps a copy of their metadata log, the local log.
 // On the operator's command it wins an election among them, and retires them: it makes them store a record that names
-// it as the only voter. Then it writes its own data directory from the mirror, and YAKt's other nodes join it.
+// it as the only voter. Then it writes its own data directory from the local log, and YAKt's other nodes join it.
 // Package election has the rules, and decision 35 the reasons.
 //
 //	combined.go    a waiting node: its start, its end, and how it follows the log
 //	join.go        when it joins a peer that has taken over
 //	status.go      what that node tells others about itself
-//	mirror.go      its copy of the log, whose end is also in memory
+//	locallog.go    its copy of the log, whose end is also in memory
 //	rehearse.go    the rehearsal on each node
 //	check.go       the checks before the election
 //	retire.go      the election, the retirement of the voters, and the new data directory
@@ -64,8 +64,8 @@ type Node struct {
 	security *security.Node
 	logger   *slog.Logger
 
-	// mirror is the copy of Apache's log. Apart from its image and its folder, only the goroutine of Run uses it.
-	mirror *mirror
+	// localLog is the copy of Apache's log. Apart from its image and its folder, only the goroutine of Run uses it.
+	localLog *localLog
 	// retries spaces out the attempts to finish a retirement that has stopped halfway. Only that goroutine uses it.
 	retries backoff
 
@@ -83,15 +83,15 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Node {
 		settings: s,
 		security: secure,
 		logger:   logger,
-		mirror:   &mirror{listener: s.ListenerName},
+		localLog: &localLog{listener: s.ListenerName},
 		shared: sharedState{
 			fetchErr:     errors.New("this node is copying the metadata log"),
 			rehearsalErr: errors.New("this node is rehearsing the migration"),
 		},
 	}
-	n.mirror.image.Store(new(image.Image))
-	n.mirror.caughtUp = n.caughtUp
-	n.requestHandler = newRequestHandler(s.Authorizer, n.mirror.image.Load)
+	n.localLog.image.Store(new(image.Image))
+	n.localLog.caughtUp = n.caughtUp
+	n.requestHandler = newRequestHandler(s.Authorizer, n.localLog.image.Load)
 	return n
 }
 
@@ -106,7 +106,7 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, err
 		return result, errors.Join(err, port.Close())
 	}
 
-	identify := func(c net.Conn) raftlog.Sender { return n.security.QuorumSender(c, n.mirror.image.Load()) }
+	identify := func(c net.Conn) raftlog.Sender { return n.security.QuorumSender(c, n.localLog.image.Load()) }
 	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
 		byte(takeover.Question): takeover.Answer(n.Status, func() {}),
 		byte(Kind):              Kind.Handler(n.answer),
@@ -115,17 +115,17 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, err
 	defer server.Close()
 
 	won, runningPeer := n.awaitTakeOver(ctx)
-	result.Cluster = cmp.Or(n.mirror.cluster, result.Cluster)
-	closeErr := n.mirror.closeIfOpen()
+	result.Cluster = cmp.Or(n.localLog.cluster, result.Cluster)
+	closeErr := n.localLog.closeIfOpen()
 
 	if !won {
 		if runningPeer == nil {
-			return result, cmp.Or(closeErr, ctx.Err()) // The mirror stays, since it may hold a retirement to finish.
+			return result, cmp.Or(closeErr, ctx.Err()) // The local log stays, since it may hold a retirement to finish.
 		}
 		n.logger.Info("YAKt has taken over the cluster; joining it", "through", runningPeer.Addr)
 		result.Peers = moveToFront(result.Peers, *runningPeer)
 	}
-	return result, cmp.Or(closeErr, n.mirror.remove())
+	return result, cmp.Or(closeErr, n.localLog.remove())
 }
 
 // Wait returns at once, because no goroutine outlasts Run.
@@ -143,14 +143,14 @@ func moveToFront(all []raftlog.Peer, first raftlog.Peer) []raftlog.Peer {
 }
 
 // open reports whether the data directory has a log, so that there is nothing to take over. Otherwise it opens
-// the mirror of an earlier process, if there is one.
+// the local log of an earlier process, if there is one.
 func (n *Node) open() (hasData bool, err error) {
 	dir, _ := filepath.Abs(n.settings.DataDir)
-	n.mirror.dir = migrate.CopyInside(dir)
+	n.localLog.dir = migrate.CopyInside(dir)
 
 	if migrate.BelongsToYakt(dir) && datadir.Exists(dir, store.MetaFile) {
 		n.describeData(dir)
-		return true, migrate.RemoveCopy(n.mirror.dir)
+		return true, migrate.RemoveCopy(n.localLog.dir)
 	}
 
 	if found := datadir.InspectLayout(dir); found.Kind == datadir.Damaged {
@@ -170,20 +170,20 @@ func (n *Node) open() (hasData bool, err error) {
 	if err := migrate.CheckMove(nil, dir); err != nil {
 		return false, err
 	}
-	return false, n.openEarlierMirror()
+	return false, n.openEarlierLocalLog()
 }
 
-// openEarlierMirror opens the mirror that an earlier process has left, if there is one. It may hold a retirement
+// openEarlierLocalLog opens the local log that an earlier process has left, if there is one. It may hold a retirement
 // after which the old voters have no leader, so the node cannot wait for one to tell it the cluster.
-func (n *Node) openEarlierMirror() error {
-	id, _, err := migrate.ReadIdentity(n.mirror.dir)
+func (n *Node) openEarlierLocalLog() error {
+	id, _, err := migrate.ReadIdentity(n.localLog.dir)
 	if err != nil {
-		return nil // There is no mirror yet.
+		return nil // There is no local log yet.
 	}
 
-	// A mirror that opens but cannot be read does not stop the node. The first fetch tries again, and reports it.
-	err = n.mirror.Begin(id.Cluster)
-	if n.mirror.Copy == nil {
+	// A local log that opens but cannot be read does not stop the node. The first fetch tries again, and reports it.
+	err = n.localLog.Begin(id.Cluster)
+	if n.localLog.Copy == nil {
 		return datadir.WithStopAdvice(err)
 	}
 	n.publish()
@@ -252,7 +252,7 @@ func (n *Node) apacheClient() *client.Client {
 	}
 }
 
-// follow keeps the mirror up to date, and tries to take over whenever that is due. It returns true once the data
+// follow keeps the local log up to date, and tries to take over whenever that is due. It returns true once the data
 // directory has the log, and false if ctx ends first.
 func (n *Node) follow(ctx context.Context) (won bool) {
 	var loggedReason string
@@ -278,12 +278,12 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 	return false
 }
 
-// fetch copies the log of Apache's leader into the mirror. It returns nil once the mirror is up to date and an attempt
+// fetch copies the log of Apache's leader into the local log. It returns nil once the local log is up to date and an attempt
 // is due, and an error if it cannot go on.
 func (n *Node) fetch(ctx context.Context) error {
-	err := n.mirror.reopenIfBroken()
+	err := n.localLog.reopenIfBroken()
 	if err == nil {
-		err = n.apacheClient().Follow(ctx, samelog.Verify(n.mirror))
+		err = n.apacheClient().Follow(ctx, samelog.Verify(n.localLog))
 	}
 
 	n.publish()
@@ -301,18 +301,18 @@ func (n *Node) attemptDue() bool {
 	if n.snapshot().attemptsLeft > 0 {
 		return true
 	}
-	return n.mirror.electorate.NamesSuccessor(n.settings.NodeID) && n.retries.due()
+	return n.localLog.electorate.NamesSuccessor(n.settings.NodeID) && n.retries.due()
 }
 
-// caughtUp is called whenever the mirror has all committed records. It publishes that, and reports whether the fetch
+// caughtUp is called whenever the local log has all committed records. It publishes that, and reports whether the fetch
 // should end so that an attempt can begin.
 func (n *Node) caughtUp() (stopFetching bool) {
 	n.publish()
-	if n.mirror.image.Load().InTransaction() {
+	if n.localLog.image.Load().InTransaction() {
 		return false // YAKt cannot continue a log in the middle of a transaction, and that ends within moments.
 	}
 
-	unusable := n.mirror.checkUsable()
+	unusable := n.localLog.checkUsable()
 	n.update(func(s *sharedState) { s.fetchErr = unusable })
 	return n.attemptDue()
 }

@@ -34,27 +34,27 @@ func logWithTopics(t *testing.T, names ...string) (log []records.Batch) {
 	return log
 }
 
-// follow lets a node catch up with a leader, and returns the topics in its mirror, and how many bytes it has fetched for that.
+// follow lets a node catch up with a leader, and returns the topics in its local log, and how many bytes it has fetched for that.
 func follow(t *testing.T, n *Node, leader *harness.FakeCombined) (topics []string, fetched int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	before := n.mirror.appendedBytes
-	n.mirror.caughtUp = func() bool { return true }
+	before := n.localLog.appendedBytes
+	n.localLog.caughtUp = func() bool { return true }
 	from := client.Client{Servers: []string{leader.Addr}, Timeout: time.Minute}
-	must(t, from.Follow(ctx, samelog.Verify(n.mirror)))
+	must(t, from.Follow(ctx, samelog.Verify(n.localLog)))
 
 	// The disk counts, because a take-over continues what is there.
-	must(t, n.mirror.load())
-	for topic := range n.mirror.image.Load().Topics() {
+	must(t, n.localLog.load())
+	for topic := range n.localLog.image.Load().Topics() {
 		topics = append(topics, topic.Name)
 	}
 	slices.Sort(topics)
-	return topics, n.mirror.appendedBytes - before
+	return topics, n.localLog.appendedBytes - before
 }
 
-func TestMirrorNeverMixesTheLogsOfTwoClustersWithOneID(t *testing.T) {
+func TestLocalLogNeverMixesTheLogsOfTwoClustersWithOneID(t *testing.T) {
 	for name, later := range map[string][]string{
 		"a shorter log":   {"x"},
 		"the same length": {"x", "y", "z"},
@@ -71,13 +71,13 @@ func TestMirrorNeverMixesTheLogsOfTwoClustersWithOneID(t *testing.T) {
 			state.Log = logWithTopics(t, later...)
 			kafka.Restart(state)
 			if topics, _ := follow(t, n, kafka); !slices.Equal(topics, later) {
-				t.Errorf("the mirror has the topics %v, and the cluster %v", topics, later)
+				t.Errorf("the local log has the topics %v, and the cluster %v", topics, later)
 			}
 		})
 	}
 }
 
-func TestMirrorOfTheSameLogFetchesOnlyWhatIsNew(t *testing.T) {
+func TestLocalLogOfTheSameLogFetchesOnlyWhatIsNew(t *testing.T) {
 	log := logWithTopics(t, "a", "b", "c")
 	state := harness.CombinedState{Cluster: someCluster, Epoch: 1, Leads: true, Log: log[:2]}
 	kafka := harness.StartFakeCombined(t, 1, state)
@@ -88,7 +88,7 @@ func TestMirrorOfTheSameLogFetchesOnlyWhatIsNew(t *testing.T) {
 	state.Log = log
 	kafka.Restart(state)
 	if topics, fetched := follow(t, n, kafka); len(topics) != 3 || fetched != len(log[2]) {
-		t.Errorf("the mirror has the topics %v after %d bytes, and the new batch has %d", topics, fetched, len(log[2]))
+		t.Errorf("the local log has the topics %v after %d bytes, and the new batch has %d", topics, fetched, len(log[2]))
 	}
 }
 

@@ -61,16 +61,16 @@ func (n *Node) mayJoin(ctx context.Context, addr string, peer takeover.Status) b
 	return slices.ContainsFunc(voters, voterConn.mayBeRetired) || n.knowsLeader(ctx, addr)
 }
 
-// askVoters asks the combined nodes for their epochs: those in the node's file, and the voters of its mirror. The
+// askVoters asks the combined nodes for their epochs: those in the node's file, and the voters of its local log. The
 // connections in the result are closed.
 //
 // It returns as soon as a majority has answered. That includes a node which has taken part in each election, and
 // changes of the metadata need not wait for a machine that is down.
-func (n *Node) askVoters(ctx context.Context, ofMirror []records.Voter) (answered []voterConn) {
+func (n *Node) askVoters(ctx context.Context, ofLocalLog []records.Voter) (answered []voterConn) {
 	caller := Caller{Security: n.security}
-	voters := slices.Clone(ofMirror)
+	voters := slices.Clone(ofLocalLog)
 	for _, addr := range n.settings.Beside.Servers {
-		isKnown := slices.ContainsFunc(ofMirror, func(v records.Voter) bool { return caller.addrOf(v) == addr })
+		isKnown := slices.ContainsFunc(ofLocalLog, func(v records.Voter) bool { return caller.addrOf(v) == addr })
 		if !isKnown {
 			endpoints := []records.VoterEndpoint{endpoint(n.security.ListenerName, addr)}
 			voters = append(voters, records.Voter{ID: anyVoter, Endpoints: endpoints})

@@ -63,7 +63,7 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 		return nil, state.fetchErr
 	}
 
-	report, err := rehearsal.OnNode(ctx, n.apacheClient(), n.settings, filepath.Join(n.mirror.dir, "rehearsal"))
+	report, err := rehearsal.OnNode(ctx, n.apacheClient(), n.settings, filepath.Join(n.localLog.dir, "rehearsal"))
 	if err == nil {
 		notes = report.Notes
 		err = problemsError(slices.Concat(report.Problems, report.Unreachable, n.checkOwnSettings(state)))
@@ -79,14 +79,14 @@ func (n *Node) checkWithoutLeader(state sharedState) error {
 	}
 
 	old := &migrate.Apache{Voters: &records.KRaftVoters{Voters: state.voters}}
-	report := rehearsal.OfStopped(old, n.mirror.image.Load(), rehearsal.Accepted(n.settings))
+	report := rehearsal.OfStopped(old, n.localLog.image.Load(), rehearsal.Accepted(n.settings))
 	return problemsError(slices.Concat(report.Problems, n.checkOwnSettings(state)))
 }
 
 // checkOwnSettings compares this node's id, cluster id and addresses with the cluster.
 func (n *Node) checkOwnSettings(state sharedState) (problems []string) {
 	s := n.settings
-	if err := datadir.CheckNoBroker(n.mirror.image.Load(), s.NodeID); err != nil {
+	if err := datadir.CheckNoBroker(n.localLog.image.Load(), s.NodeID); err != nil {
 		problems = append(problems, err.Error())
 	}
 	if s.ClusterID != "" && s.ClusterID != state.cluster {

@@ -1,7 +1,7 @@
 package combined
 
 // This file takes over from the combined nodes. The node wins an election among them, retires them as their leader by
-// making them store that it is the only voter, and then writes YAKt's data directory from its mirror of their log.
+// making them store that it is the only voter, and then writes YAKt's data directory from its local log of their log.
 //
 // The retirement has three phases, which package election steers:
 //
@@ -10,7 +10,7 @@ package combined
 //  3. The broker of each voter that has fetched the confirmation sends a heartbeat to this node. A broker finds its
 //     controller among the voters of its log, so that is evidence that the voter obeys the retirement.
 //
-// An attempt begins at the operator's command. It also begins by itself if the mirror still has the retirement of an
+// An attempt begins at the operator's command. It also begins by itself if the local log still has the retirement of an
 // earlier attempt, which this node then has to finish (see attemptDue).
 //
 // If YAKt continued the log before phase 3 ends, the old voters might still elect a leader, and the cluster would have
@@ -62,7 +62,7 @@ func (n *Node) attempt(ctx context.Context) (won bool) {
 // takeOver wins an election among the old voters and retires them. It returns nil once the data directory has the log.
 func (n *Node) takeOver(ctx context.Context) error {
 	// A node that deposed Apache's leader with a log that YAKt cannot continue would leave the cluster without a controller.
-	if err := n.mirror.checkUsable(); err != nil {
+	if err := n.localLog.checkUsable(); err != nil {
 		return err
 	}
 	t, err := n.newTerm()
@@ -77,7 +77,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 		return err
 	}
 
-	position := n.mirror.tail.last()
+	position := n.localLog.tail.last()
 	if err := b.checkSameHistory(position.Epoch); err != nil {
 		return err
 	}
@@ -95,20 +95,20 @@ func (n *Node) takeOver(ctx context.Context) error {
 	return n.lead(ctx, t, r.step)
 }
 
-// newTerm returns a term among the voters of the mirror. It has no epoch yet.
+// newTerm returns a term among the voters of the local log. It has no epoch yet.
 func (n *Node) newTerm() (*term, error) {
-	id, _, err := migrate.ReadIdentity(n.mirror.dir)
+	id, _, err := migrate.ReadIdentity(n.localLog.dir)
 	if err != nil {
 		return nil, err
 	}
-	caller := Caller{Cluster: n.mirror.cluster, Self: voterOf(n.settings, id.Directory), Security: n.security}
-	return &term{Caller: caller, voters: n.mirror.electorate.Voters}, nil
+	caller := Caller{Cluster: n.localLog.cluster, Self: voterOf(n.settings, id.Directory), Security: n.security}
+	return &term{Caller: caller, voters: n.localLog.electorate.Voters}, nil
 }
 
 // catchUpBeforeVote fetches once more from Apache's leader, if the node follows one. It returns an error if the
 // election should not take place.
 func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
-	// fetchErr says why the mirror follows no leader: a fetch has failed, or beginRetirement has deposed that leader.
+	// fetchErr says why the local log follows no leader: a fetch has failed, or beginRetirement has deposed that leader.
 	whyNotFollowing := n.snapshot().fetchErr
 	followsLeader := whyNotFollowing == nil
 
@@ -117,13 +117,13 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 		return errors.Join(errUnreachableLeader, whyNotFollowing)
 	}
 
-	// Only a leader can show that the mirror has the voters' log, and not that of a cluster before they were formatted
+	// Only a leader can show that the local log has the voters' log, and not that of a cluster before they were formatted
 	// again. So unless an earlier attempt keeps them from electing one, the node waits for that.
 	if !followsLeader && b.majorityHasNone(voterConn.mayBeRetired) {
 		return errNothingToFinish
 	}
 
-	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.
+	// Right after a response of the leader, the local log is least likely to lack a record that the voters have.
 	if followsLeader {
 		if err := n.fetch(ctx); err != nil {
 			return fmt.Errorf("the last fetch before the election has failed: %w", err)
@@ -137,8 +137,8 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 	}
 
 	// That fetch may have changed the voters, and a majority of the earlier ones would prove nothing.
-	err := n.mirror.checkUsable()
-	if err != nil || !reflect.DeepEqual(n.mirror.electorate.Voters, b.voters) {
+	err := n.localLog.checkUsable()
+	if err != nil || !reflect.DeepEqual(n.localLog.electorate.Voters, b.voters) {
 		return errors.Join(errors.New("the log has just changed"), err)
 	}
 	return nil
@@ -150,12 +150,12 @@ func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
 // The batch is on disk before any voter gets it. Otherwise a crash could leave the voters retired in favour of a node
 // that does not know it, and nobody would lead them again.
 func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
-	m := n.mirror
-	batch, err := controlBatch(offset, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
+	local := n.localLog
+	batch, err := controlBatch(offset, t.epoch, local.electorate.RetirementRecords(t.Self, granted))
 	if err != nil {
 		return err
 	}
-	if err := m.write(batch); err != nil {
+	if err := local.write(batch); err != nil {
 		return err
 	}
 
@@ -167,8 +167,8 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
 	})
 
-	t.rules = election.Retire(election.IDs(t.voters), m.tail.positions())
-	t.batches = m.tail.batches
+	t.rules = election.Retire(election.IDs(t.voters), local.tail.positions())
+	t.batches = local.tail.batches
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (r *retirement) step(overdue bool) (done bool, err error) {
 // another election would not mend the disk, and would only lengthen the log.
 //
 // The log's content cannot keep the retries failing. datadir.CheckLog finds a log unfit by datadir.CheckEnd, which the
-// mirror has passed right before the vote. It has got only control records and filler since.
+// local log has passed right before the vote. It has got only control records and filler since.
 func (r *retirement) writeDataDirectory() (written bool) {
 	err := r.node.continueLog()
 	r.writeFailed = err != nil
@@ -259,7 +259,7 @@ func (n *Node) confirm(t *term, logEnd, offset int64) error {
 	}
 	batches = append(batches, confirmation)
 
-	if err := n.mirror.write(batches...); err != nil {
+	if err := n.localLog.write(batches...); err != nil {
 		return err
 	}
 	n.logger.Info("confirming the retirement", "offset", offset)
@@ -293,12 +293,12 @@ func controlBatch(offset int64, epoch int32, controlRecords []records.ControlRec
 	return builder.Batch(), nil
 }
 
-// continueLog checks the mirror as it is on disk, and writes the data directory from it.
+// continueLog checks the local log as it is on disk, and writes the data directory from it.
 func (n *Node) continueLog() error {
 	n.setStep("writes its data directory")
 	n.logger.Info("the old voters are removed; this node imports the log", "dir", n.settings.DataDir)
 
-	old, err := n.mirror.Read()
+	old, err := n.localLog.Read()
 	if err != nil {
 		return err
 	}
@@ -314,7 +314,7 @@ func (n *Node) continueLog() error {
 	}
 
 	// From now on the node shows its peers the epoch of YAKt's log.
-	n.mirror.tail = tail{start: election.Position{Epoch: firstEpoch}}
+	n.localLog.tail = tail{start: election.Position{Epoch: firstEpoch}}
 	return nil
 }
 

@@ -62,13 +62,13 @@ func (n *Node) setStep(text string) {
 // publish shows the state of the node's copy of the log to other goroutines. Callers then also log in with the
 // credentials in that copy.
 func (n *Node) publish() {
-	m := n.mirror
-	n.security.Users.SetFallbackImage(m.image.Load())
+	local := n.localLog
+	n.security.Users.SetFallbackImage(local.image.Load())
 	n.update(func(s *sharedState) {
-		s.cluster = m.cluster
-		s.voters = m.electorate.Voters
-		s.epoch = m.tail.last().Epoch
-		s.retired = m.electorate.Successor != nil
+		s.cluster = local.cluster
+		s.voters = local.electorate.Voters
+		s.epoch = local.tail.last().Epoch
+		s.retired = local.electorate.Successor != nil
 	})
 }
 
@@ -115,7 +115,7 @@ func (n *Node) Status() takeover.Status {
 
 // brokersAmong returns the voters that are also registered as brokers, and so are combined nodes.
 func (n *Node) brokersAmong(voters []records.Voter) []records.Voter {
-	img := n.mirror.image.Load()
+	img := n.localLog.image.Load()
 	var brokers []records.Voter
 	for _, v := range voters {
 		if _, isBroker := img.Broker(v.ID); isBroker {

@@ -242,7 +242,7 @@ type stepFunc func(overdue bool) (done bool, err error)
 func (h *requestHandler) lead(ctx context.Context, t *term, step stepFunc) error {
 	t.appended = make(chan struct{})
 	t.changed = make(chan struct{}, 1)
-	t.batches = slices.Clip(t.batches) // The mirror appends to the same array.
+	t.batches = slices.Clip(t.batches) // The local log appends to the same array.
 
 	h.activeTerm.Store(t)
 	defer h.activeTerm.Store(nil)

@@ -20,7 +20,7 @@ const (
 	mebibyte    = 1 << 20
 )
 
-// MarshalJSON has the verdict and its reasons.
+// MarshalJSON says whether the cluster is ready, and why not.
 func (r *Report) MarshalJSON() ([]byte, error) {
 	// The lists begin empty instead of nil, so that a script gets [] and never null.
 	return json.Marshal(struct {
@@ -42,7 +42,7 @@ func (r *Report) obstacles() []string { return slices.Concat(r.Problems, r.Unrea
 // Text implements cli.Result.
 func (r *Report) Text(w io.Writer) {
 	r.printCluster(w)
-	r.printVerdict(w)
+	r.printReadiness(w)
 	printList(w, r.Notes)
 
 	if r.comparison != "" {
@@ -74,8 +74,8 @@ func (r *Report) printCluster(w io.Writer) {
 	}
 }
 
-// printVerdict says READY, or NOT READY with the reasons.
-func (r *Report) printVerdict(w io.Writer) {
+// printReadiness says READY, or NOT READY with the reasons.
+func (r *Report) printReadiness(w io.Writer) {
 	switch {
 	case !r.Ready():
 		fmt.Fprintf(w, "\nNOT READY. Solve these problems first:\n")

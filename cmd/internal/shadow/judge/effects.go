@@ -89,7 +89,7 @@ func (t *trial) withEffects(c comparison, settings *plan.Settings) Decision {
 		}
 	}
 
-	d := verdictOf(c.differences)
+	d := resultOf(c.differences)
 	d.effects = effects
 	if len(effects) == 0 {
 		d.effects = t.refusals(c.differences)

@@ -9,7 +9,7 @@
 //	judge.go              gives each to YAKt's plan, and lets package oracle compare the states
 //	effects.go            finds what the result means for users, with newdisks.go
 //	incidents.go          joins those effects into incidents, which descriptions.go puts into words
-//	report.go             counts the verdicts
+//	report.go             counts the results
 //	directory.go          does all this for the files of a log
 //
 // Operations and requests are found without asking a plan, which would otherwise excuse its own mistakes. Each decision
@@ -37,15 +37,15 @@ import (
 	"yakt/records"
 )
 
-// Verdict is the result of comparing one decision.
-type Verdict string
+// Result says how one decision compares with YAKt's.
+type Result string
 
-// The verdicts.
+// The results.
 const (
-	Same      Verdict = "same"
-	ByDesign  Verdict = "differs-by-design"
-	Differs   Verdict = "differs"
-	NotJudged Verdict = "not-judged"
+	Same      Result = "same"
+	ByDesign  Result = "differs-by-design"
+	Differs   Result = "differs"
+	NotJudged Result = "not-judged"
 )
 
 // These are the reasons for NotJudged.
@@ -70,16 +70,16 @@ type Settings struct {
 	Known bool
 }
 
-// Decision is an operation with its verdict.
+// Decision is an operation with its result.
 type Decision struct {
-	Kind    Kind
-	Offset  int64
-	Verdict Verdict
+	Kind   Kind
+	Offset int64
+	Result Result
 	// Reasons has the rules behind ByDesign, or the reason for NotJudged.
 	Reasons []string
 	// Differences has those that no rule explains, or else all.
 	Differences []oracle.Difference
-	// effects has what matters to users. A decision with the verdict Same can have some, because a running YAKt knows more
+	// effects has what matters to users. A decision with the result Same can have some, because a running YAKt knows more
 	// than the metadata.
 	effects []effect
 }
@@ -98,7 +98,7 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 		if op.Kind != NoDecision {
 			t := trial{Operation: op, before: before, after: after, random: random}
 			d := t.decide(settings)
-			if d.Verdict == Differs && i > 0 && mayShareHeartbeat(s.Operations[i-1], op) {
+			if d.Result == Differs && i > 0 && mayShareHeartbeat(s.Operations[i-1], op) {
 				d = t.asSecondEffect(d, beforePrevious, settings)
 			}
 			d.Kind = op.Kind
@@ -149,7 +149,7 @@ func (t *trial) readings() []reading {
 	return t.adminRequests()
 }
 
-// decide returns the verdict on the operation.
+// decide compares the operation with what YAKt would do.
 func (t *trial) decide(settings Settings) (d Decision) {
 	if t.doubt != "" {
 		return notJudged(t.doubt)
@@ -173,12 +173,12 @@ func (t *trial) decide(settings Settings) (d Decision) {
 		return notJudged(reasonNoRequest)
 	}
 	d = t.withEffects(best, planSettings)
-	if d.Verdict == Differs && t.unclearCut {
+	if d.Result == Differs && t.unclearCut {
 		return notJudged(reasonUnclearCut)
 	}
-	if d.Verdict == Differs && !settings.Known {
+	if d.Result == Differs && !settings.Known {
 		planSettings.UncleanElection = !planSettings.UncleanElection
-		if other, _ := t.closest(planSettings); t.withEffects(other, planSettings).Verdict != Differs {
+		if other, _ := t.closest(planSettings); t.withEffects(other, planSettings).Result != Differs {
 			return notJudged(reasonSetting)
 		}
 	}
@@ -189,18 +189,18 @@ func (t *trial) decide(settings Settings) (d Decision) {
 // YAKt plans a second effect from the result of the first. That explains the difference only if the plans agree from this state.
 func (t *trial) asSecondEffect(d Decision, start *image.Image, settings Settings) Decision {
 	fromStart := trial{Operation: t.Operation, before: start, random: t.random}
-	switch again := fromStart.decide(settings); again.Verdict {
+	switch again := fromStart.decide(settings); again.Result {
 	case NotJudged:
 		return again
 	case Same, ByDesign:
-		d.Verdict = ByDesign
+		d.Result = ByDesign
 		d.Reasons = append(again.Reasons, oracle.RuleTwoEffects)
 	}
 	return d
 }
 
 func notJudged(reason string) Decision {
-	return Decision{Verdict: NotJudged, Reasons: []string{reason}}
+	return Decision{Result: NotJudged, Reasons: []string{reason}}
 }
 
 // panicked turns a panic into a difference. It quotes only errors that cannot contain a value from the log.
@@ -209,30 +209,30 @@ func panicked(value any) Decision {
 	if err, ok := value.(error); ok && (errors.As(err, new(runtime.Error)) || errors.As(err, new(*image.ReplayError))) {
 		text = fmt.Sprint("a panic: ", err)
 	}
-	return Decision{Verdict: Differs, Differences: []oracle.Difference{{Subject: "the plan", Apache: "a result", YAKt: text}}}
+	return Decision{Result: Differs, Differences: []oracle.Difference{{Subject: "the plan", Apache: "a result", YAKt: text}}}
 }
 
-// closest returns the comparison with the best verdict among those of all readings. found is false if no request fits.
+// closest returns the comparison with the best result among those of all readings. found is false if no request fits.
 func (t *trial) closest(settings *plan.Settings) (best comparison, found bool) {
-	bestVerdict := NotJudged
+	bestResult := NotJudged
 	for _, r := range t.readings() {
 		c := comparison{reading: r, planned: t.planAll(t.before, r, settings)}
 		c.differences = oracle.Compare(oracle.Decision{
 			Before: t.before, Settings: settings, Request: r.request,
 			Apache: oracle.Outcome{Records: t.Records, State: t.after}, YAKt: c.planned,
 		})
-		switch verdict := verdictOf(c.differences).Verdict; {
-		case verdict == Same:
+		switch result := resultOf(c.differences).Result; {
+		case result == Same:
 			return c, true
-		case bestVerdict == NotJudged, bestVerdict == Differs && verdict == ByDesign:
+		case bestResult == NotJudged, bestResult == Differs && result == ByDesign:
 			best = c
-			bestVerdict = verdict
+			bestResult = result
 		}
 	}
-	return best, bestVerdict != NotJudged
+	return best, bestResult != NotJudged
 }
 
-func verdictOf(differences []oracle.Difference) Decision {
+func resultOf(differences []oracle.Difference) Decision {
 	var unexplained []oracle.Difference
 	var rules []string
 	for _, d := range differences {
@@ -244,12 +244,12 @@ func verdictOf(differences []oracle.Difference) Decision {
 
 	switch {
 	case len(unexplained) > 0:
-		return Decision{Verdict: Differs, Differences: unexplained}
+		return Decision{Result: Differs, Differences: unexplained}
 	case len(differences) > 0:
 		slices.Sort(rules)
-		return Decision{Verdict: ByDesign, Differences: differences, Reasons: slices.Compact(rules)}
+		return Decision{Result: ByDesign, Differences: differences, Reasons: slices.Compact(rules)}
 	}
-	return Decision{Verdict: Same}
+	return Decision{Result: Same}
 }
 
 // maxSteps ends a plan that makes no progress. It is enough for ten million partitions.

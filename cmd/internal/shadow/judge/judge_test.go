@@ -157,7 +157,7 @@ func TestUnknownSettingCausesNoAlarm(t *testing.T) {
 func TestPanicIsADifference(t *testing.T) {
 	s := Stretch{Before: new(image.Image), Operations: []Operation{{Kind: Fencing, Broker: 1}}} // There is no such broker.
 	d := s.Decisions(Settings{})[0]
-	if d.Verdict != Differs || !strings.Contains(d.Differences[0].YAKt, "panic") {
+	if d.Result != Differs || !strings.Contains(d.Differences[0].YAKt, "panic") {
 		t.Errorf("got %+v", d)
 	}
 }

@@ -83,11 +83,11 @@ func TestRecordedLogsHaveNoUnknownDifference(t *testing.T) {
 		for _, file := range files {
 			cutter := NewCutter(new(image.Image), func(s *Stretch) {
 				for _, d := range s.Decisions(settings) {
-					total = total.with(d.Verdict)
+					total = total.with(d.Result)
 					for _, e := range d.effects {
 						effects[e.kind]++
 					}
-					if d.Verdict == Differs {
+					if d.Result == Differs {
 						t.Errorf("%s: %s differs at offset %d: %.900s", file, d.Kind, d.Offset, d.Differences[0])
 					}
 				}

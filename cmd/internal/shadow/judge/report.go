@@ -1,6 +1,6 @@
 package judge
 
-// This file counts verdicts. A Tally has a bounded size, and no value of a config or a credential, so it can be stored.
+// This file counts results. A Tally has a bounded size, and no value of a config or a credential, so it can be stored.
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxFindings limits the latest findings of each verdict. So deliberate differences never displace the others.
+	// maxFindings limits the latest findings of each result. So deliberate differences never displace the others.
 	maxFindings = 20
 	// maxDifferences limits the differences that one finding shows, and maxText the characters in each of their texts.
 	maxDifferences = 3
@@ -37,7 +37,7 @@ var limits = []string{
 	"YAKt's own quorum: a shadow neither stores nor replicates the log, and serves no broker.",
 }
 
-// Counts has the number of decisions with each verdict.
+// Counts has the number of decisions with each result.
 type Counts struct {
 	Same      int64 `json:"same"`
 	ByDesign  int64 `json:"differsByDesign"`
@@ -48,8 +48,8 @@ type Counts struct {
 // Sum returns the number of all decisions.
 func (c Counts) Sum() int64 { return c.Same + c.ByDesign + c.Differs + c.NotJudged }
 
-func (c Counts) with(verdict Verdict) Counts {
-	switch verdict {
+func (c Counts) with(result Result) Counts {
+	switch result {
 	case Same:
 		c.Same++
 	case ByDesign:
@@ -88,7 +88,7 @@ type Gap struct {
 	Reason string `json:"reason"`
 }
 
-// Tally has the verdicts on a part of a log. The zero value is empty.
+// Tally has the results on a part of a log. The zero value is empty.
 type Tally struct {
 	ClusterID string `json:"clusterId"`
 	// From is the first offset of that part, and To the one after its last. Since and Until are the times of its records.
@@ -109,7 +109,7 @@ type Tally struct {
 	// Rules counts the decisions that each deliberate difference explains, and Doubts those with each reason for NotJudged.
 	Rules  map[string]int64 `json:"byDesignReasons"`
 	Doubts map[string]int64 `json:"notJudgedReasons"`
-	// Differing and Deliberate have the latest findings with the verdicts Differs and ByDesign, the oldest first.
+	// Differing and Deliberate have the latest findings with the results Differs and ByDesign, the oldest first.
 	Differing  []Finding `json:"latestDiffers"`
 	Deliberate []Finding `json:"latestDiffersByDesign"`
 
@@ -126,16 +126,16 @@ func (t *Tally) Add(after *image.Image, decisions []Decision) {
 		if d.Offset < t.To {
 			continue
 		}
-		t.Total = t.Total.with(d.Verdict)
-		put(&t.Kinds, d.Kind, t.Kinds[d.Kind].with(d.Verdict))
+		t.Total = t.Total.with(d.Result)
+		put(&t.Kinds, d.Kind, t.Kinds[d.Kind].with(d.Result))
 		for _, e := range d.effects {
 			t.addEffect(e, d.Offset, timeOf(after))
 		}
-		if d.Verdict == ByDesign && len(d.effects) == 0 {
+		if d.Result == ByDesign && len(d.effects) == 0 {
 			t.Bookkeeping++
 		}
 
-		switch d.Verdict {
+		switch d.Result {
 		case Differs:
 			t.Differing = appendLatest(t.Differing, findingOf(d, timeOf(after)), maxFindings)
 		case ByDesign:

@@ -1,4 +1,4 @@
-package survey
+package inspection
 
 // This file has the result of `yakt migrate status`, and builds it from what the controllers have answered and from how
 // their leader describes its quorum. Scripts read it as JSON, so the names in the tags must stay.
@@ -68,8 +68,8 @@ type Controller struct {
 	leadsAnotherLog bool
 }
 
-// report asks the leader, and the voters that only it knows, and returns the result of the survey.
-func (s *survey) report(ctx context.Context) *Report {
+// report asks the leader, and the voters that only it knows, and returns the result of the search.
+func (s *search) report(ctx context.Context) *Report {
 	r := &Report{Followed: []int32{}, Missing: []int32{}} // They are [] in JSON, and never null.
 
 	var members []client.Member
@@ -96,7 +96,7 @@ func (s *survey) report(ctx context.Context) *Report {
 }
 
 // findUnsupported describes one of Apache's controllers whose release YAKt does not support, or returns "".
-func (s *survey) findUnsupported(ctx context.Context) string {
+func (s *search) findUnsupported(ctx context.Context) string {
 	controllers := *s.cluster
 	controllers.Servers = s.addresses(takeover.Apache)
 	if err := controllers.CheckReleases(ctx); err != nil {
@@ -109,7 +109,7 @@ func (s *survey) findUnsupported(ctx context.Context) string {
 //
 // The role takeover.Running means "runs YAKt", and takeover.Apache means "runs Apache's controller".
 // Once a node runs YAKt, only its quorum counts: old controllers of Apache may elect a leader that no broker follows.
-func (s *survey) findLeader(ctx context.Context) (*client.Quorum, takeover.Role) {
+func (s *search) findLeader(ctx context.Context) (*client.Quorum, takeover.Role) {
 	if len(s.addresses(takeover.Running)) == 0 {
 		return s.describeAt(ctx, takeover.Apache), takeover.Apache
 	}
@@ -127,7 +127,7 @@ func (s *survey) findLeader(ctx context.Context) (*client.Quorum, takeover.Role)
 }
 
 // describeAt asks the controllers with a role for their quorum. It returns nil if no leader answers.
-func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
+func (s *search) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
 
@@ -140,8 +140,8 @@ func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quo
 	return quorum
 }
 
-// addMembers adds the voters of the active controller to the survey, and its brokers to the report.
-func (s *survey) addMembers(r *Report, members []client.Member) {
+// addMembers adds the voters of the active controller to the search, and its brokers to the report.
+func (s *search) addMembers(r *Report, members []client.Member) {
 	yaktLeads := r.Active == takeover.Running
 	for _, member := range members {
 		switch {
@@ -184,7 +184,7 @@ func (r *Report) markFollowers(members []client.Member) {
 }
 
 // uniqueControllers lists each controller once, although it may have answered under two names. They are sorted by id.
-func (s *survey) uniqueControllers() (all []Controller) {
+func (s *search) uniqueControllers() (all []Controller) {
 	// Apache's controllers tell their ids together with their own addresses. Once they have, an address of theirs
 	// without an id is only a second name.
 	hasID := func(addr string) bool { return s.found[addr].NodeID >= 0 }

@@ -37,8 +37,8 @@ func start(t *testing.T, dir string) (n *Node, hasData bool) {
 	hasData, err = n.open()
 	must(t, err)
 	t.Cleanup(func() {
-		if n.mirror.Copy != nil {
-			_ = n.mirror.Close() // most tests have closed it
+		if n.localLog.Copy != nil {
+			_ = n.localLog.Close() // most tests have closed it
 		}
 	})
 	return n, hasData
@@ -48,34 +48,34 @@ func start(t *testing.T, dir string) (n *Node, hasData bool) {
 func elected(t *testing.T) (*Node, *term) {
 	t.Helper()
 	n, _ := start(t, filepath.Join(t.TempDir(), "yakt"))
-	m := n.mirror
-	must(t, m.Begin("MkU3OEVBNTcwNTJENDM2Qg"))
-	must(t, m.Leader(wire.Quorum{Voters: map[int32]string{1: "a:9093", 2: "b:9093", 3: "c:9093"}}))
-	won := &term{Caller: Caller{Cluster: m.cluster, Self: voterOf(n.settings, records.UUID{1})}, epoch: 101, voters: m.electorate.Voters}
+	local := n.localLog
+	must(t, local.Begin("MkU3OEVBNTcwNTJENDM2Qg"))
+	must(t, local.Leader(wire.Quorum{Voters: map[int32]string{1: "a:9093", 2: "b:9093", 3: "c:9093"}}))
+	won := &term{Caller: Caller{Cluster: local.cluster, Self: voterOf(n.settings, records.UUID{1})}, epoch: 101, voters: local.electorate.Voters}
 	first, err := controlBatch(0, 1, []records.ControlRecord{&records.LeaderChange{LeaderID: 1, Voters: []int32{1, 2, 3}}})
 	must(t, err)
-	opening, err := controlBatch(1, won.epoch, m.electorate.RetirementRecords(won.Self, nil))
+	opening, err := controlBatch(1, won.epoch, local.electorate.RetirementRecords(won.Self, nil))
 	must(t, err)
-	must(t, m.write(first, opening))
-	won.rules, won.batches, won.appended = election.Retire([]int32{1, 2, 3}, m.tail.positions()), slices.Clip(m.tail.batches), make(chan struct{})
+	must(t, local.write(first, opening))
+	won.rules, won.batches, won.appended = election.Retire([]int32{1, 2, 3}, local.tail.positions()), slices.Clip(local.tail.batches), make(chan struct{})
 	return n, won
 }
 
 // restart returns the next process of a node, which must want to finish the retirement among the old voters.
 func restart(t *testing.T, n *Node) *Node {
 	t.Helper()
-	must(t, n.mirror.Close())
-	n.mirror.Copy = nil
+	must(t, n.localLog.Close())
+	n.localLog.Copy = nil
 	n, hasData := start(t, n.settings.DataDir)
-	if ids := election.IDs(n.mirror.electorate.Voters); hasData || !n.attemptDue() || !slices.Equal(ids, []int32{1, 2, 3}) {
+	if ids := election.IDs(n.localLog.electorate.Voters); hasData || !n.attemptDue() || !slices.Equal(ids, []int32{1, 2, 3}) {
 		t.Fatalf("the node has data: %t, stands: %t, among %v", hasData, n.attemptDue(), ids)
 	}
 	return n
 }
 
-func segmentOf(t *testing.T, m *mirror) string {
+func segmentOf(t *testing.T, local *localLog) string {
 	t.Helper()
-	files, _ := filepath.Glob(filepath.Join(m.dir, "*", "*.log"))
+	files, _ := filepath.Glob(filepath.Join(local.dir, "*", "*.log"))
 	if len(files) != 1 {
 		t.Fatalf("the segments are %q", files)
 	}
@@ -85,12 +85,12 @@ func segmentOf(t *testing.T, m *mirror) string {
 func TestTornConfirmationLeavesTheRetirement(t *testing.T) {
 	n, won := elected(t)
 	must(t, n.confirm(won, 4, 4+election.Margin))
-	file, err := os.OpenFile(segmentOf(t, n.mirror), os.O_WRONLY, 0)
+	file, err := os.OpenFile(segmentOf(t, n.localLog), os.O_WRONLY, 0)
 	must(t, err)
 	_, err = file.WriteAt(make([]byte, 4096), 8192)
 	must(t, err)
 	must(t, file.Close())
-	if last := restart(t, n).mirror.tail.last(); last != (election.Position{Epoch: 101, End: 4}) {
+	if last := restart(t, n).localLog.tail.last(); last != (election.Position{Epoch: 101, End: 4}) {
 		t.Errorf("the log ends at %v", last)
 	}
 }
@@ -98,35 +98,35 @@ func TestTornConfirmationLeavesTheRetirement(t *testing.T) {
 func TestHalfNamedDataDirectoryIsWrittenAgain(t *testing.T) {
 	n, _ := elected(t)
 	dir := n.settings.DataDir
-	old, err := n.mirror.Read()
+	old, err := n.localLog.Read()
 	must(t, err)
 	must(t, old.In(dir, 11, n.settings.Advertise, func(int64) {}))
 	must(t, os.Rename(migrate.Unfinished(dir), filepath.Join(dir, ".yakt-whole")))
 	n = restart(t, n)
 	must(t, n.continueLog())
-	must(t, n.mirror.Close())
+	must(t, n.localLog.Close())
 
 	n, hasData := start(t, dir)
 	if s := n.Status(); !hasData || s.Cluster != old.Cluster || s.Epoch < records.RestoredGap {
 		t.Errorf("the node has data: %t, and shows its peers %+v", hasData, s)
 	}
 	if _, err := os.Stat(migrate.CopyInside(dir)); err == nil {
-		t.Error("the mirror is left")
+		t.Error("the local log is left")
 	}
 }
 
-func TestMirrorRecoversFromAFailedWrite(t *testing.T) {
+func TestLocalLogRecoversFromAFailedWrite(t *testing.T) {
 	n, won := elected(t)
 	n = restart(t, n) // its next write begins a file
-	inTheWay := filepath.Join(filepath.Dir(segmentOf(t, n.mirror)), "00000000000000000004.log")
+	inTheWay := filepath.Join(filepath.Dir(segmentOf(t, n.localLog)), "00000000000000000004.log")
 	must(t, os.MkdirAll(filepath.Join(inTheWay, "x"), 0o700))
-	if n.confirm(won, 4, 4) == nil || n.mirror.checkUsable() == nil {
-		t.Fatal("a mirror that cannot be written is fit")
+	if n.confirm(won, 4, 4) == nil || n.localLog.checkUsable() == nil {
+		t.Fatal("a local log that cannot be written is fit")
 	}
 	must(t, os.RemoveAll(inTheWay))
-	must(t, n.mirror.reopenIfBroken())
+	must(t, n.localLog.reopenIfBroken())
 	must(t, n.confirm(won, 4, 4))
-	if last := restart(t, n).mirror.tail.last(); last.End != 6 {
+	if last := restart(t, n).localLog.tail.last(); last.End != 6 {
 		t.Errorf("the log ends at %v", last)
 	}
 }
@@ -135,7 +135,7 @@ func TestNodeRefusesKafkasDirectory(t *testing.T) {
 	logs := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(logs, "meta.properties"), []byte("version=1\nnode.id=1\n"), 0o600))
 	for _, dir := range []string{logs, filepath.Join(logs, "yakt")} {
-		n := &Node{settings: config.Settings{DataDir: dir}, mirror: new(mirror)}
+		n := &Node{settings: config.Settings{DataDir: dir}, localLog: new(localLog)}
 		if _, err := n.open(); err == nil {
 			t.Errorf("%s is accepted", dir)
 		}
@@ -171,9 +171,9 @@ func TestNodeThatWasStoppedWhileItJoinedStartsAgain(t *testing.T) {
 func TestReleasedNoteOfTheVotersIsRead(t *testing.T) {
 	const released = `{"version":1,"content":{"1":"a:9093","2":"b:9093","3":"c:9093"}}` + "\n"
 	n, _ := elected(t)
-	must(t, os.WriteFile(filepath.Join(n.mirror.dir, "voters.json"), []byte(released), 0o600))
+	must(t, os.WriteFile(filepath.Join(n.localLog.dir, "voters.json"), []byte(released), 0o600))
 
-	if got := restart(t, n).mirror.reportedVoters; got[2] != "b:9093" {
+	if got := restart(t, n).localLog.reportedVoters; got[2] != "b:9093" {
 		t.Errorf("the voters are %v", got)
 	}
 }

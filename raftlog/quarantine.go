@@ -1,11 +1,11 @@
 package raftlog
 
-// This file sets a node aside. That happens if its log differs from the quorum's, if it runs on a copy of a member's
-// directory, or if another restored node has won against it. The reason is the "verdict". The node then keeps its data
+// This file quarantines a node, or "sets it aside". That happens if its log differs from the quorum's, if it runs on a
+// clone of a member's directory, or if another restored node has won against it. The node then keeps its data
 // as it is, because the majority may be the damaged side, and this log the only one with some changes. An operator
 // decides. See docs/decisions/0034-voters-compare-their-logs.md.
 //
-// The stored value is the directory id followed by the verdict. It counts only for that id, so it ends when
+// The stored value is the directory id followed by the reason. It counts only for that id, so it ends when
 // `yakt quorum recover` gives the directory a new one.
 
 import (
@@ -26,14 +26,14 @@ func (l *Log) Verdict() string {
 	return *why
 }
 
-// Verdict implements contact.Node.
-func (n contactNode) Verdict() string { return n.log.Verdict() }
+// QuarantineReason implements contact.Node.
+func (n contactNode) QuarantineReason() string { return n.log.Verdict() }
 
 // SetAside implements contact.Node.
 func (n contactNode) SetAside(why string) { n.log.setAside(why) }
 
-// setAside ends this node's part in the quorum, also after a restart. It does nothing if there is a verdict already.
-// why must not be empty, because that stands for no verdict.
+// setAside ends this node's part in the quorum, also after a restart. It does nothing if it is quarantined already.
+// why must not be empty, because that stands for no quarantine.
 func (l *Log) setAside(why string) {
 	isFirst := l.adoptQuarantine(why)
 	if !isFirst {
@@ -48,15 +48,15 @@ func (l *Log) setAside(why string) {
 	_ = l.store.SetValue(store.KeyVerdict, []byte(stored)) // A failure ends the process.
 }
 
-// leaveQuorum ends raft's connections after a verdict. Those who wait learn that this node no longer names a leader.
+// leaveQuorum ends raft's connections when it is quarantined. Those who wait learn that this node no longer names a leader.
 func (l *Log) leaveQuorum() {
 	l.conns.HangUp()
 	l.wakeWaiters()
 	l.wakeNotifier()
 }
 
-// loadVerdict adopts the verdict that setAside has stored, unless a recovery has ended it.
-func (l *Log) loadVerdict() error {
+// loadQuarantine adopts the quarantine that setAside has stored, unless a recovery has ended it.
+func (l *Log) loadQuarantine() error {
 	stored, err := l.store.Value(store.KeyVerdict)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
@@ -72,7 +72,7 @@ func (l *Log) loadVerdict() error {
 	return nil
 }
 
-// adoptQuarantine makes a verdict count in this process, and logs it. It returns false if there is one already, which
+// adoptQuarantine makes a quarantine count in this process, and logs it. It returns false if there is one already, which
 // then stays.
 func (l *Log) adoptQuarantine(why string) bool {
 	isFirst := l.quarantineReason.CompareAndSwap(nil, &why)

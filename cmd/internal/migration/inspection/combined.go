@@ -1,7 +1,7 @@
-package survey
+package inspection
 
 // A combined node is both broker and controller. Such nodes are not replaced in a migration: YAKt's nodes start beside
-// them, and take over by an election. This file recognizes them in a survey. See docs/migration-combined.md.
+// them, and take over by an election. This file recognizes them in a search. See docs/migration-combined.md.
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 )
 
 // addCombined takes the answer of a node beside combined nodes, and adds the nodes of both kinds that it knows.
-func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
+func (s *search) addCombined(c *Controller, answer *takeover.Combined) {
 	c.takingOver = answer.Step != "" || answer.Retired
 	for _, node := range slices.Concat(answer.Peers, answer.Nodes) {
 		s.add(node.ID, node.Address)
@@ -48,7 +48,7 @@ func (s *survey) addCombined(c *Controller, answer *takeover.Combined) {
 
 // markCombined recognizes the combined nodes. If there are any, it also drops the addresses that are left from earlier
 // take-overs. active is the role of the leader, or empty.
-func (s *survey) markCombined(ctx context.Context, active takeover.Role) {
+func (s *search) markCombined(ctx context.Context, active takeover.Role) {
 	anyCombined := false
 	for _, c := range s.found {
 		c.Combined = s.isCombined(ctx, c, active)
@@ -82,7 +82,7 @@ func (s *survey) markCombined(ctx context.Context, active takeover.Role) {
 }
 
 // isCombined reports whether a controller is a combined node. It adds the node id of one that has not told it yet.
-func (s *survey) isCombined(ctx context.Context, c *Controller, active takeover.Role) bool {
+func (s *search) isCombined(ctx context.Context, c *Controller, active takeover.Role) bool {
 	if s.combined[c.NodeID] {
 		return true
 	}
@@ -115,7 +115,7 @@ func (s *survey) isCombined(ctx context.Context, c *Controller, active takeover.
 
 // markOtherLeaders finds the combined nodes that lead, although a node of YAKt has a later log than theirs. A take-over
 // lets the epoch jump, and a hand-back lets it jump again. So such a leader is from before both, or from a new cluster.
-func (s *survey) markOtherLeaders(ctx context.Context) {
+func (s *search) markOtherLeaders(ctx context.Context) {
 	var yaktEpoch int32
 	var running []*Controller
 	for _, c := range s.found {
@@ -142,7 +142,7 @@ func (s *survey) markOtherLeaders(ctx context.Context) {
 }
 
 // describeCombined completes a report with what it says about combined nodes.
-func (s *survey) describeCombined(r *Report) {
+func (s *search) describeCombined(r *Report) {
 	r.besideAnswers = s.besideAnswers
 	r.hasCombined = s.besideAnswers
 	for _, c := range r.Controllers {
@@ -180,7 +180,7 @@ func (s *survey) describeCombined(r *Report) {
 }
 
 // leftRegistered returns the sorted ids of the registered controllers that neither vote, nor run Apache's controller.
-func (s *survey) leftRegistered(r *Report) []int32 {
+func (s *search) leftRegistered(r *Report) []int32 {
 	ids := slices.Sorted(maps.Keys(s.registered))
 	return slices.DeleteFunc(ids, func(id int32) bool {
 		_, isInUse := r.find(func(c Controller) bool { return c.NodeID == id && (c.Votes || c.Runs == takeover.Apache) })
@@ -189,7 +189,7 @@ func (s *survey) leftRegistered(r *Report) []int32 {
 }
 
 // plainBrokerLines returns the changes of its properties file that make a combined node a plain broker of YAKt's voters.
-func (s *survey) plainBrokerLines(id int32, voterAddrs []string) []string {
+func (s *search) plainBrokerLines(id int32, voterAddrs []string) []string {
 	listeners := s.listeners[id]
 	if listeners == nil {
 		listeners = []string{"# remove the controller's entry from listeners and advertised.listeners"}

@@ -1,4 +1,4 @@
-package survey
+package inspection
 
 // Under Strimzi nobody starts or stops a controller by hand. The variable JAVA_HOME in the node pool decides what a new
 // pod runs, and the operator of the cluster deletes pods. This file has the next steps in those words.

@@ -1,4 +1,4 @@
-package survey
+package inspection
 
 // This file chooses the operator's next step for a cluster of combined nodes, with or without YAKt's nodes beside them.
 

@@ -1,12 +1,12 @@
-// Package survey finds out how far a migration between Apache's controllers and YAKt has come, in either direction, and
+// Package inspection finds out how far a migration between Apache's controllers and YAKt has come, in either direction, and
 // names the next step. It is the work of `yakt migrate status`, and changes nothing.
 //
-//	survey.go    finds all controllers, starting from a few addresses, and asks what runs there
+//	search.go    finds all controllers, starting from a few addresses, and asks what runs there
 //	report.go    the result, with what the active controller says about voters and brokers
 //	nextstep.go  the words for the next step, which package agreement chooses
 //	combined.go  recognizes combined nodes, which are both broker and controller
 //	beside.go    the next step for those, and for YAKt's nodes beside them
-package survey
+package inspection
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ import (
 )
 
 const (
-	// requestTimeout is how long a survey waits for one controller, or for a leader.
+	// requestTimeout is how long a search waits for one controller, or for a leader.
 	requestTimeout = 5 * time.Second
 	// unknownID is the node id of a controller that nobody has named yet.
 	unknownID = -1
@@ -39,8 +39,8 @@ const (
 	notAsked takeover.Role = ""
 )
 
-// A survey finds all controllers, starting from a few.
-type survey struct {
+// A search finds all controllers, starting from a few.
+type search struct {
 	cluster *client.Client
 
 	// mu guards the maps while askAll asks several addresses at once. Between those rounds, one goroutine has them.
@@ -61,9 +61,9 @@ type survey struct {
 	listeners map[int32][]string
 }
 
-// newSurvey returns a survey that knows the servers of a client, and has not asked them yet.
-func newSurvey(cluster *client.Client) *survey {
-	s := &survey{
+// newSearch returns a search that knows the servers of a client, and has not asked them yet.
+func newSearch(cluster *client.Client) *search {
+	s := &search{
 		cluster:    cluster,
 		found:      map[string]*Controller{},
 		combined:   map[int32]bool{},
@@ -78,15 +78,15 @@ func newSurvey(cluster *client.Client) *survey {
 	return s
 }
 
-// Take asks the servers of a client, and all controllers that they name. It waits for a server that
+// Run asks the servers of a client, and all controllers that they name. It waits for a server that
 // is starting, and says so once on screen.
-func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Report, error) {
-	var s *survey
+func Run(ctx context.Context, cluster *client.Client, screen io.Writer) (*Report, error) {
+	var s *search
 	start := time.Now()
 	announced := false
 
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		s = newSurvey(cluster)
+		s = newSearch(cluster)
 		s.askAll(ctx)
 		anyAnswers := len(s.addresses(agreement.Silent)) < len(s.found)
 		if anyAnswers {
@@ -110,7 +110,7 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 
 // explainSilence returns how long to wait for the first server, and why it does not answer. A node whose /readyz shows
 // that it is starting gets the whole timeout. Otherwise the wait is short, since a new process opens its port within moments.
-func (s *survey) explainSilence(ctx context.Context) (limit time.Duration, _ error) {
+func (s *search) explainSilence(ctx context.Context) (limit time.Duration, _ error) {
 	first := s.found[s.cluster.Servers[0]]
 	why := s.cluster.WhyNotReady(ctx, first.Address)
 	if why != "" {
@@ -120,11 +120,11 @@ func (s *survey) explainSilence(ctx context.Context) (limit time.Duration, _ err
 }
 
 // timeout returns the limit of one request. It is requestTimeout, unless --timeout is shorter.
-func (s *survey) timeout() time.Duration { return min(requestTimeout, s.cluster.Timeout) }
+func (s *search) timeout() time.Duration { return min(requestTimeout, s.cluster.Timeout) }
 
 // add notes that an address belongs to a node id, which may be unknownID, and returns the entry of that address.
 // The entry is not kept if the address is invalid, like the placeholder for a voter without endpoints.
-func (s *survey) add(id int32, addr string) *Controller {
+func (s *search) add(id int32, addr string) *Controller {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -141,13 +141,13 @@ func (s *survey) add(id int32, addr string) *Controller {
 }
 
 // addresses returns the sorted addresses at which a role runs.
-func (s *survey) addresses(role takeover.Role) []string {
+func (s *search) addresses(role takeover.Role) []string {
 	all := slices.Sorted(maps.Keys(s.found))
 	return slices.DeleteFunc(all, func(addr string) bool { return s.found[addr].Runs != role })
 }
 
 // askAll asks each new address, and those that the answers name.
-func (s *survey) askAll(ctx context.Context) {
+func (s *search) askAll(ctx context.Context) {
 	for {
 		next := s.addresses(notAsked)
 		if len(next) == 0 {
@@ -159,7 +159,7 @@ func (s *survey) askAll(ctx context.Context) {
 
 // ask finds out what runs at an address. It fills and returns the entry of that address, and adds the controllers that
 // the answer names.
-func (s *survey) ask(ctx context.Context, addr string) *Controller {
+func (s *search) ask(ctx context.Context, addr string) *Controller {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
 
@@ -206,7 +206,7 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 
 // askHandedBack corrects the entry of a silent address if a node runs there whose quorum has handed back. Such a node
 // answers only questions about that.
-func (s *survey) askHandedBack(ctx context.Context, c *Controller) {
+func (s *search) askHandedBack(ctx context.Context, c *Controller) {
 	answer, err := handback.AskNode(ctx, s.cluster, c.Address, handback.State)
 	if err != nil || answer.Entry == nil {
 		return

@@ -1,4 +1,4 @@
-package survey
+package inspection
 
 import (
 	"strings"
@@ -44,7 +44,7 @@ func TestNextStep(t *testing.T) {
 
 // After a hand-back, Apache's controllers name no ids until they have a leader.
 func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
-	s := &survey{found: map[string]*Controller{}}
+	s := &search{found: map[string]*Controller{}}
 	for _, addr := range []string{"a:9093", "b:9093"} {
 		s.add(-1, addr).Runs = takeover.Apache
 	}

@@ -58,7 +58,7 @@ func clusterToDamage(t *testing.T) *cluster {
 	return c
 }
 
-func (c *cluster) mustHaveNoVerdict(nodes ...int) {
+func (c *cluster) mustNotBeQuarantined(nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
 		if why := c.nodes[i].Verdict(); why != "" {
@@ -78,7 +78,7 @@ func TestVoterThatDiffersFromAMajorityTakesNoPart(t *testing.T) {
 				c.rewrite(2, change)
 				n := c.join(2)
 				await(t, n, "a verdict", func() bool { return n.Verdict() != "" })
-				c.mustHaveNoVerdict(0, 1)
+				c.mustNotBeQuarantined(0, 1)
 
 				// Its log stays as it is, and it helps nobody to a majority, also after a restart alone.
 				last := n.raft.LastIndex()
@@ -99,7 +99,7 @@ func TestVoterThatDiffersFromAMajorityTakesNoPart(t *testing.T) {
 				c.join(2, 0, 1)
 				c.awaitVoters(c.nodes[2], 1, 2, 3)
 				c.converge()
-				c.mustHaveNoVerdict(0, 1, 2)
+				c.mustNotBeQuarantined(0, 1, 2)
 			})
 		})
 	}
@@ -118,14 +118,14 @@ func TestDifferenceWithoutAMajorityStopsNobody(t *testing.T) {
 		c.letLead(0, 0, 1)
 		time.Sleep(time.Minute) // virtual
 		damaged.set("a", "3")
-		c.mustHaveNoVerdict(0, 1)
+		c.mustNotBeQuarantined(0, 1)
 		if s := c.nodes[1].Standing(); s.Differing[1] == "" {
 			t.Errorf("the other node reports %+v", s)
 		}
 		c.join(2)
 		await(t, damaged, "a verdict", func() bool { return damaged.Verdict() != "" })
 		c.leader(1, 2).set("a", "4")
-		c.mustHaveNoVerdict(1, 2)
+		c.mustNotBeQuarantined(1, 2)
 
 		// An operator may decide that it was the sound one.
 		c.stop(0)
@@ -148,7 +148,7 @@ func TestThreeDifferentLogsConvictNobody(t *testing.T) {
 		c.join(2)
 		c.mustWrite("3")
 		time.Sleep(time.Minute) // virtual
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 		if s := c.nodes[0].Standing(); len(s.Differing) != 2 {
 			t.Errorf("node 1 reports %+v", s)
 		}
@@ -295,7 +295,7 @@ func TestRecoveredClusterOutlastsItsPast(t *testing.T) {
 		c.moveTo(2, address(2), listing(originalAddrs...), used)
 		c.leader(1, 2)
 		time.Sleep(time.Minute) // virtual
-		c.mustHaveNoVerdict(0, 1, 2)
+		c.mustNotBeQuarantined(0, 1, 2)
 	})
 }
 

@@ -1,4 +1,4 @@
-package survey
+package inspection
 
 // `yakt migrate status` ends with the one thing that the operator should do next. Package agreement chooses that action
 // from the state of the controllers, so that its model of a migration can test the choice. This file puts it into words.

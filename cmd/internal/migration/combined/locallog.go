@@ -1,6 +1,6 @@
 package combined
 
-// This file has the mirror: the copy of Apache's metadata log that a node of YAKt keeps while it waits beside
+// This file has the local log: the copy of Apache's metadata log that a node of YAKt keeps while it waits beside
 // combined nodes. It is the only state of a take-over that outlasts the process.
 
 import (
@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	// mirrorBytes is the growth after which a mirror starts again at the leader's checkpoint. During a take-over YAKt
-	// reads the whole mirror while changes of the metadata wait, so it must stay short.
-	mirrorBytes = 32 << 20
+	// maxLocalLogBytes is the growth after which a local log starts again at the leader's checkpoint. During a take-over YAKt
+	// reads the whole local log while changes of the metadata wait, so it must stay short.
+	maxLocalLogBytes = 32 << 20
 	// tailBytes is how much of the end of a log stays in memory. An old voter that lags further cannot get the log
 	// from this node.
 	tailBytes = 16 << 20
@@ -35,10 +35,10 @@ const (
 	votersNote = "voters.json"
 )
 
-// A mirror is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
+// A localLog is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
 // that YAKt cannot read shows before the election. It serves one goroutine, and implements
 // samelog.Follower.
-type mirror struct {
+type localLog struct {
 	// Copy is the log on disk. It is nil until the cluster is known.
 	*migrate.Copy
 	// dir is the folder of the copy.
@@ -51,7 +51,7 @@ type mirror struct {
 	reportedVoters map[int32]string
 	// broken says that a change has failed, so the state in memory may not be that on disk.
 	broken bool
-	// appendedBytes counts towards mirrorBytes. It is negative after a fresh start, see Committed.
+	// appendedBytes counts towards maxLocalLogBytes. It is negative after a fresh start, see Committed.
 	appendedBytes int
 
 	// tail is the end of the log.
@@ -61,116 +61,116 @@ type mirror struct {
 	// image is the metadata at the end of the log. Any goroutine may load it.
 	image atomic.Pointer[image.Image]
 
-	// caughtUp is called whenever the mirror has all committed records. If it returns true, the fetching ends.
+	// caughtUp is called whenever the local log has all committed records. If it returns true, the fetching ends.
 	caughtUp func() bool
 }
 
 // Begin implements wire.MetadataLog. It opens the copy, and refuses a cluster other than the one that it has followed.
-func (m *mirror) Begin(cluster string) error {
-	if m.Copy != nil {
-		if cluster != m.cluster {
+func (l *localLog) Begin(cluster string) error {
+	if l.Copy != nil {
+		if cluster != l.cluster {
 			return fmt.Errorf("the controllers belong to cluster %s, but this node has followed %s; correct the properties file, or move "+
-				"the data directory elsewhere", cluster, m.cluster)
+				"the data directory elsewhere", cluster, l.cluster)
 		}
 		return nil
 	}
 
-	opened, err := migrate.OpenCopy(m.dir, cluster)
+	opened, err := migrate.OpenCopy(l.dir, cluster)
 	if err != nil {
 		return err
 	}
-	m.Copy = opened
-	m.cluster = cluster
-	m.broken = false
+	l.Copy = opened
+	l.cluster = cluster
+	l.broken = false
 
-	if err := migrate.ReadNote(filepath.Join(m.dir, votersNote), &m.reportedVoters); err != nil {
-		m.reportedVoters = nil // Among no voters no election can be won, which is safer than to guess them.
+	if err := migrate.ReadNote(filepath.Join(l.dir, votersNote), &l.reportedVoters); err != nil {
+		l.reportedVoters = nil // Among no voters no election can be won, which is safer than to guess them.
 	}
-	return m.load()
+	return l.load()
 }
 
 // closeIfOpen closes the copy, if it has been opened.
-func (m *mirror) closeIfOpen() error {
-	if m.Copy == nil {
+func (l *localLog) closeIfOpen() error {
+	if l.Copy == nil {
 		return nil
 	}
-	return m.Close()
+	return l.Close()
 }
 
-// remove deletes a mirror that is closed, and frees its memory.
-func (m *mirror) remove() error {
-	m.tail = tail{}
-	m.image.Store(new(image.Image))
-	return migrate.RemoveCopy(m.dir)
+// remove deletes a local log that is closed, and frees its memory.
+func (l *localLog) remove() error {
+	l.tail = tail{}
+	l.image.Store(new(image.Image))
+	return migrate.RemoveCopy(l.dir)
 }
 
-// reopenIfBroken reads the mirror from disk again after a failure, such as a full disk.
-func (m *mirror) reopenIfBroken() error {
-	if !m.broken {
+// reopenIfBroken reads the local log from disk again after a failure, such as a full disk.
+func (l *localLog) reopenIfBroken() error {
+	if !l.broken {
 		return nil
 	}
-	_ = m.closeIfOpen() // This only repeats that failure.
-	m.Copy = nil
-	return m.Begin(m.cluster)
+	_ = l.closeIfOpen() // This only repeats that failure.
+	l.Copy = nil
+	return l.Begin(l.cluster)
 }
 
-// noteFailure marks the mirror as broken if there is an error, and returns that error.
-func (m *mirror) noteFailure(err error) error {
+// noteFailure marks the local log as broken if there is an error, and returns that error.
+func (l *localLog) noteFailure(err error) error {
 	if err != nil {
-		m.broken = true
+		l.broken = true
 	}
 	return err
 }
 
 // load builds the state in memory from the copy on disk.
-func (m *mirror) load() error {
-	m.tail = tail{}
-	m.electorate = election.Electorate{Voters: m.staticVoters()}
-	if end, _ := m.End(); end == 0 {
-		m.image.Store(new(image.Image))
+func (l *localLog) load() error {
+	l.tail = tail{}
+	l.electorate = election.Electorate{Voters: l.staticVoters()}
+	if end, _ := l.End(); end == 0 {
+		l.image.Store(new(image.Image))
 		return nil
 	}
 
-	log, err := m.Read()
+	log, err := l.Read()
 	if err != nil {
-		return m.noteFailure(err)
+		return l.noteFailure(err)
 	}
 	img, err := datadir.CheckpointOf(log)
 	if err != nil {
-		return m.noteFailure(err)
+		return l.noteFailure(err)
 	}
 
 	if log.Checkpoint != nil {
-		m.tail.start = election.Position{Epoch: log.Checkpoint.Epoch, End: log.Checkpoint.EndOffset}
+		l.tail.start = election.Position{Epoch: log.Checkpoint.Epoch, End: log.Checkpoint.EndOffset}
 	}
 	if voters := img.Voters(); voters != nil {
-		m.electorate.Apply(voters)
+		l.electorate.Apply(voters)
 	}
-	return m.noteFailure(m.replay(img, log.Batches()))
+	return l.noteFailure(l.replay(img, log.Batches()))
 }
 
 // staticVoters returns the voters that count as long as the log names none: those that the last leader has reported.
-func (m *mirror) staticVoters() []records.Voter {
+func (l *localLog) staticVoters() []records.Voter {
 	var voters []records.Voter
-	for _, id := range slices.Sorted(maps.Keys(m.reportedVoters)) {
-		endpoints := []records.VoterEndpoint{endpoint(m.listener, m.reportedVoters[id])}
+	for _, id := range slices.Sorted(maps.Keys(l.reportedVoters)) {
+		endpoints := []records.VoterEndpoint{endpoint(l.listener, l.reportedVoters[id])}
 		voters = append(voters, records.Voter{ID: id, Endpoints: endpoints})
 	}
 	return voters
 }
 
-// replay applies batches to an image, which then becomes the mirror's, and adds them to the electorate and the tail.
-func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, error]) error {
+// replay applies batches to an image, which then becomes the local log's, and adds them to the electorate and the tail.
+func (l *localLog) replay(base *image.Image, batches iter.Seq2[records.Batch, error]) error {
 	// This passes each batch on to the image, so that the log is read only once.
 	observed := func(yield func(records.Batch, error) bool) {
 		for b, err := range batches {
 			if err == nil {
-				err = m.electorate.ApplyBatch(b)
+				err = l.electorate.ApplyBatch(b)
 			}
 			if !yield(b, err) {
 				return
 			}
-			m.tail.add(b)
+			l.tail.add(b)
 		}
 	}
 
@@ -178,50 +178,50 @@ func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, erro
 	if err != nil {
 		return fmt.Errorf("YAKt cannot read this log: %w", err)
 	}
-	m.image.Store(img)
+	l.image.Store(img)
 	return nil
 }
 
 // Leader implements wire.MetadataLog. It stores the voters that the leader reports, if they have changed.
-func (m *mirror) Leader(q wire.Quorum) error {
-	if maps.Equal(q.Voters, m.reportedVoters) {
+func (l *localLog) Leader(q wire.Quorum) error {
+	if maps.Equal(q.Voters, l.reportedVoters) {
 		return nil
 	}
-	if err := migrate.WriteNote(filepath.Join(m.dir, votersNote), q.Voters); err != nil {
+	if err := migrate.WriteNote(filepath.Join(l.dir, votersNote), q.Voters); err != nil {
 		return err
 	}
-	m.reportedVoters = q.Voters
-	return m.load()
+	l.reportedVoters = q.Voters
+	return l.load()
 }
 
-// Distrust implements samelog.Follower. The mirror is copied again, as after the combined nodes were formatted again.
-func (m *mirror) Distrust(samelog.Reason) error { return m.empty() }
+// Distrust implements samelog.Follower. The local log is copied again, as after the combined nodes were formatted again.
+func (l *localLog) Distrust(samelog.Reason) error { return l.empty() }
 
-// empty removes all records, so that the mirror is copied again.
-func (m *mirror) empty() error { return m.Truncate(0, 0) }
+// empty removes all records, so that the local log is copied again.
+func (l *localLog) empty() error { return l.Truncate(0, 0) }
 
 // Replace implements wire.MetadataLog. It replaces the whole copy with a checkpoint.
-func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
-	if err := m.Copy.Replace(offset, epoch, size, file); err != nil {
-		return m.noteFailure(err)
+func (l *localLog) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
+	if err := l.Copy.Replace(offset, epoch, size, file); err != nil {
+		return l.noteFailure(err)
 	}
-	return m.load()
+	return l.load()
 }
 
-// Truncate implements wire.MetadataLog. It loads the mirror again even after a failure, which may have removed a part.
-func (m *mirror) Truncate(offset int64, epoch int32) error {
-	truncateErr := m.Copy.Truncate(offset, epoch)
-	loadErr := m.load()
-	return m.noteFailure(errors.Join(truncateErr, loadErr))
+// Truncate implements wire.MetadataLog. It loads the local log again even after a failure, which may have removed a part.
+func (l *localLog) Truncate(offset int64, epoch int32) error {
+	truncateErr := l.Copy.Truncate(offset, epoch)
+	loadErr := l.load()
+	return l.noteFailure(errors.Join(truncateErr, loadErr))
 }
 
 // Append implements wire.MetadataLog. It appends batches to the copy on disk, and replays them.
-func (m *mirror) Append(data []byte) error {
-	if err := m.Copy.Append(data); err != nil {
-		return m.noteFailure(err)
+func (l *localLog) Append(data []byte) error {
+	if err := l.Copy.Append(data); err != nil {
+		return l.noteFailure(err)
 	}
-	m.appendedBytes += len(data)
-	return m.noteFailure(m.replay(m.image.Load(), wholeBatchesIn(data)))
+	l.appendedBytes += len(data)
+	return l.noteFailure(l.replay(l.image.Load(), wholeBatchesIn(data)))
 }
 
 // wholeBatchesIn yields the batches in some bytes, up to the first one that is incomplete or invalid.
@@ -238,50 +238,50 @@ func wholeBatchesIn(data []byte) iter.Seq2[records.Batch, error] {
 	}
 }
 
-// Committed implements wire.MetadataLog. Once the mirror has caught up, it asks the node whether to stop fetching.
-// If not, this is also the moment to start a mirror afresh that has grown long.
-func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
-	end, _ := m.End()
+// Committed implements wire.MetadataLog. Once the local log has caught up, it asks the node whether to stop fetching.
+// If not, this is also the moment to start a local log afresh that has grown long.
+func (l *localLog) Committed(highWatermark int64) (done bool, err error) {
+	end, _ := l.End()
 	if highWatermark < 0 || end < highWatermark {
 		return false, nil
 	}
-	if m.caughtUp() {
+	if l.caughtUp() {
 		return true, nil
 	}
-	if m.appendedBytes < mirrorBytes {
+	if l.appendedBytes < maxLocalLogBytes {
 		return false, nil
 	}
 
 	// If the leader has no newer checkpoint, the next copy is as long as this one. That much must not count as growth,
-	// or the mirror would start afresh for ever.
-	m.appendedBytes = -m.appendedBytes
-	return false, m.empty()
+	// or the local log would start afresh for ever.
+	l.appendedBytes = -l.appendedBytes
+	return false, l.empty()
 }
 
 // write appends batches of this node's own epoch, and returns once they are on disk.
-func (m *mirror) write(batches ...records.Batch) error {
+func (l *localLog) write(batches ...records.Batch) error {
 	for _, b := range batches {
-		if err := m.Append(b); err != nil {
+		if err := l.Append(b); err != nil {
 			return err
 		}
 	}
-	return m.noteFailure(m.Sync())
+	return l.noteFailure(l.Sync())
 }
 
-// checkUsable returns an error unless YAKt can continue the log of the mirror.
-func (m *mirror) checkUsable() error {
-	if m.Copy == nil || m.broken || m.tail.last().End == 0 {
+// checkUsable returns an error unless YAKt can continue the log of the local log.
+func (l *localLog) checkUsable() error {
+	if l.Copy == nil || l.broken || l.tail.last().End == 0 {
 		return errors.New("this node has no copy of the log")
 	}
 
 	// The evidence that a voter is retired comes from its broker, so this way works only among combined nodes.
-	img := m.image.Load()
-	for _, v := range m.electorate.Voters {
+	img := l.image.Load()
+	for _, v := range l.electorate.Voters {
 		if _, isBroker := img.Broker(v.ID); !isBroker {
 			return fmt.Errorf("the voter %d is not a broker. If it is a YAKt node, list it with -e; otherwise see docs/migration.md", v.ID)
 		}
 	}
-	return datadir.CheckEnd(img, election.IDs(m.electorate.Voters))
+	return datadir.CheckEnd(img, election.IDs(l.electorate.Voters))
 }
 
 // A tail is the end of a log, in memory. A node serves the old voters from it while it leads them.
