@@ -79,7 +79,7 @@ func reimageLastLeader(t *testing.T, q *harness.Quorum) {
 	leader := q.Leader(t)
 	q.Nodes[leader].Kill()
 	y = q.Nodes[(leader+1)%len(q.Nodes)]
-	waitPrinted(t, y, "1 partition has no leader", "status")
+	waitPrinted(t, y, "PARTITIONS_OFFLINE: 1 partition", "status")
 	waitPrinted(t, y, "Run `yakt elect --unclean`", "status")
 	harness.Eventually(t, runningTimeout, "the election of the wiped partition", func() error {
 		out, err := harness.RunYakt(t, "elect", "--server", y.Addr, "--unclean", "--yes")

@@ -51,7 +51,7 @@ func TestShadowAgreesWithApacheThroughFailures(t *testing.T) {
 
 	c.run(t, "kafka-configs --alter --entity-type brokers --entity-name 101 --add-config plugin.password="+plantedPassword)
 	c.run(t, "kafka-configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[password="+plantedPassword+"]")
-	c.waitFor(t, "It is safe", "can-stop", "101")
+	c.waitFor(t, "YES: ", "can-stop", "101")
 
 	troubles := []func(*testing.T){c.killBroker, c.reassign, c.killLeader, c.restartBroker}
 	for i, end := 0, time.Now().Add(length); i < len(troubles) || time.Now().Before(end); i++ {

@@ -61,7 +61,7 @@ func TestStatusExplainsFaults(t *testing.T) {
 		fault  func()
 		after  []says
 	}{{
-		says{"can-stop 102", 2, "128 partitions would have no in-sync replica"},
+		says{"can-stop 102", 2, "STOP_TAKES_OFFLINE: 128 "},
 		second.Kill,
 		[]says{
 			{"status", 2, "128 partitions have no leader, waiting for broker 102"},
@@ -71,9 +71,9 @@ func TestStatusExplainsFaults(t *testing.T) {
 			{"why pair", 1, "1 partition is under-replicated, waiting for broker 102"},
 		},
 	}, {
-		says{"can-stop 101", 2, "130 partitions would have no in-sync replica"},
+		says{"can-stop 101", 2, "STOP_TAKES_OFFLINE: 130 "},
 		func() { first.Stop(t) },
-		[]says{{"status", 2, "258 partitions have no leader"}, {"why pair 0", 2, "Start broker 101 with the same data"}},
+		[]says{{"status", 2, "PARTITIONS_OFFLINE: 258 "}, {"why pair 0", 2, "Start broker 101 with the same data"}},
 	}, {
 		says{"why pair 0", 2, "It would not help"},
 		func() { second.Start(t) },
@@ -81,15 +81,15 @@ func TestStatusExplainsFaults(t *testing.T) {
 	}, {
 		says{"can-stop 3", 0, "YES"},
 		func() { first.Start(t) },
-		[]says{{"status", 0, "healthy"}},
+		[]says{{"status", 0, "OK: "}},
 	}, {
 		says{"can-stop 3", 0, "YES"},
 		q.Nodes[2].Kill,
-		[]says{{"status", 1, "Controller 3 does not answer"}},
+		[]says{{"status", 1, "CONTROLLER_DOWN: Controller 3"}},
 	}, {
 		says{"can-stop 2", 2, "STOP_LOSES_MAJORITY"},
 		q.Nodes[1].Kill,
-		[]says{{"status", 2, "Only 1 of 3 voters answers"}, {"why pair", 1, "no active controller"}},
+		[]says{{"status", 2, "[failure] NO_QUORUM"}, {"why pair", 1, "no active controller"}},
 	}} {
 		expect(step.before.command, step.before.code, step.before.fragment)
 		step.fault()

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -87,8 +88,8 @@ func TestNobodyWaitsForABrokerWithoutAMajority(t *testing.T) {
 	w.add(allThree, allThree[:2])
 	w.down(2, 3)
 	p := w.Why(w.img, w.topic(), 0).Partitions[0]
-	if strings.Contains(p.Remedy, "broker") || !strings.Contains(p.Remedy, "Start controllers 2 and 3") {
-		t.Errorf("the remedy is %q", p.Remedy)
+	if fmt.Sprint(p.Steps) != "[{start controller [2 3]} {wait controller [1]}]" || strings.Contains(p.Remedy, "broker") {
+		t.Errorf("the remedy is %q, with the steps %v", p.Remedy, p.Steps)
 	}
 }
 
@@ -121,11 +122,11 @@ func TestFencedBrokerWithLostRecordsIsNotToBeStarted(t *testing.T) {
 			t.Errorf("%s is not among %s", code, codes(checks))
 		}
 	}
+	if advises(checks, Start) {
+		t.Errorf("a check advises a start: %+v", checks)
+	}
 	for _, check := range checks {
-		if strings.Contains(check.Remedy, "Start broker 101") {
-			t.Errorf("%s: %s", check.Code, check.Remedy)
-		}
-		if check.Code == "BROKER_FENCED" && !strings.Contains(check.Remedy, "Do not restart broker 101") {
+		if check.Code == "BROKER_FENCED" && fmt.Sprint(check.Steps) != "[{reset-metadata broker [101]}]" {
 			t.Errorf("%s: %s", check.Code, check.Remedy)
 		}
 	}

@@ -22,21 +22,22 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		fault   func(w *world, first, third *Node)
 		verdict Severity
 		codes   string
-		text    string
+		// text is a step, a command, or a value from the fault.
+		text string
 	}{
 		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it differs", false },
-			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete the old directory"},
+			Failure, "CONTROLLER_SET_ASIDE" + next, "{set-aside controller [3]}"},
 		{func(w *world, _, n *Node) { n.SetAside, n.TakenForCopy, w.Members[2].CaughtUp = "a copy", true, false },
 			Failure, "CONTROLLER_SET_ASIDE" + next, "`yakt quorum readmit 3/"},
 		{func(_ *world, _, n *Node) { n.Differing = map[int32]string{1: "offsets 3 to 9"} },
 			Failure, "LOGS_DIFFER", "controller 1, offsets 3 to 9"},
 		{func(_ *world, _, n *Node) { n.Stuck = "its disk" }, Warning, "CONTROLLER_STUCK" + next, "its disk"},
-		{func(_ *world, n, _ *Node) { n.Stuck = "its disk" }, Failure, "CONTROLLER_STUCK" + next, "Controller 1"},
+		{func(_ *world, n, _ *Node) { n.Stuck = "its disk" }, Failure, "CONTROLLER_STUCK" + next, "{check-disk controller [1]}"},
 		{func(_ *world, _, n *Node) { cannotCall(n, 1, 2) }, Warning, "CONTROLLER_CUT_OFF" + next, "bad certificate"},
 		{func(_ *world, _, n *Node) { cannotCall(n, 2) }, Warning, "CONTROLLER_CUT_OFF", "cannot connect to controller 2"},
-		{func(w *world, n, _ *Node) { cannotCall(n, 3); w.down(3) }, Warning, "CONTROLLER_DOWN" + next, "3 does not"},
+		{func(w *world, n, _ *Node) { cannotCall(n, 3); w.down(3) }, Warning, "CONTROLLER_DOWN" + next, "{start controller [3]}"},
 		{func(w *world, n, _ *Node) { cannotCall(n, 2, 3); w.down(2, 3); w.Led = true },
-			Warning, "CONTROLLER_CUT_OFF", "Controller 1 cannot connect"},
+			Warning, "CONTROLLER_CUT_OFF", "{repair-calls controller [1]}"},
 		{func(_ *world, _, n *Node) { n.Credential = "for servers only" }, OK, "CREDENTIAL_REFUSED", "servers only"},
 		{func(_ *world, _, n *Node) { n.Credential = "for servers only"; cannotCall(n, 1, 2) },
 			Warning, "CREDENTIAL_REFUSED CONTROLLER_CUT_OFF" + next, "servers only"},
@@ -44,7 +45,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Warning, "NAME_UNRESOLVED", "lookup c1"},
 		{func(w *world, n, _ *Node) { n.Unresolved = map[int32]string{3: "lookup c3: no such host"}; w.down(3) },
 			Warning, "CONTROLLER_DOWN" + next, "its name does not resolve"},
-		{func(_ *world, _, n *Node) { n.Panics = "Metadata" }, Warning, "REQUEST_PANICKED", "in the log of controller 3"},
+		{func(_ *world, _, n *Node) { n.Panics = "Metadata" }, Warning, "REQUEST_PANICKED", "{report-panic controller [3]}"},
 		{func(_ *world, n, _ *Node) { n.Strangers = mover }, OK, "CONTROLLER_COPY", "new:1"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "(c1.properties:7) on controller 1"},
@@ -54,7 +55,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "give the brokers the new address"},
 		{func(_ *world, n, _ *Node) { n.Unadmitted = "new:1" }, Warning, "CONTROLLER_NOT_ADMITTED", "new:1"},
 		{func(w *world, n, _ *Node) { n.Unadmitted, w.NodeID = "new:1", 1 },
-			Failure, "CONTROLLER_NOT_ADMITTED", "the old addresses"},
+			Failure, "CONTROLLER_NOT_ADMITTED", "{list-addresses controller [1]}"},
 		{func(_ *world, _, n *Node) { n.Reload = "key usage" }, Warning, "CERTIFICATE_NOT_LOADED", "key usage"},
 		{func(w *world, _, _ *Node) { w.SetAside = map[int32]string{4: "restored"} }, Failure, "CONTROLLER_SET_ASIDE", "restored"},
 		{func(_ *world, a, b *Node) {

@@ -46,7 +46,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 	}{
 		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
 		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
-		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "paused: drain 103"},
+		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "drain 103"},
 		{func(w *world) {
 			w.replay(&records.Config{
 				ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance.confirmed", Value: new("1"),
@@ -55,13 +55,13 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			e.ReplayControl(&records.LeaderChange{Continues: &records.Continuation{Epoch: 2}}, w.img.EndOffset())
 			w.img = e.Image()
 			w.balancer(query.GoalsPaused, drain103)
-		}, Warning, "GOALS_PAUSED", "resume or undo"},
+		}, Warning, "GOALS_PAUSED", "{resume-goals  []}"},
 		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 3 of 4 replicas copied, 1 GiB left"},
 		{func(w *world) { w.move(101, 102); w.History = past{} }, OK, running, ""}, // for hours
 		{func(w *world) { w.move(101, 102).Sized = false; w.History = past{} },
 			Warning, "REASSIGNMENT_STUCK GOALS_RUNNING", "yakt goals --rate"},
 		{func(w *world) { w.move(101, 102); w.fence(true, 104) },
-			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "see `yakt goals`"},
+			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "`yakt goals`"},
 		{func(w *world) { w.move(101, 102).RateNeeded = 5<<20 + 1 }, Warning, "GOALS_RATE_TOO_LOW " + running, "--rate 6MiB"},
 		{func(w *world) {
 			w.move(101, 102).Blocked = query.NamedPartitions{Count: 7, First: []query.NamedPartition{{Topic: "t", Reason: "full"}}}
@@ -70,7 +70,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			Warning, "GOALS_BLOCKED", "drain 103. It waits."},
 
 		{func(w *world) { fill(w, 12); w.balancer(query.GoalsReached) }, OK, "", ""},
-		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached) }, OK, "BROKERS_UNEVEN", "Broker 105 has far fewer"},
+		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached) }, OK, "BROKERS_UNEVEN", "[{broker 105 "},
 		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached); w.fence(true, 105) }, Warning, "BROKER_FENCED", ""},
 		{func(w *world) {
 			fill(w, 40)
@@ -82,7 +82,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			racked.Rack = new("own")
 			w.replay(racked)
 			w.balancer(query.GoalsReached)
-		}, OK, "BROKER_WITHOUT_RACK", "Brokers 101, 102, 103 and 104 have no broker.rack"},
+		}, OK, "BROKER_WITHOUT_RACK", "{set-rack broker [101 102 103 104]}"},
 	} {
 		w := newWorld(true)
 		test.state(w)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,6 +147,26 @@ func codes(all []Check) string {
 	return strings.Join(list, " ")
 }
 
+// firstSteps returns the steps of the first check, such as "[{start broker [101]}]", or "" if there is no check.
+func firstSteps(all []Check) string {
+	if len(all) == 0 {
+		return ""
+	}
+	return fmt.Sprint(all[0].Steps)
+}
+
+// advises reports whether any of the checks has a step with an action.
+func advises(all []Check, action Action) bool {
+	return slices.ContainsFunc(all, func(c Check) bool {
+		return slices.ContainsFunc(c.Steps, func(s Step) bool { return s.Action == action })
+	})
+}
+
+// numbersIn returns the ids and counts in a message, so that a test need not depend on the words around them.
+func numbersIn(message string) string {
+	return strings.Join(regexp.MustCompile(`\d+`).FindAllString(message, -1), " ")
+}
+
 // past is a history that has begun two hours ago, and has at most one event.
 type past struct{ event *events.Event }
 
@@ -184,86 +205,139 @@ func TestStatusNamesEachFault(t *testing.T) {
 		fault   func(*world)
 		verdict Severity
 		codes   string
-		summary string
+		// steps are those of the first check.
+		steps string
 	}{
-		{func(*world) {}, OK, "", "healthy, with 3 controllers, 5 brokers and 1 partition"},
-		{func(w *world) { w.Members = w.Members[:1] }, OK, "NEXT_CONTROLLER_FAILURE", "healthy"},
-		{func(w *world) { w.add(allThree[:1], allThree[:1]) }, OK, "NEXT_BROKER_FAILURE", "healthy"},
-		{func(w *world) { w.Members = w.Members[:2] }, Warning, "NEXT_CONTROLLER_FAILURE", "controller 1 or 2 fails"},
-		{func(w *world) { w.down(3) }, Warning, "CONTROLLER_DOWN" + nextController, "Controller 3 does not answer"},
-		{func(w *world) { w.down(2, 3) }, Failure, "NO_QUORUM", "Only 1 of 3 voters answers"},
-		{func(w *world) { w.LeaderID = -1 }, Failure, "NO_QUORUM", "have not elected a leader"},
-		{func(w *world) { w.Members[2].CaughtUp = false }, Warning, "CONTROLLER_BEHIND" + nextController, "3 has not"},
-		{func(w *world) { w.Members[2].Role = "observer" }, Warning, "CONTROLLER_JOINING" + nextController, "vote yet"},
-		{func(w *world) { w.Members[2].Node = nil }, Warning, "CONTROLLER_UNCHECKED", "Controller 3"},
-		{func(w *world) { w.Stale = true }, Warning, "STALE_ANSWER", "Controller 2"},
-		{func(w *world) { w.Members[2].Node.DiskFull = true }, Failure, "DISK_FULL" + nextController, "Controller 3"},
-		{func(w *world) { w.Members[2].Node.FreeBytes = new(uint64(1 << 29)) }, Warning, "DISK_LOW", "Controller 3"},
-		{func(w *world) { expires(w, 8*24*time.Hour) }, OK, "", "healthy"},
-		{func(w *world) { expires(w, time.Hour) }, Warning, "CERTIFICATE_EXPIRING", "Controller 3"},
-		{func(w *world) { expires(w, -time.Hour) }, Failure, "CERTIFICATE_EXPIRED" + nextController, "Controller 3"},
-		{func(w *world) { w.Members[2].Node.OldControllers = []string{"h:1"} }, Warning, "OLD_CONTROLLER", "1 old"},
+		{func(*world) {}, OK, "", ""},
+		{func(w *world) { w.Members = w.Members[:1] }, OK, "NEXT_CONTROLLER_FAILURE", "[{add-controllers  []}]"},
+		{func(w *world) { w.add(allThree[:1], allThree[:1]) }, OK, "NEXT_BROKER_FAILURE", "[{add-replicas  []}]"},
+		{func(w *world) { w.Members = w.Members[:2] }, Warning, "NEXT_CONTROLLER_FAILURE", "[{add-controllers  []}]"},
+		{func(w *world) { w.down(3) }, Warning, "CONTROLLER_DOWN" + nextController, "[{start controller [3]}]"},
+		{func(w *world) { w.down(2, 3) }, Failure, "NO_QUORUM", "[{start controller [2 3]}]"},
+		{func(w *world) { w.LeaderID = -1 }, Failure, "NO_QUORUM", "[{wait controller [2]}]"},
+		{func(w *world) { w.Members[2].CaughtUp = false },
+			Warning, "CONTROLLER_BEHIND" + nextController, "[{wait controller [3]}]"},
+		{func(w *world) { w.Members[2].Role = "observer" },
+			Warning, "CONTROLLER_JOINING" + nextController, "[{wait controller [3]}]"},
+		{func(w *world) { w.Members[2].Node = nil }, Warning, "CONTROLLER_UNCHECKED", "[{upgrade controller [3]}]"},
+		{func(w *world) { w.Stale = true }, Warning, "STALE_ANSWER", "[{ask-leader controller [1]}]"},
+		{func(w *world) { w.Members[2].Node.DiskFull = true },
+			Failure, "DISK_FULL" + nextController, "[{free-disk controller [3]}]"},
+		{func(w *world) { w.Members[2].Node.FreeBytes = new(uint64(1 << 29)) },
+			Warning, "DISK_LOW", "[{free-disk controller [3]}]"},
+		{func(w *world) { expires(w, 8*24*time.Hour) }, OK, "", ""},
+		{func(w *world) { expires(w, time.Hour) }, Warning, "CERTIFICATE_EXPIRING", "[{renew-certificate controller [3]}]"},
+		{func(w *world) { expires(w, -time.Hour) },
+			Failure, "CERTIFICATE_EXPIRED" + nextController, "[{renew-certificate controller [3]}]"},
+		{func(w *world) { w.Members[2].Node.OldControllers = []string{"h:1"} },
+			Warning, "OLD_CONTROLLER", "[{stop-old-controller  []}]"},
 		{func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{101} },
-			Failure, "BROKER_KNOWS_LOST_RECORDS" + nextBroker, "Broker 101"},
-		{func(w *world) { w.seen(query.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "Broker 101"},
-		{func(w *world) { w.seen(query.Crashed, 101) }, Failure, "BROKER_CRASHED" + nextBroker, "Broker 101"},
-		{func(w *world) { w.seen(query.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "Broker 101"},
-		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
-		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
-		{func(w *world) { w.advertise(105, "127.0.0.1", 101) }, Warning, "BROKER_ADDRESS_SHARED", "Brokers 101 and 105"},
+			Failure, "BROKER_KNOWS_LOST_RECORDS" + nextBroker, "[{reset-metadata broker [101]}]"},
+		{func(w *world) { w.seen(query.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "[{reconnect broker [101]}]"},
+		{func(w *world) { w.seen(query.Crashed, 101) }, Failure, "BROKER_CRASHED" + nextBroker, "[{start broker [101]}]"},
+		{func(w *world) { w.seen(query.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "[{reconnect broker [101]}]"},
+		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
+		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
+		{func(w *world) { w.advertise(105, "127.0.0.1", 101) },
+			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [101 105]}]"},
 		{func(w *world) { w.advertise(105, "localhost", 101); w.fence(true, 105) },
-			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "105"},
-		{func(w *world) { w.Members[1].Address = "localhost:105" }, Warning, "BROKER_ADDRESS_SHARED", "Broker 105"},
+			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "[{start broker [105]}]"},
+		{func(w *world) { w.Members[1].Address = "localhost:105" },
+			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [105]}]"},
 		{func(w *world) {
 			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, FailedDirs: 1}
 		},
-			Warning, "BROKER_DISK_FAILED", "Broker 105"},
+			Warning, "BROKER_DISK_FAILED", "[{repair-disk broker [105]}]"},
 		{func(w *world) {
 			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, Unreachable: true}
 		},
-			OK, "EARLY_FENCING_OFF", "healthy"},
+			OK, "EARLY_FENCING_OFF", "[{open-listener broker [105]}]"},
 		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "false"} },
-			OK, "EARLY_FENCING_OFF", "healthy"},
-		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "true"} }, OK, "", "healthy"},
+			OK, "EARLY_FENCING_OFF", "[{enable-early-fencing  []}]"},
+		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "true"} }, OK, "", ""},
 		{func(w *world) {
 			w.Members[0].Node.Recoveries = &query.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
 		},
-			OK, "BROKER_LOGS_UNCHECKED", "healthy"},
+			OK, "BROKER_LOGS_UNCHECKED", "[{allow-sizes  []}]"},
 		{func(w *world) { w.Members[0].Node.Active = false },
-			Warning, "CONTROLLER_BEHIND" + nextController, "Controller 1"},
+			Warning, "CONTROLLER_BEHIND" + nextController, "[{wait controller [1]}]"},
 		{func(w *world) { w.down(3); w.Members[2].Starting = true },
-			Warning, "CONTROLLER_DOWN" + nextController, "Controller 3 is starting"},
+			Warning, "CONTROLLER_DOWN" + nextController, "[{ask-readiness controller [3]}]"},
 		{func(w *world) { w.OtherClusters = map[string]string{"h:1": "another"} },
-			Failure, "OTHER_CLUSTER", "1 controller"},
+			Failure, "OTHER_CLUSTER", "[{rejoin  []}]"},
 		{func(w *world) { w.History = past{&events.Event{Time: now.Add(-time.Hour), Count: 2}} },
-			OK, "RECORDS_MAY_BE_LOST", "healthy"},
-		{func(w *world) { w.History = past{&events.Event{Time: now.Add(-24 * time.Hour), Count: 2}} }, OK, "", "healthy"},
+			OK, "RECORDS_MAY_BE_LOST", "[]"},
+		{func(w *world) { w.History = past{&events.Event{Time: now.Add(-24 * time.Hour), Count: 2}} }, OK, "", ""},
 		{func(w *world) { w.replay(&records.BrokerRegistrationChange{BrokerID: 105, InControlledShutdown: 1}) },
-			Warning, "BROKER_STOPPING", "Broker 105"},
+			Warning, "BROKER_STOPPING", "[{start broker [105]}]"},
 		{func(w *world) { w.fence(true, 101) },
-			Warning, "BROKER_FENCED PARTITIONS_UNDER_REPLICATED" + nextBroker, "Broker 101 is fenced"},
+			Warning, "BROKER_FENCED PARTITIONS_UNDER_REPLICATED" + nextBroker, "[{start broker [101]}]"},
 		{func(w *world) { w.fence(true, 101, 102) },
-			Failure, "PARTITIONS_BELOW_MIN_ISR BROKER_FENCED" + nextBroker, "waiting for brokers 101 and 102"},
+			Failure, "PARTITIONS_BELOW_MIN_ISR BROKER_FENCED" + nextBroker, "[{start broker [101 102]}]"},
 		{func(w *world) { w.fence(true, allThree...) },
-			Failure, "PARTITIONS_OFFLINE BROKER_FENCED", "1 partition has no leader, waiting for brokers 102 and 103"},
+			Failure, "PARTITIONS_OFFLINE BROKER_FENCED", "[{start broker [102 103]}]"},
 		{func(w *world) { moving(w); w.History = past{&events.Event{Time: now}} },
-			OK, "REASSIGNMENT_RUNNING", "healthy"},
-		{func(w *world) { moving(w); w.History = past{} }, Warning, "REASSIGNMENT_STUCK", "waiting for broker 104"},
-		{func(w *world) { moving(w); w.fence(true, 104) }, Warning, "BROKER_FENCED REASSIGNMENT_STUCK", "Broker 104"},
+			OK, "REASSIGNMENT_RUNNING", "[{wait broker [104]}]"},
+		{func(w *world) { moving(w); w.History = past{} }, Warning, "REASSIGNMENT_STUCK", "[{raise-throttle broker [104]}]"},
+		{func(w *world) { moving(w); w.fence(true, 104) }, Warning, "BROKER_FENCED REASSIGNMENT_STUCK", "[{start broker [104]}]"},
 	} {
 		w := newWorld(true)
 		w.add(allThree, allThree)
 		test.fault(w)
 		r := Status(w.img, w.Facts, seesAll)
-		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || !strings.Contains(r.Summary, test.summary) {
+		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || firstSteps(r.Checks) != test.steps {
 			t.Errorf("%s [%s] %q, want %s [%s] %q",
-				r.Verdict, codes(r.Checks), r.Summary, test.verdict, test.codes, test.summary)
+				r.Verdict, codes(r.Checks), firstSteps(r.Checks), test.verdict, test.codes, test.steps)
 		}
+		checkSummary(t, r)
 		for _, c := range r.Checks {
 			if (len(c.Steps) == 0) != (c.Code == "RECORDS_MAY_BE_LOST") || strings.Contains(c.Remedy, "NODES") {
 				t.Errorf("%s has the remedy %q of %v", c.Code, c.Remedy, c.Steps)
 			}
 		}
+	}
+}
+
+// checkSummary checks that a report's summary is that of its worst check, and names the nodes that this check is about.
+func checkSummary(t *testing.T, r Report) {
+	t.Helper()
+	if len(r.Checks) == 0 {
+		return
+	}
+	worst := r.Checks[0]
+	if (r.Summary == worst.Summary) == (r.Verdict == OK) {
+		t.Errorf("with the verdict %s and the check %s, the summary is %q", r.Verdict, worst.Code, r.Summary)
+	}
+	if r.Verdict == OK || worst.Code == "NO_QUORUM" { // That summary counts the voters.
+		return
+	}
+
+	var ids []string
+	for _, o := range worst.Objects {
+		if o.Kind == kindBroker || o.Kind == kindController {
+			ids = append(ids, o.Name)
+		}
+	}
+	for _, p := range r.Partitions {
+		for _, id := range p.WaitsFor {
+			if worst.Objects[0].Kind == "partition" {
+				ids = append(ids, fmt.Sprint(id))
+			}
+		}
+	}
+	for _, id := range ids {
+		if !strings.Contains(r.Summary, id) {
+			t.Errorf("the summary of %s does not name node %s: %q", worst.Code, id, r.Summary)
+		}
+	}
+}
+
+func TestHealthyReportCountsTheCluster(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	r := w.Status(w.img)
+	if got := numbersIn(r.Summary); got != "3 5 1" {
+		t.Errorf("want the numbers of controllers, brokers and partitions in %q", r.Summary)
 	}
 }
 
@@ -320,10 +394,9 @@ func TestWhySaysSinceWhenAndWhatAnUncleanElectionRisks(t *testing.T) {
 	why := Explain(w.img, w.Facts, seesAll, w.topic(), AllPartitions)
 	p := why.Partitions[0]
 	if p.LastChange == nil || p.LastChange.Broker != 103 || !why.HistoryBegins.IsZero() ||
-		!strings.HasPrefix(p.Remedy, "Start brokers 102 and 103 with the same data") ||
+		fmt.Sprint(p.Steps) != "[{start broker [102 103]}]" ||
 		!strings.Contains(p.UncleanElection, "`yakt elect t 0 --unclean --yes`") ||
-		!strings.Contains(p.UncleanElection, "Broker 101 would lead") ||
-		!strings.Contains(p.UncleanElection, "only brokers 102 and 103 have would be lost") {
+		!strings.HasPrefix(numbersIn(p.UncleanElection), "101 102 103") { // the new leader, and who has what would be lost
 		t.Errorf("%+v", why)
 	}
 	w.History = past{}
@@ -415,7 +488,7 @@ func TestStopIsInDoubtIfAFollowerCannotFollowTheNextLeader(t *testing.T) {
 	w.add([]int32{102, 103, 104}, []int32{102, 104})
 	for id, want := range map[int32]Answer{101: Unknown, 103: Yes} {
 		if s, _ := CanStop(w.img, w.Facts, seesAll, []int32{id}); s.Answer != want ||
-			want == Unknown && !strings.Contains(fmt.Sprint(s.Checks), "103 it is out of sync in a partition that broker 102 leads") {
+			want == Unknown && (codes(s.Checks) != "STOP_NEEDS_FOLLOWER" || numbersIn(fmt.Sprint(s.Checks[0].Objects)) != "103 102") {
 			t.Errorf("broker %d: %+v", id, s)
 		}
 	}

@@ -53,9 +53,9 @@ func TestFailedDiskRestartsNoBrokerWithTheLastCopy(t *testing.T) {
 		w.replay(&records.BrokerRegistrationChange{BrokerID: 102, LogDirs: dirsOf(102)[1:]})
 		loss(w)
 
-		advice := fmt.Sprint(w.Status(w.img).Checks, w.why().Remedy)
-		if strings.Contains(advice, "restart the process") != (name == "none") {
-			t.Errorf("%s: the advice is %s", name, advice)
+		advice := append(w.Status(w.img).Checks, Check{Steps: w.why().Steps})
+		if advises(advice, RepairDisk) != (name == "none") {
+			t.Errorf("%s: the advice is %v", name, advice)
 		}
 	}
 }

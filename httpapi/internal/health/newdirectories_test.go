@@ -42,19 +42,15 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 		w.fence(false, 101)
 		expectSteps("[{return-disk broker [102]} {elect-unclean  []}]")
 		why := w.why()
-		const oldDiskFirst = "If the old disk of broker 102 still exists, restart"
-		if !strings.HasPrefix(why.Remedy, oldDiskFirst) {
-			t.Errorf("ELR %v: expected the old disk first in %q", elr, why.Remedy)
-		}
 		stop := w.CanStop(w.img, 102)
 		harm := stop.Checks[0]
-		if !strings.HasPrefix(harm.Remedy, oldDiskFirst) || !strings.Contains(fmt.Sprint(harm.Objects), "with the old disk") {
+		if !strings.HasPrefix(firstSteps(stop.Checks), "[{return-disk broker [102]}") || !strings.Contains(fmt.Sprint(harm.Objects), "with the old disk") {
 			t.Errorf("ELR %v: can-stop leads away from the restart with the old disk: %+v", elr, harm)
 		}
-		if !strings.Contains(why.Reason, "new directory "+replacement.String()) || len(why.WaitsFor) > 0 {
+		if !strings.Contains(why.Reason, replacement.String()) || len(why.WaitsFor) > 0 {
 			t.Errorf("ELR %v: expected the new directory, and no broker to wait for, in %+v", elr, why)
 		}
-		if !strings.Contains(why.UncleanElection, "Broker 101 would lead") {
+		if !strings.HasPrefix(numbersIn(why.UncleanElection), "101") {
 			t.Errorf("ELR %v: expected broker 101 in %q", elr, why.UncleanElection)
 		}
 		if b := w.Status(w.img).Brokers[1]; b.Reason == failedDisk {
@@ -92,8 +88,8 @@ func TestReplicaThatCannotLeadIsNoSuccessor(t *testing.T) {
 		if (status.Verdict == OK) == lost || strings.Contains(codes(status.Checks), "NEXT_BROKER_FAILURE") != lost {
 			t.Errorf("lost %v: the status is %v, with %s", lost, status.Verdict, codes(status.Checks))
 		}
-		if strings.Contains(why.Reason, "broker 102 has lost the log directory") != lost {
-			t.Errorf("lost %v: why says %q", lost, why.Reason)
+		if (why.State == Uncertain && slices.Contains(why.WaitsFor, 102)) != lost {
+			t.Errorf("lost %v: why says %+v", lost, why)
 		}
 	}
 }

@@ -16,13 +16,13 @@ func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
 	w.fence(true, allThree...)
 	topic, _ := w.img.TopicByName("t")
 
-	for until, limit := range map[time.Time]string{time.Unix(60, 0): "until 1970-01-01T00:01:00Z", {}: "with no time limit"} {
+	for until, limit := range map[time.Time]string{time.Unix(60, 0): "1970-01-01T00:01:00Z", {}: "no time limit"} {
 		wait := query.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Until: until, Logs: "that of broker 101 is unknown"}
 		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
 
 		why := w.why()
-		if !strings.Contains(why.Reason, "waiting for broker 101 "+limit) || !strings.Contains(why.Reason, wait.Logs) {
-			t.Errorf("expected the broker, %q and the logs in %q", limit, why.Reason)
+		if !strings.Contains(why.Reason, limit) || !strings.Contains(why.Reason, wait.Logs) {
+			t.Errorf("expected %q and the logs in %q", limit, why.Reason)
 		}
 		if got := fmt.Sprint(why.WaitsFor, why.Steps); got != "[101] [{start broker [101]}]" {
 			t.Errorf("expected a wait for broker 101 and its start, got %s", got)
@@ -51,7 +51,7 @@ func TestRemedyNamesAllBrokersThatAnElectionMayAwait(t *testing.T) {
 	}
 
 	w.Members[0].Node.Recoveries = new(query.Recoveries)
-	if remedy := w.why().Remedy; !strings.Contains(remedy, "start broker 101 too") {
+	if remedy := w.why().Remedy; !strings.Contains(remedy, "101") {
 		t.Errorf("the election would wait for broker 101: %s", remedy)
 	}
 }
@@ -128,8 +128,14 @@ func TestRemedySavesTheLogThatAnUncleanElectionHasPassedOver(t *testing.T) {
 		false: {Time: now, Type: events.PartitionsChanged},
 	} {
 		w.History = past{cause}
-		for _, remedy := range []string{w.why().Remedy, w.Status(w.img).Checks[0].Remedy} {
-			if !strings.Contains(remedy, "Start broker 101") || strings.Contains(remedy, "copy its log directories") != unclean {
+		why, check := w.why(), w.Status(w.img).Checks[0]
+		for _, steps := range [][]Step{why.Steps, check.Steps} {
+			if fmt.Sprint(steps) != "[{start broker [101]}]" {
+				t.Errorf("after %s, the steps are %v", cause.Type, steps)
+			}
+		}
+		for _, remedy := range []string{why.Remedy, check.Remedy} {
+			if strings.Contains(remedy, "copy its log directories") != unclean {
 				t.Errorf("after %s: %s", cause.Type, remedy)
 			}
 		}

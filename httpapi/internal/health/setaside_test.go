@@ -57,7 +57,7 @@ func TestNodeWithTheLastCopyIsNotToBeStopped(t *testing.T) {
 
 		checks := Status(w.img, w.Facts, seesAll).Checks
 		text := fmt.Sprint(checks)
-		advisesStop := strings.Contains(text, "move the data directory elsewhere") || strings.Contains(text, "Stop all")
+		advisesStop := advises(checks, SetAside) || advises(checks, RestoreQuorum) || advises(checks, RecoverQuorum)
 		if !strings.HasPrefix(codes(checks), "CONTROLLER_FILES_LOST") || !strings.Contains(text, "000007.log") ||
 			advisesStop != hasLeader || strings.Contains(text, "yakt backup") == hasLeader {
 			t.Errorf("with a leader (%v), the checks are %s", hasLeader, text)

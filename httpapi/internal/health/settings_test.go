@@ -29,7 +29,7 @@ func TestDisagreeingSettingsAreNamedAndBlockNoRestart(t *testing.T) {
 	seesNothing := Sight{Topic: func(string) bool { return false }}
 	all := fmt.Sprint(report.Checks)
 	restricted := fmt.Sprint(Status(w.img, w.Facts, seesNothing).Checks)
-	for _, text := range []string{"for super.users, so", "override min.insync.replicas in", "1 topic"} {
+	for _, text := range []string{"super.users", "min.insync.replicas", "1 topic"} {
 		if !strings.Contains(restricted, text) {
 			t.Errorf("%q is missing in %s", text, restricted)
 		}

@@ -42,7 +42,7 @@ func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 		harness.WaitForAnswer(t, http.DefaultClient, method, "http://"+c.Addr+path, want)
 	}
 
-	expect("GET", "/v1/health", "The cluster is healthy")
+	expect("GET", "/v1/health", `"verdict":"ok"`)
 	expect("GET", "/v1/health", "SHADOW_UNCHECKED")
 	expect("GET", "/metrics", `yakt_shadow_decisions_total{kind="fencing",verdict="differs"} 0`)
 	expect("GET", "/metrics", "\nyakt_shadow_offset ") // The alert rules recognize a shadow by this series.

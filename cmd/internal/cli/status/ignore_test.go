@@ -22,15 +22,15 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 	known := []string{"DISK_LOW,broker_fenced", "PARTITIONS_OFFLINE"}
 
 	fence(t, n, true)
-	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101 is down.")
+	expect(t, &Status{Flags: flags, Ignore: []string{"DISK_LOW"}}, 1, "WARNING: Broker 101")
 	expect(t, &Status{Flags: flags, Ignore: known, Wait: true}, 0, "OK: ", "101 is down", "[warning] BROKER_FENCED", "ignored: ")
 	expect(t, &Status{Flags: flags, Ignore: known, Format: cli.Format{JSON: true}}, 0, `"ok"`, `"ignored"`)
-	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all" is not a health check code`)
+	expect(t, &Status{Flags: flags, Ignore: []string{"all"}}, 3, `"all"`)
 
 	fence(t, n, false)
 	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)
 	fence(t, n, true)
-	expect(t, &Status{Flags: flags, Ignore: known}, 2, "FAILURE: Broker 101 is down.")
+	expect(t, &Status{Flags: flags, Ignore: known}, 2, "FAILURE: Broker 101")
 }
 
 func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {

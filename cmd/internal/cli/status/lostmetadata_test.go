@@ -39,5 +39,5 @@ func TestBrokerThatOnlyAStandbySeesFailsTheStatus(t *testing.T) {
 		}
 	})
 
-	expect(t, &Status{Flags: at(first)}, 2, "BROKER_KNOWS_LOST_RECORDS", "Do not restart broker 101")
+	expectSteps(t, at(first), 2, "BROKER_KNOWS_LOST_RECORDS", "[{reset-metadata broker [101]}]")
 }

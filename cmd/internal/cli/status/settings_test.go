@@ -22,7 +22,7 @@ func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
 
 	expect(t, &Status{Flags: at(first)}, 0, "false on controllers 1 and 2; true on controller 3",
 		"2 on controller 3, but the cluster stores 1", " on 1, 2, 3\n")
-	expect(t, &CanStop{Flags: at(first), IDs: []string{"3"}}, 0, "is safe to stop")
+	expect(t, &CanStop{Flags: at(first), IDs: []string{"3"}}, 0, "YES: ")
 
 	stop()
 	startAt(t, dir, third, "-i", "3")
@@ -60,11 +60,12 @@ listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security
 
 			startAt(t, t.TempDir(), first, "-i", "1", "--config", flags.CommandConfig)
 			_, stop := startAt(t, dir, second, "-i", "2", "-e", "1/"+first, "--config", flags.CommandConfig)
-			expect(t, &Status{Flags: flags}, 1, "If controller 1 or 2 fails")
+			expect(t, &Status{Flags: flags}, 1, "NEXT_CONTROLLER_FAILURE", "1 or 2")
 			stop()
-			expect(t, &Status{Flags: flags}, 2, "Start controller 2")
+			expectSteps(t, flags, 2, "NO_QUORUM", "[{start controller [2]}]")
 			startAt(t, dir, second, "-i", "2", "--config", fileWith(properties.wrong))
-			expect(t, &Status{Flags: flags}, 2, "2 (authentication fails)", "stores of controller 2")
+			expect(t, &Status{Flags: flags}, 2, "2 (authentication fails)")
+			expectSteps(t, flags, 2, "NO_QUORUM", "[{match-credentials controller [2]}]")
 		})
 	}
 }

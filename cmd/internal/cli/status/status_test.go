@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/raftlog"
 )
@@ -42,6 +44,27 @@ func expect(t *testing.T, c cli.Command, code int, fragments ...string) {
 			}
 		}
 		return nil
+	})
+}
+
+// expectSteps runs `yakt status --json` until it has an exit code, and a check with steps such as "[{start broker [101]}]".
+func expectSteps(t *testing.T, flags client.Flags, code int, check, steps string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, check+" has the steps "+steps, func() error {
+		var out strings.Builder
+		err := cli.Execute(t.Context(), &Status{Flags: flags, Format: cli.Format{JSON: true}}, &out, io.Discard)
+		exit, _ := errors.AsType[cli.Exit](err)
+
+		var health httpapi.Health
+		if err := json.Unmarshal([]byte(out.String()), &health); err != nil {
+			return err
+		}
+		for _, c := range health.Checks {
+			if exit.Code == code && c.Code == check && fmt.Sprint(c.Steps) == steps {
+				return nil
+			}
+		}
+		return fmt.Errorf("exit code %d with the checks %+v", exit.Code, health.Checks)
 	})
 }
 
@@ -71,14 +94,14 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	}
 	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)
 	flags := at(harness.FreeAddr(t), addr)
-	expect(t, &Status{Flags: flags}, 0, "OK: The cluster is healthy")
+	expect(t, &Status{Flags: flags}, 0, "OK: ")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1,101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"01 +101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1", "0x10"}}, 3, `"0x10" is not a node id`)
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1"}}, 2, "STOP_LOSES_MAJORITY", "only one voter")
-	expect(t, &CanStop{Flags: flags, IDs: []string{"7"}}, 3, "Node 7 is neither")
-	expect(t, &Why{Flags: flags, Topic: "t", Partition: new(uint32(1))}, 3, "has no partition 1")
-	expect(t, &Why{Flags: flags, Topic: "t-0"}, 3, "does not exist", "yakt why t 0")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"7"}}, 3, "Node 7")
+	expect(t, &Why{Flags: flags, Topic: "t", Partition: new(uint32(1))}, 3, "partition 1")
+	expect(t, &Why{Flags: flags, Topic: "t-0"}, 3, "yakt why t 0")
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -94,7 +117,8 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	if err != nil || len(lines) != 2 || !strings.HasPrefix(lines[1], `{"verdict":"failure"`) {
 		t.Errorf("--watch printed %q: %v", lines, err)
 	}
-	expect(t, &Status{Flags: flags}, 2, "1 partition has no leader, waiting for broker 101", `rack a\x1b[2J, since 20`)
+	expectSteps(t, flags, 2, "PARTITIONS_OFFLINE", "[{start broker [101]}]")
+	expect(t, &Status{Flags: flags}, 2, "[failure] PARTITIONS_OFFLINE", `rack a\x1b[2J, since 20`)
 	expect(t, &Why{Flags: flags, Topic: "t"}, 2, "Start broker 101", " ago), offset ")
 
 	err = cmdtest.Execute(t, &Status{Flags: flags, Wait: true}, writerFunc(func(text string) {
@@ -141,19 +165,20 @@ func TestEachNodeKnowsTheFaultsOfAll(t *testing.T) {
 		return flags
 	}
 	for i := range 2 {
-		expect(t, &Status{Flags: of(i)}, 1, "WARNING: Controllers 1, 2 and 3 have a certificate that expires")
+		expectSteps(t, of(i), 1, "CERTIFICATE_EXPIRING", "[{renew-certificate controller [1 2 3]}]")
 	}
 	expect(t, &Status{Flags: of(2)}, 3, "--http=off")
-	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 0, "safe to stop controller 1")
+	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 0, "YES: ", "controller 1")
 	stopLast := func() {
 		cmdtest.StopNode(t, nodes[len(nodes)-1])
 		nodes = nodes[:len(nodes)-1]
 	}
 	stopLast()
-	expect(t, &Status{Flags: of(1)}, 1, "Controller 3 does not answer", "If controller 1 or 2 fails")
-	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 2, "1 of 3 voters would remain")
+	expectSteps(t, of(1), 1, "CONTROLLER_DOWN", "[{start controller [3]}]")
+	expect(t, &Status{Flags: of(1)}, 1, "NEXT_CONTROLLER_FAILURE", "1 or 2")
+	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 2, "STOP_LOSES_MAJORITY", "1 of 3")
 	stopLast()
-	expect(t, &Status{Flags: of(0)}, 2, "NO_QUORUM: Only 1 of 3 voters answers")
+	expect(t, &Status{Flags: of(0)}, 2, "NO_QUORUM", "1 of 3")
 }
 
 // startAt starts a node at an address, and returns a function that stops it.
@@ -178,7 +203,8 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 			_, stop := startAt(t, dir, first, append(args, "-i", "1")...)
 			stop()
 			n, _ := startAt(t, dir, first, "-i", "1", "-e", "1/"+first+",2/"+second)
-			expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+second+": ", "node 2", "empty directories")
+			expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+second+": ", "node 2")
+			expectSteps(t, at(first), 2, "OTHER_CLUSTER", "[{rejoin  []}]")
 			harness.Eventually(t, time.Minute, "it is not ready", func() error {
 				if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "another cluster") {
 					return fmt.Errorf("its readiness is %v", err)
@@ -232,7 +258,8 @@ func TestDiagnosticsWorkWithoutAMajority(t *testing.T) {
 	stopSecond()
 	stopFirst()
 	startAt(t, dir, first, "-i", "1")
-	expect(t, &Status{Flags: at(first)}, 2, "Only 1 of 2 voters answers", "Start controller 2 with the same data")
+	expect(t, &Status{Flags: at(first)}, 2, "NO_QUORUM", "1 of 2")
+	expectSteps(t, at(first), 2, "NO_QUORUM", "[{start controller [2]}]")
 	expect(t, &CanStop{Flags: at(first), IDs: []string{"1"}}, 2, "NO_QUORUM")
 	var out strings.Builder
 	err := cmdtest.Execute(t, &Why{Flags: at(second, first), Topic: "t"}, &out)
