@@ -177,3 +177,34 @@ func TestChangeUnderLoadIsReadAtAnyBroker(t *testing.T) {
 		}
 	})
 }
+
+// TestNoResponseWaitsForBrokersThatLackAFencing has brokers that need 30 ms for each response. They are awaited in a calm
+// cluster, even for a client's own change of a broker, but not while a fencing is on its way to them.
+func TestNoResponseWaitsForBrokersThatLackAFencing(t *testing.T) {
+	inFleet(t, func(s *site, fleet []*fleetMember) {
+		for _, m := range fleet {
+			m.delay.Store(int64(30 * time.Millisecond))
+		}
+		failing, others := fleet[0], fleet[1:]
+		behindAfter := func(req kmsg.Request) int {
+			finish, _ := s.c.Begin(s.t.Context(), access.Caller{ClientID: "admin"}, req)
+			if _, err := finish(); err != nil {
+				s.t.Fatal(err)
+			}
+			return behind(others)
+		}
+
+		failing.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		if n := behindAfter(createTopics("during")); n != len(others) {
+			s.t.Errorf("the response has waited for %d brokers that lacked the fencing", len(others)-n)
+		}
+
+		s.pass(time.Second)
+		if n := behindAfter(createTopics("after")); n > 0 {
+			s.t.Errorf("the response has left while %d brokers lack the topic", n)
+		}
+		if n := behindAfter(&kmsg.UnregisterBrokerRequest{BrokerID: failing.id}); n > 0 {
+			s.t.Errorf("the response has left while %d brokers lack the client's own urgent change", n)
+		}
+	})
+}

@@ -5,8 +5,8 @@ package observers
 // (progress.go), and for the forwarder, the broker that has passed the client's request on. Nothing shows when a
 // broker has applied a record, so a fixed pause follows.
 //
-// A broker must apply all earlier records first. If it lacks too many of them, as when a rack has failed, it would not
-// have the change after that pause either. The response does not wait for such a broker.
+// A broker with much other work before it, as when a rack has failed, would not have the change after that pause
+// either. The response does not wait for such a broker.
 //
 // The wait holds no lock and no part of the writer, and ends after a fixed time whatever happens. So it cannot block
 // the Fetch that it waits for. See docs/decisions/0029-read-your-writes.md.
@@ -33,9 +33,21 @@ const (
 // Change is the place of a change in the log: from the offset Begin to just before End.
 type Change struct{ Begin, End int64 }
 
-// isInReach reports whether a broker whose log ends at an offset is near enough to be waited for. The records of the change
-// itself do not count, so a large change in a calm cluster waits like any other.
-func (c Change) isInReach(brokerEnd int64) bool { return c.Begin-brokerEnd < maxBacklog }
+// containsEnd reports whether the record before an end offset belongs to the change.
+func (c Change) containsEnd(end int64) bool { return c.Begin < end && end <= c.End }
+
+// reachOf returns the offset from which a broker is in reach of a change, so that its response waits. The records of the change
+// itself do not count, so a large change in a calm cluster waits like any other. The caller holds mu.
+func (c *catchUp) reachOf(change Change) int64 {
+	offset := change.Begin - maxBacklog + 1
+
+	// Among many brokers, a failure is a long series of small changes of leaders, which share rounds (pace.go). A broker
+	// then never lacks many records, but each round is slow and brings it the next of these changes.
+	if c.roundLength() > 0 && !change.containsEnd(c.pace.urgentEnd) {
+		offset = max(offset, c.pace.urgentEnd)
+	}
+	return offset
+}
 
 // AwaitBrokers waits until the brokers that keep up have fetched a committed change,
 // and a moment longer. It allows more time for the broker that forwarded the request; that id is
@@ -87,8 +99,9 @@ func (c *catchUp) waitForAwaited(ctx context.Context, change Change, timeout tim
 // lowestEndInReach returns how far all awaited brokers in reach of a change have fetched. It returns false if there is
 // no such broker. The caller holds mu.
 func (c *catchUp) lowestEndInReach(change Change) (lowestEnd int64, found bool) {
+	reach := c.reachOf(change)
 	for end := range c.awaitedAt {
-		if change.isInReach(end) && (!found || end < lowestEnd) {
+		if end >= reach && (!found || end < lowestEnd) {
 			lowestEnd = end
 			found = true
 		}
@@ -99,8 +112,9 @@ func (c *catchUp) lowestEndInReach(change Change) (lowestEnd int64, found bool) 
 // dropLateBrokers stops awaiting the brokers that have not fetched a change in time, so that they do not delay
 // the next response too. The caller holds mu.
 func (c *catchUp) dropLateBrokers(change Change) {
+	reach := c.reachOf(change)
 	for _, p := range c.brokers {
-		if p.awaited && p.end < change.End && change.isInReach(p.end) {
+		if p.awaited && p.end >= reach && p.end < change.End {
 			p.misses++
 			c.update(p, p.end, false)
 		}

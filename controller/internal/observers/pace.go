@@ -53,7 +53,7 @@ func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time
 	available := p.availableRounds(round, now)
 	missing := 1 - available
 	wait = time.Duration(missing * float64(round))
-	if urgent := p.releasedEnd < p.urgentEnd; urgent {
+	if p.hasUrgentRecords() {
 		urgentRound := min(urgentRoundPerSendTime*p.sendTime, maxRound)
 		wait = min(wait, urgentRound-now.Sub(p.began))
 	}
@@ -68,6 +68,9 @@ func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time
 	p.savedRounds = max(available-1, 0) // An urgent round leaves no debt.
 	return 0
 }
+
+// hasUrgentRecords reports whether an urgent change waits for the next round.
+func (p *pace) hasUrgentRecords() bool { return p.releasedEnd < p.urgentEnd }
 
 // availableRounds returns how many rounds could begin now: the saved ones, and one for each length of a round that
 // has passed since the latest began.
@@ -177,7 +180,12 @@ func (s *Server) Hurry(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	alreadyHurried := c.pace.hasUrgentRecords()
 	c.pace.urgentEnd = max(c.pace.urgentEnd, end)
+	if alreadyHurried {
+		return // The next round comes no sooner. Waking a thousand Fetches at each commit would only delay the writer.
+	}
+
 	c.fencedHurried.send()
 	for _, p := range c.brokers {
 		p.hurried.send()
