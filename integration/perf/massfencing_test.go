@@ -181,6 +181,7 @@ func (c *cluster) changeISRs(b *testing.B, clients int) (stop func() []timedRequ
 }
 
 // watchFencing returns when the fencing of some brokers has changed its first partition, and when it has ended.
+// With -pprof, it also saves profiles from the first change on.
 func (c *cluster) watchFencing(b *testing.B, dead []*harness.FakeBroker) (began, ended time.Time) {
 	conn := c.dial(b)
 	defer conn.Close()
@@ -200,6 +201,7 @@ func (c *cluster) watchFencing(b *testing.B, dead []*harness.FakeBroker) (began,
 
 		if began.IsZero() && slices.ContainsFunc(resp.Topics[0].Partitions, hasShrunk) {
 			began = time.Now()
+			defer c.startProfiles(b, "fencing")()
 		}
 		if !slices.ContainsFunc(resp.Brokers, isDead) {
 			return began, time.Now()

@@ -47,6 +47,7 @@ const (
 	wholeStorm      = "all three together, s"
 	unfinished      = "given up at the limit: 1 if so, and the times are then lower bounds"
 	usualWait       = "wait of an unrelated CreateTopics, median, ms"
+	randomWait      = "wait of a CreateTopics that is sent at a random time, median, ms"
 	longestWait     = "wait of an unrelated CreateTopics, longest, ms"
 	heartbeatWait   = "wait for the response to a heartbeat, longest, ms"
 	liveFenced      = "fencings of live brokers"
@@ -57,8 +58,8 @@ const (
 )
 
 var stormRows = []string{
-	rackFails, rackReturns, allRestart, wholeStorm, unfinished, usualWait, longestWait, heartbeatWait,
-	liveFenced, elections, peakMemory, controllersCPU, simulationShare,
+	rackFails, rackReturns, allRestart, wholeStorm, unfinished, usualWait, randomWait, longestWait,
+	heartbeatWait, liveFenced, elections, peakMemory, controllersCPU, simulationShare,
 }
 
 // BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
@@ -215,6 +216,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 	record(wholeStorm, whole.Seconds())
 	record(unfinished, givenUp)
 	record(usualWait, waits.median())
+	record(randomWait, withOmitted(waits).median())
 	record(longestWait, slices.Max(waits))
 	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
 	record(liveFenced, float64(s.witness.liveBrokersFenced()))
@@ -235,12 +237,9 @@ func (s *storm) takeSlowestHeartbeat() (slowest time.Duration) {
 // profile saves profiles for the -window after the start of a phase. A node takes one profile at a time, so a long
 // window needs -only to choose the phase.
 func (s *storm) profile(name string) {
-	if !regexp.MustCompile(*onlyFlag).MatchString(name) {
-		return
+	if regexp.MustCompile(*onlyFlag).MatchString(name) {
+		s.b.Cleanup(s.startProfiles(s.b, name))
 	}
-	var saving sync.WaitGroup
-	s.b.Cleanup(saving.Wait)
-	saving.Go(func() { s.saveProfiles(s.b, name) })
 }
 
 // failRack ends the brokers of the first rack, and waits until the others know that they are fenced.
@@ -395,6 +394,19 @@ func (s *storm) probe() (stop func() figures) {
 		probing.Wait()
 		return waits
 	}
+}
+
+// withOmitted corrects the probe's waits for coordinated omission, as HdrHistogram does. The probe sends nothing while it
+// waits, so a stall of a minute counts only once. This adds the requests that it would have sent during each wait, and
+// assumes that they would all have been answered at the end of that wait.
+func withOmitted(waits figures) (all figures) {
+	interval := probeInterval.Seconds() * 1000
+	for _, wait := range waits {
+		for ; wait > 0; wait -= interval {
+			all = append(all, wait)
+		}
+	}
+	return all
 }
 
 // askToCreate returns nil once the active controller has decided on a topic, in either way.

@@ -24,7 +24,7 @@ var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads and Storm; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row that creates no topics")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
-	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads and Storm")
+	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads, Storm and MassFencing")
 	topicsFlag = flag.Int("topics", 0, "topics with one partition that exist before the first row of Workloads")
 	createFlag = flag.Int("create", 20_000, "topics that a row of CreateTopics measures, after as many for its warm-up")
 	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
@@ -229,12 +229,23 @@ func (c *cluster) saveProfiles(b *testing.B, name string) {
 	if *pprofFlag == "" || !c.profiled {
 		return
 	}
+	if err := os.MkdirAll(*pprofFlag, 0o777); err != nil {
+		b.Error(err)
+		return
+	}
 	standby := c.Addrs[(slices.Index(c.Addrs, c.leader)+1)%len(c.Addrs)]
 
 	var saving sync.WaitGroup
 	saving.Go(func() { saveProfile(b, c.leader, filepath.Join(*pprofFlag, name+".pprof")) })
 	saving.Go(func() { saveProfile(b, standby, filepath.Join(*pprofFlag, name+", standby.pprof")) })
 	saving.Wait()
+}
+
+// startProfiles runs saveProfiles in the background, and returns a function that waits for it.
+func (c *cluster) startProfiles(b *testing.B, name string) (wait func()) {
+	var saving sync.WaitGroup
+	saving.Go(func() { c.saveProfiles(b, name) })
+	return saving.Wait
 }
 
 // saveProfile lets a node profile itself for the window.
