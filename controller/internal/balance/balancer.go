@@ -70,7 +70,7 @@ type Balancer struct {
 	idle bool
 	// copyWasBlocked says that the latest round had a blocked task of the plan that would copy a replica.
 	copyWasBlocked bool
-	// movedAt is when a round last saw a move.
+	// movedAt is when a round last saw a move, or when a replica was last removed before the rebalance was stored.
 	movedAt time.Time
 
 	// scan is the latest pass over all partitions, and scannedAt is when it ended. It is nil before the first round.
@@ -115,11 +115,6 @@ func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 		policies:   policies.NewEngine(now),
 	}
 	b.policyMemory.Store(b.policies.ForTrial())
-
-	// The previous active controller may have ended a move just now.
-	if goals.Read(img).Rebalance {
-		b.movedAt = now
-	}
 	return b
 }
 
@@ -134,6 +129,13 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 
 	if len(s.Moves) > 0 {
 		b.movedAt = c.Now
+	}
+
+	// A rebalance also waits for the space of the replicas that were removed before it was stored, whoever has removed
+	// them. Later removals do not count, or it would never start in a cluster that keeps deleting topics.
+	isNewWork := b.scan == nil || s.Planned != b.plannedState.Planned
+	if lastRemoval := b.policies.LastRemoval(); s.Rebalance && isNewWork && lastRemoval.After(b.movedAt) {
+		b.movedAt = lastRemoval
 	}
 
 	outdated := b.planIsOutdated(&c, s)

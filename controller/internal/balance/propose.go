@@ -70,7 +70,7 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 	work := withAutomatic(c.Plan(s, scan), automatic)
 
 	previewed := previewer{cluster: &c, state: s, scan: scan, plan: work}
-	previewed.countsOldReplicas = scan.MovedLately || b.policyMemory.Load().MayHaveOldReplicas(c.Now)
+	previewed.countsOldReplicas = scan.MovedLately || mayStillTakeSpace(b.policyMemory.Load().LastRemoval(), c.Now)
 	if agrees {
 		previewed.offsetsErr = probeOffsets(&c, collector, scan, work)
 	}

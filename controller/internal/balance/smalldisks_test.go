@@ -1,11 +1,13 @@
 package balance
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/policies"
 	"yakt/records"
 )
@@ -67,10 +69,7 @@ func TestPreviewWarnsOfOldReplicasWhoeverHasRemovedThem(t *testing.T) {
 	for name, cause := range map[string]func(*world){
 		"a failover":   func(w *world) { w.failOver(nil) },
 		"another tool": func(w *world) { w.reassign("extra", 0, 2) },
-		"a deletion": func(w *world) {
-			extra, _ := w.img.TopicByName("extra")
-			w.write(&records.RemoveTopic{TopicID: extra.ID})
-		},
+		"a deletion":   func(w *world) { w.removeTopic("extra") },
 	} {
 		w := newWorld(t, brokers(2)...)
 		w.watches = true
@@ -92,5 +91,55 @@ func TestPreviewWarnsOfOldReplicasWhoeverHasRemovedThem(t *testing.T) {
 		if warns() {
 			t.Errorf("long after %s, the preview still warns", name)
 		}
+	}
+}
+
+// newWorldWithAFullDisk has even replica counts, but broker 1 is 90 % full. Without the topic "extra" it is 60 % full.
+func newWorldWithAFullDisk(t *testing.T) *world {
+	w := newWorld(t, brokers(2)...)
+	w.watches = true
+	w.disks[1], w.disks[2] = []int64{1000 * mib}, []int64{10_000 * mib}
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}, {2}}, 6)...)
+	w.topic("extra", 100*mib, slices.Repeat([][]int32{{1}, {2}}, 3)...)
+	w.pass(2 * policies.DeletionDelay)
+	return w
+}
+
+func (w *world) removeTopic(name string) {
+	topic, _ := w.img.TopicByName(name)
+	w.write(&records.RemoveTopic{TopicID: topic.ID})
+}
+
+func TestRebalanceWaitsForTheSpaceOfADeletedTopic(t *testing.T) {
+	w := newWorldWithAFullDisk(t)
+	w.removeTopic("extra")
+	w.otherFiles[1] = 300 * mib // The broker has not deleted the files yet.
+	w.pass(5 * time.Second)
+
+	w.store(add(rebalance))
+	w.pass(time.Minute - 5*time.Second)
+	w.otherFiles[1] = 0
+	w.finish()
+	if w.moves() > 0 {
+		t.Errorf("%d replicas have left a disk that the deletion has freed", w.moves())
+	}
+}
+
+func TestRebalanceEmptiesAFullDiskAlthoughTopicsKeepBeingDeleted(t *testing.T) {
+	w := newWorldWithAFullDisk(t)
+	createAndDelete := func(name string) {
+		w.topic(name, 0, []int32{2})
+		w.pass(10 * time.Second)
+		w.removeTopic(name)
+		w.pass(10 * time.Second)
+	}
+
+	createAndDelete("before")
+	w.store(add(rebalance))
+	for i := range 20 {
+		createAndDelete(fmt.Sprint("temporary", i))
+	}
+	if left, _ := w.img.NumReplicas(1); left > 8 || goals.Read(w.img).Rebalance {
+		t.Errorf("broker 1 has %d replicas, want at most 8, and the end of the rebalance", left)
 	}
 }

@@ -88,16 +88,16 @@ func (e *Engine) noteReplicaCounts(c *workplan.Cluster) {
 	}
 }
 
-// MayHaveOldReplicas reports whether a broker may have yet to delete a replica that it has lost, whoever has moved or deleted
-// it. Just after a failover, that cannot be ruled out.
-func (e *Engine) MayHaveOldReplicas(now time.Time) bool {
+// LastRemoval returns when a broker may last have lost a replica, whoever has moved or deleted it. It is never before the
+// start of the term, because the previous active controller may have removed one just before the failover.
+func (e *Engine) LastRemoval() time.Time {
 	latest := e.termStart
 	for _, at := range e.lastShrink {
 		if at.After(latest) {
 			latest = at
 		}
 	}
-	return now.Sub(latest).Abs() < DeletionDelay
+	return latest
 }
 
 // projection says how full a disk is about to be, in bytes.

@@ -134,7 +134,14 @@ func (c *Cluster) Plan(s goals.State, v *Scan) Plan {
 	plan.WaitReason = c.whyRebalanceWaits(s, brokers)
 	closeUnplannedDrains(brokers, s, v)
 	plan.fullDirNotes = setRooms(brokers, v, s.DiskLimit())
-	markOverfull(brokers, s, v)
+
+	// A disk shows a removal only after the old replica is deleted. Until then, each plan would take replicas off it again.
+	overfull := overfullBrokers(brokers, s, v)
+	if !v.MovedLately {
+		for _, b := range overfull {
+			b.Overfull = true
+		}
+	}
 	topics, topicIDs := c.plannerTopics(s, v)
 
 	result := planner.Plan(planner.Cluster{
@@ -151,7 +158,7 @@ func (c *Cluster) Plan(s goals.State, v *Scan) Plan {
 	}
 
 	plan.Cramped = result.Cramped
-	limitedByDisks := len(result.Cramped)+len(result.Later) > 0
+	limitedByDisks := len(result.Cramped)+len(result.Later)+len(overfull) > 0
 	if limitedByDisks && v.MovedLately {
 		plan.postponeRebalance(s)
 	}
@@ -259,13 +266,14 @@ func setRooms(brokers []planner.Broker, v *Scan, limit int) (fullDirNotes []stri
 	return fullDirNotes
 }
 
-// markOverfull marks the brokers from which a rebalance has to take replicas because they are beyond the disk limit.
-func markOverfull(brokers []planner.Broker, s goals.State, v *Scan) {
-	// A disk shows a move only after the old replica is deleted. Until then, each plan would relieve it once more.
-	if v.MovedLately || len(s.Moves)+v.ForeignReassignments > 0 {
-		return
+// overfullBrokers returns the brokers from which a rebalance has to take replicas because they are beyond the disk limit.
+// It returns none while moves are running, because the disks do not show their result yet.
+func overfullBrokers(brokers []planner.Broker, s goals.State, v *Scan) []*planner.Broker {
+	if !s.Rebalance || len(s.Moves)+v.ForeignReassignments > 0 {
+		return nil
 	}
 
+	var overfull []*planner.Broker
 	limit := s.DiskLimit()
 	for i := range brokers {
 		b := &brokers[i]
@@ -278,8 +286,11 @@ func markOverfull(brokers []planner.Broker, s goals.State, v *Scan) {
 
 		// If other files alone take the disk beyond the limit, even emptying the broker would not help.
 		replicasAreTheCause := dirs[0].RoomBelow(limit)+dirs[0].Held > 0
-		b.Overfull = replicasAreTheCause && dirs[0].Percent() >= limit+overfullMargin
+		if replicasAreTheCause && dirs[0].Percent() >= limit+overfullMargin {
+			overfull = append(overfull, b)
+		}
 	}
+	return overfull
 }
 
 // plannerTopics returns all topics as the planner needs them, and their ids in the same order.
