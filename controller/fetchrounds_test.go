@@ -178,33 +178,45 @@ func TestChangeUnderLoadIsReadAtAnyBroker(t *testing.T) {
 	})
 }
 
-// TestNoResponseWaitsForBrokersThatLackAFencing has brokers that need 30 ms for each response. They are awaited in a calm
-// cluster, even for a client's own change of a broker, but not while a fencing is on its way to them.
-func TestNoResponseWaitsForBrokersThatLackAFencing(t *testing.T) {
+// TestResponseWaitsBesideOneFencingButNotBesideMany has brokers that need 30 ms for each response. Each fencing changes
+// about 300 partitions, and the brokers fetch it before the next one, so none of them is ever far behind.
+func TestResponseWaitsBesideOneFencingButNotBesideMany(t *testing.T) {
 	inFleet(t, func(s *site, fleet []*fleetMember) {
+		failing, others := fleet[:10], fleet[10:]
+		for _, m := range failing {
+			topic := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("on-", m.id), NumPartitions: -1, ReplicationFactor: -1}
+			for id := range int32(300) {
+				assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: id, Replicas: []int32{m.id, others[0].id}}
+				topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+			}
+			handle[*kmsg.CreateTopicsResponse](s.t, s.c, &kmsg.CreateTopicsRequest{
+				Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic},
+			})
+		}
+		s.pass(2 * time.Second)
 		for _, m := range fleet {
 			m.delay.Store(int64(30 * time.Millisecond))
 		}
-		failing, others := fleet[0], fleet[1:]
-		behindAfter := func(req kmsg.Request) int {
+
+		fence := func(m *fleetMember) {
+			s.pass(200 * time.Millisecond)
+			m.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		}
+		wantBehindAfter := func(req kmsg.Request, want int, when string) {
 			finish, _ := s.c.Begin(s.t.Context(), access.Caller{ClientID: "admin"}, req)
-			if _, err := finish(); err != nil {
-				s.t.Fatal(err)
+			if _, err := finish(); err != nil || behind(others) != want {
+				s.t.Errorf("%s, %d brokers lack a change at its response, want %d: %v", when, behind(others), want, err)
 			}
-			return behind(others)
 		}
 
-		failing.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-		if n := behindAfter(createTopics("during")); n != len(others) {
-			s.t.Errorf("the response has waited for %d brokers that lacked the fencing", len(others)-n)
+		fence(failing[0])
+		wantBehindAfter(createTopics("one"), 0, "beside one fencing")
+		for _, m := range failing[1:] {
+			fence(m)
 		}
-
-		s.pass(time.Second)
-		if n := behindAfter(createTopics("after")); n > 0 {
-			s.t.Errorf("the response has left while %d brokers lack the topic", n)
-		}
-		if n := behindAfter(&kmsg.UnregisterBrokerRequest{BrokerID: failing.id}); n > 0 {
-			s.t.Errorf("the response has left while %d brokers lack the client's own urgent change", n)
-		}
+		wantBehindAfter(createTopics("many"), len(others), "beside many fencings")
+		s.pass(200 * time.Millisecond)
+		wantBehindAfter(createTopics("after"), 0, "after the fencings")
+		wantBehindAfter(&kmsg.UnregisterBrokerRequest{BrokerID: failing[0].id}, 0, "for the client's own change of a broker")
 	})
 }

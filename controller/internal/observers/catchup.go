@@ -28,7 +28,25 @@ const (
 	// maxBacklog is the number of records before a change from which a broker that lacks them is too far behind. It is the
 	// shortest step of a mass change, and more than a broker applies within applyTime.
 	maxBacklog = 1000
+	// seriesGap is the time without an urgent commit that ends a series of them.
+	seriesGap = time.Second
 )
+
+// urgentSeries describes the latest commits with changes of brokers or leaders that have closely followed each other.
+type urgentSeries struct {
+	// begin is the end offset of the first commit.
+	begin int64
+	// latest is the time of the last commit.
+	latest time.Time
+}
+
+// add notes an urgent commit that ends at an offset.
+func (s *urgentSeries) add(end int64, now time.Time) {
+	if now.Sub(s.latest).Abs() >= seriesGap { // The clock may have gone back.
+		s.begin = end
+	}
+	s.latest = now
+}
 
 // Change is the place of a change in the log: from the offset Begin to just before End.
 type Change struct{ Begin, End int64 }
@@ -41,9 +59,10 @@ func (c Change) containsEnd(end int64) bool { return c.Begin < end && end <= c.E
 func (c *catchUp) reachOf(change Change) int64 {
 	offset := change.Begin - maxBacklog + 1
 
-	// Among many brokers, a failure is a long series of small changes of leaders, which share rounds (pace.go). A broker
-	// then never lacks many records, but each round is slow and brings it the next of these changes.
-	if c.roundLength() > 0 && !change.containsEnd(c.pace.urgentEnd) {
+	// The failure of many small brokers is a long series of small commits. A broker then never lacks many records, but it
+	// is still applying the earlier ones, and each round is slow (pace.go).
+	isMassChange := c.pace.urgentEnd-c.series.begin >= maxBacklog
+	if isMassChange && !change.containsEnd(c.pace.urgentEnd) {
 		offset = max(offset, c.pace.urgentEnd)
 	}
 	return offset

@@ -180,7 +180,8 @@ func (s *Server) Hurry(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	alreadyHurried := c.pace.hasUrgentRecords()
+	c.series.add(end, s.clock())
+	alreadyHurried := c.pace.hasUrgentRecords() && c.roundLength() > 0 // With few brokers left, no Fetch waits for a round.
 	c.pace.urgentEnd = max(c.pace.urgentEnd, end)
 	if alreadyHurried {
 		return // The next round comes no sooner. Waking a thousand Fetches at each commit would only delay the writer.

@@ -40,6 +40,8 @@ type catchUp struct {
 	offsetLeft signal
 	// appliedEnd is an offset that the awaited brokers reached at least applyTime ago.
 	appliedEnd int64
+	// series shows whether the brokers are busy with a mass change.
+	series urgentSeries
 
 	// pace limits, under load, how much of the log the brokers may have (pace.go).
 	pace pace
