@@ -61,6 +61,6 @@ var stopCodes = []codeEntry{
 
 			A shadow's {status} shows this code as a warning while such a partition is under-replicated, because producers with
 			{acks=all} may already be failing.`,
-		action: `[Set the brokers' value for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
+		action: `[Store the value that the brokers already use for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
 	},
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/events"
 	"yakt/controller/query"
 )
 
@@ -93,9 +94,14 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 	elections := c.facts.History.UncleanElections(since)
 
 	var found finding
-	partitions := 0
+	var elected, replaced int
 	for _, election := range slices.Backward(elections) {
-		partitions += election.Count
+		// A replica can move to a new directory before it is elected, so such an event proves no election.
+		if election.Cause == events.DirectoryReplaced {
+			replaced += election.Count
+		} else {
+			elected += election.Count
+		}
 
 		// An event that the caller may not see has no text, but keeps its time and its count.
 		detail := election.Text
@@ -105,9 +111,16 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 		found.add("election", timeText(election.Time), detail)
 	}
 
-	summary := fmt.Sprintf("Acknowledged records may have been lost in %s within the last %.0f hours; "+
+	var causes []string
+	if elected > 0 {
+		causes = append(causes, "in "+counted(elected, "unclean leader election"))
+	}
+	if replaced > 0 {
+		causes = append(causes, "from "+counted(replaced, "replica")+" with a new log directory")
+	}
+	summary := fmt.Sprintf("Acknowledged records may have been lost %s within the last %.0f hours; "+
 		"see `yakt events --type partitions.unclean`.",
-		counted(partitions, "unclean leader election"), lossReportPeriod.Hours())
+		joined(causes, "and"), lossReportPeriod.Hours())
 	summary += describeComparisons(elections)
 	checks.add("RECORDS_MAY_BE_LOST", Note, found, summary, remedy{})
 }

@@ -149,7 +149,7 @@ func (c *cluster) explainDueElection() string {
 			"to list), within the limits of yakt.unclean.recovery.timeout.ms and "+
 			"yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
 	}
-	return "An eligible leader is running and is about to be elected."
+	return "An eligible leader is running, but has not been elected yet."
 }
 
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.

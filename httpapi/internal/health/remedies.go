@@ -51,6 +51,7 @@ const (
 	RemoveDummies    Action = "remove-dummies"
 	Uncordon         Action = "uncordon"
 	UpgradeFeatures  Action = "upgrade-features"
+	CopyReplicas     Action = "copy-replicas"
 	ReturnDisk       Action = "return-disk"
 	Start            Action = "start"
 	Reconnect        Action = "reconnect"
@@ -166,6 +167,8 @@ var sentences = []struct {
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the static and dynamic configs of NODES. " +
 		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
+	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
+		"if an empty replica is elected, the other replicas delete their records."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
 		"that disk may have all records. Restart it even though `yakt can-stop` lists the offline partitions. " +
 		"Accept an unclean election only if the disk is gone or did not help."},
@@ -203,8 +206,8 @@ var sentences = []struct {
 	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
-	{SetMinISR, "Set min.insync.replicas for the cluster with " +
-		"`kafka-configs.sh --entity-type brokers --entity-default`."},
+	{SetMinISR, "Store the value N that the brokers already use (by default 1) for the whole cluster: `kafka-configs.sh " +
+		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`."},
 	{ApplyMinISR, "Set min.insync.replicas to the stored value in the properties file of NODES, and restart one broker at a time."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},

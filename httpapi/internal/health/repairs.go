@@ -71,6 +71,13 @@ func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32)
 		return
 	}
 
+	if unelected := c.unelectedReplicas(p); len(unelected) > 0 {
+		fix.add(CopyReplicas, kindBroker, without(p.Replicas, unelected...)...)
+		fix.add(ReturnDisk, kindBroker, unelected...)
+		fix.add(ElectUnclean, noNode)
+		return
+	}
+
 	// If a candidate runs already, its election is due.
 	for _, broker := range candidates {
 		if c.canServe(p, broker) {

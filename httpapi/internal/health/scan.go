@@ -109,12 +109,15 @@ func (c *cluster) explainListed(groups *stateGroups) {
 	}
 }
 
-// describeGroup describes a group in a sentence, given its state.
+// describeGroup describes a group in a sentence or two, given its state. Uncertain partitions wait for nobody.
 func (c *cluster) describeGroup(g *stateGroup, state State) string {
 	text := counted(g.total, "partition") + " " + state.predicate(g.total)
-	if awaited := g.waitsFor.ids(); len(awaited) > 0 {
+	if awaited := g.waitsFor.ids(); len(awaited) > 0 && state != Uncertain {
 		names, _ := c.nameBrokers(awaited)
 		text += ", waiting for " + names
+	}
+	if step, needed := g.remedy.step(CopyReplicas, kindBroker); needed {
+		text += ". An empty replica may be elected: copy the replicas on " + nameAll(kindBroker, step.IDs) + " before you start any broker"
 	}
 	return text + "."
 }

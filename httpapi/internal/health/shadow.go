@@ -75,7 +75,7 @@ func (m Member) isUnknown() bool { return m.WhyUnknown != "" }
 func (c *cluster) brokerWords(condition query.Condition) string {
 	switch {
 	case c.facts.Shadow && condition == query.Unheard:
-		return "is not confirmed healthy, and may be down or restarting"
+		return "may be down or restarting"
 	case c.facts.Shadow && condition == query.Lagging:
 		return "is behind on metadata"
 	}
@@ -120,6 +120,30 @@ func (c *cluster) checkWritesUnknown(checks *checkList) {
 	summary := "Producers with acks=all may be failing on " + counted(found.total, "under-replicated partition") +
 		": the shadow cannot see the min.insync.replicas in the brokers' static configs."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
+}
+
+// unelectedReplicas returns the running replicas that Apache's controller could elect for an offline partition, but has not.
+// That controller elects a broker as it unfences it, unless the replica's log directory is missing. If the broker then
+// assigns the replica to a new directory, the metadata no longer shows that it may be empty. It is elected when any broker
+// is next unfenced, and the other replicas truncate their logs to match it.
+func (c *cluster) unelectedReplicas(p *partition) []int32 {
+	if !c.facts.Shadow {
+		return nil
+	}
+	return filter(p.leaderCandidates(), func(broker int32) bool { return c.canServe(p, broker) })
+}
+
+// explainUnelected is explainOffline for a partition with such replicas.
+func explainUnelected(p *partition, unelected []int32) (reason, uncleanElection string) {
+	name := nameAny(kindBroker, unelected)
+	reason = capitalized(name) + " is running and eligible to lead, but was not elected. It has probably returned with a new " +
+		"log directory, so its replica may be empty. Apache's controller can still elect it at any time, such as when a broker starts."
+
+	uncleanElection = capitalized(name) + " would lead, although its replica may be empty. "
+	if len(p.Replicas) > len(unelected) {
+		uncleanElection += "To elect another replica instead, first stop " + nameAll(kindBroker, unelected) + " and start the others. "
+	}
+	return reason, uncleanElection + howToElectWithKafka(p)
 }
 
 // kafkaSentences replaces the sentences that name YAKt's commands, or that rely on its rules.

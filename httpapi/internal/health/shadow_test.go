@@ -2,10 +2,12 @@ package health
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 
+	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
@@ -77,6 +79,9 @@ func TestShadowClaimsNeitherSafetyNorAnOutageWithoutEvidence(t *testing.T) {
 	w.QuorumUnknown = true
 	report = w.Status(w.img)
 	why, stop := w.Why(w.img, w.topic(), AllPartitions), w.CanStop(w.img, 101)
+	if why.Partitions[0].State != Uncertain || strings.Contains(why.Summary, "waiting") {
+		t.Errorf("expected a partition that is uncertain, but waits for nothing: %+v", why)
+	}
 	if got := codes(report.Checks); got != "QUORUM_UNKNOWN SHADOW_UNCHECKED" || why.Verdict != Warning || stop.Answer != Unknown {
 		t.Errorf("with an unknown quorum: status has %s, why %s and can-stop %s", got, why.Verdict, stop.Answer)
 	}
@@ -100,4 +105,55 @@ func TestShadowSaysThatWritesMayFailIfMinISRIsUnknown(t *testing.T) {
 	expect("without a replica", true)
 	w.setMinISR(image.ConfigTopic, "t", 2)
 	expect("with a value for the topic", false)
+}
+
+// TestShadowSavesTheOtherReplicaBeforeAnEmptyOneIsElected replays what Apache's controller of Kafka 3.9 does if the last
+// in-sync replica returns with an empty disk: it accepts the new directory, and elects nobody until a broker is unfenced.
+func TestShadowSavesTheOtherReplicaBeforeAnEmptyOneIsElected(t *testing.T) {
+	w := newWorld(false)
+	w.Shadow = true
+	pair := allThree[:2]
+	w.add(pair, pair)
+	w.fence(true, 101, 102)
+	if steps := fmt.Sprint(w.why().Steps); steps != "[{start broker [102]}]" {
+		t.Errorf("while the last in-sync replica is only down, the steps are %s", steps)
+	}
+
+	newDir := records.UUID{9, 9}
+	w.replay(&records.BrokerRegistrationChange{BrokerID: 102, LogDirs: []records.UUID{newDir}})
+	w.fence(false, 102)
+	stored, _ := w.topic().Partition(0)
+	w.replay(&records.PartitionChange{
+		TopicID: w.topic().ID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1,
+		Directories: []records.UUID{stored.Directories[0], newDir},
+	})
+	w.History = past{&events.Event{Time: now, Type: events.PartitionsUnclean, Cause: events.DirectoryReplaced, Count: 1}}
+
+	why := w.why()
+	const want = "[{copy-replicas broker [101]} {return-disk broker [102]} {elect-unclean  []}]"
+	if fmt.Sprint(why.Steps) != want || len(why.WaitsFor) > 0 || why.UncleanElection == "" {
+		t.Errorf("expected the steps %s, and nothing to wait for, in %+v", want, why)
+	}
+
+	report := w.Status(w.img)
+	for _, check := range report.Checks {
+		switch check.Code {
+		case "PARTITIONS_OFFLINE", "BROKER_FENCED":
+			if steps := fmt.Sprint(check.Steps); !strings.HasPrefix(steps, "[{copy-replicas broker [101]} {return-disk broker [102]}") {
+				t.Errorf("the steps of %s are %s", check.Code, steps)
+			}
+		case "RECORDS_MAY_BE_LOST":
+			if strings.Contains(check.Summary, "election") {
+				t.Errorf("nobody was elected, but the summary is: %s", check.Summary)
+			}
+		}
+	}
+	if got := codes(report.Checks); got != "PARTITIONS_OFFLINE BROKER_FENCED RECORDS_MAY_BE_LOST SHADOW_UNCHECKED" {
+		t.Errorf("the checks are %s", got)
+	}
+	for _, firstLine := range []string{report.Overview.Headline[0], why.Reason} {
+		if !strings.Contains(firstLine, "empty") {
+			t.Errorf("expected a warning of the empty replica in: %s", firstLine)
+		}
+	}
 }

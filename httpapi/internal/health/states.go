@@ -200,6 +200,10 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 			return append(brokers, awaited...)
 		}
 
+		if len(c.unelectedReplicas(p)) > 0 {
+			return brokers // The return of a broker would only elect a replica that may be empty.
+		}
+
 		// A replica in a new log directory may be empty. No election relies on it, whatever the ISR says.
 		brokers = append(brokers, p.leaderCandidates()...)
 		return slices.DeleteFunc(brokers, func(broker int32) bool { return c.isNewReplica(p, broker) })

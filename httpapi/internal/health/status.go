@@ -155,6 +155,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 
 	c.protectLastCopies(checks)
 	checks = c.withKafkasTools(checks)
+	saveRecordsFirst(checks)
 	warnOfTruncation(checks)
 	return checks
 }

@@ -93,7 +93,8 @@ func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 // more replicas than would remain, and the facts only have their values where a stored default overrides them.
 func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
-	summary := "The min.insync.replicas of " + counted(found.total, "partition") + " is unknown: only the brokers' static configs can set it."
+	summary := "The min.insync.replicas of " + counted(found.total, "partition") +
+		" is unknown, because it comes from the brokers' static configs."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
 

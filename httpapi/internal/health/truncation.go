@@ -10,8 +10,28 @@ import (
 	"yakt/controller/events"
 )
 
-const truncationHint = "If a broker has been down since the unclean election, copy its log directories before you start it: " +
-	"on startup it deletes any records that the new leader does not have."
+const truncationHint = "If a broker has been down since an unclean election or a disk replacement, " +
+	"copy its log directories before you start it: on startup it deletes any records that the new leader does not have."
+
+// saveRecordsFirst repeats the steps that save the records of offline partitions in each remedy that starts a broker.
+// Under Apache's controller, the start of any broker can elect an empty replica.
+func saveRecordsFirst(checks checkList) {
+	copiesReplicas := func(t task) bool { return t.action == CopyReplicas }
+	offline := slices.IndexFunc(checks, func(check checkResult) bool { return check.fix.has(copiesReplicas) })
+	if offline < 0 {
+		return
+	}
+
+	startsBroker := func(t task) bool { return t.action == Start && t.kind == kindBroker }
+	for _, action := range []Action{CopyReplicas, ReturnDisk} {
+		step, _ := checks[offline].fix.step(action, kindBroker)
+		for i := range checks {
+			if fix := &checks[i].fix; fix.has(startsBroker) {
+				fix.add(action, kindBroker, step.IDs...)
+			}
+		}
+	}
+}
 
 // warnOfTruncation adds the hint to the remedy for fenced brokers, if the checks have found a recent unclean election.
 func warnOfTruncation(checks checkList) {

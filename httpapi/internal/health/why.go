@@ -270,6 +270,10 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 		return reason, describeEarlyElection(p, recovery)
 	}
 
+	if unelected := c.unelectedReplicas(p); len(unelected) > 0 {
+		return explainUnelected(p, unelected)
+	}
+
 	runs := func(broker int32) bool { return c.canServe(p, broker) }
 	if slices.ContainsFunc(candidates, runs) {
 		return c.explainDueElection(), ""
