@@ -118,6 +118,12 @@ func (r rehearsedOut) Text(w io.Writer) {
 			fmt.Fprintln(w, "Before that, pause Strimzi and take JAVA_HOME out of the node pool, as in docs/strimzi.md.")
 		}
 	}
+
+	// This is no obstacle, because an emergency may need the rollback anyway. It comes last, so that READY cannot hide it.
+	if r.MayLoseRecords {
+		fmt.Fprintln(w, "WARNING: A rollback now can permanently delete acknowledged records. "+
+			"Give the offline partitions above a leader first.")
+	}
 }
 
 // handedBackLive is the result of Out with --server, once the last entry is committed.

@@ -33,3 +33,15 @@ func TestHandBackNamesTheNextStepOfItsPlatform(t *testing.T) {
 		t.Errorf("want only the step for a host:\n%s", onHosts)
 	}
 }
+
+func TestRehearsalEndsWithTheWarningIfRecordsMayBeLost(t *testing.T) {
+	for _, mayLose := range []bool{false, true} {
+		var page strings.Builder
+		rehearsedOut{Ready: true, Plan: &handback.Plan{MayLoseRecords: mayLose}}.Text(&page)
+
+		lines := strings.Split(strings.TrimSpace(page.String()), "\n")
+		if strings.HasPrefix(lines[len(lines)-1], "WARNING") != mayLose {
+			t.Errorf("records may be lost: %t, and the page is:\n%s", mayLose, &page)
+		}
+	}
+}

@@ -65,6 +65,8 @@ type Plan struct {
 	Problems []string `json:"problems,omitempty"`
 	// Notes are for the operator to read, and prevent nothing.
 	Notes []string `json:"notes,omitempty"`
+	// MayLoseRecords says that Apache's controllers could elect an empty replica. One of the Notes names the partitions.
+	MayLoseRecords bool `json:"mayLoseRecords,omitempty"`
 }
 
 // Ready reports whether nothing prevents the hand-back.

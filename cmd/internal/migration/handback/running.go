@@ -167,8 +167,9 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 	}
 
 	// The warnings come from the image at the end of the log, in case somebody has set a goal since the rehearsal.
-	warnings := leftovers.Warnings(m.controller.Image())
-	a.Plan.Notes = append(a.Plan.Notes, warnings...)
+	img = m.controller.Image()
+	a.Plan.Notes = append(a.Plan.Notes, leftovers.Warnings(img)...)
+	a.Plan.MayLoseRecords = leftovers.MayLoseRecords(img)
 }
 
 // addressOfOtherLeader returns the address of the leader, or nothing if that is unknown or this node.

@@ -37,6 +37,9 @@ func Warnings(img *image.Image) []string {
 	return lines
 }
 
+// MayLoseRecords reports whether Apache's controllers could elect an empty replica, so that the others delete their records.
+func MayLoseRecords(img *image.Image) bool { return listPartitionsAtRisk(img) != "" }
+
 // listPartitionsAtRisk names the first partitions for which Apache's controller may elect an empty replica, and counts
 // the rest. The text is empty if there are none.
 func listPartitionsAtRisk(img *image.Image) string {

@@ -33,14 +33,15 @@ func TestWarnsOfPartitionsThatWouldElectAnEmptyReplica(t *testing.T) {
 		edit.Replay(r, int64(offset))
 	}
 	img := edit.Image()
-	if lines := Warnings(img); lines != nil {
+	if lines := Warnings(img); lines != nil || MayLoseRecords(img) {
 		t.Fatalf("no partition is at risk, but the warnings are %q", lines)
 	}
 
 	edit = img.Edit()
 	edit.Replay(partition(4, records.NoLeader, 2, gone, kept), img.EndOffset())
-	lines := Warnings(edit.Image())
-	if len(lines) != 1 || !strings.Contains(lines[0], ": orders-4.") {
+	img = edit.Image()
+	lines := Warnings(img)
+	if len(lines) != 1 || !strings.Contains(lines[0], ": orders-4.") || !MayLoseRecords(img) {
 		t.Errorf("the warnings are %q, expected one about orders-4 alone", lines)
 	}
 }

@@ -19,15 +19,15 @@ const maxNamedOwners = 10
 
 // checkKafka39Brokers notes that the guarantee does not apply while brokers run Kafka 3.9.
 func (r *Report) checkKafka39Brokers() {
-	var ids []int32
+	var ids []string
 	for broker := range r.image.Brokers() {
 		if records.ReleaseOf(broker.Features).IsKafka39() {
-			ids = append(ids, broker.ID)
+			ids = append(ids, fmt.Sprint(broker.ID))
 		}
 	}
 	if len(ids) > 0 {
-		r.addNote("The brokers %v run Kafka 3.9, which has no eligible leader replicas (ELR). YAKt's guarantee applies only "+
-			"after you upgrade the brokers and turn ELR on; see docs/kafka-3.9.md.", ids)
+		r.addNote("Kafka 3.9, which has no eligible leader replicas (ELR), runs on these brokers: %s. YAKt's guarantee applies only "+
+			"after you upgrade the brokers and turn ELR on; see docs/kafka-3.9.md.", nameOwners(ids))
 	}
 }
 
@@ -43,7 +43,7 @@ func (r *Report) checkKafka39Configs() {
 			consequence = "Brokers of Kafka 4.1 and later do not start while a topic has a value below 1 MiB, " +
 				"so raise or delete it before you upgrade."
 		}
-		r.addNote("%s is set on the topics %s. YAKt keeps it. %s To delete it: kafka-configs.sh --bootstrap-server BROKER "+
+		r.addNote("%s is set on these topics: %s. YAKt keeps it. %s To delete it: kafka-configs.sh --bootstrap-server BROKER "+
 			"--alter --entity-type topics --entity-name %s --delete-config %[1]s",
 			c.key, nameOwners(c.owners), consequence, query.ShellWord(c.owners[0]))
 	}

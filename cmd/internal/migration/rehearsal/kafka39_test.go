@@ -47,7 +47,7 @@ func TestCheckNamesTheConfigsThatKafka4DoesNotAccept(t *testing.T) {
 		set(image.ConfigBroker, "101", "log.segment.bytes", "1048576"),
 	)
 
-	want := []string{"--entity-name old --delete-config message.format.version", "topics small, tiny.", "brokers <default> "}
+	want := []string{"--entity-name old --delete-config message.format.version", "topics: small, tiny.", "brokers <default> "}
 	notes := r.Notes[1:] // The first note asks for --config.
 	if !r.Ready() || len(notes) != len(want) {
 		t.Fatalf("problems: %q, notes: %q", r.Problems, r.Notes)

@@ -43,7 +43,10 @@ func (r *Report) obstacles() []string { return slices.Concat(r.Problems, r.Unrea
 func (r *Report) Text(w io.Writer) {
 	r.printCluster(w)
 	r.printReadiness(w)
-	printList(w, r.Notes)
+	if len(r.Notes) > 0 {
+		fmt.Fprintln(w, "\nNotes, which do not prevent the migration:")
+		printList(w, r.Notes)
+	}
 
 	if r.comparison != "" {
 		fmt.Fprintf(w, "\n%s\n", r.comparison)

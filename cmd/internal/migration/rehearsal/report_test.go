@@ -35,3 +35,18 @@ func TestReportNamesTheNextStepOfItsPlatform(t *testing.T) {
 		}
 	}
 }
+
+func TestReportKeepsNotesApartFromProblems(t *testing.T) {
+	r := Report{quorum: new(client.Quorum), Problems: []string{"blocker"}, Notes: []string{"remark"}}
+	var page strings.Builder
+	r.Text(&page)
+
+	for paragraph := range strings.SplitSeq(page.String(), "\n\n") {
+		if strings.Contains(paragraph, "NOT READY") && strings.Contains(paragraph, "remark") {
+			t.Errorf("the note is listed as a problem:\n%s", &page)
+		}
+	}
+	if !strings.Contains(page.String(), "remark") {
+		t.Errorf("the note is missing:\n%s", &page)
+	}
+}
