@@ -85,6 +85,9 @@ func (s *Server) requireStarted(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case errors.Is(err, net.ErrClosed): // The node will never start, so the response advises no retry.
 			writeProblem(w, newProblem(http.StatusServiceUnavailable, "%v", err))
+		case s.config.Shadow != nil: // A shadow belongs to no quorum, so there is no other node to ask.
+			writeProblem(w, newProblem(http.StatusServiceUnavailable,
+				"The cluster's state is unknown: %v. If this persists, check that the controllers are running.", err))
 		default:
 			writeProblem(w, newProblem(http.StatusServiceUnavailable,
 				"This node has not started yet: %v. Ask another node of the quorum, or retry in a moment.", err))

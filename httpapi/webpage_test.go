@@ -50,3 +50,15 @@ func TestPageHasNoOtherFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestStartingShadowNamesNoOtherNodeToAsk(t *testing.T) {
+	s := testServer(func(c *Config) {
+		c.Starting = func() error { return errors.New("no controller answers") }
+		c.Shadow = new(Shadow)
+	})
+	w := get(s, "/v1/status")
+	body := w.Body.String()
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(body, "no controller answers") || strings.Contains(body, "another node") {
+		t.Errorf("status %d: %s", w.Code, body)
+	}
+}

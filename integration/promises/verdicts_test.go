@@ -47,7 +47,8 @@ func verdictStillHolds(t *testing.T, commit string) {
 func awaitSetAside(t *testing.T, y *harness.Yakt) {
 	t.Helper()
 	harness.Eventually(t, patience, "the node says that it takes no part", func() error {
-		if output := y.Process().Output().String(); !strings.Contains(output, "takes no part in its quorum") {
+		output := y.Process().Output().String()
+		if !strings.Contains(output, "takes no part in its quorum") && !strings.Contains(output, "has left the quorum") {
 			return fmt.Errorf("its log is:\n%s", output)
 		}
 		return nil

@@ -250,7 +250,8 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error 
 	isApache, err := security.ProbeApache(ctx, addr, c.TLS)
 	switch {
 	case isApache:
-		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
+		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both, "+
+			"and `yakt shadow` serves a read-only API for Apache's controllers", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):
 		// "One" is the YAKt controller that the text of ErrNoRoute asks for.
 		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 
 	"yakt/cmd/internal/config"
@@ -88,9 +89,13 @@ func (f Flags) parseServers() (addrs []string, needsTLS bool, _ error) {
 // defaultPorts has the schemes that a server's URL may have.
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
-// parseServer reads HOST:PORT, or the URL of a controller's web page. Its errors do not quote a URL, which may have a password.
+// voterID matches the start of an entry of controller.quorum.voters, such as 1@localhost:9093.
+var voterID = regexp.MustCompile(`^\d+@`)
+
+// parseServer reads HOST:PORT, ID@HOST:PORT, or the URL of a controller's web page. Its errors do not quote a URL, which
+// may have a password.
 func parseServer(server string) (addr string, isHTTPS bool, _ error) {
-	addr = server
+	addr = voterID.ReplaceAllString(server, "")
 	if strings.Contains(server, "://") {
 		parsed, err := url.Parse(server)
 		switch {

@@ -31,6 +31,7 @@ func TestServerComesFromTheFlagThenTheVariableThenTheDefault(t *testing.T) {
 	for _, test := range []struct{ flag, variable, file, want string }{
 		{flag: "a:1", variable: "b:2", file: ownFile, want: "a:1"},
 		{variable: "b:2,http://c:2", file: ownFile, want: "b:2 c:2"},
+		{flag: "1@a:1,2@b:2", want: "a:1 b:2"},
 		{file: ownFile, want: "127.0.0.1:3"},
 		{variable: " ", want: "127.0.0.1:5010"},
 	} {

@@ -117,7 +117,7 @@ func (s *Settings) leftBehindError(other datadir.Directory) error {
 		return fmt.Errorf("the metadata log of node %d is in %s, but -d is %s, which has none; correct -d, or join the running "+
 			"controllers with -e and without --standalone", s.NodeID, other.Dir, s.DataDir)
 	}
-	return fmt.Errorf("the metadata log of node %d is in %s, but the settings now name %s, which has none; "+
+	return fmt.Errorf("the metadata log of node %d is in %s, but the configured directory is %s, which has none; "+
 		"set metadata.log.dir to %[2]s, or move all its files to %[3]s while the node is stopped",
 		s.NodeID, other.Dir, s.ApacheDir)
 }

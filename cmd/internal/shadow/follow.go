@@ -77,7 +77,7 @@ func (s *shadow) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if client.RejectsCredentials(err) {
 		peers.Pause(ctx, time.Second)
 	} else if err != nil && !slices.Contains(s.Cluster.Servers, addr) {
-		err = fmt.Errorf("a controller advertises %s, and the shadow must be able to connect to that address: %w", addr, err)
+		err = fmt.Errorf("a controller advertises %s, which the shadow cannot reach: %w", addr, err)
 	}
 	return conn, err
 }

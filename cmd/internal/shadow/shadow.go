@@ -25,6 +25,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -265,7 +266,8 @@ func (s *shadow) ready() error {
 
 	switch {
 	case s.problem != nil:
-		return fmt.Errorf("the shadow cannot follow the log: %w", s.problem)
+		// The problem has a line for each controller, but the reason becomes part of a sentence.
+		return errors.New("the shadow cannot follow the log: " + strings.ReplaceAll(s.problem.Error(), "\n", "; "))
 	case s.caughtUp.IsZero():
 		return errors.New("the shadow is still reading the log")
 	case time.Since(s.caughtUp) > maxSilence:

@@ -2,6 +2,7 @@ package shadow
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"slices"
@@ -151,5 +152,12 @@ func TestUnreachableAdvertisedAddressIsNamedAsTheCause(t *testing.T) {
 		if _, err := s.dial(t.Context(), addr); err == nil || strings.Contains(err.Error(), "advertises") != want {
 			t.Errorf("%s: %v", addr, err)
 		}
+	}
+}
+
+func TestFailuresOfSeveralControllersAreOneLine(t *testing.T) {
+	s := shadow{problem: errors.Join(errors.New("first"), errors.New("second"))}
+	if reason := s.ready().Error(); !strings.HasSuffix(reason, "first; second") {
+		t.Errorf("the reason is %q", reason)
 	}
 }
