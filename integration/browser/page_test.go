@@ -247,7 +247,7 @@ func TestPageFormatsTheCommandInASummary(t *testing.T) {
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")
-	register(t, y, 102, "right")
+	register(t, y, 102, "`right`")
 	y.Send(t, "POST", "/v1/topics", `{"name":"orders","numPartitions":1,"replicationFactor":2,"configs":{"min.insync.replicas":1}}`)
 	fence := func(id int, fenced bool) {
 		y.Send(t, "PUT", "/broker_registration_change", fmt.Sprintf(`{"brokerId":%d,"fenced":%t}`, id, fenced))
@@ -262,7 +262,8 @@ func TestPageFormatsTheCommandInASummary(t *testing.T) {
 
 	c.open(t, "http://"+y.Addr+"/")
 	c.waitText(t, ".finding summary code", "yakt events --type partitions.unclean")
-	c.waitFor(t, "document.body.textContent.includes('`')", "false")
+	c.waitFor(t, "document.body.textContent.includes('`yakt')", "false")
+	c.waitText(t, "#verdict", "`right`") // A user's backquotes stay.
 }
 
 func TestPageShowsStrangersTextAsText(t *testing.T) {
@@ -287,10 +288,6 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 	c.waitText(t, "#broker", markup, "not a broker id")
 	c.waitText(t, "#events", "No event matches")
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
-
-	c.open(t, page+"?"+url.Values{"show": {"`a`b`"}}.Encode())
-	c.waitText(t, "#topic .notice", "`a`b`")
-	c.waitFor(t, "document.querySelectorAll('#topic code').length", "0")
 
 	y.Kill()
 	c.waitVerdict(t, "No answer") // although the proxy answers
