@@ -164,7 +164,7 @@ function describe({ detail: b, stop, topics }) {
   const lines = (items) => items.length > 0 && items.map((item) => h('div', null, item));
   return [
     facts([
-      ['State', [stateBadge(b), account.reason !== 'serving' && h('div.faint', null, sentence(account.detail))]],
+      ['State', [stateBadge(b), account.reason !== 'serving' && h('div.faint', null, sentence(account.detail ?? ''))]],
       ['Replicas', `${number(b.numReplicas)}, of which it leads ${number(b.numLeaders)}`],
       ['Rack', b.rack && plain(b.rack)],
       ['Listeners', lines(b.endpoints.map((e) => [plain(e.name), '://', address(e),
