@@ -47,8 +47,7 @@ func verdictStillHolds(t *testing.T, commit string) {
 func awaitSetAside(t *testing.T, y *harness.Yakt) {
 	t.Helper()
 	harness.Eventually(t, patience, "the node says that it takes no part", func() error {
-		output := y.Process().Output().String()
-		if !strings.Contains(output, "takes no part in its quorum") && !strings.Contains(output, "has left the quorum") {
+		if output := y.Process().Output().String(); !strings.Contains(output, "takes no part in its quorum") {
 			return fmt.Errorf("its log is:\n%s", output)
 		}
 		return nil

@@ -48,7 +48,7 @@ func (n *Node) checkOwnState() error {
 	stuck := n.whyStuck()
 	switch {
 	case n.log.LostFile() != "":
-		return errors.New("this node has lost a file, and has left the quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
+		return errors.New("this node has lost a file, and takes no part in its quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
 			"before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
 	case stuck != "":
 		return errors.New("this node is stuck: " + stuck)

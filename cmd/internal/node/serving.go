@@ -84,7 +84,7 @@ func (s serving) whyNoLog() error {
 		return nil
 	}
 
-	text := "this node has left the quorum: it is quarantined, because " + reason + "; see CONTROLLER_SET_ASIDE in " +
+	text := "this node takes no part in its quorum: it is quarantined, because " + reason + "; see CONTROLLER_SET_ASIDE in " +
 		"docs/health.md, and never delete its data directory"
 	if n.log.TakenForCopy() {
 		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)

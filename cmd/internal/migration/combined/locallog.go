@@ -268,7 +268,7 @@ func (l *localLog) write(batches ...records.Batch) error {
 	return l.noteFailure(l.Sync())
 }
 
-// checkUsable returns an error unless YAKt can continue the log of the local log.
+// checkUsable returns an error unless YAKt can import the local log.
 func (l *localLog) checkUsable() error {
 	if l.Copy == nil || l.broken || l.tail.last().End == 0 {
 		return errors.New("this node has no copy of the log")

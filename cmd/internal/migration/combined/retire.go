@@ -1,7 +1,7 @@
 package combined
 
 // This file takes over from the combined nodes. The node wins an election among them, retires them as their leader by
-// making them store that it is the only voter, and then writes YAKt's data directory from its local log of their log.
+// making them store that it is the only voter, and then writes YAKt's data directory from its copy of their log.
 //
 // The retirement has three phases, which package election steers:
 //
