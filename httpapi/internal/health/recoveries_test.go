@@ -141,3 +141,27 @@ func TestRemedySavesTheLogThatAnUncleanElectionHasPassedOver(t *testing.T) {
 		}
 	}
 }
+
+// replacedDisk is a history in which a fencing has shrunk the ISRs, and a replica of one topic has since got a new disk.
+type replacedDisk struct {
+	past
+	topic string
+}
+
+func (h replacedDisk) UncleanElections(time.Time) []events.Event {
+	return []events.Event{{Time: now, Type: events.PartitionsUnclean, Cause: events.DirectoryReplaced, Topic: h.topic, Count: 1}}
+}
+
+func TestWhySavesTheLogThatAnEmptyLeaderWouldTruncate(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, 101)
+	fencing := past{&events.Event{Time: now, Type: events.PartitionsChanged}}
+
+	for topic, wantHint := range map[string]bool{w.why().Topic: true, "": true, "another": false} {
+		w.History = replacedDisk{fencing, topic}
+		if remedy := w.why().Remedy; strings.Contains(remedy, truncationHint) != wantHint {
+			t.Errorf("after a loss in topic %q: %s", topic, remedy)
+		}
+	}
+}

@@ -6,6 +6,7 @@ package health
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"yakt/controller/events"
 )
@@ -45,11 +46,24 @@ func warnOfTruncation(checks checkList) {
 	}
 }
 
-// warnOfTruncation adds the hint to the remedy for a partition, if the cause of its state is an unclean election.
-// The remedy is text already, because the history is searched only once it is known which partitions the answer lists.
-func (p *Partition) warnOfTruncation(cause events.Event) {
-	startsBroker := slices.ContainsFunc(p.Steps, func(step Step) bool { return step.Action == Start && step.Kind == kindBroker })
-	if cause.Type == events.PartitionsUnclean && startsBroker {
-		p.Remedy += " " + truncationHint
+// warnOfTruncation adds the hint to each remedy of an answer that starts a broker, if an unclean election has caused the
+// state of the partition, or if its topic may have lost records recently. The second case includes a replica that has
+// become the leader on a new disk, which looks like a clean election.
+//
+// The remedies are text already, because the history is searched only once it is known which partitions the answer lists.
+func (c *cluster) warnOfTruncation(why *Why, wasUnclean map[int32]bool) {
+	mayHaveLostRecords := sync.OnceValue(func() bool {
+		losses := c.facts.History.UncleanElections(c.facts.Time.Add(-lossReportPeriod))
+		return slices.ContainsFunc(losses, func(e events.Event) bool {
+			return e.Topic == why.Topic || e.Topic == "" // An event without a topic stands for many topics.
+		})
+	})
+
+	startsBroker := func(step Step) bool { return step.Action == Start && step.Kind == kindBroker }
+	for i := range why.Partitions {
+		p := &why.Partitions[i]
+		if slices.ContainsFunc(p.Steps, startsBroker) && (wasUnclean[p.Partition] || mayHaveLostRecords()) {
+			p.Remedy += " " + truncationHint
+		}
 	}
 }

@@ -149,6 +149,7 @@ func (c *cluster) addLastChanges(why *Why) {
 	}
 
 	// Each state needs a lookup of its own, because other changes count for it.
+	wasUnclean := map[int32]bool{}
 	for _, state := range AllStates {
 		ids := idsInState(why.Partitions, state)
 		if len(ids) == 0 {
@@ -160,12 +161,13 @@ func (c *cluster) addLastChanges(why *Why) {
 			p := &why.Partitions[i]
 			if event, ok := changes.Events[p.Partition]; ok {
 				p.LastChange = changeOf(event)
-				p.warnOfTruncation(event)
+				wasUnclean[p.Partition] = event.Type == events.PartitionsUnclean
 			} else if p.State == state {
 				why.HistoryBegins = changes.Since
 			}
 		}
 	}
+	c.warnOfTruncation(why, wasUnclean)
 }
 
 // idsInState returns the ids of those partitions that are in a state.
