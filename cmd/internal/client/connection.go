@@ -98,7 +98,8 @@ func (bc *BrokerClient) CanAsk(b *image.Broker) error {
 func (bc *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
-		return nil, refusalError{errors.New("it was registered over HTTP, so it is not asked")}
+		return nil, refusalError{errors.New("it was registered over HTTP, so it is not asked: " +
+			"its address is not trusted with the broker credentials")}
 	}
 
 	addresses := addressesOf(bc.Cluster.Image(), b, bc.allowsListener)

@@ -34,7 +34,7 @@ const (
 
 // ErrNoRoute marks the error of a server that runs, but does not serve a path: it has --http=off,
 // or is an older YAKt, Apache's controller or a broker.
-var ErrNoRoute = errors.New("this command needs the HTTP API of a current YAKt controller")
+var ErrNoRoute = errors.New("this command needs the HTTP API of a YAKt controller")
 
 // A Problem is a node's refusal of an HTTP request.
 type Problem struct {
@@ -217,7 +217,8 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 	// A 404 for something that does not exist, such as a topic, names Kafka's error. One for a path does not.
 	unknownPath := status == http.StatusNotFound && problem.Name == ""
 	if unknownPath || status == http.StatusMethodNotAllowed {
-		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w", addr, ErrNoRoute)
+		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w; "+
+			"use the controller listener's port in --server, and if you already do, upgrade that controller", addr, ErrNoRoute)
 	}
 
 	if status == http.StatusUnauthorized && c.Login == nil {
@@ -234,7 +235,7 @@ func explainBareStatus(addr string, status int) error {
 		return fmt.Errorf("%s is unavailable (HTTP status %d); if it is a proxy, check the controller behind it",
 			addr, status)
 	}
-	return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
+	return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w; correct --server", addr, status, ErrNoRoute)
 }
 
 // diagnoseNoHTTP returns the error for a server that has not answered HTTP. It asks the server for its Kafka APIs, to

@@ -66,7 +66,7 @@ func (s *Settings) CheckOtherDirs() (warnings []string, err error) {
 		if other.Kind == datadir.Unreadable {
 			warnings = append(warnings, s.Mask(other.Problem).Error())
 		} else if other.Kind != datadir.Sealed {
-			warning := fmt.Errorf("node %d uses %s, and not its log in %s; keep that one until `yakt status` shows "+
+			warning := fmt.Errorf("node %d uses %s, and not its log in %s; keep the unused log until `yakt status` shows "+
 				"a healthy cluster with all its topics", s.NodeID, s.DataDir, other.Data)
 			warnings = append(warnings, s.Mask(warning).Error())
 		}
@@ -106,7 +106,7 @@ func (s *Settings) mayLeaveBehind(other datadir.Directory) bool {
 func (s *Settings) leftBehindError(other datadir.Directory) error {
 	switch other.Kind {
 	case datadir.Unreadable:
-		return fmt.Errorf("%s has no log, and that of node %d may be in %s: %w; make it readable, or take it out of "+
+		return fmt.Errorf("%s has no log, and the log of node %d may be in %s: %w; make it readable, or take it out of "+
 			"log.dirs if it has never had that log", s.DataDir, s.NodeID, other.Dir, other.Problem)
 	case datadir.Sealed:
 		return fmt.Errorf("%s has no log, and the log of node %d in %s is sealed; specify the directory that it was migrated to, or join "+

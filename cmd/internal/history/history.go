@@ -167,7 +167,8 @@ func (h *History) Close() {
 	select {
 	case <-done:
 	case <-time.After(closeTimeout):
-		h.config.Logger.Warn("the history is still being written; stopping without it")
+		h.config.Logger.Warn("the history is still being written; stopping without it",
+			"advice", "only the newest events of `yakt events` are affected")
 	}
 }
 

@@ -239,7 +239,8 @@ func (s *Server) EndFirstStart(ctx context.Context, current func() *image.Image,
 		}
 	}
 	if err := removeFirstStart(s.dir); err != nil {
-		logger.Warn("cannot remove the options of the format", "err", err)
+		logger.Warn("cannot remove the options of the format", "err", err,
+			"advice", "delete that file; with it, this node could start a second cluster if it loses its log")
 	}
 }
 

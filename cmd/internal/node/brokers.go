@@ -75,12 +75,15 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 
 	err := migrate.ReadNote(file, &cfg.Waiting)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err)
+		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err,
+			"advice", "such a broker may go undetected; if one was reported before this start, follow "+
+				"\"A broker's metadata log is ahead\" in docs/recovery.md")
 	}
 
 	cfg.StoreWaiting = func(logEnds map[int32]records.SnapshotID) {
 		if err := migrate.WriteNote(file, logEnds); err != nil {
-			logger.Warn("cannot store the list of brokers whose metadata log is ahead of the quorum's", "err", err)
+			logger.Warn("cannot store the list of brokers whose metadata log is ahead of the quorum's", "err", err,
+				"advice", "after a restart, this controller may not detect these brokers; check the data directory's disk and permissions")
 		}
 	}
 }

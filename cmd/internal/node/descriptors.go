@@ -58,7 +58,8 @@ func limitConnections(settings *config.Settings, files uint64, logger *slog.Logg
 	limits := limitsFor(files, settings.MaxConnections)
 	if limits.served < settings.MaxConnections {
 		logger.Warn("open file limit too low for max.connections",
-			"files", files, "configured", settings.MaxConnections, "allowed", limits.served)
+			"files", files, "configured", settings.MaxConnections, "allowed", limits.served,
+			"advice", "this node accepts fewer connections; raise the limit with ulimit -n, or LimitNOFILE under systemd")
 		settings.MaxConnections = limits.served
 	}
 	return limits.unidentified

@@ -120,7 +120,8 @@ func addOverrides(ctx context.Context, perIP map[string]int, overrides string, l
 
 		addrs, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 		if err != nil {
-			logger.Warn("a host of "+overridesKey+" has no address", "host", host, "err", err)
+			logger.Warn("a host of "+overridesKey+" has no address", "host", host, "err", err,
+				"advice", "its connection limit does not apply; correct the name, or use an IP address")
 		}
 		for _, addr := range addrs {
 			perIP[addr.IP.String()] = limit

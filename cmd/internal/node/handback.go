@@ -151,7 +151,8 @@ func (n *Node) reopenPorts(stopped *handback.Stopped) error {
 func (n *Node) loadUsers(stopped *handback.Stopped) {
 	img, err := stopped.Image()
 	if err != nil {
-		n.logger.Warn("cannot read the users of the cluster", "err", err)
+		n.logger.Warn("cannot read the users of the cluster", "err", err,
+			"advice", "SCRAM users may be unable to log in to this node, which is rolling back; check its data directory")
 	}
 	n.security.Users.SetFallbackImage(img)
 }

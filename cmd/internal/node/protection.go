@@ -101,7 +101,8 @@ func (n *Node) expectedProtection() (datadir.Protection, error) {
 	// A damaged log is no reason to refuse here. The start itself reports it better, and can recover from more.
 	inLog, err := n.protectionInLog()
 	if err != nil {
-		n.logger.Warn("cannot determine from the log whether this cluster was secured", "err", err)
+		n.logger.Warn("cannot determine from the log whether this cluster was secured", "err", err,
+			"advice", "missing security settings may go undetected at this start; compare them with those of the other controllers")
 	}
 	return inLog, nil
 }
@@ -148,7 +149,8 @@ func (n *Node) rememberProtection() {
 		return
 	}
 	if err := protection.Write(n.settings.DataDir); err != nil {
-		n.logger.Warn("cannot store the current security settings in the data directory", "err", err)
+		n.logger.Warn("cannot store the current security settings in the data directory", "err", err,
+			"advice", "a later start with weaker settings may not be refused; check the directory's disk and permissions")
 	}
 }
 

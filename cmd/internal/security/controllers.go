@@ -155,7 +155,7 @@ func (l *Listener) User() string {
 // CheckOwnCredential returns an error if a controller with this node's settings would refuse this node's calls.
 func (l *Listener) CheckOwnCredential() error {
 	if l.login != nil && !l.acceptsOwnLogin {
-		return fmt.Errorf("the password that it sends is not the one of user_%s in its sasl.jaas.config", l.User())
+		return fmt.Errorf("the password that it sends is not the one of user_%s in its sasl.jaas.config; make the two equal", l.User())
 	}
 	if l.TLS == nil {
 		return nil

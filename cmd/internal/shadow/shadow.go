@@ -170,7 +170,8 @@ func (s *shadow) run(ctx context.Context) error {
 	parts.Go(func() {
 		for peers.Pause(ctx, saveInterval) {
 			if err := s.save(); err != nil {
-				s.Logger.Warn("cannot store the counts", "err", err)
+				s.Logger.Warn("cannot store the counts", "err", err,
+					"advice", "`yakt shadow report` may be incomplete after a restart; check the disk and permissions of --data-dir")
 			}
 		}
 	})

@@ -72,5 +72,6 @@ func (c *Backup) failIfUnconfirmed(backup savedBackup) error {
 	if backup.Unconfirmed == "" || c.Dir != "" {
 		return nil
 	}
-	return errors.New("the backup is complete, but no leader has confirmed it; keep the older backups too")
+	return errors.New("the backup is complete, but no leader has confirmed it; keep the older backups too, " +
+		"because this one may be missing the newest changes")
 }

@@ -43,7 +43,8 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 		return nil, datadir.WithStopAdvice(err)
 	}
 	if err := c.replaceLog(ctx, cluster, screen); err != nil {
-		return nil, fmt.Errorf("%w\n%s stays sealed until this command succeeds", err, c.Dir)
+		return nil, fmt.Errorf("%w\n%s stays sealed until this command succeeds, so Kafka cannot start on it; "+
+			"fix the cause and repeat it", err, c.Dir)
 	}
 
 	const done = "%s has the log of the new controllers. The node can start with process.roles=broker."

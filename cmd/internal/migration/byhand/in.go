@@ -127,7 +127,8 @@ func (c *In) identifyDirs(f *follower) (readable []string, err error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss", err)
+			return nil, fmt.Errorf("%w\nif that directory is permanently lost, add --accept-loss; "+
+				"acknowledged changes may be missing then", err)
 		}
 
 		readable = append(readable, dir)

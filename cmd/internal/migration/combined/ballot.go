@@ -22,8 +22,9 @@ import (
 
 var (
 	errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot reach it")
-	errFormattedAgain    = errors.New("the combined nodes have lost their directories, or were reformatted")
-	errNothingToFinish   = errors.New("the combined nodes have no leader, but no take-over has begun; wait until they elect one")
+	errFormattedAgain    = errors.New("the combined nodes have lost their directories, or were reformatted; " +
+		"check that they run on their original volumes")
+	errNothingToFinish = errors.New("the combined nodes have no leader, but no take-over has begun; wait until they elect one")
 )
 
 // A ballot is one election. Its connections are opened beforehand, so that the votes take only one round trip. In that

@@ -83,7 +83,8 @@ func (c Caller) checkFormerVoter(ctx context.Context, v records.Voter, leaderEpo
 
 	epoch, err := c.verify(ctx, v)
 	if err != nil {
-		return fmt.Errorf("it is not a combined node; restart it with its old properties file: %w", err)
+		return fmt.Errorf("it is not a combined node, or its controller listener does not answer (%w); a rollback needs that controller, "+
+			"so restart it with its old properties file, which has process.roles=broker,controller", err)
 	}
 	if epoch != leaderEpoch {
 		return fmt.Errorf("the node at %s follows another leader; repeat the command", c.addrOf(v))

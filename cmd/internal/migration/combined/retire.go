@@ -54,7 +54,8 @@ func (n *Node) attempt(ctx context.Context) (won bool) {
 		n.retries.postpone(pollInterval)
 	}
 	if ctx.Err() == nil {
-		n.logger.Warn("this attempt to take over has failed", "err", err)
+		n.logger.Warn("this attempt to take over has failed", "err", err,
+			"advice", "`yakt migrate status` has the next step")
 	}
 	return false
 }
@@ -262,7 +263,7 @@ func (n *Node) confirm(t *term, logEnd, offset int64) error {
 	if err := n.localLog.write(batches...); err != nil {
 		return err
 	}
-	n.logger.Info("confirming the retirement", "offset", offset)
+	n.logger.Info("confirming the retirement of the old voters", "offset", offset)
 	t.append(batches)
 	return nil
 }

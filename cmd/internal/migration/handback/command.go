@@ -201,5 +201,6 @@ func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr st
 	if status.Role == takeover.Waiting {
 		return fmt.Errorf("%s has not taken over, so there is nothing to roll back; `yakt migrate status` has the next step", addr)
 	}
-	return fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
+	return fmt.Errorf("%s: %w. If the release is older than this command's, upgrade all nodes; "+
+		"otherwise see `yakt migrate status`", addr, err)
 }

@@ -130,7 +130,8 @@ func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *
 		var old note
 		if err := migrate.ReadNote(file, &old); err != nil {
 			if !errors.Is(err, os.ErrNotExist) {
-				logger.Warn("cannot look for old controllers", "err", err)
+				logger.Warn("cannot look for old controllers", "err", err,
+					"advice", "this node will not warn if one of Apache's old controllers starts again; make sure that they are disabled")
 			}
 			return
 		}

@@ -44,8 +44,8 @@ func (r *Report) checkLoopback() {
 	}
 	remote := slices.Index(peers.All(brokers, r.countsAsRemote), true)
 	if remote < 0 {
-		r.addNote("The brokers will look for the controller at %s. That fails for any on another machine, or in a container "+
-			"with a network of its own.", addresses[local])
+		r.addNote("The brokers will look for the controller at %s. That fails for any broker on another machine, or in a "+
+			"container with a network of its own.", addresses[local])
 		return
 	}
 

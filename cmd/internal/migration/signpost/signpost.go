@@ -88,7 +88,8 @@ func (r *redirector) update(ctx context.Context) {
 	quorum, err := r.controllers.DescribeOnce(attempt)
 	if err != nil {
 		if ctx.Err() == nil {
-			r.logger.Warn("the new controllers report no leader", "err", err)
+			r.logger.Warn("the new controllers report no leader", "err", err,
+				"advice", "check the addresses in --to, and that a majority of these controllers runs")
 		}
 		return
 	}
@@ -100,7 +101,8 @@ func (r *redirector) update(ctx context.Context) {
 func (r *redirector) followLeader(quorum *client.Quorum) {
 	leader, ok := quorum.LeaderAt(r.listener)
 	if !ok {
-		r.logger.Warn("the leader has no address for brokers", "leader", quorum.Leader, "listener", r.listener)
+		r.logger.Warn("the leader has no address for brokers", "leader", quorum.Leader, "listener", r.listener,
+			"advice", "brokers cannot be redirected to it; give the new controllers a controller listener of that name")
 		return
 	}
 	r.signpost.Follow(leader)

@@ -174,8 +174,8 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 	}
 
 	if phase == agreement.Open && hasLog(s.ApacheDir) {
-		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s was imported from Apache's log, run "+
-			"`%[3]s`. Only if it is left over from a trial, move it elsewhere",
+		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed, so its controller could still start. "+
+			"If %[1]s was imported from Apache's log, run `%[3]s`. Only if it is left over from a trial, move it elsewhere",
 			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
 	}
 	return true, nil
