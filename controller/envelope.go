@@ -68,7 +68,8 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 
 	client, inner, refusal := unpackEnvelope(broker, req)
 	if refusal != nil {
-		c.logger.Warn("envelope refused", "broker", broker.Host, "err", refusal.cause)
+		c.logger.Warn("envelope refused; a request that a broker has forwarded for a client fails",
+			"broker", broker.Host, "err", refusal.cause)
 		resp.ErrorCode = refusal.err.Code
 		return func() (answer, error) { return answer{response: resp}, nil }
 	}

@@ -122,7 +122,7 @@ func (c *Controller) warnOfUnknownClientListeners(img *image.Image) {
 	}
 
 	if anyListener && !c.warnedOfListeners.Swap(true) {
-		c.logger.Warn("no broker has a listener of yakt.client.listener.names, so clients get another one",
+		c.logger.Warn("no broker has a listener of yakt.client.listener.names, so clients get another listener; check the names",
 			"names", strings.Join(c.clientListeners, ","))
 	}
 }

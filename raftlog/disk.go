@@ -109,7 +109,8 @@ func (l *Log) checkDisk() {
 	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
 	if err != nil {
 		if !errors.Is(err, vfs.ErrUnsupported) {
-			l.logger.Warn("raftlog: cannot read the free disk space", "dir", l.config.Dir, "err", err)
+			l.logger.Warn("raftlog: cannot read the free disk space, so this node gets no warning before its disk is full",
+				"dir", l.config.Dir, "err", err)
 		}
 		return
 	}
@@ -133,9 +134,10 @@ func (l *Log) storeFreeBytes(free uint64) (low, full bool) {
 	logger := l.logger.With("dir", l.config.Dir, "free", free)
 	switch {
 	case full && !wasFull:
-		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.criticalFreeBytes())
+		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced. Free some disk space",
+			"need", l.criticalFreeBytes())
 	case onlyLow && !wasOnlyLow:
-		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes)
+		logger.Error("raftlog: disk nearly full; refusing changes from users. Free some disk space", "need", l.config.MinFreeBytes)
 	case !low && wasLow:
 		logger.Info("raftlog: disk has free space again; accepting all changes")
 	}
@@ -162,7 +164,8 @@ func (l *Log) transferForSpace() {
 	}
 
 	if err := l.quorum.TransferToBest(); err != nil {
-		l.logger.Warn("raftlog: cannot transfer leadership from a full disk", "err", err)
+		l.logger.Warn("raftlog: cannot transfer leadership from a full disk; this node stays the leader, and refuses changes from users. "+
+			"Free some disk space", "err", err)
 		return
 	}
 	l.disk.lastTransfer = time.Now()

@@ -150,7 +150,8 @@ func (f *fsm) drop(entry *raft.Log, reason error) {
 	}
 
 	f.log.lastDroppedIndex.Store(entry.Index)
-	f.log.logger.Warn("raftlog: dropped a batch", "index", entry.Index, "term", entry.Term, "err", reason)
+	f.log.logger.Warn("raftlog: dropped a batch; its changes are not applied, which is normal after a change of leader",
+		"index", entry.Index, "term", entry.Term, "err", reason)
 	f.log.wakeNotifier() // A batch of another term shows that leadership was lost.
 }
 

@@ -54,7 +54,8 @@ func (l *Log) watchFiles() {
 		}
 
 		if _, err := l.store.CheckFiles(); err != nil {
-			l.logger.Warn("raftlog: cannot check the files of the data directory", "dir", l.config.Dir, "err", err)
+			l.logger.Warn("raftlog: cannot check the files of the data directory, so a deleted file may go unnoticed",
+				"dir", l.config.Dir, "err", err)
 		}
 	}
 }

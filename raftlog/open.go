@@ -434,7 +434,7 @@ func (l *Log) enterQuorum() error {
 	}
 	// A node that was just admitted has yet to learn from the log that it is a member.
 	if !justAdmitted && !l.Member() {
-		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added", "node", l.self.String())
+		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added with `yakt quorum add`", "node", l.self.String())
 	}
 
 	// The only voter need not wait for an election timeout, because no other leader can exist.

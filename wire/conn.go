@@ -270,7 +270,7 @@ func (c *conn) logClose() {
 		log.Warn(authFailedMessage, "peer", peer, "principal", c.claimedPrincipal(), "err", reason)
 		c.reportFailedLogin(reason)
 	case errors.Is(reason, errNoRoom):
-		log.Warn("connection closed: no memory for request", "peer", peer, "err", reason)
+		log.Warn("connection closed: no memory for request; too many large requests arrived at once", "peer", peer, "err", reason)
 	case errors.Is(reason, errUnread):
 		log.Warn("connection closed: no memory for unread response", "peer", peer, "err", reason)
 	case errors.As(reason, new(*handlerError)):

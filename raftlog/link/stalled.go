@@ -82,7 +82,8 @@ func (t *Transport) watchSnapshotTransfer(rpc *raft.RPC) (end func()) {
 		}
 
 		leader := raft.ServerID(req.ID)
-		t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections", "leader", string(leader))
+		t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections, so that the leader sends the snapshot again",
+			"leader", string(leader))
 		t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
 	})
 	return func() { close(done) }

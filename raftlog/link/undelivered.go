@@ -72,7 +72,7 @@ func (t *Transport) checkDelivery(tick time.Duration) {
 	failing := watch.stalledFor > limit && followers.canElectAlone()
 	wasFailing := watch.failing.Swap(failing)
 	if failing && !wasFailing {
-		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected",
+		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected. Check the network's MTU",
 			"after", watch.majorityIndex)
 	}
 }

@@ -184,7 +184,7 @@ func (r *backupReader) readInfo(content io.Reader) error {
 	}
 
 	if r.backup.Version != backupVersion {
-		return fmt.Errorf("its format has version %d, and this program reads version %d",
+		return fmt.Errorf("its format has version %d, and this program reads version %d; use the release of YAKt that wrote it",
 			r.backup.Version, backupVersion)
 	}
 	return nil

@@ -113,7 +113,8 @@ func (d *Directory) scan(visit func(entry Entry, released int) error) error {
 		case raft.LogNoop:
 			entry.Kind = KindNoop
 		default:
-			return fmt.Errorf("raftlog: entry %d has type %d; this program does not write such entries", index, kind)
+			return fmt.Errorf("raftlog: entry %d has type %d; this program does not write such entries. "+
+				"Use the release of YAKt that wrote this log", index, kind)
 		}
 
 		return visit(entry, released)

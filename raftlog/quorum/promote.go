@@ -66,7 +66,8 @@ func (q *Quorum) promoteOne(history *logEndHistory) {
 	member := members[ready]
 	promotion := Change{Kind: AddVoter, Server: member.ReplicaKey, Address: member.Configured}
 	if _, err := q.log.Change(promotion, version); err != nil {
-		q.logger.Warn("raftlog: cannot promote a member to voter yet", "node", member.String(), "err", err)
+		q.logger.Warn("raftlog: cannot promote a member to voter yet; the leader tries again automatically",
+			"node", member.String(), "err", err)
 		return
 	}
 	q.logger.Info("raftlog: member caught up and is now a voter", "node", member.String())

@@ -62,7 +62,7 @@ func (q *Quorum) Resign() {
 	}
 
 	if err := q.TransferToBest(); err != nil {
-		q.logger.Warn("raftlog: stopping without a leadership transfer", "err", err)
+		q.logger.Warn("raftlog: stopping without a leadership transfer; metadata changes pause until the next election", "err", err)
 		return
 	}
 

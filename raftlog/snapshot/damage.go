@@ -80,7 +80,8 @@ func (s *Store) setAside(name string) {
 	}
 
 	if err := s.moveFile(from, to); err != nil {
-		s.logger.Warn("raftlog: cannot quarantine an unusable snapshot", "file", from, "err", err)
+		s.logger.Warn("raftlog: cannot quarantine an unusable snapshot; the file stays in place and is ignored. "+
+			"Check the disk and the permissions of the data directory", "file", from, "err", err)
 		return
 	}
 	s.logger.Warn("raftlog: quarantined an unusable snapshot; keep it until this node is healthy", "file", to)

@@ -97,7 +97,8 @@ func entryData(key, value []byte) ([]byte, error) {
 			index, computed, stored)
 	}
 	if value[entryAtVersion] != entryVersion {
-		return nil, fmt.Errorf("raftlog: entry %d has format version %d; this program reads version %d",
+		return nil, fmt.Errorf("raftlog: entry %d has format version %d; this program reads version %d. "+
+			"Use the release of YAKt that wrote this log",
 			index, value[entryAtVersion], entryVersion)
 	}
 

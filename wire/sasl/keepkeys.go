@@ -87,7 +87,8 @@ func (k *keyKeeper) saveIfChanged(text []byte) {
 
 	k.saved = text
 	if err := replaceFile(k.file, text); err != nil {
-		k.logger.Warn("cannot keep a copy of the keys for tokens", "err", err)
+		k.logger.Warn("cannot keep a copy of the keys for tokens on disk, so OAuth logins may fail after a restart "+
+			"while the issuer is down", "err", err)
 	}
 }
 

@@ -96,7 +96,8 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 
 	automatic := s.Policies.Automatic()
 	if automatic && change.Rate != 0 {
-		return refuse(kerr.InvalidRequest, "There is no goal to change; for automatic moves, run `yakt policy set %s=%s`.",
+		return refuse(kerr.InvalidRequest, "There is no goal to change, such as a drain or a rebalance; "+
+			"for automatic moves, run `yakt policy set %s=%s`.",
 			goals.MoveRate, printed.Rate(change.Rate))
 	}
 	hasSettings := change.Rate != 0 || change.DiskLimit != 0 || change.AcceptStalls

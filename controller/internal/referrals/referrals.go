@@ -292,7 +292,8 @@ func (r *Referrals) askBroker(to records.Endpoint, clientID string, req kmsg.Req
 
 	addr := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
 	if err := r.cfg.AskBroker(ctx, addr, clientID, req); err != nil {
-		r.cfg.Logger.Warn("cannot ask a broker to create a topic for a client", "broker", addr, "err", err)
+		r.cfg.Logger.Warn("cannot ask a broker to create a topic for a client, so the topic may not be auto-created; "+
+			"check this node's connection to the broker", "broker", addr, "err", err)
 	}
 }
 

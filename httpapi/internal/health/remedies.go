@@ -211,11 +211,12 @@ var sentences = []struct {
 	{ApplyMinISR, "Set min.insync.replicas to the stored value in the properties file of NODES, and restart one broker at a time."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
-	{Unblock, "Fix the cause, and the balancer resumes automatically. To cancel your goal, repeat its command with --undo."},
+	{Unblock, "Fix the cause, and the balancer resumes automatically. " +
+		"To cancel the work instead, repeat the command that started it with --undo, such as `yakt drain ID --undo`."},
 	{PauseGoals, "Run `yakt goals --pause`, let the running moves finish, and check again."},
 	{ResumeGoals, "Check the goals with `yakt goals`, and resume or undo them."},
 	{FollowGoals, "To follow the progress, run `yakt goals --wait`."},
-	{EndGoals, "To use the broker again, repeat the goal's command with --undo. " +
+	{EndGoals, "To use the broker again, run `yakt drain ID --undo` if it is drained, or `yakt demote ID --undo` if it is demoted. " +
 		"To remove a drained broker, stop it and run `yakt unregister ID`."},
 	{Rebalance, "Run `yakt rebalance` to see which replicas a rebalance would move."},
 }

@@ -78,7 +78,8 @@ func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answeri
 		err = m.node.Add(ctx, answering, member.Address)
 	}
 	if err != nil {
-		m.config.Logger.Warn("raftlog: a member runs with a different directory, which cannot rejoin",
+		m.config.Logger.Warn("raftlog: a member runs with a different directory, which cannot rejoin; "+
+			"do not delete that data directory, and see CONTROLLER_OTHER_DIRECTORY in docs/health.md",
 			"member", string(member.ID), "node", string(answering), "err", err)
 	}
 }
@@ -103,10 +104,10 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 
 	own := m.node.State()
 	if own.Superseded[id] == 0 {
-		return errors.New("it is not known to have been a member of this quorum")
+		return errors.New("that directory is not known to have been a member of this quorum")
 	}
 	if resp.CommitIndex >= own.Superseded[id] {
-		return errors.New("it has committed changes since the quorum replaced it")
+		return errors.New("that directory has committed changes since the quorum replaced it")
 	}
 	if resp.Term > own.Term || resp.CommitIndex > own.LastIndex || !own.hasLogAsNewAs(resp.NodeState) {
 		return errors.New("its log is ahead of the leader's")
@@ -127,8 +128,8 @@ func (m *Monitor) checkHasBatch(last BatchID) error {
 		return errors.New("its log cannot be compared with the leader's: it has only a snapshot, or runs an older release")
 	}
 	if m.node.LastBatch(last.Index) != last {
-		return fmt.Errorf("it may have changes that the quorum is missing: the leader has compacted its last batch (entry %d of term "+
-			"%d), or never had it", last.Index, last.Term)
+		return fmt.Errorf("that directory may have changes that the quorum is missing: its last batch (entry %d of term %d) is not "+
+			"in the leader's log, which has either compacted that batch or never had it", last.Index, last.Term)
 	}
 	return nil
 }
