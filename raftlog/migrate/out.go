@@ -144,6 +144,9 @@ func undoOut(fs vfs.FS, oldDir, newDir string) error {
 	return withLock(fs, oldDir, func(vfs.FS, string) error { return m.undo(checkUnused) })
 }
 
+// returnFolders is the remedy for a missing folder in the output of Out.
+const returnFolders = "first move the folders of all controllers back to where `yakt migrate out` wrote them"
+
 // checkNeverStarted returns an error if one of Apache's controllers may have run on its folder in a directory that Out
 // has written. It looks for files that Apache Kafka creates at its start. A folder that is missing is an error too,
 // because its controller may run on it in another place.
@@ -153,7 +156,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		return err
 	}
 	if len(folders) == 0 {
-		return fmt.Errorf("%s is empty; move the folders of all controllers back first", dir)
+		return fmt.Errorf("%s is empty, so it cannot show that no Apache controller has started; %s", dir, returnFolders)
 	}
 
 	// The voters in any one of the logs tell which folders there must be.
@@ -169,7 +172,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		folder := fs.PathJoin(dir, controllerFolder(voter.ID))
 		files, err := fs.List(fs.PathJoin(folder, store.MetadataDir))
 		if err != nil {
-			return fmt.Errorf("%w; move the folders of all controllers back first", err)
+			return fmt.Errorf("%w; %s", err, returnFolders)
 		}
 		if slices.ContainsFunc(files, showsApacheStarted) {
 			return fmt.Errorf("a controller has started on %s since the migration; "+

@@ -30,7 +30,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_LAGGING", severity: Warning,
 		meaning: `A broker does not fetch or apply the metadata log, so its new partitions accept no messages and other brokers
-			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced.`,
+			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced for its metadata lag.`,
 		action: `Read its log. Look for a wrong MTU that drops large packets, a slow disk or an overloaded process.`,
 	},
 	{

@@ -126,7 +126,7 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CONTROLLER_BEHIND", severity: Warning,
-		meaning: `A voter has lagged for over five seconds, or has just won an election and is not active yet. {can-stop} does not
+		meaning: `A voter has had metadata lag for over five seconds, or has just been elected and is not active yet. {can-stop} does not
 			count it. This is normal briefly after a restart.`,
 		action: `If the lag in {yakt quorum status} does not shrink, check its disk and its connection to the active controller.`,
 	},

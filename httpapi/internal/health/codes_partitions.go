@@ -84,7 +84,7 @@ var balancerCodes = []codeEntry{
 	{
 		code: "GOALS_REACHED", severity: Note,
 		meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
-		action: `Stop and unregister the broker, or repeat the goal's command with {--undo}. A
+		action: `Stop and unregister the broker, or repeat the drain or demote command with {--undo}. A
 			[policy's drain](reference/policies.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
 	},
 	{

@@ -71,7 +71,8 @@ func (m *Monitor) ResolveRestoreConflict(ctx context.Context) error {
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
-			return fmt.Errorf("raftlog: stopped before the restored controllers had agreed: %w", context.Cause(ctx))
+			return fmt.Errorf("raftlog: stopped before the restored controllers had agreed which of them leads; "+
+				"they continue at the next start: %w", context.Cause(ctx))
 		}
 	}
 }
