@@ -110,3 +110,20 @@ func TestNoCommandMakesRecordsLessSafe(t *testing.T) {
 		t.Errorf("want four settings without a command, got %v", got)
 	}
 }
+
+// TestDescribedDefaultsKeepTheirReleasedText protects a rolling upgrade from a false SETTINGS_DIFFER. Controllers compare
+// the description of a default like a value.
+func TestDescribedDefaultsKeepTheirReleasedText(t *testing.T) {
+	released := map[string]string{
+		"controller.quorum.fetch.timeout.ms": "1000 if it is silent, 2000 in the other cases",
+		"yakt.broker.client.listener.name":   "any with PLAINTEXT",
+		"yakt.client.listener.names":         "usually the brokers' inter-broker listener",
+	}
+	settings := cmdtest.Settings(t, "")
+	compared := settings.Common(startedWith())
+	for key, want := range released {
+		if !strings.EqualFold(compared[key], want) {
+			t.Errorf("%s is compared as %q, but earlier releases send %q", key, compared[key], want)
+		}
+	}
+}

@@ -33,6 +33,7 @@ type row struct {
 	// Default is the text that applies unless the key or the flag is set. It is parsed like any other.
 	Default string
 	// DefaultNote describes a default that depends on other settings, or that the package which reads the key applies.
+	// In a Common row its text must never change, because controllers of different releases compare it.
 	// It is only shown, and never parsed.
 	DefaultNote string
 	// Common says that all controllers should have the same value, because it changes what the active one decides or whom
@@ -203,7 +204,7 @@ func quorumSection(s *Settings) section {
 		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.inputs.autoJoin)), Default: "true",
 			Meaning: "If false (Kafka's default), a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Common: true, Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
-			DefaultNote: "1000 if it is silent, otherwise 2000",
+			DefaultNote: "1000 if it is silent, 2000 in the other cases",
 			Meaning: "How long the active controller may be silent, cut off from the majority, " +
 				"or blocked on its disk before it is replaced."},
 	}}
