@@ -83,6 +83,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 		},
 		func() error { return os.RemoveAll(now) },
 		func() error { return os.Rename(stray, now) },
+		func() error { return removeIndexes(now) },
 	} {
 		if err := step(); err != nil {
 			t.Fatal(err)
@@ -91,4 +92,24 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	b.Start(t)
 	b.WaitUnfenced(t)
 	consume(t, ctx, b.Client(t, kgo.ConsumeTopics("later")), 200)
+
+	// Retention goes by the same timestamps as this lookup. With the stray folder's time index, all messages date from 1970.
+	sinceAnHour := kgo.NewOffset().AfterMilli(time.Now().Add(-time.Hour).UnixMilli())
+	consume(t, ctx, b.Client(t, kgo.ConsumeTopics("later"), kgo.ConsumeResetOffset(sinceAnHour)), 200)
+}
+
+// removeIndexes deletes the offset indexes and the time indexes in the folder of a partition.
+func removeIndexes(folder string) error {
+	for _, pattern := range []string{"*.index", "*.timeindex"} {
+		files, err := filepath.Glob(filepath.Join(folder, pattern))
+		if err != nil {
+			return err
+		}
+		for _, file := range files {
+			if err := os.Remove(file); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
