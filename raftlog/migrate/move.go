@@ -142,8 +142,8 @@ func (m move) check() (moveState, error) {
 		return state, &MovedError{Dir: state.sealed[0], To: absolute(m.newDir)}
 	}
 	if state.hasNew {
-		return state, fmt.Errorf("%s already exists and is not empty; choose another directory, or a new folder in it",
-			m.newDir)
+		return state, fmt.Errorf("%s already exists and is not empty. To replace a controller's data, first archive that "+
+			"directory, as docs/recovery.md describes. Otherwise choose another directory, or a new folder in it", m.newDir)
 	}
 	return state, nil
 }
