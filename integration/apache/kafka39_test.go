@@ -177,15 +177,18 @@ func (m migration) moveAndUpgrade(t *testing.T) {
 	// The group's offsets have one replica, so its consumer cannot outlast the restarts. finish checks what it has read.
 	_, _ = c.stopReader()
 
-	// The operator overlooks the note. The new broker exits, but its registration ends the rules of Kafka 3.9.
+	// The operator overlooks the note. The new broker exits, but its registration ends the rules of Kafka 3.9. After a slow
+	// login it can exit before it has registered, so it is restarted, as by systemd.
 	first := c.brokers[1]
 	first.Stop(t)
-	failed := harness.StartProcess(t, "a broker that cannot start", ServerCommand(t, first.file))
-	waitOutput(t, failed, "Invalid value 100000 for configuration segment.bytes")
-	if err := failed.Wait(2 * time.Minute); err == nil {
-		t.Error("the broker has ended without an error")
-	}
-	c.waitSeverity(t, "LEGACY_CONFIGS", "warning")
+	harness.Eventually(t, 5*time.Minute, "a warning about the broker that cannot start", func() error {
+		failed := harness.StartProcess(t, "a broker that cannot start", ServerCommand(t, first.file))
+		waitOutput(t, failed, "Invalid value 100000 for configuration segment.bytes")
+		if err := failed.Wait(2 * time.Minute); err == nil {
+			t.Error("the broker has ended without an error")
+		}
+		return c.checkSeverity(t, "LEGACY_CONFIGS", "warning")
+	})
 	if err := createLegacy("legacy-too-late"); err != kerr.InvalidConfig {
 		t.Errorf("beside a broker of Kafka 4: %v", err)
 	}
@@ -239,24 +242,29 @@ func (c *movingCluster) startUpgraded(t *testing.T, b *Broker) {
 func (c *movingCluster) waitSeverity(t *testing.T, code, want string) {
 	t.Helper()
 	harness.Eventually(t, time.Minute, fmt.Sprintf("%s has the severity %q", code, want), func() error {
-		// The exit code is that of the cluster's health.
-		out, _ := harness.RunYakt(t, append([]string{"status", "--json", "--server", c.Addrs[0]}, c.asAdmin...)...)
-		var status struct {
-			Checks []struct{ Code, Severity string }
-		}
-		if err := json.NewDecoder(strings.NewReader(out)).Decode(&status); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-
-		got := ""
-		for _, check := range status.Checks {
-			if check.Code == code {
-				got = check.Severity
-			}
-		}
-		if got != want {
-			return fmt.Errorf("got %+v", status.Checks)
-		}
-		return nil
+		return c.checkSeverity(t, code, want)
 	})
+}
+
+// checkSeverity is one attempt of waitSeverity.
+func (c *movingCluster) checkSeverity(t *testing.T, code, want string) error {
+	// The exit code is that of the cluster's health.
+	out, _ := harness.RunYakt(t, append([]string{"status", "--json", "--server", c.Addrs[0]}, c.asAdmin...)...)
+	var status struct {
+		Checks []struct{ Code, Severity string }
+	}
+	if err := json.NewDecoder(strings.NewReader(out)).Decode(&status); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+
+	got := ""
+	for _, check := range status.Checks {
+		if check.Code == code {
+			got = check.Severity
+		}
+	}
+	if got != want {
+		return fmt.Errorf("got %+v", status.Checks)
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ import (
 const levelKafka41 records.MetadataVersion = 26
 
 // checkLegacyConfigs notes the configs that newer brokers reject or ignore. It warns once such a broker is registered and a
-// value prevents its start, because that broker registers before it exits.
+// value prevents its start, because that broker usually registers before it exits.
 func (c *cluster) checkLegacyConfigs(checks *checkList) {
 	// The upgrade is complete, so large clusters need not pay for a pass over all their configs.
 	if c.img.MetadataVersion() >= levelKafka41 {
