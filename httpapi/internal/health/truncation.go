@@ -6,7 +6,6 @@ package health
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"yakt/controller/events"
 )
@@ -52,18 +51,22 @@ func warnOfTruncation(checks checkList) {
 //
 // The remedies are text already, because the history is searched only once it is known which partitions the answer lists.
 func (c *cluster) warnOfTruncation(why *Why, wasUnclean map[int32]bool) {
-	mayHaveLostRecords := sync.OnceValue(func() bool {
-		losses := c.facts.History.UncleanElections(c.facts.Time.Add(-lossReportPeriod))
-		return slices.ContainsFunc(losses, func(e events.Event) bool {
-			return e.Topic == why.Topic || e.Topic == "" // An event without a topic stands for many topics.
-		})
-	})
+	if !slices.ContainsFunc(why.Partitions, remedyStartsBroker) {
+		return // This spares most answers a search of the history.
+	}
 
-	startsBroker := func(step Step) bool { return step.Action == Start && step.Kind == kindBroker }
-	for i := range why.Partitions {
-		p := &why.Partitions[i]
-		if slices.ContainsFunc(p.Steps, startsBroker) && (wasUnclean[p.Partition] || mayHaveLostRecords()) {
-			p.Remedy += " " + truncationHint
+	losses := c.facts.History.UncleanElections(c.facts.Time.Add(-lossReportPeriod))
+	mayHaveLostRecords := slices.ContainsFunc(losses, func(e events.Event) bool {
+		return e.Topic == why.Topic || e.Topic == "" // An event without a topic stands for many topics.
+	})
+	for i, p := range why.Partitions {
+		if remedyStartsBroker(p) && (wasUnclean[p.Partition] || mayHaveLostRecords) {
+			why.Partitions[i].Remedy += " " + truncationHint
 		}
 	}
+}
+
+// remedyStartsBroker reports whether one of the steps for a partition is to start a broker.
+func remedyStartsBroker(p Partition) bool {
+	return slices.ContainsFunc(p.Steps, func(step Step) bool { return step.Action == Start && step.Kind == kindBroker })
 }
