@@ -184,9 +184,8 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 		return result{}, err
 	}
 
-	var profiling sync.WaitGroup
-	defer profiling.Wait()
-	profiling.Go(func() { c.saveProfiles(b, w.name) })
+	waitForProfiles := c.startProfiles(b, w.name)
+	defer waitForProfiles()
 
 	began, cpu := time.Now(), c.cpuTime(b)
 	count, err := w.load(clients, *windowFlag)
