@@ -21,7 +21,31 @@ const documented = "127.0.0.1:5010"
 // TestDocumentedCommandsAnswerAsDocumented runs all commands of docs/reference/http.md on a new cluster.
 func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/reference/http.md")
+	runExamples(t, "../../docs/reference/http.md")
+}
+
+// TestSessionGetsTheRecordedResponses checks the values in the responses of a longer series of commands.
+func TestSessionGetsTheRecordedResponses(t *testing.T) {
+	t.Parallel()
+	const file = "testdata/session.txt"
+	seen := runExamples(t, file)
+	for _, r := range []string{
+		"GET get_metadata", "GET broker_mgmt", "GET client_mgmt", "GET readyz",
+		"POST register_broker", "GET get_all_brokers", "GET get_broker", "PUT delete_broker",
+		"PUT broker_registration_change", "POST register_producer", "GET get_producer_ids",
+		"POST create_topic", "GET get_topic", "POST create_partition", "GET get_partitions",
+		"GET v1", "POST v1", "PATCH v1", "DELETE v1",
+	} {
+		if !seen[r] {
+			t.Errorf("%s has no example of %s", file, r)
+		}
+	}
+}
+
+// runExamples runs the commands of a file on a new cluster, and compares the responses. It returns the methods and
+// routes that the commands have used, such as "GET v1".
+func runExamples(t *testing.T, file string) map[string]bool {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,17 +87,7 @@ func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 			t.Logf("line %d: the response is %s", e.line, a.Body)
 		}
 	}
-	for _, r := range []string{
-		"GET get_metadata", "GET broker_mgmt", "GET client_mgmt", "GET readyz",
-		"POST register_broker", "GET get_all_brokers", "GET get_broker", "PUT delete_broker",
-		"PUT broker_registration_change", "POST register_producer", "GET get_producer_ids",
-		"POST create_topic", "GET get_topic", "POST create_partition", "GET get_partitions",
-		"GET v1", "POST v1", "PATCH v1", "DELETE v1",
-	} {
-		if !seen[r] {
-			t.Errorf("docs/reference/http.md has no example of %s", r)
-		}
-	}
+	return seen
 }
 
 // route returns the first segment of a URL's path.

@@ -1,6 +1,6 @@
 // Package http tests the HTTP routes of the built program, also beside Kafka clients.
 //
-//	docs_test.go     runs the commands of docs/reference/http.md and the README
+//	docs_test.go     runs the commands of docs/reference/http.md, the README and testdata/session.txt
 //	openapi_test.go  runs the examples of /openapi.json
 //	v1_test.go       changes on a standby, with the permissions of the caller
 //	acls_test.go quotas_test.go configs_test.go    their routes, with odd names and mistakes
