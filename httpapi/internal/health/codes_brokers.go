@@ -41,8 +41,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_UNKNOWN", severity: Warning,
 		meaning: `A broker's state is unknown: the active controller has not heard enough from it yet, or it has closed its
-			connections. After a failover, this clears within two heartbeats. A broker that stays away is fenced when
-			[its session](reference/failures.md#when-brokers-cannot-reach-the-active-controller) expires.`,
+			connections. After a failover, this clears within two heartbeats.`,
 		action: `If the warning persists, check the process and its network path to the controllers.`,
 	},
 	{
@@ -54,7 +53,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_DISK_FAILED", severity: Warning,
 		meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.`,
-		action: `Repair or replace the disk, and restart the broker; an empty disk is refilled from the leaders. If
+		action: `Repair or replace the disk, and restart the broker. If
 			{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
 			[those partitions stay offline](offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
 
@@ -102,7 +101,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_KNOWS_LOST_RECORDS", severity: Failure,
 		meaning: `A broker's metadata log is ahead of the quorum's, for example after a restore from a backup or a start on empty
-			volumes. The broker receives no more metadata and counts as unhealthy. It keeps serving clients, but hangs if restarted.
+			volumes. The broker keeps serving clients, but receives no more metadata.
 
 			The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
 			broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
@@ -153,18 +152,11 @@ var brokerCodes = []codeEntry{
 var clientCodes = []codeEntry{
 	{
 		code: "INTERNAL_TOPIC_REFUSED", severity: Failure,
-		meaning: `The controller keeps refusing to create an internal topic, so clients wait for a coordinator indefinitely. Usually
-			fewer than three brokers are running and [uncordoned](#brokers_cordoned). The check clears when the topic exists, or a minute
-			after the last refusal.`,
-		action: `Start more brokers, or lower the replication factor below and restart the brokers. For other causes, such as a
-			missing permission, follow the error message.
-
-			| topic | needed by | broker config |
-			| --- | --- | --- |
-			| {__consumer_offsets} | consumer groups | {offsets.topic.replication.factor} |
-			| {__transaction_state} | transactions | {transaction.state.log.replication.factor} |
-			| {__share_group_state} | share groups | {share.coordinator.state.topic.replication.factor} |
-			| {__remote_log_metadata} | tiered storage | {rlmm.config.remote.log.metadata.topic.replication.factor} |`,
+		meaning: `The controller keeps refusing to create an internal topic, such as {__consumer_offsets} or {__transaction_state}, so
+			clients wait for a coordinator indefinitely. Usually fewer than three brokers are running and [uncordoned](#brokers_cordoned).
+			The check clears when the topic exists, or a minute after the last refusal.`,
+		action: `Start more brokers, or lower the broker config that the remedy lists, such as {offsets.topic.replication.factor}, and
+			restart the brokers. For other causes, such as a missing permission, follow the error message.`,
 	},
 	{
 		code: "INTERNAL_TOPIC_EXPANDED", severity: Warning,
@@ -188,8 +180,8 @@ var clientCodes = []codeEntry{
 		meaning: `The cluster has both real brokers and dummies from [{--dummy-brokers}](testing.md) or {POST /register_broker}. An
 			unfenced dummy counts as healthy, but accepts no writes and stores no messages. Dummies registered over HTTP even get
 			replicas of new topics.`,
-		action: `Run {yakt unregister ID} for each dummy. The command fails while a partition has only dummies in sync, because no
-			real broker can catch up with them. Delete the topic in the error, unless you need its other partitions, and retry.`,
+		action: `Run {yakt unregister ID} for each dummy. If a partition has only dummies in sync, the command fails. Delete
+			that topic, unless you need its other partitions, and retry.`,
 	},
 	{
 		code: "LISTENERS_DIFFER", severity: Note,
@@ -220,8 +212,7 @@ var clientCodes = []codeEntry{
 		meaning: `A feature is below the default level for this {metadata.version}, although all brokers support that level. This
 			happens when an upgrade raises only {metadata.version}. For example, consumers with {group.protocol=consumer} are rejected
 			without {group.version}.`,
-		action: `Unless that is intended, run the {kafka-features.sh} command in the remedy. {yakt status --json} lists all levels
-			in {features}.`,
+		action: `Unless that is intended, run the {kafka-features.sh} command in the remedy.`,
 	},
 	{
 		code: "LOGINS_FAILING", severity: Note,

@@ -61,13 +61,12 @@ var controllerCodes = []codeEntry{
 		action: `Start it with its data, or repair the network. If it is running, {curl HOST:PORT/readyz} shows what it is waiting
 			for. If authentication fails, compare {sasl.jaas.config}, key stores and trust stores with those of the reporting controller.
 
-			If its disk or machine is lost, [start it on an empty directory](quorum.md#replace-a-disk-or-a-machine). To use a new id
-			instead, run {yakt quorum remove ID} and add another controller.`,
+			If its disk or machine is lost, [replace it](quorum.md#replace-a-disk-or-a-machine), or remove it with {yakt quorum remove ID}.`,
 	},
 	{
 		code: "CONTROLLER_STUCK", severity: Warning, except: exception{Failure, "for the active controller"},
-		meaning: `A disk write or a queued change has been blocked for five seconds. The controller fails {/readyz}, and {can-stop}
-			does not count it. If a majority is healthy, [a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
+		meaning: `A disk write or a queued change has been blocked for five seconds. The controller fails {/readyz}.
+			If a majority is healthy, [a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
 		action: `Check its disk and load. It resumes automatically.`,
 	},
 	{
@@ -82,8 +81,7 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_OTHER_DIRECTORY", severity: Warning,
 		meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
-			[rejoins automatically](quorum.md#return-to-an-older-volume) if the active controller can verify that the quorum has all of its
-			changes. If it has not rejoined after a minute, the active controller's log says why, for example compaction.`,
+			[may rejoin automatically](quorum.md#return-to-an-older-volume). If it has not after a minute, the active controller's log says why.`,
 		action: `Start the controller on its original volume, or stop it, move the directory away and
 			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
 			you may need it to [recover the quorum](recovery.md#recover-from-quorum-loss).`,
@@ -126,14 +124,14 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CONTROLLER_BEHIND", severity: Warning,
-		meaning: `A voter has had metadata lag for over five seconds, or has just been elected and is not active yet. {can-stop} does not
-			count it. This is normal briefly after a restart.`,
+		meaning: `A voter has had metadata lag for over five seconds, or has just been elected and is not active yet. This is normal briefly
+			after a restart.`,
 		action: `If the lag in {yakt quorum status} does not shrink, check its disk and its connection to the active controller.`,
 	},
 	{
 		code: "CONTROLLER_JOINING", severity: Warning,
-		meaning: `A new member, or one with a new directory, is replicating the log. It becomes a voter once it has caught up.`,
-		action:  `Wait, or cancel with {yakt quorum remove ID}.`,
+		meaning: `A new member, or one with a new directory, is replicating the log.`,
+		action:  `Wait until it becomes a voter, or cancel with {yakt quorum remove ID}.`,
 	},
 	{
 		code: "CONTROLLER_UNCHECKED", severity: Warning,
@@ -167,9 +165,8 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "SHADOW_UNCHECKED", severity: Note,
-		meaning: `The result comes from a [shadow](shadow.md#what-a-shadow-cannot-see), which cannot check heartbeats, disks,
-			certificates, logins, settings or the connections between Apache's controllers.`,
-		action: `Keep your existing monitoring for these.`,
+		meaning: `The result comes from a shadow, which [cannot check everything](shadow.md#what-a-shadow-cannot-see).`,
+		action:  `Keep your existing monitoring.`,
 	},
 	{
 		code: "DISK_FULL", severity: Failure,
@@ -208,9 +205,9 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "REQUEST_PANICKED", severity: Warning,
-		meaning: `A request hit a controller bug within the last hour. Only that request failed: with UNKNOWN_SERVER_ERROR for a
-			change or forwarded request, with status 500 over HTTP, and otherwise with a closed connection. Earlier steps of a
-			multi-step change stay applied. If a broker sent the request, it may be unable to change its ISRs.`,
+		meaning: `A request hit a controller bug within the last hour. [Only that request failed](architecture.md#what-a-panic-ends), for example
+			with UNKNOWN_SERVER_ERROR. Earlier steps of a multi-step change stay applied. If a broker sent the request,
+			it may be unable to change its ISRs.`,
 		action: `Find {request panicked} in the controller's log, stop the sender from repeating the request, and
 			[report the bug](troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
 	},

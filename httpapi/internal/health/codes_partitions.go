@@ -105,8 +105,8 @@ var balancerCodes = []codeEntry{
 var policyCodes = []codeEntry{
 	{
 		code: "BROKER_DISK_FILLING", severity: Warning,
-		meaning: `A broker's disk is at least 85% full, or has reached the policy {warn.above}. A large disk that mostly holds other
-			files [can be exempt](reference/policies.md#disks). A full log directory fails, and a broker stops when it has none left.`,
+		meaning: `A broker's disk has reached [the warning threshold](reference/policies.md#disks), by default 85%.
+			A full log directory fails, and a broker stops when it has none left.`,
 		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance} or the policy
 			{relieve.above}.`,
 	},
@@ -120,9 +120,8 @@ var policyCodes = []codeEntry{
 	},
 	{
 		code: "REPAIR_PENDING", severity: Note,
-		meaning: `A broker is down, and the policy {repair.after} will drain it after a countdown. The countdown pauses while the
-			broker is starting.`,
-		action: `For planned work, open a maintenance window with {yakt policy hold}.`,
+		meaning: `A broker is down, and the policy {repair.after} will drain it after [a countdown](reference/policies.md#repairs).`,
+		action:  `For planned work, open a maintenance window with {yakt policy hold}.`,
 	},
 	{
 		code: "RELIEF_PENDING", severity: Note,

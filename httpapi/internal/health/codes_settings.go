@@ -55,8 +55,7 @@ var settingCodes = []codeEntry{
 	{
 		code: "LEGACY_CONFIGS", severity: Note, except: exception{Warning, "if a registered broker cannot start because of one"},
 		meaning: `Some topics or brokers have configs from Kafka 3.9 that newer brokers reject or ignore. Brokers of Kafka 4.1 and
-			later exit at startup while any topic has a {segment.bytes} below 1 MiB. Removed configs, such as
-			{message.format.version}, are ignored. The check clears once {metadata.version} is 4.1 or later.`,
+			later exit at startup while any topic has a {segment.bytes} below 1 MiB. The check clears once {metadata.version} is 4.1 or later.`,
 		action: `Raise or delete each small {segment.bytes} with {kafka-configs.sh} before you
 			[upgrade the brokers](kafka-3.9.md#upgrade-the-brokers). If a broker has already exited, do the same and start it again.`,
 	},
@@ -65,19 +64,13 @@ var settingCodes = []codeEntry{
 		meaning: `Some stored ACLs, quotas or dynamic broker configs never apply, whichever tool created them. Kafka accepts them
 			silently, so a DENY may protect nothing. Quotas and configs are listed only for callers with DescribeConfigs on the cluster.
 
-			| rule | mistake | example | correct form |
-			| --- | --- | --- | --- |
-			| ACL | a resource name that ends with {*}, or the prefix {*} | {orders-*} | the {PREFIXED} pattern {orders-} |
-			| ACL | an invalid topic name | {orders,bills} | one ACL per topic |
-			| ACL | a misspelled principal | {user:alice}, {User: alice}, {User:CN=a, OU=b} | {User:alice}, {User:CN=a,OU=b} |
-			| ACL | a wildcard principal other than {User:*} | {User:app-*} | one ACL per principal |
-			| ACL | a host that is not {*}, a CIDR range, or an IP address in Java's format | {localhost}, {10.0.0.*}, {::1} | {127.0.0.1}, {10.0.0.0/24}, {0:0:0:0:0:0:0:1} |
-			| quota | a principal as the user, or a misspelled user | {User:alice} | {alice} |
-			| quota | a wildcard user or client id | {*}, {app-*}, {<default>} | the exact name, or the default entity |
-			| broker config | the name of a topic or group config | {retention.ms} | {log.retention.ms} |
-			| broker config | a typo | {min.insync.replica} | {min.insync.replicas} |
-			| broker config | an upper-case listener name | {listener.name.INTERNAL.max.connections} | {listener.name.internal.max.connections} |
-			| broker config | a static config, or a per-broker config as a cluster default | {log.retention.hours} | the properties file, or the broker's id |
+			The check explains how to correct each mistake. It finds:
+
+			- **ACLs** with a false wildcard ({orders-*}, {User:app-*}), an invalid topic name ({orders,bills}) or a misspelled principal
+			  ({user:alice}, {User:CN=a, OU=b}). A host must be {*}, a CIDR range, or an IP address in Java's format: {0:0:0:0:0:0:0:1}, not {::1}.
+			- **Quotas** for a principal instead of a user ({User:alice}), a misspelled user, or a wildcard ({app-*}, {<default>}).
+			- **Broker configs** with a typo, a topic or group config's name ({retention.ms}) or an upper-case listener name. It also finds
+			  static configs ({log.retention.hours}), and per-broker configs that are set as a cluster default.
 
 			Other unknown configs and principal types pass, because a plug-in may use them. The check does not verify that a user, topic
 			or listener exists.`,
