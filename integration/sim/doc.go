@@ -217,4 +217,18 @@
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
 //     minutes, and no partition returns to a broker.
 //   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
+//
+// # Limits
+//
+// The tests with records have no failed disks and no certificates. In TestPolicies, a broker has one log directory and keeps
+// running when it is full. The simulator calls the functions that decide a health status or an event, but not the code that
+// collects facts from other controllers or stores the history. Its quorum changes only after every voter has the previous
+// change. It also excludes these real effects:
+//
+//   - A node may announce a new epoch to brokers and then be erased. The brokers wait until the quorum reaches that epoch.
+//   - The active controller may briefly report that a healthy broker's metadata log is ahead, if the broker has heard of a
+//     later epoch.
+//   - Nodes on old snapshots of their volumes have forgotten entries and votes, so committed records can be lost and brokers
+//     can halt (decision 27).
+//   - An accidental second cluster adopts a broker with an empty log, and never stops once it has a topic.
 package sim

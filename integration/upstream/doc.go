@@ -1,6 +1,6 @@
 // Package upstream runs Apache Kafka's own integration tests, unchanged, with YAKt as their
 // controller. The tests come from Maven's test jars, and a Java agent makes the exchange.
-// docs/internals/tested.md has the results.
+// docs/internals/tested.md summarizes the results.
 //
 //	YAKT_UPSTREAM=all go test -v -timeout 0 ./integration/upstream -run Suite -out /tmp/upstream
 //
@@ -25,6 +25,25 @@
 // A test that is expected to fail must fail at an assertion that known.txt lists, by its line and its text. The test then
 // continues, unless it needs a JVM in the controller. Any other failure counts, so a different error text cannot hide a
 // wrong result. A test passes only if YAKt has started and had an active controller, and Apache's controller has not run.
+//
+// # Results with Kafka 4.4.0
+//
+// The classes of "all" have 1,078 tests. Of these, 61 never use the controller, and 159 only repeat a test with combined
+// nodes. The classes of "others" have 1,137 tests, and take about an hour. Tests that Apache marks as flaky are left out.
+//
+//	all  others
+//	858     992  tests with YAKt as their controller
+//	777     974  passed
+//	 33       1  failed: the error code is right, but the test compares the message
+//	 13          failed: the test loads a Java plug-in into the controller
+//	 10          failed: the test inspects objects, metrics or files inside Apache's controller
+//	         13  failed: the test needs a JVM in the controller
+//	 12          failed: kraft.version is always 1
+//	  6          failed: the test expects a refusal of a client or tool that YAKt serves
+//	  2          failed: YAKt refuses configs for its id that it would not apply
+//	  3          failed: the test needs the unreleased metadata.version 4.5-IV0
+//	          4  failed: the test needs a combined node
+//	  2          failed with Apache's controller too
 //
 // # What the agent replaces
 //
