@@ -252,7 +252,7 @@ func TestChartHandsBackAndUndoesASeal(t *testing.T) {
 	c.install("")
 	c.sh(`kubectl run tool --image=local/yakt:1 --overrides='{"spec": {"enableServiceLinks": false}}' -- idle`)
 
-	const section = "Hand back to Apache"
+	const section = "Roll back to Apache"
 	c.refused(upgrade+"apacheImage="+kafkaImage, "yakt migrate out")
 	c.follow(section, 0)
 	c.checkApache()
