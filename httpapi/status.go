@@ -54,9 +54,6 @@ type (
 	RefusedTopicFacts = health.RefusedTopic
 )
 
-// ExpiryWarningPeriod is how long before its expiry a certificate gets a warning in /v1/health.
-const ExpiryWarningPeriod = health.ExpiryWarningPeriod
-
 // maxCanStopIDs limits the nodes that one request to /v1/can-stop may name.
 const maxCanStopIDs = 1000
 

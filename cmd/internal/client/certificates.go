@@ -12,7 +12,6 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
-	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire/ssl"
 )
@@ -21,8 +20,10 @@ const (
 	// certificateInterval is the usual time between two handshakes with a listener. It is long, because a listener that
 	// requires a client certificate logs each anonymous handshake as a failed login.
 	certificateInterval = time.Hour
-	// renewalInterval replaces it while a certificate is about to expire, so that a renewal soon clears the warning.
+	// renewalInterval replaces it during the renewalPeriod, so that a renewal soon clears the warning CERTIFICATE_EXPIRING.
 	renewalInterval = time.Minute
+	// renewalPeriod is the time before a certificate's expiry in which the health checks warn of it.
+	renewalPeriod = 7 * 24 * time.Hour
 	// firstCertificateRetry is the pause after a failed handshake. It doubles up to certificateInterval.
 	firstCertificateRetry = 2 * time.Second
 	// maxHandshakes limits the handshakes of one poll, which run at the same time.
@@ -123,7 +124,7 @@ func (s certificateState) after(expiry, now time.Time) certificateState {
 
 	remaining := expiry.Sub(now)
 	interval := certificateInterval
-	if remaining < httpapi.ExpiryWarningPeriod {
+	if remaining < renewalPeriod {
 		interval = renewalInterval
 	}
 	if remaining > 0 {

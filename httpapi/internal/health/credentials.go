@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// ExpiryWarningPeriod is how long before its expiry a certificate gets a warning. docs/monitoring/alerts.yml has the
+// expiryWarningPeriod is how long before its expiry a certificate gets a warning. docs/monitoring/alerts.yml has the
 // same limit.
-const ExpiryWarningPeriod = 7 * 24 * time.Hour
+const expiryWarningPeriod = 7 * 24 * time.Hour
 
 // checkCredentialRefused finds controllers that call the others with a credential that their own settings refuse,
 // such as a certificate for servers only. If all were restarted with those settings, none could be elected.
@@ -73,7 +73,7 @@ func (c *cluster) checkCertificateExpired(checks *checkList) {
 // checkCertificateExpiring warns of certificates that are still valid, but expire soon.
 func (c *cluster) checkCertificateExpiring(checks *checkList) {
 	expiresSoon := func(expiry time.Time) bool {
-		return !c.hasExpired(expiry) && expiry.Sub(c.facts.Time) < ExpiryWarningPeriod
+		return !c.hasExpired(expiry) && expiry.Sub(c.facts.Time) < expiryWarningPeriod
 	}
 	var controllers finding
 	c.addCertificates(&controllers, expiresSoon)

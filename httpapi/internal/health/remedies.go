@@ -247,6 +247,8 @@ type remedy struct {
 	lastAsked *brokerTable[Action]
 	// hint is a last sentence, for the case that the steps are impossible or do not help.
 	hint string
+	// startMayTruncate says that a broker which the remedy starts may delete the only copy of some records.
+	startMayTruncate bool
 	// ownSentences replaces the usual sentences of some actions.
 	ownSentences map[Action]string
 }
@@ -310,6 +312,9 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {
 				continue
+			}
+			if r.startMayTruncate && step.Action == Start && kind == kindBroker {
+				parts = append(parts, truncationWarning)
 			}
 			steps = append(steps, step)
 			parts = append(parts, strings.Replace(words, "NODES", nameAll(kind, step.IDs), 1))

@@ -71,9 +71,9 @@ func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32)
 		return
 	}
 
-	if unelected := c.unelectedReplicas(p); len(unelected) > 0 {
-		fix.add(CopyReplicas, kindBroker, without(p.Replicas, unelected...)...)
-		fix.add(ReturnDisk, kindBroker, unelected...)
+	if len(p.unelected) > 0 {
+		fix.add(CopyReplicas, kindBroker, without(p.Replicas, p.unelected...)...)
+		fix.add(ReturnDisk, kindBroker, p.unelected...)
 		fix.add(ElectUnclean, noNode)
 		return
 	}

@@ -134,14 +134,14 @@ func (c *cluster) unelectedReplicas(p *partition) []int32 {
 }
 
 // explainUnelected is explainOffline for a partition with such replicas.
-func explainUnelected(p *partition, unelected []int32) (reason, uncleanElection string) {
-	name := nameAny(kindBroker, unelected)
+func explainUnelected(p *partition) (reason, uncleanElection string) {
+	name := nameAny(kindBroker, p.unelected)
 	reason = capitalized(name) + " is running and eligible to lead, but was not elected. It has probably returned with a new " +
 		"log directory, so its replica may be empty. Apache's controller can still elect it at any time, such as when a broker starts."
 
 	uncleanElection = capitalized(name) + " would lead, although its replica may be empty. "
-	if len(p.Replicas) > len(unelected) {
-		uncleanElection += "To elect another replica instead, first stop " + nameAll(kindBroker, unelected) + " and start the others. "
+	if len(p.Replicas) > len(p.unelected) {
+		uncleanElection += "To elect another replica instead, first stop " + nameAll(kindBroker, p.unelected) + " and start the others. "
 	}
 	return reason, uncleanElection + howToElectWithKafka(p)
 }

@@ -69,6 +69,9 @@ type partition struct {
 	// margin has the members of the ISR that are on usable brokers, and how many min.insync.replicas demands.
 	margin query.Margin
 	state  State
+	// unelected has the running replicas that Apache's controller could elect for an offline partition, but has not.
+	// Only a shadow finds any; see unelectedReplicas.
+	unelected []int32
 }
 
 func (p *partition) name() string { return partitionName(p.topic.Name, p.id) }
@@ -88,6 +91,7 @@ func (c *cluster) classify(topic *image.Topic, id int32, stored *image.Partition
 	switch {
 	case !p.HasLeader():
 		p.state = Offline
+		p.unelected = c.unelectedReplicas(&p)
 	case len(p.ISR) < p.margin.Needed:
 		p.state = BelowMinISR
 	case p.Reassigning() && (c.reassignmentIsBlocked(&p) || c.isOverdue(&p)):
@@ -200,7 +204,7 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 			return append(brokers, awaited...)
 		}
 
-		if len(c.unelectedReplicas(p)) > 0 {
+		if len(p.unelected) > 0 {
 			return brokers // The return of a broker would only elect a replica that may be empty.
 		}
 

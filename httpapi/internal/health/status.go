@@ -154,10 +154,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
-	checks = c.withKafkasTools(checks)
-	saveRecordsFirst(checks)
-	warnOfTruncation(checks)
-	return checks
+	c.protectRecords(checks, partitions.groups.of(Offline).remedy)
+	return c.withKafkasTools(checks)
 }
 
 // canJudgeMembers reports whether it means something if a member is missing or behind. Without a leader, NO_QUORUM

@@ -1,72 +1,68 @@
 package health
 
-// This file keeps a remedy from destroying what an unclean election has left. A broker that was down during that election may
-// have the only copy of some records, and cuts its log to the new leader's when it starts.
+// This file keeps a remedy from destroying the only copy of some records. A broker that was down while a replica with fewer
+// records became the leader truncates its log to the new leader's when it starts.
 
 import (
-	"slices"
-	"strings"
-
-	"yakt/controller/events"
+	"yakt/controller/image"
 )
 
-const truncationHint = "If a broker has been down since an unclean election or a disk replacement, " +
+// truncationWarning precedes the step that starts a broker, if remedy.startMayTruncate is set.
+const truncationWarning = "If a broker has been down since an unclean election or a disk replacement, " +
 	"copy its log directories before you start it: on startup it deletes any records that the new leader does not have."
 
-// saveRecordsFirst repeats the steps that save the records of offline partitions in each remedy that starts a broker.
-// Under Apache's controller, the start of any broker can elect an empty replica.
-func saveRecordsFirst(checks checkList) {
-	copiesReplicas := func(t task) bool { return t.action == CopyReplicas }
-	offline := slices.IndexFunc(checks, func(check checkResult) bool { return check.fix.has(copiesReplicas) })
-	if offline < 0 {
-		return
-	}
+// startsBroker reports whether a task is the start of a broker.
+func startsBroker(t task) bool { return t.action == Start && t.kind == kindBroker }
 
-	startsBroker := func(t task) bool { return t.action == Start && t.kind == kindBroker }
-	for _, action := range []Action{CopyReplicas, ReturnDisk} {
-		step, _ := checks[offline].fix.step(action, kindBroker)
-		for i := range checks {
-			if fix := &checks[i].fix; fix.has(startsBroker) {
-				fix.add(action, kindBroker, step.IDs...)
-			}
+// protectRecords prepares each check that starts a broker for the records that the start could delete. offline is the
+// remedy of the offline partitions.
+func (c *cluster) protectRecords(checks checkList, offline remedy) {
+	for i := range checks {
+		fix := &checks[i].fix
+		if !fix.has(startsBroker) {
+			continue
+		}
+		fix.startMayTruncate = len(c.topicsWithLosses()) > 0
+
+		// Under Apache's controller, the start of any broker can elect an empty replica; see unelectedReplicas.
+		// The steps that save the other replicas must then come first in each remedy.
+		if copyStep, needed := offline.step(CopyReplicas, kindBroker); needed {
+			diskStep, _ := offline.step(ReturnDisk, kindBroker)
+			fix.add(CopyReplicas, kindBroker, copyStep.IDs...)
+			fix.add(ReturnDisk, kindBroker, diskStep.IDs...)
 		}
 	}
 }
 
-// warnOfTruncation adds the hint to the remedy for fenced brokers, if the checks have found a recent unclean election.
-func warnOfTruncation(checks checkList) {
-	if !slices.ContainsFunc(checks, func(check checkResult) bool { return check.Code == "RECORDS_MAY_BE_LOST" }) {
-		return
-	}
-	for i, check := range checks {
-		if check.Code == "BROKER_FENCED" {
-			checks[i].fix.hint = strings.TrimSpace(truncationHint + " " + check.fix.hint)
-		}
-	}
+// mayHaveLostRecords reports whether a topic is among the topicsWithLosses.
+func (c *cluster) mayHaveLostRecords(topic *image.Topic) bool {
+	const manyTopics = "" // An event without a topic stands for many topics.
+	topics := c.topicsWithLosses()
+	return topics[topic.Name] || topics[manyTopics]
 }
 
-// warnOfTruncation adds the hint to each remedy of an answer that starts a broker, if an unclean election has caused the
-// state of the partition, or if its topic may have lost records recently. The second case includes a replica that has
-// become the leader on a new disk, which looks like a clean election.
-//
-// The remedies are text already, because the history is searched only once it is known which partitions the answer lists.
-func (c *cluster) warnOfTruncation(why *Why, wasUnclean map[int32]bool) {
-	if !slices.ContainsFunc(why.Partitions, remedyStartsBroker) {
-		return // This spares most answers a search of the history.
+// topicsWithLosses returns the topics that may have lost records while one of the fenced brokers was down, however long ago
+// that was. Besides unclean elections, it counts replicas that have got a new disk, whose election looks like a clean one.
+// It caches the answer.
+func (c *cluster) topicsWithLosses() map[string]bool {
+	if c.lossTopics != nil || c.facts.History == nil {
+		return c.lossTopics
 	}
 
-	losses := c.facts.History.UncleanElections(c.facts.Time.Add(-lossReportPeriod))
-	mayHaveLostRecords := slices.ContainsFunc(losses, func(e events.Event) bool {
-		return e.Topic == why.Topic || e.Topic == "" // An event without a topic stands for many topics.
-	})
-	for i, p := range why.Partitions {
-		if remedyStartsBroker(p) && (wasUnclean[p.Partition] || mayHaveLostRecords) {
-			why.Partitions[i].Remedy += " " + truncationHint
+	fenced := c.findBrokers(func(b *image.Broker) bool { return b.Fenced }).ids
+	fencings := c.facts.History.LastFencings(fenced)
+	downSince := c.facts.Time
+	for _, id := range fenced {
+		// A fencing that the history does not have gives the zero time, so the whole history is searched.
+		if fencedAt := fencings.Events[id].Time; fencedAt.Before(downSince) {
+			downSince = fencedAt
 		}
 	}
-}
 
-// remedyStartsBroker reports whether one of the steps for a partition is to start a broker.
-func remedyStartsBroker(p Partition) bool {
-	return slices.ContainsFunc(p.Steps, func(step Step) bool { return step.Action == Start && step.Kind == kindBroker })
+	// A broker is down for a while before it is fenced, and the elections of a fencing precede its last record.
+	c.lossTopics = map[string]bool{}
+	for _, loss := range c.facts.History.UncleanElections(downSince.Add(-lossReportPeriod)) {
+		c.lossTopics[loss.Topic] = true
+	}
+	return c.lossTopics
 }

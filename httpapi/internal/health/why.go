@@ -149,7 +149,6 @@ func (c *cluster) addLastChanges(why *Why) {
 	}
 
 	// Each state needs a lookup of its own, because other changes count for it.
-	wasUnclean := map[int32]bool{}
 	for _, state := range AllStates {
 		ids := idsInState(why.Partitions, state)
 		if len(ids) == 0 {
@@ -161,13 +160,11 @@ func (c *cluster) addLastChanges(why *Why) {
 			p := &why.Partitions[i]
 			if event, ok := changes.Events[p.Partition]; ok {
 				p.LastChange = changeOf(event)
-				wasUnclean[p.Partition] = event.Type == events.PartitionsUnclean
 			} else if p.State == state {
 				why.HistoryBegins = changes.Since
 			}
 		}
 	}
-	c.warnOfTruncation(why, wasUnclean)
 }
 
 // idsInState returns the ids of those partitions that are in a state.
@@ -229,6 +226,7 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Offline {
 		fix.hint = c.otherReplicasHint(p, awaited, fix)
 	}
+	fix.startMayTruncate = fix.has(startsBroker) && c.mayHaveLostRecords(p.topic)
 	explained.Steps, explained.Remedy = c.forKafkasTools(fix, "").stepsAndText()
 	return explained
 }
@@ -272,8 +270,8 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 		return reason, describeEarlyElection(p, recovery)
 	}
 
-	if unelected := c.unelectedReplicas(p); len(unelected) > 0 {
-		return explainUnelected(p, unelected)
+	if len(p.unelected) > 0 {
+		return explainUnelected(p)
 	}
 
 	runs := func(broker int32) bool { return c.canServe(p, broker) }
