@@ -74,7 +74,8 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 
 		if outdated && s.needsCurrentACLs(r, needsLogin) {
 			writeProblem(w, newProblem(http.StatusServiceUnavailable,
-				"This node's users and ACLs may be out of date. Ask another node of the quorum, or retry in a moment."))
+				"This node cannot check permissions, because its users and ACLs may be out of date. "+
+					"Ask another node of the quorum, or retry in a moment."))
 			return
 		}
 

@@ -24,7 +24,7 @@ import (
 type brokerJSON struct {
 	BrokerID             int32          `json:"brokerId"`
 	BrokerEpoch          int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
-	IncarnationID        records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
+	IncarnationID        records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the broker. A dummy broker has AAAAAAAAAAAAAAAAAAAAAA."`
 	Fenced               bool           `json:"fenced" doc:"A fenced broker leads no partition, and is hidden from clients."`
 	InControlledShutdown bool           `json:"inControlledShutdown" doc:"Whether the broker is in controlled shutdown."`
 	Rack                 *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
@@ -141,7 +141,7 @@ func parseBrokerID(text string) (int32, *problem) {
 type brokerResult struct {
 	BrokerID    int32 `json:"brokerId"`
 	BrokerEpoch int64 `json:"brokerEpoch" doc:"The broker epoch of the registration."`
-	Offset      int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset      int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // registerBrokerBody is the body of POST /register_broker.
@@ -149,7 +149,7 @@ type registerBrokerBody struct {
 	BrokerID         int32             `json:"brokerId"`
 	BrokerHost       string            `json:"brokerHost" doc:"The host that clients are told to connect to."`
 	BrokerPort       uint16            `json:"brokerPort" doc:"The port that clients are told to connect to."`
-	SecurityProtocol *securityProtocol `json:"securityProtocol" doc:"The protocol of the broker's one listener, which is named after it. The default is PLAINTEXT."`
+	SecurityProtocol *securityProtocol `json:"securityProtocol" doc:"The security protocol of the broker's only listener, which is also the listener's name. The default is PLAINTEXT."`
 	RackID           *string           `json:"rackId" doc:"The broker's rack. By default it has none."`
 }
 
@@ -176,7 +176,7 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 // deletedBrokerJSON is the response to PUT /delete_broker.
 type deletedBrokerJSON struct {
 	BrokerID int32 `json:"brokerId"`
-	Offset   int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset   int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // deleteBroker unregisters a broker. Its partitions get other leaders first. Like Kafka's UnregisterBroker, it even
@@ -197,9 +197,9 @@ func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, er
 // registrationChangeBody is the body of PUT /broker_registration_change. What it omits stays as it is.
 type registrationChangeBody struct {
 	BrokerID             int32    `json:"brokerId"`
-	Fenced               *bool    `json:"fenced" doc:"True fences the broker. False unfences it, but only if it has no process."`
-	InControlledShutdown *bool    `json:"inControlledShutdown" doc:"True starts a controlled shutdown, which only a new registration ends."`
-	LogDirs              uuidList `json:"logDirs" doc:"The ids of all its log directories. Only a broker without a process accepts them."`
+	Fenced               *bool    `json:"fenced" doc:"True fences the broker. False unfences it, which only a dummy broker allows."`
+	InControlledShutdown *bool    `json:"inControlledShutdown" doc:"True puts the broker into controlled shutdown until it registers again."`
+	LogDirs              uuidList `json:"logDirs" doc:"The ids of all its log directories. They can be set only for a dummy broker."`
 }
 
 // refine says in /openapi.json that the body must ask for some change.

@@ -26,7 +26,7 @@ func (s *Server) checkBrowserHost(next http.Handler) http.Handler {
 		if fromBrowser(r) && !s.isOwnHost(r.Host) {
 			writeProblem(w, newProblem(http.StatusForbidden,
 				"A browser sent this request to %s, which is not an advertised name of a controller. "+
-					"Use an IP address or an advertised name, or add this one to yakt.http.host.names.", quoted(r.Host)))
+					"Use an IP address or a host from advertised.listeners, or add the name to yakt.http.host.names.", quoted(r.Host)))
 			return
 		}
 		next.ServeHTTP(w, r)

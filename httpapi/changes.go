@@ -46,10 +46,10 @@ type changesJSON[Image, Change any] struct {
 	ControllerID int32       `json:"controllerId" doc:"The id of the controller that has written this node's newest record, or -1 if that is unknown."`
 	Epoch        int32       `json:"epoch" doc:"The leader epoch of that record. It grows with each election of a controller."`
 	Voters       []voterJSON `json:"voters" doc:"The current voters of the quorum."`
-	Full         *Image      `json:"full" doc:"The full state, if the log no longer has all of the changes."`
+	Full         *Image      `json:"full" doc:"All current metadata, if the log no longer has all of the requested changes."`
 	Changes      []Change    `json:"changes" doc:"The records after the requested time, in the order of the log. Empty if full is set."`
 	Timestamp    int64       `json:"timestamp" doc:"The timestamp to pass in the next request."`
-	More         bool        `json:"more" doc:"Whether further changes can be read at once."`
+	More         bool        `json:"more" doc:"Whether more changes are available now."`
 }
 
 // These describe the responses of the two routes.

@@ -78,7 +78,7 @@ func (s *Server) classicReads() []route {
 	}, {
 		method:      "GET",
 		pattern:     "/client_mgmt/{timestamp}",
-		summary:     "Read the records for clients after a time",
+		summary:     "Read topic and broker changes after a time",
 		description: "It covers only topics, partitions and unfenced brokers. " + changesDescription,
 		parameters:  changesParameters(),
 		read:        s.clientMgmt,
@@ -91,7 +91,7 @@ func (s *Server) classicChanges() []route {
 	return []route{{
 		method:  "POST",
 		pattern: "/register_broker",
-		summary: "Register a broker that has no process",
+		summary: "Register a dummy broker, which exists only in the metadata",
 		description: "It is safe to repeat. A real broker with the same id replaces this dummy broker. " +
 			envelopeDescription("RegisterBrokerRecord"),
 		change: changeOrEnvelopeBy(s.registerBroker, s.registerBrokerByRecord, "internalUUID", "epoch"),

@@ -17,7 +17,7 @@ import (
 // controllerJSON is the registration of a controller.
 type controllerJSON struct {
 	ControllerID  int32          `json:"controllerId" doc:"The controller's node.id."`
-	IncarnationID records.UUID   `json:"incarnationId" doc:"The id of the controller's process, which is new after each start."`
+	IncarnationID records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the controller."`
 	EndPoints     []endpointJSON `json:"endPoints" doc:"The listeners that the controller advertises."`
 	Features      []featureRange `json:"features" doc:"The feature levels that the controller supports."`
 }
@@ -39,8 +39,8 @@ type voterEndpointJSON struct {
 // configJSON has the configs that are set for one resource, such as a topic or a broker.
 type configJSON struct {
 	ResourceType int8              `json:"resourceType" doc:"2 is a topic, 4 a broker, 16 a subscription to client metrics, and 32 a group."`
-	ResourceName string            `json:"resourceName" doc:"The name or id of the resource. For brokers, an empty one stands for the defaults of all."`
-	Configs      map[string]string `json:"configs" doc:"The configs that are set for the resource. A secret or unknown one has the value redacted."`
+	ResourceName string            `json:"resourceName" doc:"The name or id of the resource. For brokers, an empty name means the cluster-wide default."`
+	Configs      map[string]string `json:"configs" doc:"The configs that are set for the resource. Sensitive and unknown configs have the value redacted."`
 }
 
 // quotaJSON has the quotas of one entity, such as a user together with a client id.
@@ -52,7 +52,7 @@ type quotaJSON struct {
 // quotaEntityJSON is one part of such an entity.
 type quotaEntityJSON struct {
 	EntityType string  `json:"entityType" doc:"user, client-id or ip."`
-	EntityName *string `json:"entityName" doc:"The user, the client id or the address. Null stands for the default of the type."`
+	EntityName *string `json:"entityName" doc:"The user, the client id or the address. Null means the default user, client id or address."`
 }
 
 // scramJSON is a SCRAM credential without its salt and keys.

@@ -60,7 +60,7 @@ func parseEnvelope(body []byte, into any, ignored []string) *problem {
 		return p
 	}
 	if len(outer.Fields) == 0 || outer.Fields[0] != '{' {
-		return badRequest("The field fields must be a JSON object, in braces.")
+		return badRequest("The value of \"fields\" must be a JSON object, in braces.")
 	}
 
 	fields := newBodyFields(into)

@@ -22,8 +22,8 @@ func TestEnvelopeAcceptsStringsAndEmptyFields(t *testing.T) {
 func TestInvalidEnvelopesAreExplained(t *testing.T) {
 	for route, bodies := range map[string][]invalid{
 		"POST /register_broker": {
-			{`{"fields": null}`, 400, "fields must be a JSON object"},
-			{`{"fields": []}`, 400, "fields must be a JSON object"},
+			{`{"fields": null}`, 400, "must be a JSON object"},
+			{`{"fields": []}`, 400, "must be a JSON object"},
 			{`{"fields": {}}`, 400, "brokerId is missing"},
 			{`{"fields": {}, "fields": {}}`, 400, "fields occurs twice"},
 			{`{"fields": {}, "brokerId": 1}`, 400, `Unknown field "brokerId"`},

@@ -41,7 +41,7 @@ func (s *Server) eventRoutes() []route {
 			"before `thinned` may have been dropped without a `gap`.\n\n" +
 			"With `Accept: " + eventStreamType + "`, each event is a server-sent message without a name. The stream starts now, " +
 			"or at `Last-Event-ID`, `after` or `since`. You can resume at any node; a lagging node returns 409. After a restore, " +
-			"the stream resumes with `cluster.continued`. A final message named `end` has the problem that ends the stream, " +
+			"the stream resumes with `cluster.continued`. A final message named `end` says why the stream has ended, " +
 			"such as revoked access, or 15 s without an active controller.\n\n" +
 			"Callers see what their ACLs allow. Seeing an event's author needs Describe on the cluster.",
 		parameters:      eventParameters(),
@@ -154,8 +154,8 @@ func historyError(err error, query events.Query) error {
 	if query.After == nil {
 		return newProblem(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
 	}
-	return newProblem(http.StatusConflict, "This node has not reached event %s. Ask another node or retry; "+
-		"if the id is from another cluster, start without it.", query.After)
+	return newProblem(http.StatusConflict, "This node does not have event %s yet. Ask another node or retry; "+
+		"if the event id is from another cluster, omit it.", query.After)
 }
 
 // parseEventQuery returns the query for the parameters of a request. lastID is its header Last-Event-ID, which

@@ -57,7 +57,7 @@ type eventWriter struct {
 // begun, so that the client can still get a status for it.
 func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, query events.Query, v *eventViewer) error {
 	if query.Before != nil {
-		return badRequest("A stream has no end; remove the parameter before.")
+		return badRequest("The parameter \"before\" cannot be used with a stream; remove it.")
 	}
 
 	// The stream has to end if the caller loses the permission to describe a topic. authorizeQuery has remembered those

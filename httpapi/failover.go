@@ -47,7 +47,8 @@ func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, bod
 			giveUpAt = time.Now().Add(failoverTimeout)
 		}
 		if time.Now().After(giveUpAt) || !sleep(r.Context(), pause) {
-			s.config.Logger.Warn("no leader has accepted a change", "method", r.Method, "path", r.URL.Path, "reason", p.Detail)
+			s.config.Logger.Warn("no active controller has accepted the "+
+				"request", "method", r.Method, "path", r.URL.Path, "reason", p.Detail)
 			writeProblem(w, p)
 			return true
 		}

@@ -61,7 +61,8 @@ func (s *Server) healthRouter() http.Handler {
 
 	unknown := func(w http.ResponseWriter, _ *http.Request) {
 		writeProblem(w, newProblem(http.StatusNotFound,
-			"This address only serves GET /livez, /readyz and /metrics. Use the address of the controller instead."))
+			"This is the monitoring port, which only serves GET /livez, /readyz and /metrics. "+
+				"Send other requests to the controller listener."))
 	}
 	router.NotFound(unknown)
 	router.MethodNotAllowed(unknown)

@@ -139,7 +139,7 @@ func emptyOpenAPIDocument() openAPIDocument {
 	document.Info.Title = "YAKt"
 	document.Info.Version = "1"
 	document.Info.Description = "The metadata of a Kafka cluster. Any controller accepts any request. " +
-		"Its listener decides whether a request needs credentials, a client certificate or neither."
+		"The settings of its listener decide whether a request needs credentials, a client certificate or neither."
 
 	// The empty entry stands for a request without credentials.
 	document.Security = []map[string][]string{{}, {"basic": {}}, {"bearer": {}}}

@@ -57,7 +57,7 @@ func (s *Server) registerBrokerByRecord(r *changeRequest, record registerBrokerR
 	if err != nil {
 		// The status of this error could promise that nothing was changed.
 		return brokerResult{}, newProblem(http.StatusGatewayTimeout,
-			"Broker %d was registered, but may not have been fenced; repeat the request.", record.BrokerID)
+			"Broker %d was registered, but the requested fencing may not have been applied; repeat the request.", record.BrokerID)
 	}
 	return fenced, nil
 }

@@ -12,7 +12,7 @@ import (
 // producerIDsJSON says which producer ids have been given out.
 type producerIDsJSON struct {
 	NextProducerID int64               `json:"nextProducerId" doc:"The next unallocated producer id."`
-	Blocks         []producerBlockJSON `json:"blocks" doc:"The last block of each broker. Snapshots do not keep these, so a restarted node may know fewer."`
+	Blocks         []producerBlockJSON `json:"blocks" doc:"Each broker's latest block of producer ids. Snapshots do not keep them, so the list may be incomplete after a restart."`
 }
 
 // producerBlockJSON is a range of producer ids that belongs to one broker.
@@ -51,7 +51,7 @@ func (s *Server) getProducerIDs(w http.ResponseWriter, _ *http.Request) error {
 // allocatedBlockJSON is the response to POST /register_producer.
 type allocatedBlockJSON struct {
 	producerBlockJSON
-	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // registerProducer allocates the next block of producer ids to a broker.

@@ -67,7 +67,7 @@ func (s *Server) statusRoutes() []route {
 		method:          "GET",
 		pattern:         "/v1/health",
 		summary:         "Check the health of the cluster",
-		description:     "The status is 200 for every verdict, even during quorum loss.",
+		description:     "The HTTP status is 200 even if the cluster is unhealthy or has lost its quorum.",
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getHealth),
 		responses:       jsonOf[Health](),

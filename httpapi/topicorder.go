@@ -38,7 +38,7 @@ func parseTopicOrder(r *http.Request) (topicOrder, *problem) {
 
 	order := query.Get("sort")
 	if !slices.Contains(topicOrders, order) {
-		return "", badRequest("%s is not an order; use one of %s.", quoted(order), strings.Join(topicOrders, ", "))
+		return "", badRequest("%s is not a valid sort order; use one of %s.", quoted(order), strings.Join(topicOrders, ", "))
 	}
 	return topicOrder(order), nil
 }

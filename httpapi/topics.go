@@ -195,7 +195,7 @@ type createdTopicJSON struct {
 	TopicID           records.UUID `json:"topicId"`
 	NumPartitions     int32        `json:"numPartitions" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
 	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
-	Offset            int64        `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset            int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // createTopic creates one topic, with the same request that a client of Kafka would send.
@@ -253,7 +253,7 @@ func (createPartitionBody) refine(s *schema) { s.needOneOf("topicName", "topicId
 type createdPartitionJSON struct {
 	TopicID     records.UUID `json:"topicId"`
 	PartitionID int32        `json:"partitionId"`
-	Offset      int64        `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset      int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // createPartition adds the next partition to a topic.

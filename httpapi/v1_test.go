@@ -236,7 +236,7 @@ func TestConfigValuesBecomeKafkasTexts(t *testing.T) {
 func TestInvalidPatchIsExplained(t *testing.T) {
 	for body, message := range map[string]string{
 		``:                          "send a JSON object with numPartitions, configs",
-		`{}`:                        "asks for no change",
+		`{}`:                        "no change",
 		`numPartitions=3`:           "not valid JSON; send a JSON object with numPartitions",
 		`{"partitions":3}`:          "accepts numPartitions, configs",
 		`{"configs":["a=1"]}`:       "configs must be an object",

@@ -273,7 +273,7 @@ func (createACLBody) refine(s *schema) { aclBindingJSON{}.refine(s) }
 // createdACLJSON is the response to POST /v1/acls.
 type createdACLJSON struct {
 	aclBindingJSON
-	Offset   int64    `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset   int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Warnings []string `json:"warnings,omitempty" doc:"Why the ACL never applies, although it is stored. Missing if no reason is known."`
 }
 
@@ -333,7 +333,7 @@ func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON
 // deletedACLsJSON is the response to DELETE /v1/acls.
 type deletedACLsJSON struct {
 	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset  int64            `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset  int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Deleted []aclBindingJSON `json:"deleted" doc:"All ACLs that were deleted. Each is a valid body to create it again."`
 }
 

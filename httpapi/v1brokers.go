@@ -224,7 +224,7 @@ type brokerDetailJSON struct {
 	brokerSummaryJSON
 	Offset          int64          `json:"offset" doc:"The response shows the metadata up to this offset."`
 	BrokerEpoch     int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
-	IncarnationID   records.UUID   `json:"incarnationId" doc:"The id of the broker's process, which is new after each start. A broker without a process has AAAAAAAAAAAAAAAAAAAAAA."`
+	IncarnationID   records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the broker. A dummy broker has AAAAAAAAAAAAAAAAAAAAAA."`
 	Features        []featureRange `json:"features" doc:"The feature levels that the broker supports."`
 	LogDirs         []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
 	CordonedLogDirs []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
@@ -257,7 +257,7 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 type retiredBrokerJSON struct {
 	BrokerID    int32 `json:"brokerId"`
 	NumReplicas int   `json:"numReplicas" doc:"The replicas that stay assigned to its id, in topics that the caller may describe."`
-	Offset      int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset      int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // brokerRetirer is the part of the controller that DELETE needs. It is not in Controller, because

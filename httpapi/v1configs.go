@@ -55,7 +55,7 @@ type configResource struct {
 
 // routes returns the three routes below a path. owner says in words whose configs they are.
 func (c configResource) routes(path, owner string, inPath ...param) []route {
-	const changeRule = "A change that only a broker can check, such as one of a key store, is refused. " +
+	const changeRule = "A change that only a broker can validate, such as a new key store, is refused. " +
 		"It needs the permission AlterConfigs on the cluster."
 	name := param{name: "name", description: "The config, such as log.retention.ms.", schema: nonEmptyStringSchema()}
 	return []route{{
@@ -86,7 +86,7 @@ func (c configResource) routes(path, owner string, inPath ...param) []route {
 
 // dynamicConfigsJSON is the response to a GET.
 type dynamicConfigsJSON struct {
-	Configs map[string]string `json:"configs" doc:"The stored configs by name. A secret or unknown one has the value redacted."`
+	Configs map[string]string `json:"configs" doc:"The stored configs by name. Sensitive and unknown configs have the value redacted."`
 	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
@@ -128,10 +128,10 @@ func (patchConfigsBody) refine(s *schema) { s.need("configs") }
 // changedConfigsJSON is the response to a PATCH.
 type changedConfigsJSON struct {
 	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset  int64             `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset  int64             `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"All stored configs after the change, with secrets redacted. Null if the caller lacks DescribeConfigs."`
 
-	Warnings []string `json:"warnings,omitempty" doc:"Why configs that were set never apply, although they are stored. Missing if no reason is known."`
+	Warnings []string `json:"warnings,omitempty" doc:"Why some of the saved configs have no effect. Missing if no reason is known."`
 }
 
 // patch sets and removes configs, all or nothing.
@@ -145,7 +145,7 @@ func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedC
 		return changedConfigsJSON{}, p
 	}
 	if values == nil {
-		return changedConfigsJSON{}, badRequest("The body asks for no change; send configs.")
+		return changedConfigsJSON{}, badRequest("The body requests no change; add the field configs.")
 	}
 	if p := checkNoPlaceholder(values); p != nil {
 		return changedConfigsJSON{}, p
@@ -190,7 +190,7 @@ func checkNoPlaceholder(values map[string]*string) *problem {
 // deletedConfigJSON is the response to a DELETE.
 type deletedConfigJSON struct {
 	Deleted map[string]string `json:"deleted" nullable:"true" doc:"The config with the value that it had when the request arrived, redacted if secret. Empty if it was not set, and null if the caller lacks DescribeConfigs."`
-	Offset  int64             `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset  int64             `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // delete removes one config.

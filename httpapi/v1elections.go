@@ -42,9 +42,9 @@ func (s *Server) electionRoutes() []route {
 type electBody struct {
 	Topic      *string `json:"topic,omitempty" doc:"The topic whose leaders to elect. The default is all topics."`
 	Partition  *int32  `json:"partition,omitempty" doc:"One partition of that topic. The default is all its partitions."`
-	Unclean    *bool   `json:"unclean,omitempty" doc:"Let any running replica lead a partition without a leader. That can lose records."`
+	Unclean    *bool   `json:"unclean,omitempty" doc:"Run unclean elections for offline partitions. They can lose records."`
 	AcceptLoss *bool   `json:"acceptLoss,omitempty" doc:"Unless this is true, unclean elections are only a dry run."`
-	Broker     *int32  `json:"broker,omitempty" doc:"The winner of unclean elections. The default has the best log, by epoch and length."`
+	Broker     *int32  `json:"broker,omitempty" doc:"The broker to elect in unclean elections. The default is the replica with the highest epoch, and then the longest log."`
 }
 
 // isPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept
@@ -57,10 +57,10 @@ type electionsJSON struct {
 	Elected    int            `json:"elected" doc:"The number of partitions that got a new leader."`
 	Failed     int            `json:"failed" doc:"The number of partitions that needed an election but got no new leader."`
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
-	Waiting    int            `json:"waiting" doc:"The failed elections whose preferred leader may soon have all records."`
+	Waiting    int            `json:"waiting" doc:"The number of failed elections that can be retried once the preferred leader has caught up."`
 	WaitMillis int64          `json:"waitMillis" doc:"How many milliseconds to wait before retrying the waiting elections."`
 
-	Offset int64 `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // electionJSON is the outcome for one partition.
@@ -111,8 +111,8 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 
 	unclean := isTrue(body.Unclean)
 	if body.Broker != nil && !unclean {
-		return electionsJSON{}, badRequest("Only an unclean election takes a broker; " +
-			"to move leaders off one, use `yakt demote`.")
+		return electionsJSON{}, badRequest("A broker can be chosen only for an unclean election; to move leadership off a broker, " +
+			"use `yakt demote`.")
 	}
 
 	run := electionRun{

@@ -26,8 +26,9 @@ func (s *Server) goalRoutes() []route {
 		pattern: "/v1/goals",
 		summary: "Show the balancer's goals and their progress",
 		description: "Only the active controller knows the progress, so any other node asks it. Without an active controller, " +
-			"the status is 503. `state` is `reached` when no moves or throttles remain. A finished rebalance or replication " +
-			"factor change disappears from `goals`, like an undone goal; the events tell them apart.",
+			"the status is 503. `state` is `reached` when no moves or throttles remain. " +
+			"A finished rebalance or replication factor change disappears from `goals`, as does an undone goal; " +
+			"the event history shows which happened.",
 		parameters: []param{{
 			name:        "brokers",
 			description: "If false, the response leaves out the brokers' load, which avoids a scan of all partitions. Use it for polling.",
@@ -135,7 +136,7 @@ type goalsBody struct {
 	Add          goalList `json:"add,omitempty" doc:"Goals to add to the stored goals."`
 	Undo         goalList `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
 	Rate         *int64   `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
-	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"The percentage of a log directory that moves may fill."`
+	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"Moves may not raise the usage of a log directory above this percentage."`
 	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that reject acks=all writes during their move."`
 	Partial      *bool    `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
 	Pause        *bool    `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
@@ -220,7 +221,7 @@ func (*goalList) schema() schema {
 	goal := schema{
 		Type: jsonTypes{"object"},
 		Properties: map[string]schema{
-			"kind":     kind.described("The command that sets such a goal."),
+			"kind":     kind.described("The type of the goal, named after the command that sets it."),
 			"broker":   brokerIDSchema().described("For drain and demote: the broker."),
 			"topic":    topicNameSchema().described("For replicas: the topic."),
 			"replicas": integerIn(1, math.MaxInt16).described("For replicas: the new replication factor."),

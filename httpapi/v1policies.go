@@ -33,11 +33,12 @@ func (s *Server) policyRoutes() []route {
 		description: "It needs Alter and AlterConfigs on the cluster. It changes all or nothing, and is safe to repeat.",
 		change:      changeBy(s.changePolicies),
 	}, {
-		method:      "POST",
-		pattern:     "/v1/policies/try",
-		summary:     "Show what the policies would do, and change nothing",
-		description: "It needs Alter and AlterConfigs on the cluster. A policy for moves that is off counts as on.",
-		change:      changeOrPreviewBy(s.tryPolicies),
+		method:  "POST",
+		pattern: "/v1/policies/try",
+		summary: "Show what the policies would do, and change nothing",
+		description: "It needs Alter and AlterConfigs on the cluster. The preview treats automatic repair and disk balancing as " +
+			"enabled, even if they are off.",
+		change: changeOrPreviewBy(s.tryPolicies),
 	}}
 }
 
@@ -191,7 +192,7 @@ func (v viewer) policyNotes(body policiesBody, before query.Policies) []string {
 
 // trialBody is the body of POST /v1/policies/try.
 type trialBody struct {
-	Set  configValues `json:"set,omitempty" doc:"Other values to try, by policy name."`
+	Set  configValues `json:"set,omitempty" doc:"Values to preview instead of the stored ones, by policy name."`
 	Dead idList       `json:"dead,omitempty" doc:"Brokers to treat as dead in the preview."`
 }
 

@@ -240,9 +240,9 @@ func (patchQuotasBody) refine(s *schema) { s.need("quotas") }
 type changedQuotasJSON struct {
 	entityJSON
 	Quotas map[string]float64 `json:"quotas" nullable:"true" doc:"All quotas of the entity after the change. Null if the caller lacks DescribeConfigs."`
-	Offset int64              `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset int64              `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 
-	Warnings []string `json:"warnings,omitempty" doc:"Why the quotas that were set never apply, although they are stored. Missing if no reason is known."`
+	Warnings []string `json:"warnings,omitempty" doc:"Why the saved quotas have no effect. Missing if no reason is known."`
 }
 
 // patchQuotas sets and removes quotas of one entity, all or nothing.
@@ -252,7 +252,7 @@ func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuo
 		return changedQuotasJSON{}, p
 	}
 	if body.Quotas == nil {
-		return changedQuotasJSON{}, badRequest("The body asks for no change; send quotas.")
+		return changedQuotasJSON{}, badRequest("The body requests no change; add the field quotas.")
 	}
 	if err := s.alterQuotas(r, entity, body.Quotas); err != nil {
 		return changedQuotasJSON{}, err
@@ -277,7 +277,7 @@ func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuo
 type deletedQuotasJSON struct {
 	entityJSON
 	Deleted map[string]float64 `json:"deleted" nullable:"true" doc:"The quotas that the entity had when the request arrived. Null if the caller lacks DescribeConfigs."`
-	Offset  int64              `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset  int64              `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // deleteQuotas removes all quotas of one entity. Kafka's request can only remove quotas by their keys.

@@ -298,7 +298,7 @@ func (patchTopicBody) refine(s *schema) { s.needOneOf("numPartitions", "configs"
 type changedTopicJSON struct {
 	Name    string       `json:"name"`
 	TopicID records.UUID `json:"topicId"`
-	Offset  int64        `json:"offset" doc:"A read with at least this offset includes the change."`
+	Offset  int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
 // topicChanger is the part of the controller that PATCH needs. It is not in Controller, because
@@ -316,7 +316,7 @@ func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopic
 		return changedTopicJSON{}, p
 	}
 	if values == nil && body.NumPartitions == nil {
-		return changedTopicJSON{}, badRequest("The body asks for no change; send numPartitions, configs or both.")
+		return changedTopicJSON{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
 	}
 	changer, ok := s.config.Controller.(topicChanger)
 	if !ok {

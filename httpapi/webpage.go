@@ -26,7 +26,7 @@ func (s *Server) pageRoutes() []route {
 		method:     "GET",
 		pattern:    pageFolder + "{file}",
 		summary:    "Read a script or the style sheet of the web page",
-		parameters: []param{{name: "file", description: "The names may change in any release.", schema: stringSchema()}},
+		parameters: []param{{name: "file", description: "The file names may change in any release.", schema: stringSchema()}},
 		serve:      servePage,
 		responses:  textOf("text/javascript", "text/css"),
 	}}

@@ -60,7 +60,7 @@ func TestMistakesChangeNoConfig(t *testing.T) {
 		{"DELETE", clusterConfigs + "/", "", 405, "accepts GET, PATCH"},
 		{"DELETE", brokerConfigs + "/", "", 405, "accepts GET, PATCH"},
 
-		{"PATCH", brokerConfigs, `{}`, 400, "asks for no change"},
+		{"PATCH", brokerConfigs, `{}`, 400, "no change"},
 		{"PATCH", brokerConfigs, `{"configs":{"max.connections":1000,"log.dirs":"/x"}}`, 400, "cannot change at run time"},
 		{"PATCH", brokerConfigs, `{"configs":{"log.retention.ms":"soon"}}`, 400, "INVALID_CONFIG"},
 		{"PATCH", brokerConfigs, `{"configs":{"num.io.threads":1000}}`, 400, "Only a broker can check"},

@@ -107,7 +107,7 @@ func TestQuotasChangeTogetherOrNotAtAll(t *testing.T) {
 	before := y.MustMetadata(t).Offset
 
 	for body, message := range map[string]string{
-		`{}`: "asks for no change",
+		`{}`: "no change",
 		`{"quotas":{"consumer_byte_rate":1,"producer_bytes":1}}`:        "has no quota",
 		`{"quotas":{"request_percentage":null,"producer_byte_rate":0}}`: "greater than 0",
 		`{"quotas":{"producer_byte_rate":1.5}}`:                         "whole number",

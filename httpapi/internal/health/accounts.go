@@ -84,9 +84,9 @@ var controllerMeanings = map[query.Condition]meaning{
 	cutOff:         {"has no working connections to a majority of the voters", RepairCalls},
 	emptyDirectory: {"has an empty data directory", AskReadiness},
 	otherDirectory: {"is running on a different data directory", ReplaceDirectory},
-	outdatedLog:    {"has an outdated log that is missing the current members", ListMembers},
+	outdatedLog:    {"has an old metadata log that predates the current voters", ListMembers},
 
-	unknownToShadow: {"is not confirmed healthy or down", noAction},
+	unknownToShadow: {"is in an unknown state", noAction},
 }
 
 // classifyBrokers decides for each registered broker whether it serves, and stores the results in the cluster.

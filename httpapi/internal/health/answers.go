@@ -111,12 +111,12 @@ type Report struct {
 // Check is what one check has found, with its remedy.
 type Check struct {
 	Code     string   `json:"code" doc:"The check's stable code, such as PARTITIONS_OFFLINE."`
-	Severity Severity `json:"severity" enum:"note,warning,failure" doc:"A failure means that some requests fail, a warning that someone should act, and a note neither."`
+	Severity Severity `json:"severity" enum:"note,warning,failure" doc:"With failure, some requests fail. With warning, someone should act. A note is only information."`
 	Summary  string   `json:"summary" doc:"What the check found."`
 	Objects  []Object `json:"objects" doc:"The first 100 affected objects."`
 	Total    int      `json:"total" doc:"The number of affected objects, including unlisted ones."`
 	Remedy   string   `json:"remedy" doc:"The steps as text. Empty if there is nothing to do."`
-	Steps    []Step   `json:"steps" doc:"The steps of the remedy, for scripts. All are required."`
+	Steps    []Step   `json:"steps" doc:"The steps of the remedy, for scripts. Each step must be carried out."`
 }
 
 // Step is a part of a remedy. All steps of a remedy are necessary.
@@ -139,7 +139,7 @@ const (
 // Account is all that is known about whether a node serves.
 type Account struct {
 	State  Service         `json:"state" enum:"serves,does-not-serve,unknown" doc:"Whether the node is healthy (serves), unhealthy (does-not-serve) or unknown, based on recent evidence."`
-	Reason query.Condition `json:"reason" doc:"A stable code for the reason, such as fenced. A healthy node has serving."`
+	Reason query.Condition `json:"reason" doc:"A stable code for the reason, such as fenced. The code of a healthy node is serving."`
 	Detail string          `json:"detail" doc:"The reason as text."`
 }
 
@@ -152,7 +152,7 @@ type Broker struct {
 // Object is something that a check has found.
 type Object struct {
 	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal,topic,feature,setting,acl,quota" doc:"The kind of object."`
-	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature, a setting, an ACL or the entity of a quota."`
+	Name   string `json:"name" doc:"The affected object: a node id, TOPIC-PARTITION, HOST:PORT, a time, a goal, a topic, a feature, a setting, an ACL or the entity of a quota."`
 	Detail string `json:"detail" doc:"What the check found about the object."`
 }
 
@@ -163,7 +163,7 @@ type Controller struct {
 	Role      string `json:"role" enum:"leader,voter,observer" doc:"An observer replicates the log, but does not vote yet."`
 	Version   string `json:"version" doc:"The controller's release and commit. Empty if not reported."`
 	Lag       int64  `json:"lag" doc:"The controller's lag in records, or -1 if unknown."`
-	Reachable bool   `json:"reachable" doc:"If true, the controller has just answered."`
+	Reachable bool   `json:"reachable" doc:"If true, the controller has responded to this health check."`
 	CaughtUp  bool   `json:"caughtUp" doc:"If true, the controller had the whole log within the last few seconds."`
 	Account
 }
@@ -210,7 +210,7 @@ type Partition struct {
 	Severity  Severity `json:"severity" enum:"ok,warning,failure" doc:"A failure means that some requests for the partition fail, and a warning that someone should act."`
 	Reason    string   `json:"reason" doc:"Why the partition is in this state."`
 	Remedy    string   `json:"remedy" doc:"The steps as text. Empty if there is nothing to do."`
-	Steps     []Step   `json:"steps" doc:"The steps of the remedy, for scripts. All are required."`
+	Steps     []Step   `json:"steps" doc:"The steps of the remedy, for scripts. Each step must be carried out."`
 
 	Leader   int32   `json:"leader" doc:"The leader's broker id, or -1 if there is none."`
 	Replicas []int32 `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
@@ -218,7 +218,7 @@ type Partition struct {
 	ELR      []int32 `json:"eligibleLeaderReplicas" doc:"The replicas that have left the ISR, but still have all records that were acknowledged with acks=all."`
 	MinISR   int     `json:"minIsr,omitzero" doc:"The effective min.insync.replicas. Missing if unknown, or if the caller may not describe configs."`
 
-	WaitsFor        []int32 `json:"waitsFor" doc:"The brokers that must return or catch up. For an offline partition, one is enough if it shut down cleanly."`
+	WaitsFor        []int32 `json:"waitsFor" doc:"The brokers that must return or catch up before the partition is healthy. For an offline partition, one is enough if it shut down cleanly."`
 	UncleanElection string  `json:"uncleanElection,omitzero" doc:"What an unclean election would risk. Only for offline partitions."`
 	LastChange      *Change `json:"lastChange,omitzero" doc:"The change that caused the state. Only in /v1/why, and only if the history reaches back that far."`
 }
@@ -238,7 +238,7 @@ type Why struct {
 	Topic   string   `json:"topic"`
 	Source
 	Partitions    []Partition `json:"partitions" doc:"The requested partition. For a whole topic, the worst 100 partitions that are not ok."`
-	Total         int         `json:"total" doc:"The number of such partitions, including unlisted ones."`
+	Total         int         `json:"total" doc:"The number of matching partitions, including unlisted ones."`
 	HistoryBegins time.Time   `json:"historyBegins,omitzero" doc:"The start of the event history. Set only if a partition's last change is older."`
 }
 
@@ -259,7 +259,7 @@ type Stop struct {
 	Brokers     []int32 `json:"brokers" doc:"The requested ids that are brokers."`
 	Controllers []int32 `json:"controllers" doc:"The requested ids that are controllers."`
 	Source
-	Checks []Check `json:"checks" doc:"The reasons against the stop. A failure means no, and a warning means unknown."`
+	Checks []Check `json:"checks" doc:"The reasons against the stop. Any failure makes the answer no, and any warning makes it unknown."`
 }
 
 // NodeStop is the answer for the stop of one node, in short. Controllers send it as JSON.

@@ -87,7 +87,7 @@ var unfencedBrokerChecks = []struct {
 		conditions: []query.Condition{query.Stopping},
 		singular:   "is shutting down",
 		plural:     "are shutting down",
-		hint:       "Let the shutdown finish first. It waits until all other brokers have current metadata.",
+		hint:       "Let the shutdown finish first. A controlled shutdown waits until all other brokers have fetched the new leaders.",
 	},
 	{
 		code:       "BROKER_UNKNOWN",

@@ -68,7 +68,8 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		case !m.CaughtUp && m.Lag > 0:
 			found.addNode(kindController, m.ID, "it is "+counted(int(m.Lag), "record")+" behind")
 		case !m.CaughtUp:
-			found.addNode(kindController, m.ID, "it is running, but the active controller has not confirmed its log position")
+			found.addNode(kindController, m.ID, "it is running, but the active controller does not know how far it has replicated "+
+				"the log")
 		}
 	}
 
@@ -154,7 +155,7 @@ func (c *cluster) checkDiskLow(checks *checkList) {
 // describeFreeSpace says how much room a controller has whose disk is full, or nearly so.
 func describeFreeSpace(node *Node) string {
 	if node.FreeBytes == nil {
-		return "only the reserved space is left"
+		return "only YAKt's emergency reserve is left"
 	}
 	return fmt.Sprintf("%d MiB are free", *node.FreeBytes/mebibyte)
 }
@@ -171,7 +172,7 @@ func (c *cluster) checkOldControllers(checks *checkList) {
 	// Several nodes may have found the same old controller.
 	var found finding
 	for _, address := range slices.Compact(addresses) {
-		found.add("address", address, "an Apache controller is listening here")
+		found.add("address", address, "an Apache Kafka controller is still listening at this address")
 	}
 
 	summary := counted(found.total, "old Apache controller") + plural(found.total, " is", " are") + " still running alongside YAKt."

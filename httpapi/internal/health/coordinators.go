@@ -46,7 +46,7 @@ func (c *cluster) checkCoordinatorTopics(checks *checkList) {
 		users = append(users, internalTopics[name].users)
 	}
 
-	summary := fmt.Sprintf("Partitions were added to %s, so %s lose their stored state when the brokers restart.",
+	summary := fmt.Sprintf("Partitions were added to %s, so %s lose their committed offsets or other state when the brokers restart.",
 		joined(names, "and"), joined(users, "and"))
 	checks.add("INTERNAL_TOPIC_EXPANDED", Warning, found, summary, newRemedy(SaveOffsets, noNode))
 }

@@ -33,7 +33,7 @@ func (c *cluster) checkCredentialRefused(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("connects", "connect") + " to other controllers with a credential that the same configuration " +
+	summary := found.subjectWith("connects", "connect") + " to other controllers with a credential that the node's own listener " +
 		"would reject."
 	checks.add("CREDENTIAL_REFUSED", severity, found, summary, found.remedyForAll(FixCredential))
 }
@@ -48,7 +48,8 @@ func (c *cluster) checkCertificateNotLoaded(checks *checkList, concerns func(con
 		}
 	}
 
-	summary := found.subjectWith("has", "have") + " rejected a changed key store or trust store. A restart would load it."
+	summary := found.subjectWith("has", "have") + " rejected a changed key store or trust store. Correct it before a restart, " +
+		"which would load the rejected file."
 	checks.add("CERTIFICATE_NOT_LOADED", Warning, found, summary, found.remedyForAll(FixCredential))
 }
 

@@ -41,7 +41,8 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 	if query.GoalsContinued(c.img) {
 		severity = Warning
 		// The balancer's own reason would repeat the step.
-		hint = "The goals were set before a restore, recovery or migration, and stay paused until you run `yakt goals --resume`."
+		hint = "The balancer's goals, such as drains and rebalances, were set before a restore, recovery or migration. " +
+			"They stay paused until you run `yakt goals --resume`."
 	}
 
 	summary := "The balancer is paused: " + nameGoals(progress.Goals) + "."
@@ -52,11 +53,11 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 // checkGoalsReached reports on a balancer that has nothing left to do. It notes the goals that stay in force, such as
 // a drain.
 func checkGoalsReached(checks *checkList, progress *query.Progress) {
-	summary := "The balancer has reached these goals, which remain in effect: " + nameGoals(progress.Goals) + "."
+	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
 	if areAllAutomatic(progress.Goals) {
-		fix = remedy{}.withHint("A policy's drain ends automatically if the broker returns. " +
-			"If the broker will not return, run `yakt unregister ID`.")
+		fix = remedy{}.withHint("An automatic drain (repair.after) ends if the broker returns. If the broker will not return, " +
+			"run `yakt unregister ID`.")
 	}
 	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
@@ -112,7 +113,7 @@ func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
 	summary = strings.TrimSpace(summary + " " + progress.Reason)
 	fix := newRemedy(Unblock, noNode)
 	if areAllAutomatic(progress.Goals) {
-		fix = remedy{}.withHint("Fix the cause, and the policy resumes automatically.")
+		fix = remedy{}.withHint("Fix the cause, and the automatic repair or disk balancing resumes.")
 	}
 	checks.add("GOALS_BLOCKED", Warning, found, summary, fix)
 }
@@ -169,7 +170,7 @@ func (c *cluster) isBalancerMove(p *partition) bool {
 // cancelHint says how to give up the reassignment of a partition.
 func (c *cluster) cancelHint(p *partition) string {
 	if c.isBalancerMove(p) {
-		return "The balancer started this move, and replaces a target broker that stays down; see `yakt goals`."
+		return "The balancer started this reassignment, and chooses another target if the target broker stays down; see `yakt goals`."
 	}
 	return "To cancel the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 }

@@ -76,7 +76,7 @@ func (c *cluster) checkUnplacedTopics(checks *checkList) {
 
 // describe says who was refused, when and why.
 func (r RefusedTopic) describe() string {
-	return fmt.Sprintf("broker %d was last refused at %s with %s", r.Broker, timeText(r.Time), r.Reason)
+	return fmt.Sprintf("broker %d last tried to create it at %s, and got %s", r.Broker, timeText(r.Time), r.Reason)
 }
 
 // stillRefused returns the latest refusal of each listed topic that is still missing. A refusal no longer counts

@@ -48,7 +48,7 @@ func (f reportedFailure) describe() string {
 
 // describeAsSuspicion is describe for a failure that need not be that of the broker beside which it stands.
 func (f reportedFailure) describeAsSuspicion() string {
-	return "it may be this broker, or another process on its host: " + f.describe()
+	return "the failing client is this broker, or another process on its host: " + f.describe()
 }
 
 // classifyLogins finds the brokers to which the failed logins belong. It needs the results of classifyBrokers.
@@ -261,8 +261,10 @@ func (c *cluster) checkOutdatedLogins(checks *checkList) {
 		}
 	}
 
-	summary := found.subjectWith("is", "are") + " connected with an outdated credential, and may be unable to log in again."
-	fix := found.remedyForAll(FixLogin).withHint("Until then, a controller failover may fence the broker.")
+	summary := found.subjectWith("is", "are") + " connected with a credential that has since changed or expired, " +
+		"and may be unable to log in again."
+	fix := found.remedyForAll(FixLogin).withHint("After a controller failover, the broker must authenticate again, " +
+		"and is fenced if that fails.")
 	checks.add("BROKER_LOGIN_OUTDATED", severity, found, summary, fix)
 }
 
@@ -301,7 +303,8 @@ func (c *cluster) checkStopNeedsLogin(checks *checkList, controllers, brokers []
 
 	summary := found.subjectWith("may", "may") + " be unable to log in again."
 	fix := found.remedyForAll(FixLogin)
-	fix.hint = "Once you have corrected a broker's files, check its restart with `yakt can-stop ID --credentials-fixed`."
+	fix.hint = "After you have corrected a broker's JAAS config or key store, " +
+		"check that a restart is safe with `yakt can-stop ID --credentials-fixed`."
 	checks.add("STOP_NEEDS_LOGIN", Warning, found, summary, fix)
 }
 

@@ -93,7 +93,8 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 		summary += " No broker is registered, so the controllers may have started on empty directories."
 		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on the old volumes. " +
 			`If not, see "Rebuild the quorum from a broker" in docs/recovery.md. ` +
-			"If this is meant to be a new cluster, point the listed brokers to their own controllers."
+			"If this is meant to be a new cluster, the listed brokers belong to another one; " +
+			"correct their controller.quorum.bootstrap.servers."
 	}
 	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, fix)
 }

@@ -18,8 +18,8 @@ func (c *cluster) checkMinISRNotApplied(checks *checkList) {
 		found.addNode(kindBroker, id, c.describeLowMinISR(id))
 	}
 
-	summary := found.subjectWith("applies", "apply") + " a lower min.insync.replicas than the cluster stores, " +
-		"so records written with acks=all can be lost."
+	summary := found.subjectWith("applies", "apply") + " a lower min.insync.replicas than the dynamic cluster default. " +
+		"Elections rely on that default, so records written with acks=all can be lost."
 	checks.add("MIN_ISR_NOT_APPLIED", Warning, found, summary, found.remedyForAll(ApplyMinISR))
 }
 
@@ -32,8 +32,8 @@ func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 		}
 	}
 
-	summary := "The controller cannot fetch the configs of " + counted(found.total, "broker") + ", so it is unknown whether " +
-		"the stored min.insync.replicas is in effect."
+	summary := "The controller cannot fetch the configs of " + counted(found.total, "broker") + ", " +
+		"so it is unknown whether the dynamic cluster default of min.insync.replicas is in effect."
 	checks.add("BROKER_CONFIGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }
 
@@ -55,8 +55,8 @@ func (c *cluster) checkStopNeedsMinISR(checks *checkList, stopping []int32) {
 		}
 	}
 
-	summary := "Some partitions would have no spare in-sync replica on brokers that apply a lower min.insync.replicas " +
-		"than the cluster stores."
+	summary := "After this stop, one more failure could let a broker acknowledge writes with too few replicas, " +
+		"because it applies a lower min.insync.replicas than the dynamic cluster default."
 	checks.add("STOP_NEEDS_MIN_ISR", Warning, found, summary, found.remedyForAll(ApplyMinISR))
 }
 
@@ -98,5 +98,5 @@ func (c *cluster) describeLowMinISR(broker int32) string {
 	if minISR.Applied == 0 {
 		return valuesHidden
 	}
-	return c.ifValuesVisible(fmt.Sprintf("it applies %d, but the cluster stores %d", minISR.Applied, minISR.Stored))
+	return c.ifValuesVisible(fmt.Sprintf("it applies %d, but the dynamic cluster default is %d", minISR.Applied, minISR.Stored))
 }

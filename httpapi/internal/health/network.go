@@ -27,10 +27,10 @@ func (c *cluster) checkNotAdmitted(checks *checkList) {
 	summary := found.subjectWith("has", "have") + " a new address that the quorum has not accepted."
 	if slices.Contains(found.ids, c.facts.NodeID) {
 		severity = Failure
-		summary += " The other checks describe the controllers at the old addresses."
+		summary += " The rest of this report describes the controllers at the old addresses."
 	}
 	fix := found.remedyForAll(ListAddresses)
-	fix.hint = "If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."
+	fix.hint = "If only this node has moved, run `yakt status` against another controller, and follow its remedy for CONTROLLER_MOVED."
 	checks.add("CONTROLLER_NOT_ADMITTED", severity, found, summary, fix)
 }
 
@@ -59,8 +59,8 @@ func (c *cluster) checkMoved(checks *checkList) {
 			}
 		}
 	}
-	fix.hint = admitHint(admitCommands) + "If it is a clone, stop it instead. After a move, give the brokers the new address, " +
-		"or run `yakt signpost` at the old one."
+	fix.hint = admitHint(admitCommands) + "If it runs on a cloned disk, stop it instead. After a move, " +
+		"give the brokers the new address, or redirect them by running `yakt signpost` at the old address."
 
 	checks.add("CONTROLLER_MOVED", Warning, found, describeMoves(moves), fix)
 }
@@ -88,7 +88,7 @@ func admitHint(commands []string) string {
 		return fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ", distinct[0])
 	}
 	list := strings.Join(distinct, "`, `")
-	return fmt.Sprintf("For each node that has moved, run its command, which needs no restart: `%s`. ", list)
+	return fmt.Sprintf("Run the matching command for each node that has moved; no restart is needed: `%s`. ", list)
 }
 
 // checkCopies notes the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.

@@ -17,7 +17,7 @@ type Overview struct {
 	DownControllers []int32   `json:"downControllers,omitempty" doc:"The voters that are unreachable."`
 	DownBrokers     []int32   `json:"downBrokers,omitempty" doc:"The brokers that are fenced, silent or crashed."`
 	DownRacks       []string  `json:"downRacks,omitempty" doc:"The racks with several brokers, all of which are down."`
-	NeededBrokers   []int32   `json:"neededBrokers,omitempty" doc:"The brokers to bring back to restore writes to the partitions that are waiting for brokers."`
+	NeededBrokers   []int32   `json:"neededBrokers,omitempty" doc:"The brokers to start so that the affected partitions accept writes again."`
 	Sections        []Section `json:"sections" doc:"All checks, in reading order."`
 }
 

@@ -52,7 +52,7 @@ func checkDisksFilling(checks *checkList, watch *query.Watch) {
 	summary := fmt.Sprintf("%s a disk that is at least %d %% full.", found.subjectWith("has", "have"), watch.Threshold)
 	fix := found.remedyForAll(MakeRoom)
 	if slices.ContainsFunc(watch.Intents, isPendingRelief) {
-		fix.hint = "The brokers listed under RELIEF_PENDING should free up space automatically."
+		fix.hint = "Disk balancing is already waiting for space to be freed on the brokers listed under RELIEF_PENDING."
 	}
 	checks.add("BROKER_DISK_FILLING", Warning, found, summary, fix)
 }
@@ -81,10 +81,10 @@ func checkDisksUnchecked(checks *checkList, watch *query.Watch) {
 func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
 	var found finding
 	for _, id := range watch.Outdated {
-		found.addNode(kindController, id, "as the active controller, it would delete protected topics and ignore limits")
+		found.addNode(kindController, id, "if it becomes active, it will not enforce deletion protection or the policies' limits")
 	}
 	for _, id := range watch.WithoutExemptions {
-		found.addNode(kindController, id, "it does not support exemptions, so as the active controller it would pause all automatic moves")
+		found.addNode(kindController, id, "it does not support exempt topics, so all automatic moves pause if it becomes active")
 	}
 
 	summary := found.subjectWith("runs", "run") + " a release that does not support all stored policies."
@@ -104,7 +104,7 @@ func checkRepairPending(checks *checkList, watch *query.Watch) {
 		}
 	}
 
-	summary := "The policy repair.after will drain " + nameAll(kindBroker, found.ids) + " unless it returns."
+	summary := "Automatic repair (repair.after) will move all replicas off " + nameAll(kindBroker, found.ids) + " unless it returns."
 	checks.add("REPAIR_PENDING", Note, found, summary, newRemedy(HoldPolicies, noNode))
 }
 
@@ -141,7 +141,7 @@ func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
 		}
 	}
 
-	summary := "A policy needs to move replicas off " + nameAll(kindBroker, found.ids) + ", but is blocked."
+	summary := "Automatic repair or disk balancing needs to move replicas off " + nameAll(kindBroker, found.ids) + ", but is blocked."
 	checks.add("POLICY_HELD_BACK", Warning, found, summary, fix)
 }
 

@@ -73,7 +73,7 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	switch {
 	case c.countVoters(Member.hasLostFiles) > 0:
 		// This comes before a recovery, which begins with a stop of all controllers.
-		reason = "The voters that still have their files have not elected a leader"
+		reason = "The voters with intact data directories have not elected a leader"
 		fix = remedy{}
 		for _, m := range c.facts.Members {
 			if m.hasLostFiles() || !m.Reachable {
@@ -81,9 +81,9 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 			}
 		}
 	case c.needsRecovery():
-		reason = "Too many voters are quarantined to elect a leader"
+		reason = "Too many voters are quarantined for the rest to elect a leader"
 		if c.countVoters(Member.lacksDirectory) > 0 {
-			reason = "Too many voters have empty or wrong data directories to elect a leader"
+			reason = "Too many voters have empty or wrong data directories for the rest to elect a leader"
 		}
 		fix = newRemedy(c.recoveryAction(), noNode)
 	case answering >= majority(voters):

@@ -57,7 +57,8 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 		nameAll(kindBroker, r.Awaited), limit, joined(clauses, "and"))
 
 	if r.ForStartup {
-		text += " A starting broker gets up to yakt.unclean.recovery.startup.timeout.ms. A manual unclean election ends the wait sooner."
+		text += " The wait for a starting broker is limited by yakt.unclean.recovery.startup.timeout.ms. " +
+			"A manual unclean election ends the wait sooner."
 	}
 	if len(r.Skipped) > 0 {
 		text += " Not all logs will be compared, because the recovery does not wait for " + nameAll(kindBroker, r.Skipped) + "."
@@ -76,7 +77,7 @@ func describeEarlyElection(p *partition, r query.Recovery) string {
 	text := "The running replica with the most complete log would lead. Acknowledged records that exist only on other replicas " +
 		"would be lost permanently. "
 	if !r.Until.IsZero() {
-		text += "The election at the end of the wait has the same risk. "
+		text += "The automatic election after the recovery's timeout has the same risk. "
 	}
 	return text + howToElectUncleanly(p)
 }
@@ -121,7 +122,7 @@ func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
 	const advice = " Copy the other replicas' log directories before you start their brokers."
 	switch unaskable := filter(p.Replicas, c.isUnaskable); {
 	case !c.img.ELREnabled():
-		return risk + " ELR is off, so it leads again without a comparison of the logs (ELR_OFF)." + advice
+		return risk + " ELR is off, so the last in-sync replica is elected without a comparison of the logs (ELR_OFF)." + advice
 	case len(p.ISR) > 0:
 		return ""
 	case c.active.RecoveryOff:
@@ -145,9 +146,9 @@ func (c *cluster) describeLogs(p *partition) string {
 func (c *cluster) explainDueElection() string {
 	report := c.active.Recoveries
 	if report != nil && report.Total > len(report.Partitions) {
-		return fmt.Sprintf("An eligible leader is running. Unclean recovery is waiting for the other replicas of %s (too many "+
-			"to list), within the limits of yakt.unclean.recovery.timeout.ms and "+
-			"yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
+		return fmt.Sprintf("An eligible leader is running. "+
+			"Unclean recovery is waiting to compare the replicas' logs of %s (too many to list). "+
+			"The wait is limited by yakt.unclean.recovery.timeout.ms and yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
 	}
 	return "An eligible leader is running, but has not been elected yet."
 }
@@ -200,7 +201,9 @@ func (c *cluster) checkELROff(checks *checkList) {
 	var found finding
 	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
 	fix := newRemedy(UpgradeFeatures, noNode)
-	fix.hint = "To enable ELR, pass the arguments `upgrade --feature eligible.leader.replicas.version=1`; see ELR_OFF in docs/health.md."
+	fix.hint = "To enable ELR, " +
+		"run `kafka-features.sh --bootstrap-server BROKER upgrade --feature eligible.leader.replicas.version=1`; " +
+		"see ELR_OFF in docs/health.md."
 	if c.hasKafka39Broker() {
 		fix.hint = "Kafka 3.9 has no ELR, so upgrade the brokers first; see docs/kafka-3.9.md."
 	}

@@ -89,13 +89,14 @@ func (c *cluster) checkDummies(checks *checkList) {
 			continue
 		}
 		replicas, _ := c.img.NumReplicas(b.ID)
-		found.addNode(kindBroker, b.ID, "it has no process, and is assigned "+counted(replicas, "replica"))
+		found.addNode(kindBroker, b.ID, "it exists only in the metadata, and is assigned "+counted(replicas, "replica"))
 	}
 	if !hasReal {
 		return
 	}
 
-	summary := found.subjectWith("is a dummy", "are dummies") + " in a cluster with real brokers. A dummy stores no messages."
+	summary := found.subjectWith("is a dummy", "are dummies") + " in a cluster with real brokers. " +
+		"A dummy broker is only a registration for tests, and stores no messages."
 	checks.add("BROKERS_MIXED", Warning, found, summary, found.remedyForAll(RemoveDummies))
 }
 
@@ -175,7 +176,7 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 		for _, endpoint := range b.EndPoints {
 			address := addressOf(endpoint)
 			if successor, taken := runningAt[normalizeAddress(address)]; taken {
-				found.addNode(kindBroker, b.ID, fmt.Sprintf("broker %d is running at its address %s", successor, address))
+				found.addNode(kindBroker, b.ID, fmt.Sprintf("broker %d now uses this broker's address, %s", successor, address))
 				break
 			}
 		}
@@ -231,7 +232,7 @@ func (c *cluster) checkFeaturesBehind(checks *checkList) {
 	summary := fmt.Sprintf("%s %s behind metadata.version %v.",
 		counted(found.total, "feature"), plural(found.total, "lags", "lag"), c.img.MetadataVersion())
 	fix := newRemedy(UpgradeFeatures, noNode)
-	fix.hint = "To raise all of them, pass the arguments `upgrade " + strings.Join(flags, " ") + "`."
+	fix.hint = "To raise all of them, run `kafka-features.sh --bootstrap-server BROKER upgrade " + strings.Join(flags, " ") + "`."
 	checks.add("FEATURES_BEHIND", Note, found, summary, fix)
 }
 

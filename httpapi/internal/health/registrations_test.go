@@ -69,7 +69,7 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 				w.replay(successor)
 				w.seen("serving", 106)
 			},
-			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "Name:105 Detail:broker 106 is running at its address",
+			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "Name:105 Detail:broker 106 ",
 		},
 		{func(w *world) { w.cordon(104, dirsOf(104)[:1]) }, OK, "", "healthy"},
 		{func(w *world) { w.cordon(104, dirsOf(104)) }, OK, "BROKERS_CORDONED", "Broker 104 is cordoned"},

@@ -108,32 +108,34 @@ var sentences = []struct {
 	{KeepBrokers, "Leave the brokers running, because one of them may have the only copy of some metadata. " +
 		"Check again once the controllers' metadata is restored."},
 	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recovery.md.`},
-	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, move their data directories " +
-		"elsewhere, and start them with empty directories and -e. Keep the old directories: " +
-		"they may have the only copy of some changes."},
-	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute if the active controller can verify its log. " +
-		"Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, and start it with " +
-		"an empty one and its peers in -e. Never delete the old directory: if topics are missing, it may have the only copy; " +
-		"see docs/recovery.md."},
-	{ListMembers, "Change the configuration of NODES as CONTROLLER_OUTDATED describes, and restart only the changed " +
-		"controllers, with the same data."},
-	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, and start the node " +
-		"with an empty one and -e. Never delete the old directory: it may have the only copy of some changes. " +
-		"To keep these changes instead of the quorum's, see docs/recovery.md."},
-	{Readmit, "If the data directory of NODES is the original, end the quarantine with `yakt quorum readmit ID/HOST:PORT`; " +
-		"upgrade the node first if it runs an older release. If the node runs on a cloned disk, stop it."},
-	{CompareLogs, "Do not stop any controller. Run `yakt backup`, and bring back the controllers that are down so that a " +
-		"majority can decide. If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
+	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, " +
+		"move their data directories elsewhere, and start them with empty directories and with -e listing the controllers to join. " +
+		"Keep the old directories: they may have the only copy of some changes."},
+	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute " +
+		"if the active controller can verify its log. " +
+		"Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, " +
+		"and start it with an empty directory and with -e listing the other controllers. Never delete the old directory: " +
+		"if topics are missing, it may have the only copy; see docs/recovery.md."},
+	{ListMembers, "Make the configuration change that the check CONTROLLER_OUTDATED shows for NODES, " +
+		"and restart only the changed controllers, with the same data."},
+	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, " +
+		"and start the node with an empty directory and with -e listing the other controllers. Never delete the old directory: " +
+		"it may have the only copy of some changes. To keep this node's metadata instead of the quorum's, see docs/recovery.md."},
+	{Readmit, "If the data directory of NODES is the original and not a clone, " +
+		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`; upgrade the node first if it runs an older release. " +
+		"If the node runs on a cloned disk, stop it."},
+	{CompareLogs, "Do not stop any controller. Run `yakt backup`, and bring back the controllers that are down so that a majority " +
+		"can determine which metadata log is valid. If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a cloned cluster, or if all controllers have moved, list only the new addresses in each controller's " +
 		"configuration, and restart NODES."},
 	{AdmitAddress, "If the node has moved, make the configuration change shown in this check, and restart NODES."},
-	{StopCopy, "Stop the clone, or isolate it from these controllers. If it should replace the member, move its data directory " +
-		"elsewhere and start it with an empty one."},
+	{StopCopy, "Stop the clone, or isolate it from these controllers. If it should replace the controller with the same id, " +
+		"move its data directory elsewhere and start it with an empty one."},
 	{RepairDNS, "Fix the host name, or DNS resolution on NODES, before you restart a controller."},
 	{FixCredential, "Correct the credential of NODES. A controller's certificate must be valid for both server and client " +
 		"authentication."},
-	{MatchCredentials, "Compare sasl.jaas.config, the key stores and the trust stores of NODES and of the reporting " +
-		"controller, and correct the side that is wrong. A new password needs a restart."},
+	{MatchCredentials, "Compare sasl.jaas.config, the key stores and the trust stores of NODES and of the other controllers, " +
+		"and correct the side that is wrong. A new password needs a restart."},
 	{RepairCalls, "Check credentials, DNS and firewalls between NODES and the other controllers, in both directions. " +
 		"Do not stop another controller until this is fixed."},
 	{CheckDisk, "Check the disk and the load of NODES."},
@@ -146,32 +148,33 @@ var sentences = []struct {
 		"see INTERNAL_TOPIC_EXPANDED in docs/health.md."},
 	{FixAdvertised, "Give NODES an address that all brokers can reach, in advertised.listeners and in its entry of " +
 		"controller.quorum.voters, or with --advertise, and restart it."},
-	{ForgetAddress, "Then restart NODES if the old address is still in use there."},
+	{ForgetAddress, "Then restart NODES if the problem remains, because a broker can keep using the old address."},
 	{FitReplicas, "Start more brokers, or lower the replication factor. An auto-created topic uses default.replication.factor " +
 		"from the broker's static config, or else from the active controller."},
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
 		"controllers one at a time. `yakt config` shows where a value comes from."},
-	{StoreSetting, "If the stored value is right, correct or remove the setting. Otherwise change the stored value; " +
-		"see SETTING_OVERRIDDEN in docs/health.md."},
-	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. " +
-		"Alternatively, grant All to every broker and administrator in the first command that adds a cluster ACL."},
-	{ReplaceRules, "Create each rule in its corrected form, which takes effect at once, and then delete the old one; " +
-		"see RULES_WITHOUT_EFFECT in docs/health.md."},
+	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +
+		"Otherwise change the stored value; see SETTING_OVERRIDDEN in docs/health.md."},
+	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Alternatively, " +
+		"when you add the first cluster ACLs, grant All to every broker and administrator in the same command."},
+	{ReplaceRules, "Create each listed ACL, quota or config again as suggested, which takes effect at once, " +
+		"and then delete the original; see RULES_WITHOUT_EFFECT in docs/health.md."},
 	{ReplaceConfigs, "Change or delete each config with kafka-configs.sh before you upgrade the brokers; see docs/kafka-3.9.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart each changed broker."},
 	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID` and then `yakt unregister ID`. " +
 		"Otherwise change advertised.listeners before the next start."},
-	{RemoveDummies, "Remove NODES with `yakt unregister ID`. The command fails while a partition has only dummies in sync, " +
-		"because no real broker can catch up with a dummy. Delete the topic in the error, unless you need its other partitions."},
+	{RemoveDummies, "Remove NODES with `yakt unregister ID`. If a partition's ISR has only dummy brokers, " +
+		"no real broker can catch up, so the command fails and names the topic. Delete that topic, " +
+		"unless you need its other partitions."},
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the static and dynamic configs of NODES. " +
 		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
 	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
 		"if an empty replica is elected, the other replicas delete their records."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
-		"that disk may have all records. Restart it even though `yakt can-stop` lists the offline partitions. " +
-		"Accept an unclean election only if the disk is gone or did not help."},
+		"that disk may have all records. `yakt can-stop` lists the partitions that are already offline, " +
+		"but the restart does not harm them. Accept an unclean election only if the disk is gone or did not help."},
 	{Start, "Start NODES with the same data, or repair the network if the process is running."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
 	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
@@ -185,12 +188,13 @@ var sentences = []struct {
 		"and restart them one at a time."},
 	{EnableFencing, "Unless it is off on purpose, remove yakt.early.fencing.enable=false from the controllers' settings, and " +
 		"restart them one at a time."},
-	{HoldPolicies, "If the broker is down for planned work, open a maintenance window with `yakt policy hold 2h`."},
+	{HoldPolicies, "If the broker is down for planned work, pause the automatic repair for a maintenance window with " +
+		"`yakt policy hold 2h`."},
 	{RenewCertificate, "Replace the certificate of NODES. A changed key store file is reloaded automatically. " +
 		"Restart the node if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart each changed broker."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
-	{CheckLeader, "Check that followers can fetch from NODES: none of the partitions led there has an in-sync follower."},
+	{CheckLeader, "Check that followers can fetch from NODES: no partition with this leader has an in-sync follower."},
 	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID`."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
@@ -199,16 +203,17 @@ var sentences = []struct {
 		"accept the loss."},
 	{AskLeader, "Send the request to NODES, which is the active controller."},
 	{Upgrade, "Finish the upgrade of NODES, or grant the controllers' principal Describe on the cluster."},
-	{StopOld, "Stop the old controller. Then run `yakt server --config FILE --take-over` there, " +
-		"or `yakt migrate seal DIR` if the host is no longer needed."},
+	{StopOld, "Stop the Apache Kafka controller, and run `yakt server --config FILE --take-over` on its host. " +
+		"If the host is no longer needed, run `yakt migrate seal DIR` instead, so that the old controller cannot start again."},
 	{ReportPanic, `Find "request panicked" in the log of NODES, stop the client shown there from repeating the ` +
 		"request, and report the stack trace as a bug."},
 	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
-	{SetMinISR, "Store the value N that the brokers already use (by default 1) for the whole cluster: `kafka-configs.sh " +
+	{SetMinISR, "Make the value N that the brokers already use (by default 1) the dynamic cluster default: `kafka-configs.sh " +
 		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`."},
-	{ApplyMinISR, "Set min.insync.replicas to the stored value in the properties file of NODES, and restart one broker at a time."},
+	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
+		"and restart one broker at a time."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
 	{Unblock, "Fix the cause, and the balancer resumes automatically. " +

@@ -144,6 +144,6 @@ func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
 	}
 
 	summary := found.subjectWith("is", "are") + " authorized only by allow.everyone.if.no.acl.found. " +
-		"The first ACL on the cluster resource will halt every broker that it does not include."
+		"Once the cluster resource has any ACL, each broker that no ACL allows is denied and shuts down."
 	checks.add("BROKERS_WITHOUT_ACL", Note, found, summary, found.remedyForAll(AuthorizeBrokers))
 }

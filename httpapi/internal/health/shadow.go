@@ -16,8 +16,8 @@ import (
 // checkShadowBlind notes what a shadow never sees, so that nobody takes its ok for more than it is.
 func (c *cluster) checkShadowBlind(checks *checkList) {
 	if c.facts.Shadow {
-		summary := "A shadow sees only the metadata and which nodes fetch it. It does not check heartbeats, disks, " +
-			"certificates, authentication, static configs or the connections between controllers."
+		summary := "This is a shadow: a read-only observer that sees only the metadata log and which nodes fetch it. " +
+			"It does not check heartbeats, disks, certificates, authentication, static configs or the connections between controllers."
 		checks.addAlways("SHADOW_UNCHECKED", Note, finding{}, summary, remedy{})
 	}
 }
@@ -93,7 +93,8 @@ func (c *cluster) describeUnknownMinISR(p *partition) string {
 	if !c.mayRejectWrites(p) {
 		return ""
 	}
-	return " Producers with acks=all may be failing, because the shadow cannot see the brokers' min.insync.replicas."
+	return " It is unknown whether producers with acks=all are failing, " +
+		"because the shadow cannot see the brokers' min.insync.replicas."
 }
 
 // checkWritesUnknown warns of those partitions.
@@ -117,7 +118,7 @@ func (c *cluster) checkWritesUnknown(checks *checkList) {
 		return true
 	})
 
-	summary := "Producers with acks=all may be failing on " + counted(found.total, "under-replicated partition") +
+	summary := "It is unknown whether producers with acks=all are failing on " + counted(found.total, "under-replicated partition") +
 		": the shadow cannot see the min.insync.replicas in the brokers' static configs."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
@@ -136,8 +137,9 @@ func (c *cluster) unelectedReplicas(p *partition) []int32 {
 // explainUnelected is explainOffline for a partition with such replicas.
 func explainUnelected(p *partition) (reason, uncleanElection string) {
 	name := nameAny(kindBroker, p.unelected)
-	reason = capitalized(name) + " is running and eligible to lead, but was not elected. It has probably returned with a new " +
-		"log directory, so its replica may be empty. Apache's controller can still elect it at any time, such as when a broker starts."
+	reason = capitalized(name) + " is running and eligible to lead, but was not elected. " +
+		"It has probably returned with a new log directory, so its replica may be empty. If Apache's controller elects it, " +
+		"such as when any broker starts, the other replicas delete their records."
 
 	uncleanElection = capitalized(name) + " would lead, although its replica may be empty. "
 	if len(p.Replicas) > len(p.unelected) {
@@ -163,7 +165,8 @@ var kafkaSentences = map[Action]string{
 var kafkaHints = map[string]string{
 	"BROKER_FENCED": "If a broker will not return, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
 		"`kafka-cluster.sh unregister`.",
-	"BROKER_UNKNOWN":  "A broker is unknown if it has stopped fetching metadata, or may have just restarted. If this persists, check its process.",
+	"BROKER_UNKNOWN": "A broker's state is unknown if it has stopped fetching metadata, or may have just restarted. " +
+		"If this persists, check its process.",
 	"BROKER_LAGGING":  "Check the broker's disk, load and connection to the active controller.",
 	"CONTROLLER_DOWN": "If a controller of a dynamic quorum will not return, run `kafka-metadata-quorum.sh remove-controller`.",
 	"NO_QUORUM":       "The controllers' logs show why no election succeeds.",

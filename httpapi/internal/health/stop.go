@@ -163,7 +163,7 @@ func (c *cluster) describeHarmed(p *partition, stopping []int32) string {
 // describeInSync names the replicas of a partition that run and are in sync.
 func describeInSync(p *partition) string {
 	if !p.HasLeader() {
-		return "it is already offline, and could not recover"
+		return "it is already offline, and cannot recover during this stop"
 	}
 	if len(p.margin.Serving) == 0 {
 		return "none of its in-sync replicas is healthy"

@@ -57,7 +57,7 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 	summary := fmt.Sprintf("Only %d of %d voters would remain healthy, but the quorum needs %d.",
 		left, voters, majority(voters))
 	if voters == 1 {
-		summary = "The quorum has only one voter, and no healthy voter would remain."
+		summary = "The quorum has only one voter, and would be left without a healthy one."
 	}
 	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
 }
@@ -179,8 +179,8 @@ func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
 	}
 	fix.hint = "If the broker does not catch up, check its connection to that leader."
 
-	summary := "A broker may be unable to replicate from a partition's next leader, " +
-		"which would leave too few in-sync replicas."
+	summary := "The stop can move leadership to a broker from which a follower is failing to replicate, " +
+		"so the ISR could fall below min.insync.replicas."
 	checks.add("STOP_NEEDS_FOLLOWER", Warning, found, summary, fix)
 }
 

@@ -47,7 +47,7 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	case !c.hasLeader():
 		why.Summary += " There is no active controller, so this may be out of date, and no leader can be elected."
 	case c.facts.Stale && c.facts.Shadow:
-		why.Summary += " This may be out of date, because the shadow is behind the leader."
+		why.Summary += " This may be out of date, because the shadow is behind the active controller."
 	case c.facts.Stale:
 		why.Summary += fmt.Sprintf(" This may be out of date; ask the active controller, node %d.", c.facts.LeaderID)
 	}
@@ -293,8 +293,8 @@ func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncl
 		reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.describeReplica(p, candidates[0]))
 	default:
 		holders = nameAll(kindBroker, candidates) + " have"
-		reason = fmt.Sprintf("Only %s all acknowledged records, but %s. "+
-			"One of them is enough only if it shut down cleanly.", holders, c.describeReplicas(p, candidates))
+		reason = fmt.Sprintf("Only %s all acknowledged records, but %s. Starting one of them restores the partition only if that "+
+			"broker shut down cleanly.", holders, c.describeReplicas(p, candidates))
 	}
 
 	// The reason has named the last leader already if that is the only candidate.

@@ -107,7 +107,7 @@ func checkUserName(name string) string {
 		return "The user name begins or ends with white space; remove it."
 	}
 	if strings.Contains(name, ", ") && spaceInDN.MatchString(name) {
-		return "Kafka writes the subject of a certificate without spaces after the commas; remove them."
+		return "Kafka writes the subject of a certificate without spaces after the commas; remove the spaces."
 	}
 	return ""
 }
@@ -126,7 +126,7 @@ func checkHost(host string) string {
 	withoutZone, _, _ := strings.Cut(host, "%") // A broker sees a link-local address with its zone.
 	addr, err := netip.ParseAddr(withoutZone)
 	if err != nil {
-		return "The host is compared with the client's IP address as text; use one IP address, a CIDR range or *."
+		return "Host names and patterns never match a client; use one IP address, a CIDR range or *."
 	}
 	if addr.Is4() {
 		return "" // The parser accepts only one spelling.
