@@ -5,7 +5,7 @@ package clients
 //
 // Only the requests on one connection count as evidence. Many processes share an address and a client id, so a client that
 // reconnects for each attempt looks exactly like a series of healthy, short-lived clients. "A client that reaches only the
-// controllers" in docs/performance.md has the measurements behind the numbers here.
+// controllers" in integration/perf/testdata/results.md has the measurements behind the numbers here.
 
 import (
 	"context"
