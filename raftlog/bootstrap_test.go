@@ -179,7 +179,7 @@ func TestListedQuorumUsesTheGivenClusterID(t *testing.T) {
 			}
 			c.checkNothingStored(ups...)
 			logs.mustContain(t, one, 5)
-			logs.mustContain(t, "give all the same id", 5)
+			logs.mustContain(t, "cluster id", 5)
 			cancel()
 			for _, up := range ups {
 				if err := <-up; !errors.Is(err, context.Canceled) {
@@ -220,7 +220,7 @@ func TestListedNodesJoinAnExistingQuorum(t *testing.T) {
 		err = <-c.startListed(2, func(config *Config) {
 			config.NodeID, config.Voters, config.Advertise = 2, peersOf(0, 1), "node3:9093"
 		})
-		if !mentions(err, "node 1/node1:9093 says: node id 2 is in use by directory") {
+		if !mentions(err, "node 1/node1:9093", "node id 2", c.nodes[1].DirectoryID().String()) {
 			t.Fatal(err)
 		}
 	})

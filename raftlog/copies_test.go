@@ -187,7 +187,7 @@ func TestDirectoryLeftBehindByAMoveStaysOut(t *testing.T) {
 		original.crash(2)
 		time.Sleep(30 * time.Second) // virtual
 		l := original.leader(0, 1)
-		refused := func(s Stranger) bool { return strings.Contains(s.Why, "older than the move") && !s.Unlisted }
+		refused := func(s Stranger) bool { return strings.Contains(s.Why, "moved to moved:9093") && !s.Unlisted }
 		if n.machine.get("since") != "" || !slices.ContainsFunc(l.Standing().Strangers, refused) {
 			t.Errorf("the old directory has %v, and the leader refuses %v", n.machine.copy(), l.Standing().Strangers)
 		}

@@ -32,6 +32,9 @@ const (
 	diskTransferInterval = 5 * time.Minute
 )
 
+// freeSpaceAdvice is the advice of each log line about a low or full disk.
+const freeSpaceAdvice = "free some disk space"
+
 // diskState is what the last check of the disk has found, and what decides about the next one.
 type diskState struct {
 	// freeBytes is the free space at the last check. It is nil while that is unknown.
@@ -134,10 +137,10 @@ func (l *Log) storeFreeBytes(free uint64) (low, full bool) {
 	logger := l.logger.With("dir", l.config.Dir, "free", free)
 	switch {
 	case full && !wasFull:
-		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced. Free some disk space",
-			"need", l.criticalFreeBytes())
+		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced",
+			"need", l.criticalFreeBytes(), "advice", freeSpaceAdvice)
 	case onlyLow && !wasOnlyLow:
-		logger.Error("raftlog: disk nearly full; refusing changes from users. Free some disk space", "need", l.config.MinFreeBytes)
+		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes, "advice", freeSpaceAdvice)
 	case !low && wasLow:
 		logger.Info("raftlog: disk has free space again; accepting all changes")
 	}
@@ -164,8 +167,8 @@ func (l *Log) transferForSpace() {
 	}
 
 	if err := l.quorum.TransferToBest(); err != nil {
-		l.logger.Warn("raftlog: cannot transfer leadership from a full disk; this node stays the leader, and refuses changes from users. "+
-			"Free some disk space", "err", err)
+		l.logger.Warn("raftlog: cannot transfer leadership from a full disk; this node stays the leader, and refuses changes from users",
+			"err", err, "advice", freeSpaceAdvice)
 		return
 	}
 	l.disk.lastTransfer = time.Now()

@@ -150,7 +150,7 @@ func (f *fsm) drop(entry *raft.Log, reason error) {
 	}
 
 	f.log.lastDroppedIndex.Store(entry.Index)
-	f.log.logger.Warn("raftlog: dropped a batch; its changes are not applied, which is normal after a change of leader",
+	f.log.logger.Warn("raftlog: dropped a batch; after a leader change this is normal, and its changes were never acknowledged",
 		"index", entry.Index, "term", entry.Term, "err", reason)
 	f.log.wakeNotifier() // A batch of another term shows that leadership was lost.
 }
@@ -242,7 +242,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	// that entry.
 	logEnd := records.SnapshotID{EndOffset: f.sequence.End, Epoch: f.sequence.Epoch}
 	if id != logEnd {
-		return nil, fmt.Errorf("postponed: the state is at offset %d of epoch %d, the log at %d of %d",
+		return nil, fmt.Errorf("postponed: the metadata in memory is at offset %d of epoch %d, but the log ends at offset %d of epoch %d",
 			id.EndOffset, id.Epoch, logEnd.EndOffset, logEnd.Epoch)
 	}
 	return &snapshot.State{ID: id, Write: write}, nil
@@ -327,7 +327,8 @@ func (l *Log) rebuildOffsets(upTo snapshot.Snapshot) error {
 	// Otherwise the entries and the snapshot would give brokers two different logs.
 	reached := records.SnapshotID{EndOffset: sequence.End, Epoch: sequence.Epoch}
 	if reached != upTo.ID {
-		return fmt.Errorf("raftlog: entries up to %d lead to offset %d of epoch %d, but snapshot %s does not",
+		return fmt.Errorf("raftlog: the log and a snapshot disagree: raft entries up to %d end at offset %d of epoch %d, "+
+			"but snapshot %s does not",
 			upTo.Row.Index, reached.EndOffset, reached.Epoch, upTo.ID.FileName())
 	}
 

@@ -79,7 +79,7 @@ func (l *Log) commitLastEntry(term int32, voters []records.Voter) error {
 	}
 
 	if !mayHandBackTo(localNode{l}.Latest(), voters) {
-		return errors.New("raftlog: the members of the quorum have changed")
+		return errors.New("raftlog: the members of the quorum have changed since the rollback was checked")
 	}
 	handBack, err := records.NewHandBack(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)
 	if err != nil {
@@ -122,7 +122,7 @@ func (l *Log) applyHandBack(entry *raft.Log) {
 	l.handBack.epoch.Store(math.MaxInt32)
 	l.handBack.index.Store(entry.Index)
 
-	l.logger.Info("raftlog: rollback: the last entry is committed, and this quorum accepts no more changes",
+	l.logger.Info("raftlog: rollback: the entry that closes YAKt's log is committed, and this quorum accepts no more changes",
 		"offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
 		l.config.HandedBack(records.ParseHandBack(entry.Data))

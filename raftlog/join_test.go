@@ -184,7 +184,7 @@ func TestJoinIsRefusedWithTheReason(t *testing.T) {
 				func(c *Config) { c.NodeID, c.Advertise = 2, "node3:9093" },
 				[]string{
 					"node 1/node1:9093 says", "node2:9093",
-					"node id 2 is in use by directory " + c.nodes[1].DirectoryID().String(),
+					"node id 2", c.nodes[1].DirectoryID().String(),
 				},
 			},
 			"the leader's own id": {

@@ -75,7 +75,7 @@ func TestInterruptedJoinContinuesFromEachStep(t *testing.T) {
 			id.Joined = true
 			writeInterruptedJoin(t, disk, id, stage)
 			c.disks[1] = disk
-			if _, err := c.tryJoin(1); !mentions(err, "start it with -e") {
+			if _, err := c.tryJoin(1); !mentions(err, "--peers") {
 				t.Fatal(name, "without -e:", err)
 			}
 			n, err := c.tryJoin(1, 0)

@@ -49,7 +49,8 @@ func (p *publishedLeader) publish(id, epoch int32) (changed bool, err error) {
 			return false, nil
 		}
 		if p.id != noLeader {
-			return false, fmt.Errorf("raftlog: nodes %d and %d both claim to lead epoch %d", p.id, id, epoch)
+			return false, fmt.Errorf("raftlog: nodes %d and %d both claim to lead epoch %d (split brain); keep all data directories, "+
+				"and report this", p.id, id, epoch)
 		}
 	}
 

@@ -116,7 +116,7 @@ func (n localNode) DiskHangs() bool {
 // Moved implements link.Node. It notes that a member has a new address, which the active controller then writes to the
 // log.
 func (n localNode) Moved(server raft.ServerID, address string) {
-	n.log.logger.Info("raftlog: member runs at another address", "node", string(server), "address", address)
+	n.log.logger.Info("raftlog: a controller has moved to a new address", "node", string(server), "address", address)
 	n.log.wakeNotifier()
 }
 
@@ -125,7 +125,7 @@ func (n localNode) Moved(server raft.ServerID, address string) {
 func (n localNode) Heard(leader raft.ServerID, address string, term uint64) {
 	key, err := records.ParseReplicaKey(string(leader))
 	if err != nil {
-		n.log.logger.Error("raftlog: leader without a server id", "err", err)
+		n.log.logger.Error("raftlog: ignoring a leader whose id is not NODE-ID:DIRECTORY-ID", "err", err)
 		return
 	}
 
@@ -167,7 +167,7 @@ func (n localNode) membersOf(servers []raft.Server) []quorum.Member {
 	for _, server := range servers {
 		key, err := records.ParseReplicaKey(string(server.ID))
 		if err != nil {
-			n.log.logger.Error("raftlog: member without a server id", "err", err)
+			n.log.logger.Error("raftlog: ignoring a quorum member whose id is not NODE-ID:DIRECTORY-ID", "err", err)
 			continue
 		}
 

@@ -106,6 +106,7 @@ func (l *Log) endUnlessFilesLost(failure error) {
 	l.lostFile.Store(damage)
 	l.quarantineReason.Store(new("it has lost a file: " + damage.String()))
 	l.logger.Error("raftlog: this node has lost a file, and takes no part in its quorum", "why", damage.String(),
-		"advice", "run `yakt backup FILE` before you stop it; see CONTROLLER_FILES_LOST in docs/health.md")
+		"advice", "run `yakt backup FILE` before you stop this node, whose memory may have the last copy of the metadata; "+
+			"see CONTROLLER_FILES_LOST in docs/health.md")
 	l.leaveQuorum()
 }

@@ -62,7 +62,8 @@ func (l *Log) votersAmong(members []quorum.Member) []records.Voter {
 		}
 		host, port, err := splitHostPort(member.Address)
 		if err != nil {
-			l.logger.Error("raftlog: voter without a usable address", "node", member.String(), "err", err)
+			l.logger.Error("raftlog: a voter's address is not HOST:PORT, "+
+				"so clients and brokers are not told of that voter", "node", member.String(), "err", err)
 			continue
 		}
 

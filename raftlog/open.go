@@ -229,8 +229,8 @@ func (l *Log) openStore() error {
 	// The other nodes refuse the requests of a term that no quorum can have reached yet. Whatever the clock says,
 	// some 16 million terms pass; see store.MaxTerm.
 	if err := store.CheckTerm(l.store.Term(), time.Now()); err != nil {
-		return fmt.Errorf("%w. A forged vote has raised the term of %s. Move that directory elsewhere, and start "+
-			"this node as a new member; if no quorum is left, run \"yakt quorum recover\"", err, dir)
+		return fmt.Errorf("%w. A forged vote request has raised the term (leader epoch) stored in %s. Move that directory elsewhere, "+
+			"and start this node as a new member; if no quorum is left, run \"yakt quorum recover\"", err, dir)
 	}
 
 	// The database has the ids too, so this notices if the files of two directories were mixed.

@@ -31,8 +31,8 @@ import (
 const originTimeout = 2 * requestTimeout
 
 // rejoinAdvice tells an operator what to do with a node that has another log.
-const rejoinAdvice = "move its data elsewhere and keep it (under Kafka's scripts or with --take-over, the folder yakt); with an empty " +
-	"data directory, the node replicates the log from the other controllers"
+const rejoinAdvice = "move its data elsewhere and keep it (only the folder named yakt, " +
+	"if it runs under Kafka's scripts or --take-over); with an empty data directory, the node replicates the log from the other controllers"
 
 // errOtherLog is wrapped by the error about a node whose log has another origin.
 var errOtherLog = errors.New("has a log that has diverged from this quorum's")
@@ -104,7 +104,8 @@ func (l *Log) answerOrigin(ctx context.Context, conn net.Conn, from Sender) {
 		err = binary.Write(conn, binary.BigEndian, origin)
 	}
 	if err != nil {
-		l.logger.Warn("raftlog: cannot report this node's log origin to the leader", "err", err)
+		l.logger.Warn("raftlog: cannot tell the leader which migration or restore this node's log began with; "+
+			"the leader checks that before it adds this node", "err", err)
 	}
 }
 
@@ -117,7 +118,7 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 	}
 	defer conn.Close()
 	if peer.From != serverID(server) {
-		return fmt.Errorf("raftlog: node %s answers at %s", peer.From, address)
+		return fmt.Errorf("raftlog: a different node, %s, answers at %s", peer.From, address)
 	}
 	stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stopClosing()
@@ -127,7 +128,7 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 		return nil // An older release hangs up. It is added unchecked.
 	}
 	if err != nil {
-		return fmt.Errorf("raftlog: ask node %d which log it has: %w", server.ID, err)
+		return fmt.Errorf("raftlog: cannot check whether the log of node %d has diverged: %w", server.ID, err)
 	}
 
 	own, err := l.origin()

@@ -74,7 +74,8 @@ func readHead(r io.Reader) (kind byte, err error) {
 
 	version := head[0]
 	if version != requestVersion {
-		return 0, fmt.Errorf("request or reply of version %d; this program speaks version %d", version, requestVersion)
+		return 0, fmt.Errorf("a message between controllers has version %d; this program speaks version %d, "+
+			"so run the same YAKt release on all controllers", version, requestVersion)
 	}
 	return head[1], nil
 }

@@ -39,7 +39,7 @@ func AskReadmit(c net.Conn, node int32) error {
 	reply, err := exchange(c, quorum.Request{Kind: quorum.Readmit})
 	switch {
 	case errors.Is(err, io.EOF):
-		return errors.New("it closed the connection, as older releases do; upgrade that node first")
+		return errors.New("it closed the connection, as older releases without this command do; upgrade that node first")
 	case err != nil:
 		return err
 	case reply.Outcome != quorum.Done:
@@ -71,7 +71,7 @@ func (n contactNode) EndQuarantine(why string) error {
 	l.endingQuarantine.Lock()
 	defer l.endingQuarantine.Unlock()
 	if l.Verdict() != why {
-		return errors.New("the reason for its quarantine has just changed; try again")
+		return errors.New("the reason for its quarantine has just changed; read the new reason in `yakt status`, and try again")
 	}
 
 	// The stored reason goes first. No new one can be given before the next step, so this write erases none.

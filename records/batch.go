@@ -165,7 +165,7 @@ func batchSize(start []byte) (int, error) {
 	}
 	length := int32(binary.BigEndian.Uint32(start[atLength:]))
 	if length < minLengthField {
-		return 0, fmt.Errorf("the batch's length field is %d", length)
+		return 0, fmt.Errorf("the batch's length field is %d, which is invalid", length)
 	}
 
 	if len(start) <= atMagic {
@@ -380,7 +380,7 @@ func (b Batch) checkCanonicalRecords() error {
 		offsetDelta := int32(raw.Offset - b.BaseOffset())
 		canonical = appendEnvelope(canonical[:0], offsetDelta, raw.Key, raw.Value)
 		if !bytes.HasPrefix(b[pos:], canonical) {
-			return fmt.Errorf("has a record at offset %d whose envelope differs from KRaft's", raw.Offset)
+			return fmt.Errorf("has a record at offset %d whose framing is not valid in KRaft", raw.Offset)
 		}
 		pos += len(canonical)
 

@@ -301,7 +301,7 @@ func (r *CheckpointReader) readBatch() (Batch, error) {
 
 	// The checksums cannot show that a whole batch is missing or repeated, and they cover neither offset nor epoch.
 	if batch.BaseOffset() != r.nextOffset || batch.LeaderEpoch() != r.Epoch {
-		return nil, fmt.Errorf("records: byte %d: the checkpoint continues with offset %d, epoch %d instead of %d, %d",
+		return nil, fmt.Errorf("records: byte %d: the checkpoint continues with offset %d, epoch %d instead of offset %d, epoch %d",
 			pos, batch.BaseOffset(), batch.LeaderEpoch(), r.nextOffset, r.Epoch)
 	}
 	r.nextOffset = batch.EndOffset()

@@ -271,7 +271,7 @@ func (c *codec) checkUnknownTags(s fieldLister, unknown []UnknownTag) {
 		case !inOrder:
 			c.fail("unknown tag", "%d comes after tag %d", int32(field.Tag), previous)
 		case inSchema:
-			c.fail("unknown tag", "%d belongs to a field of the schema; set that field instead", field.Tag)
+			c.fail("unknown tag", "%d belongs to a field of the schema; set that field by its name instead", field.Tag)
 		}
 		previous = int(field.Tag)
 	}

@@ -22,7 +22,7 @@ const handBackMagic = "YAKtlast\x01"
 
 // ErrHandBack means that a batch is the last entry of its log. It takes no offset, and no batch
 // counts after it.
-var ErrHandBack = fmt.Errorf("%w: it hands the log back to Apache's controllers", ErrNotNext)
+var ErrHandBack = fmt.Errorf("%w: it closes the log for a rollback to Apache's controllers", ErrNotNext)
 
 // HandBack is the content of the last entry that a quorum commits before Apache's controllers
 // continue its log.

@@ -126,7 +126,7 @@ func (c *codec) parseDouble(name string, text []byte) float64 {
 
 	v, err := strconv.ParseFloat(string(text), 64)
 	if err != nil {
-		c.fail(name, "is %.40q, not a number of 64 bits", text)
+		c.fail(name, "is %.40q, not a 64-bit floating-point number", text)
 	}
 	return v
 }

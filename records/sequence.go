@@ -127,13 +127,13 @@ func (s *Sequence) checkContinuesLog(b Batch, term int32) error {
 		return fmt.Errorf("%w: its offset is %d, but the log ends at %d", ErrNotNext, b.BaseOffset(), s.End)
 	case b.LeaderEpoch() != term:
 		// The batch was planned in another term than the one of its raft entry.
-		return fmt.Errorf("%w: its leader epoch is %d, but the term is %d", ErrNotNext, b.LeaderEpoch(), term)
+		return fmt.Errorf("%w: its leader epoch is %d, but it was replicated in epoch %d", ErrNotNext, b.LeaderEpoch(), term)
 	case term < s.Epoch || term < firstTerm:
 		// The epochs in a log never decrease.
-		return fmt.Errorf("%w: its term is %d, but the log has reached %d", ErrNotNext, term, s.Epoch)
+		return fmt.Errorf("%w: its epoch is %d, but the log has reached epoch %d", ErrNotNext, term, s.Epoch)
 	case term > s.Epoch && !b.opensEpoch():
 		// As in Kafka, each epoch begins with a LeaderChange.
-		return fmt.Errorf("%w: no LeaderChange has opened term %d", ErrNotNext, term)
+		return fmt.Errorf("%w: epoch %d does not begin with a LeaderChange record", ErrNotNext, term)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errNotCanonical means that a record can be read, but would be written with other bytes.
-var errNotCanonical = errors.New("the bytes differ from those of Kafka's writer")
+var errNotCanonical = errors.New("the record is readable, but Kafka would encode it with different bytes")
 
 // ReadRecordStrict reads a record value and fails if no controller would write it.
 //

@@ -153,7 +153,7 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
-	for _, moment := range []string{"no further change is accepted", "the last entry is committed"} {
+	for _, moment := range []string{"no further change is accepted", "raftlog: rollback:"} {
 		q := harness.StartQuorum(t)
 		register(t, q, q.Leader(t), 101)
 		leader := q.Nodes[q.Leader(t)]

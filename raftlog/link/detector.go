@@ -105,7 +105,7 @@ func (t *Transport) standIfSupported(newestTerm uint64) {
 		return
 	}
 
-	t.logger.Info("raftlog: no voter is the leader; standing for election", "epoch", termBefore)
+	t.logger.Info("raftlog: no voter reports that it is the leader; standing for election", "epoch", termBefore)
 	t.becomeFollower(newestTerm + 1)
 	t.Elect()
 }

@@ -72,7 +72,7 @@ func (s *Connections) dialAndHandshake(
 	ctx context.Context, address string, self Hello, handshake handshakeFunc,
 ) (net.Conn, Hello, error) {
 	if s.dial == nil {
-		return nil, Hello{}, errors.New("this node was given no dialer")
+		return nil, Hello{}, errors.New("this node cannot connect to other controllers, because the program has given it no dialer")
 	}
 
 	// All attempts share one timeout, and Close ends them too.

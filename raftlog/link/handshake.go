@@ -101,7 +101,8 @@ func dialHandshake(c net.Conn, self Hello) (Hello, error) {
 	case refusal != "":
 		return Hello{}, refusedError{"refused: " + refusal}
 	case callee.Cluster != self.Cluster:
-		return Hello{}, refusedError{fmt.Sprintf("belongs to cluster %s, this node to %s", callee.Cluster, self.Cluster)}
+		return Hello{}, refusedError{fmt.Sprintf("it belongs to cluster %s, "+
+			"but this node belongs to cluster %s", callee.Cluster, self.Cluster)}
 	case callee.From != self.to:
 		return Hello{}, refusedError{fmt.Sprintf("node %s answers there", callee.From)}
 	}
@@ -127,7 +128,8 @@ func Greet(c net.Conn, hi Hello) (Hello, error) {
 
 	bothHaveCluster := callee.Cluster != "" && hi.Cluster != ""
 	if bothHaveCluster && callee.Cluster != hi.Cluster {
-		return Hello{}, refusedError{fmt.Sprintf("it belongs to cluster %q, this node to %s", callee.Cluster, hi.Cluster)}
+		return Hello{}, refusedError{fmt.Sprintf("it belongs to cluster %q, "+
+			"but this node belongs to cluster %s", callee.Cluster, hi.Cluster)}
 	}
 	return callee, clearDeadline(c)
 }
@@ -260,10 +262,11 @@ func readHello(r io.Reader) (h Hello, wantedOrRefusal string, err error) {
 	case version2:
 		err = ReadStrings(r, &h.Cluster, from, &wantedOrRefusal, &h.Address, &h.Process)
 		if err == nil && h.Process == "" { // Such a Hello would count as one of version 1.
-			err = errors.New("the process id is missing, which version 2 requires")
+			err = errors.New("the handshake between controllers is invalid: the process id is missing, which version 2 requires")
 		}
 	default:
-		err = fmt.Errorf("handshake of version %d; this program speaks version %d", version, version2)
+		err = fmt.Errorf("handshake of version %d; this program speaks version %d, "+
+			"so run the same YAKt release on all controllers", version, version2)
 	}
 	return h, wantedOrRefusal, err
 }

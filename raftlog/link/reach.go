@@ -23,7 +23,7 @@ import (
 const blockedCheckInterval = 100 * time.Millisecond
 
 // errNotMember ends the wait for a follower that has been removed.
-var errNotMember = errors.New("raftlog: not a member of the quorum anymore")
+var errNotMember = errors.New("raftlog: that follower has been removed from the quorum")
 
 // unreachableFollowers knows the followers that did not answer the last heartbeat.
 type unreachableFollowers struct {

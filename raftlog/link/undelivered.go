@@ -20,7 +20,7 @@ import (
 const probeBytes = 16 << 10
 
 // errUndelivered tells raft why a heartbeat was not sent.
-var errUndelivered = errors.New("raftlog: the entries of this leader reach no majority")
+var errUndelivered = errors.New("raftlog: this leader cannot replicate to a majority")
 
 // A deliveryWatch measures a stall: the time for which a majority has lacked the same entry of this leader.
 type deliveryWatch struct {
@@ -72,8 +72,8 @@ func (t *Transport) checkDelivery(tick time.Duration) {
 	failing := watch.stalledFor > limit && followers.canElectAlone()
 	wasFailing := watch.failing.Swap(failing)
 	if failing && !wasFailing {
-		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected. Check the network's MTU",
-			"after", watch.majorityIndex)
+		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected",
+			"after", watch.majorityIndex, "advice", "check the network's MTU")
 	}
 }
 

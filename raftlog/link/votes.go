@@ -63,7 +63,8 @@ func (t *Transport) admitUnknownCandidate(
 		return "", false
 	}
 
-	t.logger.Info("raftlog: vote request from unknown candidate; comparing logs", "candidate", string(candidate),
+	t.logger.Info("raftlog: considering a vote request from a candidate that this node does not know as a voter; "+
+		"it may have joined recently", "candidate", string(candidate),
 		"index", lastIndex, "term", lastTerm)
 	return servers[firstVoter].ID, true
 }

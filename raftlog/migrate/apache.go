@@ -156,7 +156,8 @@ func (a *Apache) scanLog() error {
 		}
 		// Without this check, the records of a missing segment would be lost unnoticed.
 		if !continuesLog(batch, a.End, a.LastEpoch) {
-			return fmt.Errorf("the log in %s has a gap: offset %d of epoch %d follows offset %d of epoch %d",
+			return fmt.Errorf("the log in %s has a gap: offset %d of epoch %d follows offset %d of epoch %d; "+
+				"use the directory of another controller",
 				a.logDir, batch.BaseOffset(), batch.LeaderEpoch(), a.End, a.LastEpoch)
 		}
 

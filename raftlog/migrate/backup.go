@@ -64,7 +64,8 @@ func CheckBackupName(path string) error {
 		return err
 	}
 	if !replaceable {
-		return fmt.Errorf("%s exists and is not a backup file; choose another name, or add --keep for a directory", path)
+		return fmt.Errorf("%s exists and is not a backup file; choose another name, "+
+			"or add --keep to keep several backups in a directory", path)
 	}
 	return nil
 }
@@ -124,7 +125,7 @@ func (a *Apache) Pack(file string, now time.Time, progress func(bytes int64)) (B
 	// readBackup compares the checksums, even of files whose content nobody takes.
 	skipContent := func(string, io.Reader) error { return nil }
 	if _, err := readBackup(a.fs, part, progress, skipContent); err != nil {
-		return backup, fmt.Errorf("the file on disk differs from what was written: %w", err)
+		return backup, fmt.Errorf("the backup on disk differs from what was written: %w", err)
 	}
 
 	if err := a.fs.Rename(part, file); err != nil {

@@ -63,12 +63,13 @@ func checkNewQuorum(fs vfs.FS, copyDir string, node store.Identity) error {
 	_, isVoter := copied.Voters.Address(node.Node) // Address accepts nil voters.
 	switch {
 	case copied.Cluster != node.Cluster:
-		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; specify the new controllers",
+		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; set --server to the new controllers",
 			copied.Cluster, node.Cluster)
 	case isVoter:
-		return fmt.Errorf("node %d is a controller of this quorum; specify the new controllers, whose ids differ from the brokers'", node.Node)
+		return fmt.Errorf("node %d is a controller of this quorum, so --server has the old quorum; set it to the new controllers, "+
+			"whose ids differ from the brokers'", node.Node)
 	case copied.Voters == nil:
-		return fmt.Errorf("the log of this quorum lists no controllers; wait until YAKt leads")
+		return fmt.Errorf("the log of this quorum lists no controllers; wait until a YAKt node is the active controller")
 	}
 	return nil
 }

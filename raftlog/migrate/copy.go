@@ -123,9 +123,9 @@ func (c *Copy) claimDir(cluster string) error {
 	case err != nil:
 		return err
 	case id.Node != copyNodeID:
-		return fmt.Errorf("%s belongs to node %d; choose another directory for the copy", c.root, id.Node)
+		return fmt.Errorf("%s belongs to node %d; choose another directory for the copy of the metadata log", c.root, id.Node)
 	case id.Cluster != cluster:
-		return fmt.Errorf("%s has a copy of cluster %s, not of %s; choose another directory",
+		return fmt.Errorf("%s has a copy of the metadata log of cluster %s, not of %s; choose another directory",
 			c.root, id.Cluster, cluster)
 	}
 	return store.MakeDir(c.fs, c.logDir)
@@ -140,7 +140,7 @@ func (c *Copy) writeNewIdentity(cluster string) error {
 	for _, name := range names {
 		// An interrupted call of this function may have left the unfinished identity.
 		if name != unfinishedIdentity {
-			return fmt.Errorf("%s is not empty; choose another directory for the copy", c.root)
+			return fmt.Errorf("%s is not empty; choose another directory for the copy of the metadata log", c.root)
 		}
 	}
 
@@ -250,7 +250,7 @@ func (c *Copy) Append(batches []byte) error {
 			return fmt.Errorf("the batch at offset %d: %w", c.end, err)
 		}
 		if !continuesLog(batch, c.end, c.epoch) {
-			return fmt.Errorf("the leader sends offset %d of epoch %d after offset %d of epoch %d",
+			return fmt.Errorf("the fetched log is not continuous: the leader sends offset %d of epoch %d after offset %d of epoch %d",
 				batch.BaseOffset(), batch.LeaderEpoch(), c.end, c.epoch)
 		}
 

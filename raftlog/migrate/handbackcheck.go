@@ -38,7 +38,8 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 		return "", err
 	}
 	if existingEpoch > epoch {
-		return "", fmt.Errorf("%s has a log of epoch %d, which is newer than this quorum; move it away",
+		return "", fmt.Errorf("%s has a log of epoch %d, which is newer than this quorum's, "+
+			"so a rollback must not overwrite it; move it away",
 			h.ApacheDir, existingEpoch)
 	}
 

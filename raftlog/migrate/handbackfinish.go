@@ -199,8 +199,9 @@ func (h *HandBack) checkShortLog(from *offline.Directory, logDir string) error {
 	if hasRecords && written.Voters != nil {
 		return nil
 	}
-	return fmt.Errorf("the log of this node ends before YAKt's quorum had formed. Once Apache's other controllers have a leader, move "+
-		"the files in %s elsewhere, format it for this cluster, and start Apache's controller. If they elect no leader, move only %s, "+
+	return fmt.Errorf("this node's log is too old to roll back: it ends before YAKt's quorum had formed. "+
+		"Once Apache's other controllers have a leader, move the files in %s elsewhere, format it for this cluster, "+
+		"and start Apache's controller. If they elect no leader, move only %s, "+
 		"and start this node with --take-over", h.ApacheDir, h.dataDir())
 }
 
@@ -272,7 +273,8 @@ func (h *HandBack) install() error {
 	id, err := store.ReadIdentity(h.fs, h.ApacheDir)
 	isInstalled := err == nil && id.Cluster == h.Cluster && id.Node == h.Node
 	if !isInstalled {
-		return fmt.Errorf("%s is missing the files that this node wrote there; mount its volume, or correct the properties", h.ApacheDir)
+		return fmt.Errorf("%s is missing the files that this node wrote there for the rollback; mount its volume, "+
+			"or correct the properties", h.ApacheDir)
 	}
 	return errors.Join(h.fs.RemoveAll(stageDir), store.SyncDir(h.fs, h.ApacheDir))
 }

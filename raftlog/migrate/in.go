@@ -60,7 +60,8 @@ func (a *Apache) beginningOfNewEpoch(node int32, r records.Restoration) (store.T
 	epoch := r.Epoch(a.Epoch)
 	if err := store.CheckTerm(uint64(epoch), r.Time); err != nil {
 		return store.Takeover{}, fmt.Errorf(
-			"the log has reached epoch %d, which is too high for %s; correct the clock of this machine",
+			"the log has reached epoch %d, which is too high for the date %s (YAKt derives its limit on epochs from the time); "+
+				"correct the clock of this machine",
 			a.Epoch, r.Time.Format(time.DateOnly))
 	}
 
@@ -159,8 +160,9 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	defer written.Close()
 
 	if !written.Unused() {
-		return fmt.Errorf("a node has started on %s since the migration; roll back with `yakt migrate out`. If it imported the wrong "+
-			"log, see \"After a migration from the wrong directory\" in docs/recovery.md", dir)
+		return fmt.Errorf("a node has started on %s since the migration, so --undo could lose its changes; "+
+			"roll back with `yakt migrate out`. If it imported the wrong log, "+
+			"see \"After a migration from the wrong directory\" in docs/recovery.md", dir)
 	}
 	return nil
 }

@@ -262,7 +262,8 @@ func (m move) withdrawForUndo(checkUnused func() error) error {
 
 	case isSealed:
 		// The new directory may be in use in another place.
-		return fmt.Errorf("%s is gone; if no controller has ever run on it, run `yakt migrate seal DIR --undo` for %s",
+		return fmt.Errorf("the new directory %s is gone, and may be in use elsewhere; if no controller has ever run on it, "+
+			"run `yakt migrate seal DIR --undo` for %s",
 			m.newDir, strings.Join(state.sealed, ", "))
 
 	case state.hasNew || !hasBegun:
@@ -285,9 +286,9 @@ type MovedError struct {
 
 func (e *MovedError) Error() string {
 	if e.To == "" {
-		return fmt.Sprintf("%s is sealed, because its log was imported from another controller's directory; if that is not so, run `yakt "+
-			"migrate seal DIR --undo` for it", e.Dir)
+		return fmt.Sprintf("%s is sealed (locked against any start), because another controller's log was chosen for the migration; "+
+			"if no migration has taken place, run `yakt migrate seal DIR --undo` for it", e.Dir)
 	}
-	return fmt.Sprintf("%s was migrated to %s; migrating it again would start another history of the cluster (split brain). If %s was "+
-		"never used, repeat that command with --undo", e.Dir, e.To, e.To)
+	return fmt.Sprintf("%s was migrated to %s; migrating it again would start another history of the cluster (split brain). "+
+		"If %s was never used, repeat the earlier migration command with --undo", e.Dir, e.To, e.To)
 }

@@ -59,7 +59,7 @@ func readNote(fs vfs.FS, path string, value any) error {
 	}
 
 	if stored.Version != noteVersion {
-		return fmt.Errorf("%s has version %d; use the release of YAKt that wrote it", path, stored.Version)
+		return fmt.Errorf("%s has the unsupported format version %d; use the release of YAKt that wrote it", path, stored.Version)
 	}
 	return nil
 }

@@ -156,7 +156,8 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		return err
 	}
 	if len(folders) == 0 {
-		return fmt.Errorf("%s is empty, so it cannot show that no Apache controller has started; %s", dir, returnFolders)
+		return fmt.Errorf("%s is empty, so --undo cannot check that no Apache controller has started on "+
+			"its folders; %s", dir, returnFolders)
 	}
 
 	// The voters in any one of the logs tell which folders there must be.
@@ -175,8 +176,8 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 			return fmt.Errorf("%w; %s", err, returnFolders)
 		}
 		if slices.ContainsFunc(files, showsApacheStarted) {
-			return fmt.Errorf("a controller has started on %s since the migration; "+
-				"go back with `yakt migrate in`", folder)
+			return fmt.Errorf("a controller has started on %s since the migration, so --undo could lose its changes; "+
+				"return to YAKt with `yakt migrate in`", folder)
 		}
 	}
 	return nil

@@ -46,5 +46,6 @@ func PeekApache(dir string) (*Apache, error) {
 			return a, nil
 		}
 	}
-	return nil, fmt.Errorf("the log in %s begins at offset %d, and no checkpoint has the records before", a.logDir, segments[0].base)
+	return nil, fmt.Errorf("the log in %s begins at offset %d, and no snapshot (.checkpoint file) has "+
+		"the records before", a.logDir, segments[0].base)
 }

@@ -153,11 +153,11 @@ func (r *backupReader) readNextFile() error {
 	case isFirst && header.Name == backupInfoFile:
 		err = r.readInfo(content)
 	case isFirst:
-		return errors.New("it does not begin with " + backupInfoFile)
+		return errors.New("the archive does not begin with " + backupInfoFile)
 	case header.Name == backupSumsFile:
 		return r.readAndCompareSums()
 	case !isLogFileName(header.Name):
-		return fmt.Errorf("it has the unknown file %.40q", header.Name)
+		return fmt.Errorf("the archive has the unknown file %.40q", header.Name)
 	default:
 		err = r.handle(header.Name, content)
 	}

@@ -163,7 +163,7 @@ func (d *Directory) checkLockFileExists(database string) error {
 
 	description, _ := pebble.Peek(database, d.fs)
 	if description != nil && description.Exists {
-		return fmt.Errorf("raftlog: the lock file of %s is missing; stop the node, and create an empty one: %w", d.dir, err)
+		return fmt.Errorf("raftlog: the lock file of %s is missing; stop the node, and create an empty file in its place: %w", d.dir, err)
 	}
 	return fmt.Errorf("raftlog: %s holds no log: %w", d.dir, err)
 }

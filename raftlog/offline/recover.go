@@ -74,7 +74,7 @@ func (d *Directory) checkRecoverable(self Member) error {
 	// A node that was set aside from its quorum has a verdict, and does not lead even as the only voter. The new
 	// directory id ends that verdict, so an operator can decide for the side that has lost.
 	if d.Alone() && d.Verdict() == "" {
-		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
+		return fmt.Errorf("raftlog: the node of %s is the only voter already, so it needs no recovery. Start it as usual", d.dir)
 	}
 
 	isMember := self.Addr != ""
@@ -85,8 +85,8 @@ func (d *Directory) checkRecoverable(self Member) error {
 
 	// Apache's controllers may be continuing this log already, and no batch after that entry would count.
 	if d.handBack != nil {
-		return fmt.Errorf("raftlog: the log in %s ends with a rollback to Apache's controllers. If none of them is left, write new "+
-			"directories for them with `yakt migrate out DIR --to OUT`", d.dir)
+		return fmt.Errorf("raftlog: the log in %s ends with a rollback to Apache's controllers. If all their directories are lost, "+
+			"write new directories for them with `yakt migrate out DIR --to OUT`", d.dir)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (q *Quorum) announceLoop() {
 	// A failure is logged only once it has lasted for a while, and then at intervals. Only its first line is a warning.
 	quietSince := time.Now()
 	warned := map[string]bool{}
-	warn := func(msg string, err error) {
+	warn := func(msg string, err error, attrs ...any) {
 		if err == nil || time.Since(quietSince) <= waitLogInterval {
 			return
 		}
@@ -54,7 +54,7 @@ func (q *Quorum) announceLoop() {
 		if warned[msg] {
 			log = q.logger.Info
 		}
-		log(msg, "address", q.config.Advertise, "err", err)
+		log(msg, append([]any{"address", q.config.Advertise, "err", err}, attrs...)...)
 		quietSince = time.Now()
 		warned[msg] = true
 	}
@@ -63,14 +63,16 @@ func (q *Quorum) announceLoop() {
 		switch {
 		case q.isLeader():
 			err := q.correctConfiguredAddress()
-			warn("raftlog: cannot correct this leader's address", err)
+			warn("raftlog: this leader has a new address, but cannot record it in the quorum's membership yet", err)
 
 		case q.needsToAnnounce():
 			reached, err := q.announce()
 			if reached > 0 {
 				warn("raftlog: no leader has reached this node yet", err)
 			} else {
-				warn("raftlog: no other member can be found. If they have moved, list them with -e or in the list of controllers", err)
+				warn("raftlog: no other member can be found", err,
+					"advice", "if the other controllers have moved, list their new addresses with --peers, "+
+						"or in the controller.quorum.* list of the properties file")
 			}
 
 		default:
@@ -151,7 +153,7 @@ func (q *Quorum) acceptAddress(
 	ctx context.Context, server records.ReplicaKey, address string, requester moveRequester,
 ) Reply {
 	if !q.IsMember(server) {
-		return refuse("node %d with this directory is not a member", server.ID)
+		return refuse("node %d with this directory id is not a member", server.ID)
 	}
 
 	leads := q.isLeader()

@@ -40,13 +40,13 @@ func (q *Quorum) Answer(ctx context.Context, from Self, req Request) Reply {
 func (q *Quorum) answerServer(ctx context.Context, server records.ReplicaKey, req Request) Reply {
 	switch {
 	case server.ID < 0:
-		return refuse("the caller gave no server id")
+		return refuse("the request has no node id")
 	case !isValidAddress(req.Address):
 		return refuse("the address %q is not HOST:PORT", req.Address)
 	case req.Kind == Bootstrap: // At the caller's handshake, this node's directory was still empty.
-		return notNow("it became part of a quorum during this request; ask again to join that quorum")
+		return notNow("it has just become part of a quorum, so no new quorum can start; ask again to join the existing one")
 	case server.ID == q.config.NodeID:
-		return refuse("node id %d is already used by this node, with directory %s", server.ID, q.ownKey().DirectoryID)
+		return refuse("node id %d is already used by this node, with directory id %s", server.ID, q.ownKey().DirectoryID)
 	case req.Kind == Moved: // This needs no leader, since a quorum whose members have moved may have none.
 		return q.acceptAddress(ctx, server, req.Address, askedByMember)
 	}
@@ -121,7 +121,7 @@ func (q *Quorum) answerAmIMember(server records.ReplicaKey) Reply {
 func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req Request) Reply {
 	members, version := q.log.Members()
 	if version == 0 {
-		return notNow("the members are not known yet")
+		return notNow("the leader has not read the quorum's membership yet")
 	}
 
 	configuredAddress := req.Address
@@ -166,8 +166,8 @@ func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req 
 func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Request) (reply Reply, final bool) {
 	// Entries that this directory has acknowledged are gone, and it must not vote as if it had them.
 	if member.Voter && req.Kind == Join {
-		return refuse("directory %s belongs to a voter, but its log is gone: move the directory elsewhere, and start node %d with a new "+
-			"one",
+		return refuse("directory id %s belongs to a voter, but its log is gone: move the data directory elsewhere, "+
+			"and start node %d with a new one",
 			member.DirectoryID, member.ID), true
 	}
 
@@ -182,11 +182,11 @@ func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Requ
 func (q *Quorum) objectionToReplacing(ctx context.Context, member Member) (reply Reply, objects bool) {
 	up, known := q.awaitResponse(ctx, member.ReplicaKey)
 	if !known {
-		return notNow("the request ended before the leader could check whether node %d still runs with directory %s",
+		return notNow("the request timed out before the leader could check whether node %d still runs with directory id %s",
 			member.ID, member.DirectoryID), true
 	}
 	if up {
-		return refuse("node id %d is in use by directory %s at %s, which is up: give the new node another id",
+		return refuse("node id %d is in use by the controller with directory id %s at %s, which is up: give the new node another id",
 			member.ID, member.DirectoryID, member.Address), true
 	}
 	return Reply{}, false
@@ -214,7 +214,7 @@ func (q *Quorum) addNonVoter(server records.ReplicaKey, address string, replaced
 	// The old directory is gone or erased. Its vote goes first, because one node would otherwise count twice.
 	// The removal can be committed: a majority without that member has just confirmed this leader.
 	for _, old := range replaced {
-		q.logger.Warn("raftlog: node returned with another directory; removing the old member",
+		q.logger.Warn("raftlog: a controller has returned with a new data directory; removing its old directory id from the quorum",
 			"old", old.String(), "new", server.String())
 		nextVersion, err := q.log.Change(Change{Kind: Remove, Server: old.ReplicaKey}, version)
 		if err != nil {

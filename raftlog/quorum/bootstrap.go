@@ -82,7 +82,7 @@ func (c *Config) SetVoters() error {
 	c.Standalone = false // The voters start together.
 
 	if len(c.Peers) > 0 {
-		return errors.New("raftlog: both peers and a list of voters are given; give one of them")
+		return errors.New("raftlog: both peers to join and the voters of a new quorum are configured; configure only one of the two")
 	}
 	if len(c.Voters) > maxVoters {
 		return fmt.Errorf("raftlog: %d voters are given; the limit is 255", len(c.Voters))
@@ -149,8 +149,8 @@ func allConsent(ownCluster string, replies []error) (cluster string, consented b
 		}
 
 		if cluster != "" && consent.cluster != cluster {
-			return "", false, fmt.Errorf("node %v was given cluster id %s, and %s %s: "+
-				"give all the same id, or give it to one of them", consent.peer, consent.cluster, givenTo, cluster)
+			return "", false, fmt.Errorf("node %v was given cluster id %s, but %s was given %s: give all nodes the same id, "+
+				"or set it on only one", consent.peer, consent.cluster, givenTo, cluster)
 		}
 		cluster = consent.cluster
 		givenTo = "node " + consent.peer.String()
@@ -167,7 +167,7 @@ func (q *Quorum) answerIfEmpty(caller Self, req Request) (reply Reply, answered 
 	}
 
 	if caller.ID < 0 {
-		return refuse("the caller gave no server id"), true
+		return refuse("the request has no node id"), true
 	}
 	if caller.ID == q.config.NodeID {
 		return refuse("node id %d is already used by this node", caller.ID), true
@@ -202,7 +202,7 @@ func (q *Quorum) answerAsListedVoter(caller Self, req Request) Reply {
 	ownCluster := q.config.ClusterID
 	bothHaveCluster := ownCluster != "" && caller.Cluster != ""
 	if bothHaveCluster && ownCluster != caller.Cluster {
-		return notNow("it was given cluster id %s, and node %d %s: give all the same id, or give it to one of them",
+		return notNow("it was given cluster id %s, but node %d was given %s: give all nodes the same id, or set it on only one",
 			ownCluster, caller.ID, caller.Cluster)
 	}
 
@@ -210,7 +210,7 @@ func (q *Quorum) answerAsListedVoter(caller Self, req Request) Reply {
 	if caller.ID == q.config.Voters[0].NodeID {
 		q.startup.noteAsker(caller.ReplicaKey)
 		if len(q.startup.askers) > 1 {
-			return notNow("node %d is connecting with two different directories: if it was not just restarted, stop one of the two nodes",
+			return notNow("node %d is connecting with two different directory ids: if it was not just restarted, stop one of the two nodes",
 				caller.ID)
 		}
 	}

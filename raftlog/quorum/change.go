@@ -91,7 +91,7 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 
 	q.logger.Info("raftlog: removing a member", "node", server.String())
 	if _, err := q.log.Change(Change{Kind: Remove, Server: server}, version); err != nil {
-		return fmt.Errorf("raftlog: try again later: remove %s: %w", server, err)
+		return fmt.Errorf("raftlog: try again later: cannot remove %s: %w", server, err)
 	}
 	return nil
 }

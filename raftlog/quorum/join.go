@@ -79,7 +79,7 @@ func (q *Quorum) Join(ctx context.Context) (admitted bool, err error) {
 			return false, nil // There is nobody to ask, but its log may say that it is a member.
 		}
 		return false, fmt.Errorf("raftlog: %s belongs to a node that has not joined cluster %s yet: "+
-			"start it with -e and members of that quorum", q.config.Dir, q.self.Load().Cluster)
+			"start it with --peers and the addresses of that cluster's controllers", q.config.Dir, q.self.Load().Cluster)
 	}
 
 	if _, _, err := q.askUntilDecided(ctx, Join, *q.self.Load()); err != nil {
@@ -251,10 +251,10 @@ func (q *Quorum) decideNewQuorum(attempt *joinAttempt, replies []error, roundBeg
 func (q *Quorum) waitReason(replies []error) string {
 	if q.startup.isEmptyBesideCluster() {
 		return "this node has an empty directory, and waits to join the quorum of " + peerList(q.config.Peers) +
-			"; only a leader can admit it, so see `yakt status` at a controller that has its data"
+			"; only a leader can admit it, so run `yakt status` against a controller that still has its data"
 	}
 	if len(q.config.Voters) == 0 {
-		return "this node waits to join the quorum of " + peerList(q.config.Peers) + "; its log has the details"
+		return "this node waits to join the quorum of " + peerList(q.config.Peers) + "; its server log has the details"
 	}
 
 	missing := slices.Clone(q.config.Peers)
@@ -266,7 +266,7 @@ func (q *Quorum) waitReason(replies []error) string {
 	if len(missing) == 0 {
 		missing = q.config.Voters[:1] // All consent, so it is up to the first voter to start the quorum.
 	}
-	return "this node waits for the voters " + peerList(missing) + "; its log has the details"
+	return "this node waits for the voters " + peerList(missing) + "; its server log has the details"
 }
 
 // String returns ID/HOST:PORT, or the address alone.

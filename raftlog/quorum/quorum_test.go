@@ -121,7 +121,7 @@ func TestAdmissionIsRefusedWithTheReason(t *testing.T) {
 			{key(4, 4), "new", "is not HOST:PORT"},
 			{key(101, 4), "new:1", "in use by a broker"},
 			{key(2, 2), at(2), "belongs to a voter, but its log is gone"},
-			{records.ReplicaKey{ID: -1}, "new:1", "gave no server id"},
+			{records.ReplicaKey{ID: -1}, "new:1", "no node id"},
 		} {
 			reply := l.Answer(t.Context(), Self{"c", c.server}, Request{Kind: Join, Address: c.address})
 			if reply.Outcome != Refused || !strings.Contains(reply.Why, c.want) {

@@ -39,8 +39,8 @@ func (q *Quorum) watchRemoval() {
 
 		isMember := q.IsMember(q.ownKey()) && !q.removed.Load()
 		if wasMember && !isMember {
-			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting. "+
-				"Stop this node, or add it again with `yakt quorum add` if the removal was a mistake", "node", q.ownKey().String())
+			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting", "node", q.ownKey().String(),
+				"advice", "stop this node, or add it again with `yakt quorum add` if the removal was a mistake")
 		}
 		wasMember = isMember
 	}
@@ -73,7 +73,7 @@ func (q *Quorum) leaderSaysRemoved() bool {
 				q.logger.Info("raftlog: no longer a member", "says", got.from.String(), "why", reply.Why)
 				return true
 			}
-			q.logger.Warn("raftlog: another controller refuses this node's connections", "says", got.from.String(), "why", reply.Why)
+			q.logger.Warn("raftlog: another controller answers, but rejects this node", "says", got.from.String(), "why", reply.Why)
 		}
 	}
 	return false

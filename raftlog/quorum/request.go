@@ -108,7 +108,7 @@ type consentError struct {
 }
 
 func (e consentError) Error() string {
-	return fmt.Sprintf("node %v: its directory is empty, too", e.peer)
+	return fmt.Sprintf("node %v: its directory is empty, too, and it agrees to start a new quorum", e.peer)
 }
 
 // errNotLeading means that the request must go to another node.

@@ -62,12 +62,12 @@ func (q *Quorum) decideStandalone(
 func (q *Quorum) answerStandalone(asker records.ReplicaKey) Reply {
 	state := &q.startup
 	if state.knownCluster != "" {
-		return notNow("its directory is empty, but it has already found cluster %s", state.knownCluster)
+		return notNow("its directory is empty, but it has discovered the existing cluster %s", state.knownCluster)
 	}
 
 	hasPrecedence := q.config.Standalone && q.config.NodeID < asker.ID
 	if state.startsAlone || hasPrecedence {
-		return notNow("it has --standalone too, and starts the cluster")
+		return notNow("it has --standalone too, and starts the cluster itself; the other nodes then join it")
 	}
 
 	// Of several standalone nodes that ask, only the one with the lowest id gets the consent. If two have that id,
@@ -93,8 +93,8 @@ func (q *Quorum) adviceOnStandalone(kind RequestKind) []any {
 	}
 
 	if q.config.Standalone {
-		return []any{"advice", "--standalone starts a new cluster once each peer agrees or refuses connections; start any peer that does " +
-			"not respond, or remove it from the list"}
+		return []any{"advice", "--standalone waits until each peer confirms that it has no cluster, or has a closed port; " +
+			"start any peer that does not respond, or remove it from the list"}
 	}
 	return []any{"advice", "for a new cluster, start one of the nodes with --standalone; " +
 		"do that only for a new cluster, never during a restore"}

@@ -22,7 +22,7 @@ const (
 )
 
 // errNoSuccessor means that there is no voter to which the leader could hand over.
-var errNoSuccessor = errors.New("raftlog: no other voter answers; start one first")
+var errNoSuccessor = errors.New("raftlog: no other voter answers, so none can become the leader; start one first")
 
 // TransferToBest transfers leadership to the voter with the most entries that has just answered.
 // raft's own choice may be a voter that is down.

@@ -51,7 +51,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 			func(_ *Store, log *store.Store) error {
 				return log.StoreLog(&raft.Log{Index: 5, Term: 1, Data: []byte("text")})
 			}},
-		{"no entries after the snapshot", "it has entries 1 to 1, but snapshot",
+		{"no entries after the snapshot", "entries 1 to 1",
 			func(s *Store, log *store.Store) error {
 				mustTake(t, s, 3, 3)
 				return log.DeleteRange(2, 4)

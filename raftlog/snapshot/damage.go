@@ -80,11 +80,11 @@ func (s *Store) setAside(name string) {
 	}
 
 	if err := s.moveFile(from, to); err != nil {
-		s.logger.Warn("raftlog: cannot quarantine an unusable snapshot; the file stays in place and is ignored. "+
-			"Check the disk and the permissions of the data directory", "file", from, "err", err)
+		s.logger.Warn("raftlog: cannot quarantine an unusable snapshot; the file stays in place and is ignored",
+			"file", from, "err", err, "advice", "check the disk and the permissions of the data directory")
 		return
 	}
-	s.logger.Warn("raftlog: quarantined an unusable snapshot; keep it until this node is healthy", "file", to)
+	s.logger.Warn("raftlog: quarantined an unusable snapshot", "file", to, "advice", "keep the file until this node is healthy")
 }
 
 // moveFile renames a file into a folder that may not exist yet, and makes the new name durable.
@@ -157,15 +157,15 @@ func checkLogMeetsSnapshots(dir string, log *store.Store, snapshots *Store) (bas
 	newest, hasSnapshot := snapshots.Newest()
 	endsInLog := first <= newest.Row.Index && newest.Row.Index <= last
 	if hasSnapshot && !endsInLog {
-		return Snapshot{}, fmt.Errorf("raftlog: the log in %s is damaged: "+
-			"it has entries %d to %d, but snapshot %s ends at %d. %s", dir,
+		return Snapshot{}, fmt.Errorf("raftlog: the log in %s is damaged: it has raft entries %d to %d, "+
+			"but snapshot %s ends at entry %d, outside that range. %s", dir,
 			first, last, newest.ID.FileName(), newest.Row.Index, store.AdviceOnDamage())
 	}
 
 	base, hasBase := snapshots.Base(anyIndex)
 	if !hasBase {
-		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, and no good snapshot has the entries before. If the "+
-			"files %v of %s are elsewhere, put them back. Otherwise: %s",
+		return Snapshot{}, fmt.Errorf("raftlog: the log in %s begins at entry %d, and no good snapshot has the entries before. "+
+			"If the files %v were moved out of %s, put them back. Otherwise: %s",
 			dir, first, snapshots.damagedAtOpen, store.MetadataDir, store.AdviceOnDamage())
 	}
 	return base, nil

@@ -143,7 +143,7 @@ func (w *sink) Close() error {
 		return nil
 	}
 	if !w.hasPreamble() {
-		return fmt.Errorf("raftlog: the snapshot ends after %d bytes, inside its preamble", len(w.preamble))
+		return fmt.Errorf("raftlog: the snapshot is truncated: it ends after %d bytes, inside its header", len(w.preamble))
 	}
 	if !w.reuse {
 		if err := w.finish(); err != nil {
@@ -159,7 +159,7 @@ func (w *sink) Close() error {
 	// gets for the newest, so the older state must not follow.
 	newest, hasSnapshot := s.Newest()
 	if hasSnapshot && w.row.Index < newest.Row.Index {
-		return w.abort(fmt.Errorf("the leader has sent a newer one, %s", newest.ID.FileName()))
+		return w.abort(fmt.Errorf("the leader has sent a newer snapshot, %s", newest.ID.FileName()))
 	}
 
 	if !w.reuse {

@@ -312,8 +312,8 @@ func (s *Store) deleteUnreadFiles() {
 	for _, name := range s.takeUnreadFiles() {
 		err := s.fs.Remove(s.fs.PathJoin(s.dir, name))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.logger.Warn("raftlog: cannot remove an old snapshot; the file is no longer needed, and you can delete it",
-				"file", name, "err", err)
+			s.logger.Warn("raftlog: cannot remove an old snapshot",
+				"file", name, "err", err, "advice", "the file is no longer needed, and you can delete it")
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (s *Store) Recover(newIdentity, formerIdentity Identity, takeover Takeover)
 	if newIdentity.Joined {
 		setStable(batch, string(KeyAdmitted), []byte{admittedAsMember})
 	}
-	return writeSynced(s, batch, "make this node the whole quorum")
+	return writeSynced(s, batch, "make this node the only voter")
 }
 
 // setConfiguration adds an entry with the members of the quorum to a write, and makes its term the current one.

@@ -79,7 +79,7 @@ func confirmDamage(check func() error) (*Damage, error) {
 		}
 		previous = *damage
 	}
-	return nil, fmt.Errorf("raftlog: the files keep changing; in the last check, %s", previous.String())
+	return nil, fmt.Errorf("raftlog: cannot check the database, because its files keep changing; in the last check, %s", previous.String())
 }
 
 // checkBeforeOpen is checkUnlistedFiles with the stored list of used write-ahead logs.

@@ -79,7 +79,7 @@ func Sealed(fs vfs.FS, dir string) (bool, error) {
 func CheckSealed(fs vfs.FS, dir string) error {
 	isSealed, err := Sealed(fs, dir)
 	if isSealed {
-		return fmt.Errorf("raftlog: %s is sealed, because `yakt migrate` has migrated its log. "+
+		return fmt.Errorf("raftlog: %s is sealed (locked against any start), because `yakt migrate` has migrated its log. "+
 			"Use the new directory, or repeat an interrupted command with --yes or --undo", dir)
 	}
 	return err

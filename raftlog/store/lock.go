@@ -17,7 +17,7 @@ import (
 var ErrInUse = errors.New("raftlog: in use")
 
 // errNoLockFile means that something other than an empty, regular file has the name of a lock file.
-var errNoLockFile = errors.New("it is not a lock file; move it away, and create an empty file instead")
+var errNoLockFile = errors.New("it is not a lock file, which is an empty regular file; move it away, and create an empty file instead")
 
 // Lock locks a data directory. The kernel releases the lock when the process ends. The error is ErrInUse if another
 // process holds the lock.

@@ -45,7 +45,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	lastNew := logs[len(logs)-1].Index
 	lastStored, _ := s.LastIndex()
 	if lastStored != 0 && firstNew != lastStored+1 {
-		panic(fmt.Sprintf("raftlog: entry %d would follow entry %d", firstNew, lastStored))
+		panic(fmt.Sprintf("raftlog: internal error: entry %d would follow entry %d", firstNew, lastStored))
 	}
 
 	// The batch gets its full size at once, so that it never has to grow.
@@ -102,7 +102,7 @@ func (s *Store) DeleteRange(from, to uint64) error {
 	isTruncation := from > first
 	if isTruncation {
 		if to < last {
-			panic(fmt.Sprintf("raftlog: deleting entries %d to %d would leave a hole in %d to %d", from, to, first, last))
+			panic(fmt.Sprintf("raftlog: internal error: deleting entries %d to %d would leave a hole in %d to %d", from, to, first, last))
 		}
 		return s.truncate(from, last)
 	}

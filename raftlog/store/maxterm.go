@@ -32,7 +32,7 @@ func MaxTerm(now time.Time) uint64 {
 func CheckTerm(term uint64, now time.Time) error {
 	limit := MaxTerm(now)
 	if term > limit {
-		return fmt.Errorf("raftlog: term %d is forged: no quorum has reached term %d yet", term, limit)
+		return fmt.Errorf("raftlog: term %d is forged: by this machine's clock, no real leader epoch can be above %d yet", term, limit)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (m *Monitor) admitCaller(ctx context.Context, caller link.Hello, mayCallBac
 	case isOlderRelease(caller):
 		err = m.admitOlderCaller(ctx, caller.From)
 	case !atKnownAddress && !mayCallBack:
-		err = fmt.Errorf("node %d is not known at %s", nodeID(caller.From), caller.Address)
+		err = fmt.Errorf("node %d connects from %s, which is not its known address", nodeID(caller.From), caller.Address)
 	case !atKnownAddress:
 		err = m.ChangeAddress(ctx, caller.From, caller.Address, ByHandshake)
 	case mayCallBack:
@@ -94,7 +94,7 @@ func (m *Monitor) checkCallerWithMembers(ctx context.Context, caller link.Hello)
 			continue
 		}
 		if !sameAddress(result.response.addressOf(caller.From), caller.Address) {
-			return fmt.Errorf("node %d at %s does not list this member at %s",
+			return fmt.Errorf("controller %d at %s does not list the connecting node at the address %s",
 				nodeID(result.hello.From), result.address, caller.Address)
 		}
 	}
@@ -113,7 +113,7 @@ func (m *Monitor) admitOlderCaller(ctx context.Context, id raft.ServerID) error 
 			return nil
 		}
 		if answered {
-			return fmt.Errorf("the caller claims to be node %d of an older release, but that node runs a newer one at %s",
+			return fmt.Errorf("two processes use node id %d: the connecting one runs an older release, and another runs a newer one at %s",
 				nodeID(id), knownAddress)
 		}
 	}
@@ -123,7 +123,8 @@ func (m *Monitor) admitOlderCaller(ctx context.Context, id raft.ServerID) error 
 	if hello.From == id && isOlderRelease(hello) {
 		return m.ChangeAddress(ctx, id, listedAddress, ByHandshake)
 	}
-	return fmt.Errorf("node %d of an older release answers neither at its address nor at one in the settings", nodeID(id))
+	return fmt.Errorf("node %d of an older release answers neither at its address nor at a configured one, "+
+		"so its identity cannot be verified", nodeID(id))
 }
 
 // NoteKnowsOurAddress notes that a server has this node's address. CheckCallee needs that of an older release.
@@ -141,8 +142,8 @@ func (m *Monitor) CheckCallee(callee link.Hello, address string) error {
 	// from that release shows that this node is at the address which the other one has for the member.
 	needsProtection := isOlderRelease(callee) && !m.record(callee.From).knowsOurAddress
 	if needsProtection && m.mayBeCopyOfClusterAt(address) {
-		return errors.New("it runs an older release, which cannot distinguish this node from a clone; waiting until it connects to this " +
-			"node")
+		return errors.New("that controller runs an older release, which cannot tell this node from one on a cloned data directory; " +
+			"waiting until it connects to this node")
 	}
 
 	return checkAdvertises(callee, address)

@@ -145,8 +145,8 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 	}
 
 	if before.worksBothWays() && !after.worksBothWays() {
-		m.config.Logger.Warn("raftlog: cannot communicate with another controller; check that controller and the network path to it",
-			"node", string(id), "out", err, "in", after.inboundErr)
+		m.config.Logger.Warn("raftlog: cannot communicate with another controller",
+			"node", string(id), "out", err, "in", after.inboundErr, "advice", "check that controller and the network path to it")
 	}
 
 	if err == nil && resp != nil {

@@ -42,7 +42,9 @@ type duplicateError struct {
 	seenNow bool
 }
 
-func (duplicateError) Error() string { return "another process answers at that address" }
+func (duplicateError) Error() string {
+	return "another process answers at that address with the same node id and directory id"
+}
 
 // admitProcess decides whether a caller that has the ids and the address of a member is also that member's process.
 // If so, it notes the process. It refuses the caller if another process has answered at the address since the caller

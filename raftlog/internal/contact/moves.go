@@ -53,7 +53,8 @@ type copyError struct{ why string }
 func (e copyError) Error() string { return e.why }
 
 // errUnlisted refuses a mover for which there is no evidence either way.
-var errUnlisted = errors.New("it could be a clone of that node's directory, and the settings do not list this address")
+var errUnlisted = errors.New("it could be a clone of that node's data directory, because its address is new and is not in the " +
+	"configured list of controllers")
 
 // A move is a change of a member's address that this node has to decide, with the evidence about it.
 type move struct {
@@ -117,7 +118,7 @@ func (m *Monitor) checkAddressChangeAsFollower(
 	if leaderIsOlder && m.isOtherSpelling(ctx, own, id, address) {
 		return nil
 	}
-	return fmt.Errorf("node %d is not known at %s, and only the leader can confirm a new address", nodeID(id), address)
+	return fmt.Errorf("node %d has a new address, %s, and only the leader can confirm a new address", nodeID(id), address)
 }
 
 // checkAddressChange calls the member's old and new address, and returns nil if the member may move. It is for a node
@@ -190,7 +191,8 @@ func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 	// lacks committed changes, so not even an operator can admit it. This protects only as far as this node knows
 	// those entries: it must lead, and the member must have answered it in this term.
 	if mv.mover.LastIndex < mv.acknowledged {
-		return copyError{fmt.Sprintf("it is missing entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
+		return copyError{fmt.Sprintf("its data is outdated: it is missing entries that node %d has "+
+			"acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
 	}
 
 	// The operator's word needs no equal term, unlike leaderVouches. So a copy that has grown in another cluster can
@@ -278,7 +280,7 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 	// member at A already.
 	wasLeftBehind := isKnownMember && isBehind && mv.moverLogHasNewAddress()
 	if wasLeftBehind {
-		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeID(mv.id), mv.oldAddress)}
+		return copyError{fmt.Sprintf("its data directory is outdated: it is from before node %d moved to %s", nodeID(mv.id), mv.oldAddress)}
 	}
 
 	// Any other mover passes, even under a leader that did not vouch, and even if it is behind, as after downtime. The

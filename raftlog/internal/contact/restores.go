@@ -72,7 +72,7 @@ func (m *Monitor) ResolveRestoreConflict(ctx context.Context) error {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return fmt.Errorf("raftlog: stopped before the restored controllers had agreed which of them leads; "+
-				"they continue at the next start: %w", context.Cause(ctx))
+				"they decide that at the next start: %w", context.Cause(ctx))
 		}
 	}
 }

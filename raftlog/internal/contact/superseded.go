@@ -78,9 +78,9 @@ func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answeri
 		err = m.node.Add(ctx, answering, member.Address)
 	}
 	if err != nil {
-		m.config.Logger.Warn("raftlog: a member runs with a different directory, which cannot rejoin; "+
-			"do not delete that data directory, and see CONTROLLER_OTHER_DIRECTORY in docs/health.md",
-			"member", string(member.ID), "node", string(answering), "err", err)
+		m.config.Logger.Warn("raftlog: a controller runs with a different data directory than the quorum lists, and cannot rejoin",
+			"member", string(member.ID), "node", string(answering), "err", err,
+			"advice", "do not delete that data directory, and see CONTROLLER_OTHER_DIRECTORY in docs/health.md")
 	}
 }
 
@@ -104,10 +104,10 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 
 	own := m.node.State()
 	if own.Superseded[id] == 0 {
-		return errors.New("that directory is not known to have been a member of this quorum")
+		return errors.New("the quorum has no record of that directory id as a former member")
 	}
 	if resp.CommitIndex >= own.Superseded[id] {
-		return errors.New("that directory has committed changes since the quorum replaced it")
+		return errors.New("that data directory has changes that were committed after the quorum replaced it")
 	}
 	if resp.Term > own.Term || resp.CommitIndex > own.LastIndex || !own.hasLogAsNewAs(resp.NodeState) {
 		return errors.New("its log is ahead of the leader's")
