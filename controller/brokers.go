@@ -153,7 +153,7 @@ func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest
 	}
 
 	message := fmt.Sprintf(
-		"This is cluster %s, not %.40s; connect the broker to its own controllers.", c.clusterID, *req.ClusterID)
+		"This is cluster %s, not %.40s; check the controllers' addresses in the broker's properties.", c.clusterID, *req.ClusterID)
 	c.noteRefusal(from, req, &plan.Refusal{Err: kerr.InconsistentClusterID, Message: message})
 }
 

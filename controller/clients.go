@@ -24,7 +24,7 @@ import (
 const controllerClientID = "yakt-controller"
 
 // errNoAcks ends the connection of a producer that reads no responses. As at a broker, it then asks for the metadata.
-var errNoAcks = errors.New("controller: a controller stores no messages, and the producer has asked for no response")
+var errNoAcks = errors.New("controller: a producer with acks=0 sent records to this controller, but only brokers store records")
 
 // BrokerVersions returns the APIs that only brokers serve, with their versions. A node advertises them to clients, and
 // answers them with an error.

@@ -130,7 +130,8 @@ func (c *Controller) AwaitDummyBrokers(ctx context.Context) error {
 		img := c.Image()
 
 		if b, hasReal := dummies.FirstReal(img); hasReal && replayed {
-			return fmt.Errorf("this cluster has the real broker %d, and dummy brokers are only for tests", b.ID)
+			return fmt.Errorf("this cluster has the real broker %d, and dummy (simulated) brokers are only for tests; "+
+				"remove --dummy-brokers", b.ID)
 		}
 		leader, _ := c.Leader()
 		anotherLeads := leader >= 0 && leader != c.nodeID

@@ -68,7 +68,7 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 
 	client, inner, refusal := unpackEnvelope(broker, req)
 	if refusal != nil {
-		c.logger.Warn("envelope refused; a request that a broker has forwarded for a client fails",
+		c.logger.Warn("envelope refused; cannot process a client's request that a broker has forwarded",
 			"broker", broker.Host, "err", refusal.cause)
 		resp.ErrorCode = refusal.err.Code
 		return func() (answer, error) { return answer{response: resp}, nil }
@@ -112,7 +112,7 @@ func unpackEnvelope(
 
 	host, ok := netip.AddrFromSlice(req.ClientHostAddress)
 	if !ok {
-		cause := fmt.Errorf("the client's address has %d bytes", len(req.ClientHostAddress))
+		cause := fmt.Errorf("the client's IP address has the invalid length of %d bytes", len(req.ClientHostAddress))
 		return access.Caller{}, nil, &envelopeRefusal{kerr.InvalidRequest, cause}
 	}
 
@@ -240,7 +240,8 @@ func (f *forwardedRequest) encode(resp kmsg.Response) []byte {
 	return resp.AppendTo(header)
 }
 
-var errPrincipal = errors.New("the principal does not have the form of Apache's default principal builder")
+var errPrincipal = errors.New("the client's principal is not in the format of Kafka's default principal.builder.class, " +
+	"the only one that YAKt reads")
 
 // decodePrincipal decodes a principal as Apache's default principal builder encodes it: version 0
 // (int16), type, name, a flag for delegation tokens, tags. The flag tells that the client logged in

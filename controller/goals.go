@@ -100,7 +100,7 @@ func (b *balancing) beginPreview(ctx context.Context) *plan.Refusal {
 	case b.previewSlot <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
+		return &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "The balancer is planning another request; try again."}
 	}
 }
 
@@ -149,7 +149,7 @@ func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16)
 
 	_, brokerHasID := img.Broker(goals.BrokerID)
 	if brokerHasID || c.isController(goals.BrokerID) {
-		return refuse("A node has the id %d, under which %s are stored; give it another node.id.", goals.BrokerID)
+		return refuse("A node has the id %d, which YAKt reserves to store %s; give that node another node.id.", goals.BrokerID)
 	}
 
 	older := c.votersBelow(img, level)
@@ -157,11 +157,11 @@ func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16)
 		return nil
 	}
 	if !img.MetadataVersion().HasControllerRegistration() {
-		return refuse("Below metadata.version 3.7, controller %d cannot report whether its release supports %s; raise it with "+
-			"kafka-features.sh.", older[0])
+		return refuse("Below metadata.version 3.7, controller %d cannot report whether its release supports %s; "+
+			"upgrade metadata.version with kafka-features.sh.", older[0])
 	}
-	return refuse("Controller %d has not registered with a release that supports %s; start it with this release and try again, or run "+
-		"`yakt quorum remove %[1]d` if it is gone.", older[0])
+	return refuse("Controller %d is not known to run a YAKt release that supports %s; "+
+		"start it with the active controller's release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
 }
 
 // ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly

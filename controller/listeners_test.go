@@ -88,7 +88,7 @@ func TestUnknownClientListenerIsReportedOnce(t *testing.T) {
 		})
 		warningsAfterRequest := func() int {
 			handle[*kmsg.DescribeClusterResponse](t, c, controllersRequest())
-			return strings.Count(log.String(), "no broker has a listener of yakt.client.listener.names")
+			return strings.Count(log.String(), "yakt.client.listener.names")
 		}
 
 		if warningsAfterRequest() != 0 {

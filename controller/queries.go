@@ -122,7 +122,7 @@ func (c *Controller) warnOfUnknownClientListeners(img *image.Image) {
 	}
 
 	if anyListener && !c.warnedOfListeners.Swap(true) {
-		c.logger.Warn("no broker has a listener of yakt.client.listener.names, so clients get another listener; check the names",
-			"names", strings.Join(c.clientListeners, ","))
+		c.logger.Warn("no broker has a listener that yakt.client.listener.names lists, "+
+			"so Metadata responses give clients another listener; check the names", "names", strings.Join(c.clientListeners, ","))
 	}
 }

@@ -89,7 +89,7 @@ func (c *Controller) checkVoterRequest(clusterID *string, key records.ReplicaKey
 	switch {
 	case clusterID != nil && *clusterID != c.clusterID:
 		return refuseVoter(kerr.InconsistentClusterID,
-			"The request is for cluster %s, but this is cluster %s; ask a node of the other cluster.",
+			"The request is for cluster %s, but this is cluster %s; check the address and the cluster id.",
 			*clusterID, c.clusterID)
 	case leader != c.nodeID:
 		return refuseVoter(kerr.NotLeaderForPartition, "This node is not the quorum leader; ask the leader.")
@@ -170,7 +170,7 @@ func (c *Controller) addToQuorum(
 			return c.moveVoter(ctx, key, address)
 		}
 		return refuseVoter(kerr.DuplicateVoter,
-			"Node %d is already a voter, with directory %s; to add it with another directory, remove it first.",
+			"Node %d is already a voter, with directory %s; to add it with another directory id, remove it first.",
 			voter.ID, voter.DirectoryID)
 	}
 
@@ -186,7 +186,7 @@ func (c *Controller) addToQuorum(
 	}
 	if !c.awaitVotersRecord(ctx, isAdded) {
 		return c.uncommittedRefusal(
-			"Node %d is now a member. It votes when it has caught up; no further request is necessary.", key.ID)
+			"Node %d has joined the quorum, and becomes a voter once it has caught up; no further request is necessary.", key.ID)
 	}
 	return nil
 }
@@ -195,14 +195,15 @@ func (c *Controller) addToQuorum(
 // with DUPLICATE_VOTER. So that is also the error here whenever the log refuses the move.
 func (c *Controller) moveVoter(ctx context.Context, key records.ReplicaKey, address string) *plan.Refusal {
 	if err := c.log.AddVoter(ctx, key.ID, key.DirectoryID, address); err != nil {
-		return refuseVoter(kerr.DuplicateVoter, "Node %d is already a voter, and cannot move to %s: %v.", key.ID, address, err)
+		return refuseVoter(kerr.DuplicateVoter, "Node %d is already a voter, and cannot change its address to %s: %v.",
+			key.ID, address, err)
 	}
 
 	agreesWithRaft := func(voters []records.Voter) bool {
 		return sameVoters(&records.KRaftVoters{Voters: voters}, c.votersToRecord(c.Image()))
 	}
 	if !c.awaitVotersRecord(ctx, agreesWithRaft) {
-		return c.uncommittedRefusal("Node %d has moved, but the record of that is not committed yet.", key.ID)
+		return c.uncommittedRefusal("Node %d has its new address, but the new voter set is not committed to the metadata log yet.", key.ID)
 	}
 	return nil
 }
@@ -212,7 +213,7 @@ func (c *Controller) moveVoter(ctx context.Context, key records.ReplicaKey, addr
 func (c *Controller) removeFromQuorum(ctx context.Context, key records.ReplicaKey) *plan.Refusal {
 	isMember, otherVoters := c.findMember(key)
 	if !isMember && !c.isVacant(key) {
-		return refuseVoter(kerr.VoterNotFound, "The quorum has no member %d with directory %s.", key.ID, key.DirectoryID)
+		return refuseVoter(kerr.VoterNotFound, "The quorum has no member %d with directory id %s.", key.ID, key.DirectoryID)
 	}
 	if otherVoters == 0 {
 		return refuseVoter(kerr.VoterNotFound, "Node %d is the only voter; add another one first.", key.ID)
@@ -224,7 +225,7 @@ func (c *Controller) removeFromQuorum(ctx context.Context, key records.ReplicaKe
 
 	isRemoved := func(voters []records.Voter) bool { return !hasVoter(voters, key.ID) }
 	if !c.awaitVotersRecord(ctx, isRemoved) {
-		return c.uncommittedRefusal("Node %d was removed, but the record of that is not committed yet.", key.ID)
+		return c.uncommittedRefusal("Node %d was removed, but the new voter set is not committed to the metadata log yet.", key.ID)
 	}
 	return nil
 }

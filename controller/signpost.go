@@ -83,7 +83,8 @@ func (s *Signpost) awaitLeader(ctx context.Context, brokerEpoch int32) LeaderAt 
 }
 
 // errOnlyRedirects ends the connection of a client that wants more than the leader.
-var errOnlyRedirects = errors.New("this node only redirects brokers during a migration; ask the active controller")
+var errOnlyRedirects = errors.New("during a migration this node only redirects brokers, and serves no other requests; " +
+	"connect to the active controller")
 
 // Begin answers a request like Controller.Begin. Requests for the active controller get
 // NOT_CONTROLLER, so that brokers look for it at once.

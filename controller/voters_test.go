@@ -92,7 +92,7 @@ func TestRequestsChangeTheVoters(t *testing.T) {
 	}
 	req.AckWhenCommitted, req.TimeoutMillis = true, 20
 	why, err := changeVoters(t, c, req)
-	if err != kerr.RequestTimedOut || !strings.Contains(why, "when it has caught up") {
+	if err != kerr.RequestTimedOut || !strings.Contains(why, "caught up") {
 		t.Error(err, why)
 	}
 	if why, err := changeVoters(t, c, removeVoterRequest(4)); err != nil {

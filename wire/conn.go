@@ -272,7 +272,7 @@ func (c *conn) logClose() {
 	case errors.Is(reason, errNoRoom):
 		log.Warn("connection closed: no memory for request; too many large requests arrived at once", "peer", peer, "err", reason)
 	case errors.Is(reason, errUnread):
-		log.Warn("connection closed: no memory for unread response", "peer", peer, "err", reason)
+		log.Warn("connection closed: no memory for unread response; the client does not read its responses", "peer", peer, "err", reason)
 	case errors.As(reason, new(*handlerError)):
 		c.server.counters.failed.Add(1)
 		log.Warn("connection closed: request failed", "peer", peer, "err", reason)

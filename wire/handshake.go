@@ -151,7 +151,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 
 	c.received += n
 	if c.received > maxHandshakeBytes {
-		return n, frame.Malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
+		return n, frame.Malformed(fmt.Sprintf("the peer sent more than %d bytes before the end of the TLS handshake", maxHandshakeBytes))
 	}
 	return n, c.acquire()
 }

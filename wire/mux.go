@@ -44,9 +44,11 @@ const acceptBackoff = 250 * time.Millisecond
 
 const (
 	// errFirstPort closes a connection of raft that has arrived at a port from Mux.Add.
-	errFirstPort = frame.Malformed("raft connection on another listener; controllers must use the first one")
+	errFirstPort = frame.Malformed("raft connection on a secondary listener; " +
+		"controllers must use the first one of controller.listener.names")
 	// errHTTPAfterSASL closes a connection of HTTP that could outlive its SASL session.
-	errHTTPAfterSASL = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
+	errHTTPAfterSASL = frame.Malformed("HTTP on a connection that has authenticated with SASL; " +
+		"send the credentials with each HTTP request instead")
 )
 
 // Mux shares one port between three protocols. It reads the first bytes of each connection:

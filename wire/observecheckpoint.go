@@ -104,7 +104,7 @@ func (c *checkpointFile) fetchPart() error {
 
 	// Without this check, the same position would be fetched for ever.
 	if len(partition.Bytes) == 0 {
-		return leaderLostError{errors.New("the leader sent an empty part of a checkpoint")}
+		return leaderLostError{errors.New("the leader sent an empty chunk of a metadata snapshot")}
 	}
 
 	c.observation.lastResponse = time.Now()

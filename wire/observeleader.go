@@ -48,7 +48,7 @@ func leaderError(code int16) error {
 	case kerr.ClusterAuthorizationFailed:
 		return fmt.Errorf("%w; authenticate as a broker or as a super user", err)
 	case kerr.InconsistentClusterID:
-		return fmt.Errorf("%w; the addresses belong to several clusters", err)
+		return fmt.Errorf("%w; the given controller addresses belong to different clusters", err)
 	default:
 		return err
 	}
@@ -96,7 +96,7 @@ func (o *observation) askForLeader(ctx context.Context, addr string) (leader, er
 	}
 	if named.epoch < o.epoch {
 		return leader{}, leaderLostError{fmt.Errorf(
-			"the controller at %s names the leader of epoch %d, but epoch %d has begun", addr, named.epoch, o.epoch)}
+			"the controller at %s still reports the leader of epoch %d, but the quorum has reached epoch %d", addr, named.epoch, o.epoch)}
 	}
 
 	o.epoch = named.epoch

@@ -27,7 +27,7 @@ func (o Operation) Valid() bool { return o >= All && o <= TwoPhaseCommit }
 
 // Problem returns a message about a number in the filter that Kafka does not have, or "".
 func (f *Filter) Problem() string {
-	const message = "There is no %s %d; use 1 for any."
+	const message = "The ACL filter has the unknown %s %d; use 1, the code for ANY, to match all."
 
 	// In each of Kafka's enumerations, ANY is the lowest number that a filter may use.
 	switch {

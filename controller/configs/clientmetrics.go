@@ -58,7 +58,7 @@ func CheckMatch(selector string) string {
 		return Quote(selector) + ` has a second =, which brokers refuse: write \x3D for it, and (?!(?!X)) for (?=X).`
 	}
 	if !hasEquals || pattern == "" {
-		return Quote(selector) + " is not a selector: use a name, = and a regular expression."
+		return Quote(selector) + " is not a client selector: write it as NAME=REGEX."
 	}
 
 	attribute = trim(attribute)

@@ -37,8 +37,8 @@ func Extra(property string) (all []Def, err error) {
 
 		match := extraEntry.FindStringSubmatch(entry)
 		if match == nil {
-			err = fmt.Errorf("%s is not NAME:TYPE; write it like new.limit.ms:long, "+
-				"with boolean, int, long, double, string or list", Quote(entry))
+			err = fmt.Errorf("%s is not NAME:TYPE; "+
+				"write it like new.limit.ms:long, where TYPE is boolean, int, long, double, string or list", Quote(entry))
 			continue
 		}
 

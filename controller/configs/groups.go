@@ -146,7 +146,7 @@ var isolationLevel = oneOf("read_committed", "read_uncommitted")
 
 // offsetReset allows the positions where a share group can start to read (KIP-932, KIP-1106).
 var offsetReset = rule{
-	description: "latest, earliest or by_duration: and an ISO 8601 duration that is not negative",
+	description: "latest, earliest or by_duration:DURATION, with an ISO 8601 duration that is not negative",
 	test:        isOffsetReset,
 }
 

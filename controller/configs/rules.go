@@ -54,7 +54,7 @@ func asFloat(value any) float64 {
 
 // gzipLevel allows the compression levels of gzip.
 var gzipLevel = rule{
-	description: "from 1 to 9, or -1 for gzip's own choice",
+	description: "from 1 to 9, or -1 for gzip's default level",
 	test: func(value any) bool {
 		level := value.(int64)
 		return level == -1 || (level >= 1 && level <= 9)

@@ -25,9 +25,9 @@ import (
 type Event struct {
 	ID     string    `json:"id" doc:"The event's position as EPOCH-OFFSET. It is the same on all nodes."`
 	Time   time.Time `json:"time" doc:"When the change was made, by the clock of the active controller and in UTC."`
-	Offset int64     `json:"offset" doc:"The place of the change in the metadata log."`
+	Offset int64     `json:"offset" doc:"The offset of the change in the metadata log."`
 	Type   Type      `json:"type" doc:"The kind of the event, such as topic.deleted. Later releases may add types."`
-	Text   string    `json:"text" doc:"The change in one sentence, without its author."`
+	Text   string    `json:"text" doc:"The change in one sentence. The field principal says who made it."`
 
 	Topic  string `json:"topic,omitempty" doc:"The topic that has changed, if the event is about a single one."`
 	Broker *int32 `json:"broker,omitempty" doc:"The broker that has changed, or that has caused a change of partitions."`
@@ -39,16 +39,16 @@ type Event struct {
 	Offline int     `json:"offline,omitempty" doc:"The number of those partitions that have lost their leader."`
 	Shrank  int     `json:"shrank,omitempty" doc:"The number of partitions whose ISR has lost a member. It is only set with the cause leader-request."`
 	Grew    int     `json:"grew,omitempty" doc:"The number of partitions whose ISR has gained a member. It is only set with the cause leader-request."`
-	Brokers []int32 `json:"brokers,omitempty" doc:"The brokers that have gained or lost a role in the partitions."`
+	Brokers []int32 `json:"brokers,omitempty" doc:"The brokers that became or ceased to be leader, replica, or ISR or ELR member."`
 
 	Values     []Value     `json:"values,omitempty" doc:"The configs, quotas or other properties that the event is about."`
 	Partitions []Partition `json:"partitions,omitempty" doc:"The changed partitions of the topic in detail, at most 100 of them."`
 
 	Request     string `json:"request,omitempty" doc:"The name of the request, such as DeleteTopics, or of the controller's own work."`
-	Principal   string `json:"principal,omitempty" doc:"The author of the request. It is absent from the controller's own work, and if the caller lacks Describe on the cluster."`
-	ClientID    string `json:"clientId,omitempty" doc:"The author's client id, or its User-Agent over HTTP. It is absent whenever principal is."`
-	Address     string `json:"address,omitempty" doc:"The author's IP address. It is absent whenever principal is."`
-	ForwardedBy string `json:"forwardedBy,omitempty" doc:"Whoever has sent the request in the author's name, as a broker does."`
+	Principal   string `json:"principal,omitempty" doc:"The principal that made the request. It is absent for automatic changes, and if you lack Describe on the cluster."`
+	ClientID    string `json:"clientId,omitempty" doc:"The request's client id, or its User-Agent over HTTP. It is absent whenever principal is."`
+	Address     string `json:"address,omitempty" doc:"The client's IP address. It is absent whenever principal is."`
+	ForwardedBy string `json:"forwardedBy,omitempty" doc:"Who forwarded the request for the client, such as a broker."`
 }
 
 // Value is a config, a quota or another property before and after an event. Nil means not set.
@@ -56,14 +56,14 @@ type Value struct {
 	Name   string  `json:"name"`
 	Before *string `json:"before,omitempty" doc:"The value before the event. It is absent if it was not set."`
 	After  *string `json:"after,omitempty" doc:"The value after the event. It is absent if it is not set."`
-	Secret bool    `json:"secret,omitempty" doc:"If true, the value is not recorded, and before and after are empty where it is set."`
+	Secret bool    `json:"secret,omitempty" doc:"True for a sensitive value, which is not recorded. The fields before and after are then empty if it is set."`
 }
 
 // Partition is one partition before and after an event.
 type Partition struct {
 	ID     int32          `json:"partition"`
-	Before PartitionState `json:"before" doc:"The roles of its brokers before the event."`
-	After  PartitionState `json:"after" doc:"The roles of its brokers after the event."`
+	Before PartitionState `json:"before" doc:"The partition's leader, replicas and ISR before the event."`
+	After  PartitionState `json:"after" doc:"The partition's leader, replicas and ISR after the event."`
 }
 
 // PartitionState has the roles of a partition's brokers.

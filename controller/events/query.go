@@ -64,12 +64,12 @@ type Query struct {
 // Page is a part of the history.
 type Page struct {
 	Events   []Event   `json:"events" doc:"The events that match, the oldest first."`
-	Next     string    `json:"next" doc:"The position at which later events continue. Pass it as the parameter after."`
-	More     bool      `json:"more" doc:"Whether there may be such later events."`
-	Previous string    `json:"previous,omitempty" doc:"Pass it as the parameter before to continue a page of the newest events with earlier ones. It is absent if there are none."`
-	Begins   time.Time `json:"begins" doc:"The time from which on this node has a history."`
+	Next     string    `json:"next" doc:"The cursor for newer events. Pass it in the parameter 'after'."`
+	More     bool      `json:"more" doc:"Whether more events may follow this page."`
+	Previous string    `json:"previous,omitempty" doc:"The cursor for older events, on a page of the newest events. Pass it in the parameter 'before'. It is absent if there are none."`
+	Begins   time.Time `json:"begins" doc:"The time at which this node's event history begins."`
 	Whole    bool      `json:"whole" doc:"Whether the history begins with the creation of the cluster."`
-	Thinned  time.Time `json:"thinned,omitzero" doc:"The time up to which this node has dropped the changes of ISRs and leaders, to make room. It has kept all other events."`
+	Thinned  time.Time `json:"thinned,omitzero" doc:"ISR and leader events up to this time were pruned from this node's history to save space. All other events were kept."`
 }
 
 // ParseSince reads a time in RFC 3339, a date with an optional time in the zone of now, or an age

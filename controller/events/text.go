@@ -76,7 +76,7 @@ func (e *Event) Sentence() string {
 	case Gap:
 		// The gap ends at the offset in its id, which is EPOCH-OFFSET.
 		dash := strings.IndexByte(e.ID, '-')
-		return fmt.Sprintf("This node is missing the events from offset %d to %s.", e.Offset, e.ID[dash+1:])
+		return fmt.Sprintf("This node's history is missing the events from offset %d to %s.", e.Offset, e.ID[dash+1:])
 	}
 	return e.simpleSentence()
 }
@@ -101,7 +101,7 @@ var simpleSentences = map[Type]string{
 	FeatureChanged:         "Feature NAME changed",
 	GoalPaused:             "The balancer's goals were paused",
 	GoalResumed:            "The balancer's goals were resumed",
-	GoalLimited:            "A limit of the balancer's goals was set",
+	GoalLimited:            "A limit for the balancer's replica moves was set",
 	PolicyChanged:          "A policy changed",
 	UserChanged:            "The credentials of user NAME changed",
 	TokenChanged:           "A delegation token of NAME changed",
@@ -256,7 +256,7 @@ func (e *Event) policyChangedSentence() string {
 
 	unprotected := e.valueBefore(protectName)
 	if unprotected != "" {
-		return "The protection of " + quoteIfUnusual(unprotected) + " was lifted."
+		return "The deletion protection of " + quoteIfUnusual(unprotected) + " was lifted."
 	}
 	return e.simpleSentence()
 }

@@ -173,7 +173,7 @@ func (e *Edit) replayBrokerRegistrationChange(o *cow.Owner, r *records.BrokerReg
 		b.InControlledShutdown = true
 	case flagUnchanged:
 	default:
-		fail(r, offset, "broker %d: controlled shutdown change %d", r.BrokerID, r.InControlledShutdown)
+		fail(r, offset, "broker %d has the invalid InControlledShutdown value %d", r.BrokerID, r.InControlledShutdown)
 	}
 
 	// An empty list of log directories means no change. An empty list of cordoned ones says that none is cordoned.
@@ -195,7 +195,7 @@ func (e *Edit) mustGetBroker(r records.Record, offset int64, id int32, epoch int
 		fail(r, offset, "broker %d is not registered", id)
 	}
 	if b.Epoch != epoch {
-		fail(r, offset, "broker %d has epoch %d, not %d", id, b.Epoch, epoch)
+		fail(r, offset, "broker %d has epoch %d, not %d as in the record", id, b.Epoch, epoch)
 	}
 	return b
 }

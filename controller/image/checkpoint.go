@@ -23,7 +23,7 @@ const checkpointStep = 1024
 // edit later images in the meantime.
 func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 	if i.InTransaction() {
-		return fmt.Errorf("image: no checkpoint at offset %d: a metadata transaction is open since %d",
+		return fmt.Errorf("image: cannot write a metadata snapshot at offset %d: a metadata transaction is open since offset %d",
 			i.endOffset, i.stable.endOffset)
 	}
 
@@ -47,7 +47,7 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 
 	// Close also returns the error of Append.
 	if err := writer.Close(); err != nil {
-		return fmt.Errorf("image: checkpoint at offset %d: %w", i.endOffset, err)
+		return fmt.Errorf("image: write the metadata snapshot at offset %d: %w", i.endOffset, err)
 	}
 	return nil
 }

@@ -211,8 +211,8 @@ func (e *Edit) Replay(r records.Record, offset int64) {
 func (e *Edit) ReplayBatch(b records.Batch) {
 	offset := b.BaseOffset()
 	if offset != e.head.endOffset {
-		panic(fmt.Sprintf("image: the batch at offset %d, epoch %d, does not continue the image, which ends at %d",
-			offset, b.LeaderEpoch(), e.head.endOffset))
+		panic(fmt.Sprintf("image: gap or overlap in the metadata log: the next batch has offset %d and epoch %d, "+
+			"but offset %d was expected", offset, b.LeaderEpoch(), e.head.endOffset))
 	}
 
 	e.beginWrite()

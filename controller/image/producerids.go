@@ -38,7 +38,7 @@ func (e *Edit) replayProducerIDs(o *cow.Owner, r *records.ProducerIDs, offset in
 
 	// The next id must grow with each block. If it went back, two producers could get the same id.
 	if r.NextProducerID <= ids.next {
-		fail(r, offset, "next producer id %d after %d", r.NextProducerID, ids.next)
+		fail(r, offset, "next producer id %d is not above the previous one, %d", r.NextProducerID, ids.next)
 	}
 
 	// The record of a checkpoint has the broker id -1, and is no block of any broker.

@@ -21,7 +21,7 @@ func (i *Image) Stable() *Image {
 
 func (e *Edit) replayBeginTransaction(r *records.BeginTransaction, offset int64) {
 	if e.head.stable != nil {
-		fail(r, offset, "a transaction is open since offset %d", e.head.stable.endOffset)
+		fail(r, offset, "a metadata transaction is open since offset %d", e.head.stable.endOffset)
 	}
 
 	e.head.stable = e.Image()

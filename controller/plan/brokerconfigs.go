@@ -41,8 +41,8 @@ func (v *View) checkNodeConfigs(node string, changes []configChange, before map[
 
 	for _, change := range changes {
 		if oddSpelling && change.value != nil {
-			return refuse(kerr.InvalidRequest, "Node %[1]d does not read the configs of %[2]s; write its id as %[1]d.",
-				id, configs.Quote(node))
+			return refuse(kerr.InvalidRequest, "Node %[1]d would ignore configs that are stored under the name %[2]s; "+
+				"write its id as %[1]d.", id, configs.Quote(node))
 		}
 
 		var refused *Refusal
@@ -90,7 +90,7 @@ func checkControllerConfigChange(node string, change configChange) *Refusal {
 	switch {
 	case isTLSStoreConfig(change.key):
 		return refuse(kerr.InvalidConfig, "Node %s is a controller and does not apply %s at run time; "+
-			"replace the store that its properties file names, which it reloads without a restart.",
+			"replace the keystore or truststore file that its properties name, which the controller reloads without a restart.",
 			node, configs.Quote(change.key))
 	case isThreadCount(change.key):
 		// A node has no pools of threads to size, so it ignores these keys in its file too. A refusal would only make
@@ -168,8 +168,8 @@ func (v *View) checkBrokerConfigChange(node string, change configChange, before 
 	if !allBrokers {
 		brokerToAsk = "broker " + node
 	}
-	return refuse(kerr.InvalidConfig, "Only a broker can check this change of %s, and the request went straight to "+
-		"a controller; ask %s, with its address as --bootstrap-server.", configs.Quote(change.key), brokerToAsk)
+	return refuse(kerr.InvalidConfig, "Only a broker can check this change of %s, and the request went straight to a controller; "+
+		"send it to %s, with that broker's address as --bootstrap-server.", configs.Quote(change.key), brokerToAsk)
 }
 
 // isHarmlessConfigDeletion reports whether a broker config can be deleted without a check by a broker. Otherwise a

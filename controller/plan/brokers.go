@@ -25,7 +25,7 @@ func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
 	}
 	if b.Epoch != epoch {
 		return nil, refuse(kerr.StaleBrokerEpoch,
-			"Broker %d has epoch %d, not %d; register again to get the current epoch.", id, b.Epoch, epoch)
+			"Broker %d has epoch %d, not %d; the broker must register again to get the current epoch.", id, b.Epoch, epoch)
 	}
 	return b, nil
 }
@@ -181,7 +181,7 @@ func UnregisterBroker(v *View, req *kmsg.UnregisterBrokerRequest) Result {
 	fits := next == nil && len(recs) < limit // The broker's own record needs room too.
 	if !fits {
 		return refused(refuse(kerr.PolicyViolation,
-			"Broker %d is in sync with more partitions than one operation may change; "+
+			"Broker %d is in the ISR of more partitions than one metadata operation may change; "+
 				"stop the broker, wait until it is fenced, then unregister it.", b.ID))
 	}
 

@@ -65,7 +65,7 @@ func (v *View) keepOfflineClaims(recs []records.Record) ([]records.Record, *Refu
 
 	if len(recs) > limit {
 		return nil, refuse(kerr.PolicyViolation,
-			"%s cannot change while about %d of its partitions, or more, have no leader; start their brokers first.",
+			"%s cannot change while about %d or more of the affected partitions have no leader; start their brokers first.",
 			configs.MinISR, limit)
 	}
 	return recs, nil

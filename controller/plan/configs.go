@@ -379,12 +379,12 @@ func (v *View) checkConfigChange(resource configResource, change configChange) *
 	if isBrokerMinISR && v.Image.ELREnabled() {
 		if resource.name != "" {
 			return refuse(kerr.InvalidConfig,
-				"%s cannot differ between brokers while eligible leader replicas are on; set it for all brokers.",
+				"%s cannot differ between brokers while eligible leader replicas (ELR) are enabled; set it for all brokers.",
 				change.key)
 		}
 		if change.value == nil {
 			return refuse(kerr.InvalidConfig,
-				"%s cannot be removed while eligible leader replicas are on; set it to another value.", change.key)
+				"%s cannot be removed while eligible leader replicas (ELR) are enabled; set it to another value.", change.key)
 		}
 	}
 

@@ -32,7 +32,7 @@ func RegisterController(v *View, req *kmsg.ControllerRegistrationRequest) Result
 // checkController refuses an invalid registration of a controller.
 func (v *View) checkController(req *kmsg.ControllerRegistrationRequest) *Refusal {
 	if !v.level().HasControllerRegistration() {
-		return refuse(kerr.UnsupportedVersion, "Controllers cannot register at %s %v; raise it to 3.7 first.",
+		return refuse(kerr.UnsupportedVersion, "Controllers cannot register while %s is %v; upgrade it to 3.7 first.",
 			records.FeatureMetadataVersion, v.level())
 	}
 
@@ -42,7 +42,7 @@ func (v *View) checkController(req *kmsg.ControllerRegistrationRequest) *Refusal
 	_, isBroker := v.Image.Broker(id)
 	if !v.isController(id) && !isBroker {
 		return refuse(kerr.UnknownControllerID, "Controller %d is not a member of this quorum; add it first. "+
-			"If it was replaced in a migration, stop it and run `yakt migrate seal DIR` there.", id)
+			"If it was replaced in a migration, stop it and run `yakt migrate seal DIR` on its metadata directory.", id)
 	}
 
 	return checkControllerRecord(ControllerRecord(req))
@@ -138,7 +138,7 @@ func (v *View) checkUnregistration(id int32) *Refusal {
 			"Controller %d cannot unregister itself while it is active; remove it from the quorum first.", id)
 	}
 	if !v.level().HasControllerUnregistration() {
-		return refuse(kerr.UnsupportedVersion, "Controllers cannot be unregistered at %s %v; raise it to 4.4 first.",
+		return refuse(kerr.UnsupportedVersion, "Controllers cannot be unregistered while %s is %v; upgrade it to 4.4 first.",
 			records.FeatureMetadataVersion, v.level())
 	}
 	if _, registered := v.Image.Controller(id); !registered {

@@ -151,5 +151,6 @@ func (c *partitionChange) awaitedReplica() int32 {
 
 // refuseWhileAwaited refuses a request that needs an unclean election, while that has to wait for a broker.
 func refuseWhileAwaited(err *kerr.Error, broker int32) *Refusal {
-	return refuse(err, "Broker %d may return with all records; try again after broker.session.timeout.ms.", broker)
+	return refuse(err, "The unclean election waits for broker %d, which may return with all records; "+
+		"try again after broker.session.timeout.ms.", broker)
 }

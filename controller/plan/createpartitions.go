@@ -152,7 +152,7 @@ func checkTopicGrowth(topic *image.Topic, requested *kmsg.CreatePartitionsReques
 	switch {
 	case additional == 0:
 		// Some tools tell this case from the next one by the first words of the message.
-		return refuse(kerr.InvalidPartitions, "Topic already has %s; ask for more.", amount(existing, "partition"))
+		return refuse(kerr.InvalidPartitions, "Topic already has %s; request a higher total.", amount(existing, "partition"))
 	case additional < 0:
 		return refuse(kerr.InvalidPartitions, "Topic %q has %s and cannot shrink to %d; ask for more.",
 			topic.Name, amount(existing, "partition"), requested.Count)

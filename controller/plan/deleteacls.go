@@ -101,7 +101,8 @@ func (d *aclDeletion) removeMatching(filter *access.Filter) ([]kmsg.DeleteACLsRe
 		d.read++
 		missed := d.read - d.listed
 		if d.listed > maxACLsListed || missed > maxACLsMissed {
-			return nil, refuse(kerr.InvalidRequest, "There are too many ACLs for so many filters; send fewer filters.")
+			return nil, refuse(kerr.InvalidRequest, "Matching this many filters against the cluster's ACLs is too much work for one "+
+				"request; send fewer filters.")
 		}
 		if !filter.Matches(acl) {
 			continue

@@ -25,13 +25,13 @@ const (
 // These refuse the election of one partition.
 var (
 	errElectionNotNeeded = refuse(kerr.ElectionNotNeeded,
-		"The partition needs no election: its preferred leader leads or, for an unclean election, it has a leader.")
+		"The partition needs no election: it already has its preferred leader or, for an unclean election, any leader.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
-		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
+		"The preferred leader, the first replica, is offline, missing heartbeats or not in sync; wait until it has caught up.")
 	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
-		"The brokers' reports on the logs of this partition are out of date; try again.")
+		"The log end offsets that the brokers reported for this partition are out of date; try again.")
 	errLogsUnknown = refuse(kerr.EligibleLeadersNotAvailable,
-		"The running replicas have yet to show which of them has most records; try again.")
+		"It is not known yet which of the running replicas has the most records; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
 )
@@ -331,7 +331,7 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", preferred)
 	case e.view.isDemoted(preferred):
 		return refuse(kerr.PreferredLeaderNotAvailable,
-			"The preferred leader, broker %d, is demoted; run `yakt demote %[1]d --undo`.", preferred)
+			"The preferred leader, broker %d, is demoted, so it must not lead; to allow that, run `yakt demote %[1]d --undo`.", preferred)
 	}
 	return errNotPreferred
 }

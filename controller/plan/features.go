@@ -153,14 +153,14 @@ func (v *View) whyFeatureCannotChange(update *featureUpdate, newMetadataVersion 
 	switch update.Feature {
 	case records.FeatureKRaftVersion:
 		if to < from {
-			return fmt.Sprintf("the metadata log contains the voters; keep level %d", from)
+			return fmt.Sprintf("a dynamic quorum cannot become static again; keep level %d", from)
 		}
 	case records.FeatureELRVersion:
 		return v.whyELRCannotChange(to, newMetadataVersion)
 	case records.FeatureMetadataVersion:
 		lowest := records.MetadataVersion(from).LowestDowngrade()
 		if to < int16(lowest) {
-			return fmt.Sprintf("that would delete metadata; stay at level %d (%v) or above", lowest, lowest)
+			return fmt.Sprintf("the downgrade would delete metadata; stay at level %d (%v) or above", lowest, lowest)
 		}
 	}
 	return ""
@@ -177,8 +177,8 @@ func (v *View) whyELRCannotChange(to int16, newMetadataVersion records.MetadataV
 
 	// Turning the feature off clears all ELRs. A partition with an empty ISR would lose its only safe leaders.
 	if partition := v.partitionNeedingELR(); partition != "" {
-		return fmt.Sprintf("partition %s has no in-sync replica and needs it; start the brokers of that partition",
-			partition)
+		return fmt.Sprintf("partition %s has no in-sync replica and needs its eligible leader replicas; "+
+			"start the brokers of that partition", partition)
 	}
 	return ""
 }
@@ -203,7 +203,7 @@ func (v *View) whyNodesCannotFollow(feature string, from, to int16) string {
 
 	for broker := range v.Image.Brokers() {
 		if reason := whyLevelUnsupported(broker.Features, feature, to); reason != "" {
-			return fmt.Sprintf("broker %d %s; use another release there or unregister it", broker.ID, reason)
+			return fmt.Sprintf("broker %d %s; run another Kafka release on that broker, or unregister it", broker.ID, reason)
 		}
 	}
 
@@ -228,7 +228,7 @@ func (v *View) whyNodesCannotFollow(feature string, from, to int16) string {
 func (v *View) whyVoterCannotFollow(voter int32, feature string, to int16) string {
 	if controller, ok := v.Image.Controller(voter); ok {
 		if reason := whyLevelUnsupported(controller.Features, feature, to); reason != "" {
-			return reason + "; use another release there or remove it from the quorum"
+			return reason + "; run another release on that controller, or remove it from the quorum"
 		}
 		return ""
 	}
@@ -242,10 +242,10 @@ func (v *View) whyVoterCannotFollow(voter int32, feature string, to int16) strin
 	}
 
 	if !v.level().HasControllerRegistration() {
-		return fmt.Sprintf("cannot report its levels yet; raise %s to %v first",
+		return fmt.Sprintf("cannot report its supported feature levels yet; raise %s to %v first",
 			records.FeatureMetadataVersion, everywhereSupported)
 	}
-	return "has not reported its levels; start it or remove it from the quorum"
+	return "has not reported its supported feature levels; start it or remove it from the quorum"
 }
 
 // whyLevelUnsupported returns the reason why a node with these features does not support a level, or "".

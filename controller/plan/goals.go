@@ -19,7 +19,7 @@ import (
 
 // errGoalsID refuses a broker that wants to register under the id whose configs hold the goals.
 var errGoalsID = refuse(kerr.InvalidRegistration,
-	"The configs of id %d hold the balancer's goals; give the broker another node.id.", goals.BrokerID)
+	"YAKt reserves the id %d to store the balancer's state; give the broker another node.id.", goals.BrokerID)
 
 // StoreGoals replaces the goals of the balancer, unless they have changed since the operator's
 // preview. Only the controller calls it.
@@ -27,7 +27,7 @@ func StoreGoals(v *View, before, after goals.State) Result {
 	stored := goals.Read(v.Image)
 	if !stored.SameGoals(before) {
 		return Result{Refusal: refuse(kerr.ConcurrentTransactions,
-			"The goals have changed in the meantime; look at `yakt goals`, and repeat the command.")}
+			"The balancer's goals changed while this request was being planned; look at `yakt goals`, and repeat the command.")}
 	}
 
 	// The balancer has gone on since the preview, so its moves and its throttle stay as they are now.

@@ -20,7 +20,7 @@ const defaultStreamsAssignors = "sticky"
 func (v *View) checkGroupConfigs(group string, after, before map[string]string) *Refusal {
 	if group == "" {
 		return refuse(kerr.InvalidRequest,
-			"The request names no group; for all groups, set a group.* config of all brokers.")
+			"The request names no group; to change the default for all groups, set the matching group.* broker config.")
 	}
 
 	for _, key := range changedConfigKeys(after, before) {
@@ -93,7 +93,7 @@ func (v *View) checkStreamsAssignor(name string) *Refusal {
 		isClass := strings.Contains(listed, ".")
 		isRequested := strings.TrimSpace(listed) == strings.TrimSpace(name)
 		if isClass && isRequested {
-			return refuse(kerr.InvalidConfig, "%s cannot be %s: that is a class; use the short name of its assignor.",
+			return refuse(kerr.InvalidConfig, "%s cannot be %s: that is a class name; use the assignor's short name.",
 				configs.StreamsAssignor, configs.Quote(name))
 		}
 		if isClass || isRequested {
@@ -102,7 +102,7 @@ func (v *View) checkStreamsAssignor(name string) *Refusal {
 	}
 
 	if !mayExist {
-		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use one from there.",
+		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use an assignor that is listed there.",
 			configs.StreamsAssignor, configs.Quote(name), configs.PropertyStreamsAssignors)
 	}
 	return nil

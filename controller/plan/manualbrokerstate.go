@@ -72,10 +72,10 @@ func (v *View) checkRegistrationChange(b *image.Broker, c RegistrationChange) *R
 			"The request changes nothing about broker %d; set fenced, inControlledShutdown or logDirs.", b.ID)
 	case unfences && !b.Manual():
 		return refuse(kerr.InvalidRequest,
-			"Only the process of broker %d can unfence it; start the process and wait until it has caught up.", b.ID)
+			"Broker %d is only unfenced by its own heartbeats; start the broker and wait until it has caught up.", b.ID)
 	case cancelsShutdown:
 		return refuse(kerr.InvalidRequest,
-			"The shutdown of broker %d cannot be cancelled; register the broker again.", b.ID)
+			"The controlled shutdown of broker %d cannot be cancelled; it ends when the broker registers again.", b.ID)
 	case c.LogDirs != nil:
 		return v.checkManualDirectories(b, c.LogDirs)
 	}
@@ -87,7 +87,7 @@ func (v *View) checkManualDirectories(b *image.Broker, dirs []records.UUID) *Ref
 	switch {
 	case !b.Manual():
 		return refuse(kerr.InvalidRequest,
-			"The process of broker %d reports its own log directories; change log.dirs in its properties.", b.ID)
+			"Broker %d reports its log directories itself; change log.dirs in its properties.", b.ID)
 	case !v.level().HasDirectories():
 		return v.refuseDirectories(kerr.InvalidRequest)
 	case len(dirs) == 0 || len(dirs) > maxDirectoriesInRecord:

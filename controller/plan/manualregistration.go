@@ -133,7 +133,7 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 
 	if old != nil && v.mayBeRunning(old) {
 		return refuse(kerr.DuplicateBrokerRegistration,
-			"Broker %d is a running process; use another id, or stop the process and wait until it is fenced.",
+			"Id %d is in use by a running broker; use another id, or stop that broker and wait until it is fenced.",
 			m.BrokerID)
 	}
 	return nil

@@ -168,8 +168,8 @@ func (l *partitionLimits) factorTooLow(topic string, existing, factor int) *Refu
 		return limitViolation(goals.MinFactor, l.minFactor, "the partitions of topic %s have %s; first run `%s`.",
 			topic, amount(factor, "replica"), remedy)
 	}
-	return limitViolation(goals.MinFactor, l.minFactor, "topic %s would have %s; ask for more, or raise "+
-		"default.replication.factor if the topic is created automatically.", topic, amount(factor, "replica"))
+	return limitViolation(goals.MinFactor, l.minFactor, "topic %s would have %s; ask for a higher replication factor, "+
+		"or raise default.replication.factor if the topic is created automatically.", topic, amount(factor, "replica"))
 }
 
 // checkClusterSize refuses some more partitions if the cluster would have too many with them.
@@ -181,8 +181,8 @@ func (l *partitionLimits) checkClusterSize(more int) *Refusal {
 
 	counted := withExempt - l.exemptTally().partitions
 	if counted > l.maxInCluster {
-		return limitViolation(goals.MaxPartitions, l.maxInCluster, "the cluster would have %d partitions; delete topics, "+
-			"or have the policy raised.", counted)
+		return limitViolation(goals.MaxPartitions, l.maxInCluster, "the cluster would have %d partitions; "+
+			"delete topics, or ask an administrator to raise the limit.", counted)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (l *partitionLimits) checkBrokerSizes(partitions []*records.Partition) *Ref
 
 			tally.addReplicas(id)
 			if l.exceeds(id, tally.replicas[id]) {
-				return limitViolation(goals.MaxPerBroker, l.maxPerBroker, "broker %d would have more replicas than that; "+
+				return limitViolation(goals.MaxPerBroker, l.maxPerBroker, "broker %d would exceed that number of replicas; "+
 					"ask for fewer partitions, or add a broker.", id)
 			}
 		}

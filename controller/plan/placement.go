@@ -220,8 +220,8 @@ func (pool *placementPool) checkFactor(factor int) *Refusal {
 	switch {
 	case pool.dummies > 0 && (noLeader || tooFewBrokers):
 		return refuse(kerr.InvalidReplicationFactor,
-			"The replication factor is %d, but too few real brokers run, and dummy brokers get no replicas beside them; "+
-				"lower it or start more brokers.", factor)
+			"The replication factor is %d, but too few real brokers run, and dummy (simulated) brokers get no replicas once a real "+
+				"broker is registered; lower the factor or start more brokers.", factor)
 	case !pool.anyActive:
 		return refuse(kerr.InvalidReplicationFactor,
 			"All brokers are fenced or shutting down; start another broker.")

@@ -132,7 +132,7 @@ func (v *View) endOfHold(hold string) (int64, *Refusal) {
 	duration, err := printed.ParseDuration(hold)
 	if err != nil || duration < 0 || duration > goals.LongestWait {
 		return 0, refuse(kerr.InvalidRequest,
-			"%.40q is not a time of up to 30 days; write it as 90m, 2h or 1d, or use off.", hold)
+			"%.40q is not a duration of up to 30 days; write it as 90m, 2h or 1d, or use off.", hold)
 	}
 	if duration == 0 {
 		return 0, nil

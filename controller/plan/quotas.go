@@ -223,7 +223,7 @@ func checkQuotaEntityPart(part records.QuotaEntity) *Refusal {
 			part.Type, maxStringBytes)
 	case isIP && hasUnportableZone(name):
 		return refuse(kerr.InvalidRequest,
-			"Not every broker can read the zone of %s; remove the %% and all that follows it.", configs.Quote(name))
+			"Not every broker can parse the IPv6 zone in %s; remove the %% and all that follows it.", configs.Quote(name))
 	case isIP && !isQuotaAddress(name):
 		return refuse(kerr.InvalidRequest, "%s is not an IP address; send an address, such as 192.0.2.1.",
 			configs.Quote(name))

@@ -109,7 +109,7 @@ func (v *View) reassign(
 	factor := len(noMove.Target(&p))
 	if !allowFactorChange && len(wanted.Replicas) != factor {
 		return refuse(kerr.InvalidReplicationFactor,
-			"Partition %d would have %s instead of %d; allow such a change in the request.",
+			"Partition %d would have %s instead of %d; allow a change of the replication factor in the request.",
 			wanted.Partition, amount(len(wanted.Replicas), "replica"), factor)
 	}
 
@@ -153,7 +153,7 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 	c.isr = without(c.isr, c.adding...)
 	if len(c.replicas) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment,
-			"Partition %d has no earlier replicas to return to; assign replicas instead.", c.partition)
+			"Cancelling the reassignment would leave partition %d without replicas; start a new reassignment instead.", c.partition)
 	}
 
 	// If the last in-sync replica has lost its disk, its log may be empty. The added replicas may then have the only
@@ -161,8 +161,8 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 	waitsForLostDisk := !c.old.HasLeader() && len(c.isr) > 0 && c.lostDirectory(c.isr[0])
 	if waitsForLostDisk && len(c.adding) > 0 {
 		return refuse(kerr.InvalidReplicaAssignment,
-			"Broker %d lacks the log directory of partition %d, so the added replicas may be the only ones with "+
-				"its records; elect a leader first.", c.isr[0], c.partition)
+			"Broker %d has lost the log directory of partition %d, so cancelling the reassignment may delete the only replicas with its "+
+				"records; elect a leader first.", c.isr[0], c.partition)
 	}
 
 	if len(c.isr) == 0 {
@@ -182,8 +182,8 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 func (c *partitionChange) checkUncleanCancellation() *Refusal {
 	if !c.rules.unclean {
 		return refuse(kerr.InvalidReplicaAssignment,
-			"No earlier replica of partition %d is in sync; wait for one, or allow unclean elections.",
-			c.partition)
+			"The reassignment of partition %d cannot be cancelled, because none of its original replicas is in sync; "+
+				"wait for one, or set unclean.leader.election.enable=true, which may lose records.", c.partition)
 	}
 	awaited := c.awaitedReplica()
 	if awaited != records.NoLeader {

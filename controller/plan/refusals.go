@@ -76,7 +76,7 @@ func unknownPartition(t *image.Topic, id int32) *Refusal {
 // noActiveReplica refuses an assignment that gives a new partition no leader.
 func noActiveReplica(partition int32, brokers []int32) *Refusal {
 	return refuse(kerr.InvalidReplicaAssignment,
-		"Partition %d would have no leader, because no broker of %v is active; assign an active one too.",
+		"Partition %d would have no leader, because all of the brokers %v are fenced or shutting down; include an active broker.",
 		partition, brokers)
 }
 

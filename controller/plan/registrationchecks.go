@@ -67,8 +67,8 @@ func (v *View) checkBrokerIdentity(req *kmsg.BrokerRegistrationRequest, old *ima
 	switch {
 	case req.ClusterID != v.Settings.ClusterID:
 		return refuse(kerr.InconsistentClusterID,
-			"This is cluster %s, not %s; connect the broker to its own controllers, or, if it is new, "+
-				"format empty log directories for this cluster. Keep any that have data.", v.Settings.ClusterID, req.ClusterID)
+			"This is cluster %s, not %s; connect the broker to its own controllers, or, if it is new, format empty log directories for "+
+				"this cluster. Do not format directories that have data.", v.Settings.ClusterID, req.ClusterID)
 	case id < 0:
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
 	case v.isController(id):
@@ -136,7 +136,7 @@ func (v *View) checkDirectories(broker int32, dirs []records.UUID) *Refusal {
 		}
 		if claimed[dir] {
 			return refuse(kerr.InvalidRegistration,
-				"Two directories of broker %d have id %v; take the copy out of log.dirs.", broker, dir)
+				"Two directories of broker %d have id %v; remove the copied directory from log.dirs.", broker, dir)
 		}
 		claimed[dir] = true
 	}
@@ -148,7 +148,7 @@ func (v *View) checkDirectories(broker int32, dirs []records.UUID) *Refusal {
 		for _, dir := range other.LogDirs {
 			if claimed[dir] {
 				return refuse(kerr.InvalidRegistration,
-					"Directory id %v belongs to broker %d; use a new directory and keep this one, or unregister that broker.",
+					"Directory id %v belongs to broker %d; use a new log directory without deleting this one, or unregister that broker.",
 					dir, other.ID)
 			}
 		}

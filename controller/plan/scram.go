@@ -187,7 +187,7 @@ func ScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (*record
 func (v *View) checkScramSupported() *Refusal {
 	if !v.level().HasScram() {
 		return refuse(kerr.UnsupportedVersion,
-			"metadata.version %v has no SCRAM credentials; upgrade it first.", v.level())
+			"metadata.version %v does not support SCRAM credentials; upgrade it first.", v.level())
 	}
 	return nil
 }

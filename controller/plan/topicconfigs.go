@@ -42,7 +42,7 @@ const (
 func (v *View) checkExistingTopicConfigs(topic string, after, before map[string]string) *Refusal {
 	if topic == "" {
 		return refuse(kerr.InvalidRequest,
-			"The request names no topic; for all topics, set the default of all brokers.")
+			"The request names no topic; to change the default for all topics, set the matching broker config for all brokers.")
 	}
 	if err := image.CheckTopicName(topic); err != nil {
 		return invalidTopicName(err)
@@ -212,7 +212,7 @@ func (l topicLayers) checkLocalRetention(names retentionConfigs) *Refusal {
 	case totalIsLimited && local > total:
 		return refuse(kerr.InvalidConfig, aboveLimit, names.local, local, names.total, total)
 	case local != total && l.isTrue(configs.RemoteCopyDisable):
-		return refuse(kerr.InvalidConfig, "%s (%d) must equal %s (%d) while %s is true; set it to -2.",
+		return refuse(kerr.InvalidConfig, "%s (%d) must equal %s (%d) while %s is true; set %[1]s to -2, which makes them equal.",
 			names.local, local, names.total, total, configs.RemoteCopyDisable)
 	}
 	return nil

@@ -22,7 +22,7 @@ func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest)
 		return resp
 	}
 
-	message := "This node is a controller; ask for the coordinator of the group."
+	message := "This node is a controller; send this request to the group's coordinator, which FindCoordinator returns."
 	resp.ErrorCode = kerr.NotCoordinator.Code
 	if _, onlyDummies := q.place().Coordinator(q.Image); onlyDummies {
 		message = dummies.NoMessages

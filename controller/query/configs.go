@@ -214,7 +214,8 @@ func (d *configDescriber) describe(kind int8, name string) ([]describedConfig, *
 	case image.ConfigLogger:
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil || !d.query.answersFor(int32(id)) {
-			return nil, kerr.InvalidRequest, fmt.Sprintf("This is node %d; ask each node for its own loggers.", d.query.NodeID)
+			return nil, kerr.InvalidRequest, fmt.Sprintf("Node %d cannot describe the loggers of another node; "+
+				"send the request to that node.", d.query.NodeID)
 		}
 		return nil, nil, "" // This node lists no loggers.
 	}

@@ -110,7 +110,7 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 	tooNewForVersion := kind == shareKey && version < 6
 	if !known || tooNewForVersion {
 		return noCoordinator, kerr.InvalidRequest, fmt.Sprintf(
-			"Version %d of the request has no coordinators of type %d; use another type.", version, kind)
+			"FindCoordinator version %d does not support key type %d; use another type.", version, kind)
 	}
 	if kind == shareKey && strings.Count(key, ":") < 2 {
 		return noCoordinator, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
@@ -148,7 +148,7 @@ func (q *Context) leaderForKey(topic, key string) (node, *kerr.Error, string) {
 	leader, ok := q.Image.Broker(p.Leader)
 	if !ok {
 		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
-			"Broker %d is leaving the cluster; try again.", p.Leader)
+			"The coordinator, broker %d, is no longer registered; try again.", p.Leader)
 	}
 	e, ok := q.brokerEndpoint(leader)
 	if !ok {

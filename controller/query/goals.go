@@ -29,7 +29,7 @@ const (
 
 // Goal is a state of the cluster that an operator has asked for.
 type Goal struct {
-	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance, replicas or relieve."`
+	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance, replicas, or relieve (automatic disk balancing)."`
 	Broker   *int32   `json:"broker,omitempty" doc:"For drain, demote and relieve: the broker."`
 	Topic    string   `json:"topic,omitempty" doc:"For replicas: the topic."`
 	Replicas int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
@@ -63,20 +63,20 @@ type GoalChange struct {
 type Preview struct {
 	Stored        bool             `json:"stored" doc:"Whether the change was stored. If false, this was only a dry run."`
 	Moves         int              `json:"moves" doc:"Replicas to copy."`
-	Drops         int              `json:"drops" doc:"Replicas to remove without a copy on another broker."`
+	Drops         int              `json:"drops" doc:"Replicas to remove without a replacement, as for a lower replication factor."`
 	LeaderChanges int              `json:"leaderChanges" doc:"The number of partitions that get another leader."`
 	Bytes         int64            `json:"bytes" doc:"The bytes to copy, or 0 if the sizes are unknown."`
 	Sized         bool             `json:"sized" doc:"Whether all healthy brokers have reported their replicas' sizes."`
 	Rate          int64            `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`
 	Seconds       int64            `json:"seconds" doc:"The expected duration, or 0 if the sizes are unknown."`
-	Brokers       []BrokerLoad     `json:"brokers" doc:"Each broker's load now and after the goals are reached."`
+	Brokers       []BrokerLoad     `json:"brokers" doc:"Each broker's replicas, leaders and bytes, now and after the goals are reached."`
 	Blocked       NamedPartitions  `json:"blocked" doc:"The partitions that cannot move now."`
 	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that reject acks=all writes during their move."`
-	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
+	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the disk usage uneven."`
 	Endless       string           `json:"endless,omitempty" doc:"Why the moves can never finish, if they go to dummy brokers that do not catch up."`
 	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
-	Offset        int64            `json:"offset" doc:"A read with at least this offset includes the change. A dry run was planned on the metadata up to it."`
+	Offset        int64            `json:"offset" doc:"The metadata offset that includes the change, or on which a dry run was planned."`
 }
 
 // BrokerLoad is what a broker holds now, and once the goals are reached.
@@ -96,7 +96,7 @@ type Load struct {
 
 // NamedPartitions counts partitions, and names the first 100.
 type NamedPartitions struct {
-	Count int              `json:"count" doc:"The number of all such partitions."`
+	Count int              `json:"count" doc:"The total number of affected partitions, including unlisted ones."`
 	First []NamedPartition `json:"first" doc:"The first 100 of them, without those of topics that the caller may not describe."`
 }
 
@@ -137,9 +137,9 @@ type Progress struct {
 	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
 	Endless    string          `json:"endless,omitempty" doc:"Why a running move can never finish, if it goes to a dummy broker that does not catch up."`
-	Moves      int             `json:"moves" doc:"Replicas to copy, as of the latest change of the goals."`
+	Moves      int             `json:"moves" doc:"The total of replicas to copy when the goals last changed."`
 	MovesLeft  int             `json:"movesLeft" doc:"The replicas that remain to be copied, including those that are being copied."`
-	Bytes      int64           `json:"bytes" doc:"The bytes to copy, as of the latest change of the goals."`
+	Bytes      int64           `json:"bytes" doc:"The total of bytes to copy when the goals last changed."`
 	BytesLeft  int64           `json:"bytesLeft" doc:"The bytes that remain to be copied."`
 	Sized      bool            `json:"sized" doc:"Whether all healthy brokers have reported their replicas' sizes. If not, the bytes may be too low."`
 	Rate       int64           `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`

@@ -22,13 +22,14 @@ func GoalsLeft(img *image.Image) (lines []string) {
 		names = append(names, g.String())
 	}
 	if len(names) > 0 {
-		lines = append(lines, fmt.Sprintf("Apache's controller ignores the stored goals (%s), so drained and demoted "+
-			"brokers get replicas and leaders again. After a take-over the goals are paused.", strings.Join(names, ", ")))
+		lines = append(lines, fmt.Sprintf("Apache's controller ignores the stored goals (%s), so drained and demoted brokers get "+
+			"replicas and leaders again. If you migrate to YAKt again, the goals are paused.", strings.Join(names, ", ")))
 	}
 
 	if goals.HasPolicies(img) {
 		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, no limit "+
-			"applies, and neither dead brokers nor full disks are handled automatically. After a take-over they apply again.")
+			"applies, and neither dead brokers nor full disks are handled automatically. "+
+			"If you migrate to YAKt again, the policies apply again.")
 	}
 
 	commands := unthrottleCommands(img)

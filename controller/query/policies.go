@@ -17,7 +17,7 @@ import (
 // Policies are the rules that operators have given a cluster.
 type Policies struct {
 	Values    map[string]string `json:"values" doc:"Each policy by its name, with a value such as 30m or 85%, or off."`
-	Defaults  map[string]string `json:"defaults" doc:"The value that applies while a policy is off, for those that have one."`
+	Defaults  map[string]string `json:"defaults" doc:"The built-in values that apply while a policy is not set, such as move.rate."`
 	Protected []string          `json:"protected" doc:"Names and patterns of the topics that cannot be deleted."`
 	Exempt    []string          `json:"exempt" doc:"Names and patterns of the topics that no policy moves."`
 	HeldUntil time.Time         `json:"heldUntil,omitzero" doc:"No automatic move starts before this time."`
@@ -69,13 +69,14 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 	turnedOn := func(p goals.Policy) bool { return values[p] > 0 && slices.Contains(set, p.String()) }
 
 	if turnedOn(goals.RepairAfter) && values[goals.RepairAfter] < shortRepairDelay.Milliseconds() {
-		notes = append(notes, "A broker that takes longer than repair.after to restart loses its replicas to others.")
+		notes = append(notes, "A broker that takes longer than repair.after to restart has its replicas moved to other brokers.")
 	}
 
 	if turnedOn(goals.MinFactor) {
 		minFactor := values[goals.MinFactor]
 		if minFactor > int64(img.NumBrokers()) {
-			notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered.", minFactor))
+			notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered, because of min.replication.factor.",
+				minFactor))
 		}
 		notes = append(notes, "Brokers cannot create topics automatically if their default.replication.factor "+
 			"is below min.replication.factor.")
@@ -117,8 +118,8 @@ type Disk struct {
 	TotalBytes    int64  `json:"totalBytes" doc:"The size of the directory's file system."`
 	FreeBytes     int64  `json:"freeBytes" doc:"The bytes of that file system that the broker can still use."`
 	Percent       int    `json:"percent" doc:"The percentage of the file system that is used or reserved."`
-	FullInSeconds int64  `json:"fullInSeconds,omitempty" doc:"When it is full at its recent growth. Missing if it does not grow."`
-	Filling       bool   `json:"filling" doc:"Whether it is above the threshold, and that threatens the broker."`
+	FullInSeconds int64  `json:"fullInSeconds,omitempty" doc:"The estimated time until the disk is full. Missing if its usage does not grow."`
+	Filling       bool   `json:"filling" doc:"Whether the usage has reached the threshold, and the free space is not ample."`
 	Cordoned      bool   `json:"cordoned" doc:"Whether the directory is to get no new replicas."`
 }
 
@@ -128,5 +129,5 @@ type Intent struct {
 	Broker  int32  `json:"broker" doc:"The broker that would give up replicas."`
 	Seconds int64  `json:"seconds" doc:"The time until the move begins, unless it is held back."`
 	Reason  string `json:"reason" doc:"Why the move waits. It may be empty."`
-	Held    bool   `json:"held" doc:"If true, the move is held back, so that it does not begin by waiting alone."`
+	Held    bool   `json:"held" doc:"If true, the move is blocked, and waiting alone does not start it. See reason."`
 }

@@ -85,11 +85,11 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (*
 			return kerr.UnsupportedVersion, fmt.Sprintf("Quotas have no entity type %s; use user, client-id or ip.",
 				configs.Quote(c.EntityType))
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
-			return kerr.InvalidRequest, fmt.Sprintf("There is no match type %d; use 0, 1 or 2.", c.MatchType)
+			return kerr.InvalidRequest, fmt.Sprintf("There is no match type %d; use 0 (exact), 1 (default) or 2 (any).", c.MatchType)
 		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
 			return kerr.InvalidRequest, "The filter has no name; send one, or ask for the default."
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
-			return kerr.InvalidRequest, "Only an exact match has a name; remove the name."
+			return kerr.InvalidRequest, "A quota filter may have a name only with match type 0 (exact); remove the name."
 		}
 		seenTypes = append(seenTypes, c.EntityType)
 	}

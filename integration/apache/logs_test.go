@@ -51,7 +51,7 @@ func TestBrokerTellsTheLastEpochOfALog(t *testing.T) {
 				last := batches[len(batches)-1]
 				want = fmt.Sprintf("ends at offset %d in epoch %d", last.end(), last.PartitionLeaderEpoch)
 			}
-			waitPrinted(t, y, "that of broker 101 "+want+";", "elect", topic, "--unclean")
+			waitPrinted(t, y, "of broker 101 "+want+";", "elect", topic, "--unclean")
 		}
 	}
 

@@ -112,7 +112,7 @@ func (s *jaasScanner) readModule() (loginModule, error) {
 		return loginModule{}, errors.New(`a login module and a flag are missing; write MODULE required name="value";`)
 	}
 	if !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
-		return loginModule{}, errors.New("the word after the login module is not a flag; use required")
+		return loginModule{}, errors.New("the word after the login module is not a flag of JAAS; use required")
 	}
 
 	options, err := s.readOptions()
@@ -134,7 +134,7 @@ func (s *jaasScanner) readOptions() (map[string]string, error) {
 			return options, nil
 		}
 		if name.kind != wordToken {
-			return nil, errors.New("the semicolon at the end is missing; quote values with special characters")
+			return nil, errors.New("the semicolon at the end is missing; add it, and quote values with special characters")
 		}
 
 		equals, equalsErr := s.next()

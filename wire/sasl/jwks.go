@@ -43,7 +43,7 @@ var (
 func parseKeys(text []byte) (keys []jose.JSONWebKey, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("the keys for tokens are not a JWKS: %w", err)
+		return nil, fmt.Errorf("the OAuth signing keys are not a valid JWKS: %w", err)
 	}
 
 	for _, raw := range set.Keys {
@@ -58,7 +58,7 @@ func parseKeys(text []byte) (keys []jose.JSONWebKey, err error) {
 	}
 
 	if len(keys) == 0 {
-		return nil, errors.New("the keys for tokens have no public key for signatures")
+		return nil, errors.New("the OAuth JWKS has no public key for signatures")
 	}
 	return keys, nil
 }

@@ -72,9 +72,9 @@ func (k *keyKeeper) logOutage(latest *loadedKeys) {
 	failing := latest.err != nil
 	switch {
 	case failing && !k.failing:
-		k.logger.Warn("cannot fetch the keys for tokens; retrying", "err", latest.err, "known_keys", len(latest.keys))
+		k.logger.Warn("cannot fetch the OAuth signing keys (JWKS); retrying", "err", latest.err, "known_keys", len(latest.keys))
 	case !failing && k.failing:
-		k.logger.Info("keys for tokens fetched")
+		k.logger.Info("OAuth signing keys fetched")
 	}
 	k.failing = failing
 }
@@ -87,8 +87,8 @@ func (k *keyKeeper) saveIfChanged(text []byte) {
 
 	k.saved = text
 	if err := replaceFile(k.file, text); err != nil {
-		k.logger.Warn("cannot keep a copy of the keys for tokens on disk, so OAuth logins may fail after a restart "+
-			"while the issuer is down", "err", err)
+		k.logger.Warn("cannot keep a copy of the OAuth signing keys on disk, "+
+			"so OAuth logins may fail after a restart while the issuer is down", "err", err)
 	}
 }
 

@@ -120,7 +120,7 @@ func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte,
 
 	text, err = s.read(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("load the keys for tokens: %w", err)
+		return nil, nil, fmt.Errorf("load the OAuth signing keys (JWKS): %w", err)
 	}
 	keys, err = parseKeys(text)
 	if err != nil {

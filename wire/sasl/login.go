@@ -88,7 +88,7 @@ func (l Login) Authorization(ctx context.Context, private bool) (string, error) 
 	case l.http == nil:
 		return "", errors.New("HTTP accepts no delegation tokens; authenticate as a user")
 	case l.http.needsPrivacy && !private:
-		return "", errors.New("HTTP would show the SCRAM password to the network; use a listener with TLS")
+		return "", errors.New("HTTP would send the SCRAM password unencrypted; use a listener with TLS")
 	}
 	return l.http.header(ctx)
 }

@@ -18,7 +18,7 @@ import (
 
 // ErrUnconfirmed is wrapped by the error of a login that failed against outdated credentials. It
 // counts as a guess of a password, but the client gets no refusal and may try again.
-var ErrUnconfirmed = errors.New("the user or password is not known here")
+var ErrUnconfirmed = errors.New("the user or password is unknown to this node, whose credentials may be out of date")
 
 // loginError returns the error for a failed login. outdatedErr is the error of Credentials. Only without one is the
 // result a refusal.

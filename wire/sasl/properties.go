@@ -139,10 +139,10 @@ func Check(key, value string) (ignored bool, err error) {
 
 	builtInClasses, namesClass := classKeys[key]
 	if !namesClass {
-		return false, errors.New("no such key in Kafka; correct it or remove it")
+		return false, errors.New("no such key in Kafka; correct the property's name or remove it")
 	}
 	if value != "" && !slices.Contains(builtInClasses, value) {
-		return false, errors.New("cannot load Java classes; remove the key to use Kafka's own rules")
+		return false, errors.New("cannot load Java classes; remove this property to use the built-in behavior")
 	}
 	return true, nil
 }
@@ -197,7 +197,7 @@ func (b *Bearer) checkExpectations(properties map[string]string) error {
 
 // missingExpectation returns the error for a missing key, and names the key that makes it optional.
 func missingExpectation(key, allowAnyKey string) error {
-	return fmt.Errorf("%s is missing; set it, or accept any with %s=true", key, allowAnyKey)
+	return fmt.Errorf("%s is missing; set it, or accept any value with %s=true", key, allowAnyKey)
 }
 
 // open chooses where the public keys come from: a file, or the issuer.

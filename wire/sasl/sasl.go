@@ -176,7 +176,7 @@ func (c *Config) checkMechanism(mechanism string) error {
 		}
 	case OAuthBearer:
 		if c.Bearer == nil {
-			return fmt.Errorf("%s has no keys for tokens; set %s", mechanism, keysURL)
+			return fmt.Errorf("%s has no keys to verify tokens; set %s", mechanism, keysURL)
 		}
 	default:
 		return unsupported(mechanism)

@@ -119,7 +119,7 @@ func (s *storeConfig) openKey(entry keystore.Key, entries keystore.Store) (tls.C
 		return tls.Certificate{}, errors.New("the store has no certificate; add it after the key")
 	case leaf == nil:
 		return tls.Certificate{},
-			errors.New("the certificate does not belong to the private key; add the key's own one")
+			errors.New("the certificate does not belong to the private key; add the certificate that was issued for this key")
 	}
 
 	// Only a PKCS12 file has untrusted certificates. They belong to all its keys, and come in any order. In the other
@@ -173,7 +173,7 @@ func parseKey(der []byte) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, errors.New("it cannot sign")
+		return nil, errors.New("the key cannot create signatures")
 	}
 	return signer, nil
 }

@@ -97,7 +97,7 @@ func Check(key string) (ignored bool, err error) {
 	case slices.Contains(javaOnlyKeys, key):
 		return true, nil
 	}
-	return false, errors.New("no such key in Kafka; correct it or remove it")
+	return false, errors.New("no such key in Kafka; correct the property's name or remove it")
 }
 
 // parseSettings parses the properties. Its error names each key that is wrong. Only if none is does it check that the
@@ -169,7 +169,7 @@ func booleanSetter(field func(*settings) *bool) setter {
 func builtInSetter(builtIn string) setter {
 	return func(_ *settings, value string) error {
 		if value != builtIn {
-			return errors.New("cannot load Java classes; remove the key to use Go's TLS")
+			return errors.New("cannot load Java classes; remove this property to use the built-in TLS")
 		}
 		return nil
 	}
@@ -194,8 +194,8 @@ func (s *settings) setClientAuth(value string) error {
 // host name off. Any other, even "none", leaves it on.
 func (s *settings) setIdentification(value string) error {
 	if value != "" && !strings.EqualFold(value, "https") {
-		s.warnings = append(s.warnings, fmt.Sprintf("ssl.endpoint.identification.algorithm: %q counts as https; "+
-			"leave the value empty to accept any host name", value))
+		s.warnings = append(s.warnings, fmt.Sprintf("ssl.endpoint.identification.algorithm: %q counts as https, "+
+			"so host names are verified; leave the value empty to accept any host name", value))
 	}
 	s.anyHost = value == ""
 	return nil
@@ -281,14 +281,14 @@ const tls13SuiteCount = 3
 func (s *settings) setSuites(value string) error {
 	suites := s.resolveNames("ssl.cipher.suites", value, suiteID)
 	if len(suites) == 0 {
-		return fmt.Errorf("%q is unknown or insecure; remove the key, or add a suite with ECDHE and AES", value)
+		return fmt.Errorf("%q is unknown or insecure; remove this property, or add a suite with ECDHE and AES", value)
 	}
 	s.suites = slices.DeleteFunc(slices.Clone(suites), isTLS13Suite)
 	listedForTLS12 := len(s.suites)
 	listedForTLS13 := len(suites) - listedForTLS12
 
 	if listedForTLS13 > 0 && listedForTLS13 < tls13SuiteCount {
-		s.warnings = append(s.warnings, "ssl.cipher.suites: single suites of TLS 1.3 cannot be turned off; "+
+		s.warnings = append(s.warnings, "ssl.cipher.suites: individual TLS 1.3 suites cannot be turned off; "+
 			"TLS_AES_128_GCM_SHA256, TLS_AES_256_GCM_SHA384 and TLS_CHACHA20_POLY1305_SHA256 are all in use")
 	}
 	if listedForTLS13 == 0 {

@@ -228,8 +228,8 @@ func checkStillTrusted(before, after loadedStores, usage x509.ExtKeyUsage, hasPe
 	if after.trustStore.accepts(oldCertificate, usage) || before.trustStore.accepts(newCertificate, usage) {
 		return nil
 	}
-	return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
-		"first put both CAs into the trust stores of all nodes, or restart all of them")
+	return errors.New("changing the CA in the key store and the trust store at once would cut this node off from the other controllers; " +
+		"first put the old and the new CA into the trust stores of all nodes, or restart all of them")
 }
 
 // checkDates returns an error if a certificate has expired, or is not valid yet.
@@ -279,7 +279,7 @@ func (s *settings) checkCompatible(before, after *tls.Certificate) error {
 	newNames := alternativeNames(after.Leaf)
 	for _, name := range alternativeNames(before.Leaf) {
 		if !slices.Contains(newNames, name) && !s.allowSANChanges {
-			return fmt.Errorf("the name %s is missing; restart, or set ssl.allow.san.changes=true", name)
+			return fmt.Errorf("the new certificate lacks the subject alternative name %s; restart, or set ssl.allow.san.changes=true", name)
 		}
 	}
 

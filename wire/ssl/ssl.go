@@ -153,7 +153,7 @@ func (t *TLS) Warnings() []string {
 	case trusted != nil && trusted.problem != nil:
 		warnings = append(warnings, trusted.problem.Error())
 	case trusted == nil && t.verifiesClients():
-		warnings = append(warnings, "ssl.client.auth accepts the certificates of all CAs of this system; "+
+		warnings = append(warnings, "ssl.client.auth accepts client certificates from all CAs that the operating system trusts; "+
 			"add ssl.truststore.location with the CA of the clients")
 	}
 
@@ -165,8 +165,8 @@ func (t *TLS) Warnings() []string {
 	case err != nil:
 		warnings = append(warnings, "this node's own certificate has no principal: "+err.Error())
 	case t.NamesNobody(t.refreshStores().keyStore.certificate.Leaf):
-		warnings = append(warnings, fmt.Sprintf("this node's own certificate has the principal %q, which other owners "+
-			"get too, so ACLs cannot tell them apart; check its subject and ssl.principal.mapping.rules", principal))
+		warnings = append(warnings, fmt.Sprintf("this node's own certificate has the principal %q, which other certificates also map to, "+
+			"so ACLs cannot tell them apart; check its subject and ssl.principal.mapping.rules", principal))
 	}
 	return warnings
 }

@@ -65,7 +65,7 @@ func (s *storeConfig) check() error {
 	case !slices.Contains(storeKinds, s.kind):
 		return fmt.Errorf("%s.type: %q is not supported; use PEM, PKCS12 or JKS", s.name, s.kind)
 	case s.inline() && s.location != "":
-		return fmt.Errorf("%s.location cannot be combined with PEM text in other keys; remove one of them", s.name)
+		return fmt.Errorf("%s.location cannot be combined with PEM text in other properties; remove one of them", s.name)
 	case s.inline() && s.kind != kindPEM:
 		return fmt.Errorf("%s has PEM text; add %[1]s.type=PEM", s.name)
 	case s.kind == kindPEM && s.password != "":
@@ -88,7 +88,7 @@ func (s *storeConfig) readEntries(isReplacement bool) (keystore.Store, error) {
 	// Half of a PEM file is still valid text, but may lack a CA that is in use.
 	entries, whole := keystore.ReadPEM(content)
 	if isReplacement && !whole {
-		return entries, errors.New("a PEM block is cut off or damaged; write the whole file")
+		return entries, errors.New("a PEM block is cut off or damaged; copy the whole file again")
 	}
 	return entries, nil
 }

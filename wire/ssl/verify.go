@@ -188,7 +188,7 @@ func checkAsJava(certPath []*x509.Certificate, usage x509.ExtKeyUsage) error {
 
 	isServer := usage == x509.ExtKeyUsageServerAuth
 	if isServer && slices.ContainsFunc(belowAnchor, usesSHA1) && isTrustedBySystem(anchor) {
-		return errors.New("a CA of the system has signed the certificate with SHA-1; issue it with SHA-256")
+		return errors.New("a CA that the operating system trusts has signed the certificate with SHA-1; issue it with SHA-256")
 	}
 	return nil
 }
@@ -198,10 +198,11 @@ func checkExtensions(c *x509.Certificate, isLeaf bool, usage x509.ExtKeyUsage) e
 	for _, extension := range c.Extensions {
 		// Unless the extension is critical, Go skips the kinds of constraints that it does not know.
 		if extension.Id.Equal(oidNameConstraints) && !extension.Critical {
-			return fmt.Errorf("the name constraints of %s must be critical", subject(c))
+			return fmt.Errorf("the name constraints of %s must be critical; "+
+				"issue the certificate again with that extension marked as critical", subject(c))
 		}
 		if extension.Id.Equal(oidNetscapeType) && isLeaf && !netscapeTypeAllows(extension.Value, usage) {
-			return errors.New("the Netscape type of the certificate does not allow this use")
+			return errors.New("the Netscape type (nsCertType) of the certificate does not allow this use")
 		}
 	}
 	return nil

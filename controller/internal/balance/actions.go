@@ -128,7 +128,7 @@ func (r *round) requestHandover(p partition, leader int32, replicas, replacement
 	if preferred != p.Replicas[0] && !p.InISR(preferred) {
 		onlyReorders := len(replicas) == len(p.Replicas)
 		if onlyReorders {
-			reason := fmt.Sprintf("Broker %d becomes its preferred leader only once it is in sync.", preferred)
+			reason := fmt.Sprintf("Broker %d becomes the partition's preferred leader only once its replica is in sync.", preferred)
 			return outcome{status: blocked, reason: reason}
 		}
 		// The removal of a replica need not wait for that. The leader takes the first place instead.

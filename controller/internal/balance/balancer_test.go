@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -253,7 +254,7 @@ func TestLowerFactorKeepsTheReplicasThatAreInSync(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(6, 3, 3)...)
 	w.setConfig(image.ConfigTopic, "orders", "min.insync.replicas", new("2"))
-	w.wantRefusal(add(factor("orders", 1)), "min.insync.replicas")
+	w.wantRefusal(add(factor("orders", 1)), kerr.InvalidReplicationFactor, "min.insync.replicas")
 	w.kill(3)
 	if preview := w.store(add(factor("orders", 2))); preview.Drops != 6 || preview.Moves != 0 {
 		t.Errorf("the preview is %+v", preview)
@@ -275,7 +276,7 @@ func TestDisksAreNeverFilled(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1, 2}}, 6)...)
 	w.disks[3] = []int64{700 * mib}
-	w.wantRefusal(add(drain(2)), "room")
+	w.wantRefusal(add(drain(2)), kerr.PolicyViolation, "--disk-limit")
 
 	w.disks[3] = []int64{1000 * mib, 1000 * mib}
 	w.now = w.now.Add(time.Minute)
@@ -375,14 +376,14 @@ func TestReassignmentsOfOthersAreLeftAlone(t *testing.T) {
 func TestImpossibleGoalsAreRefused(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(3, 3, 3)...)
-	w.wantRefusal(add(drain(3)), "orders-0 (3 in total). Too few brokers")
-	w.wantRefusal(add(drain(9)), "not registered")
-	w.wantRefusal(add(factor("orders", 4)), "too few brokers")
-	w.wantRefusal(add(factor("order", 2)), "does not exist")
-	w.wantRefusal(add(query.Goal{Kind: query.GoalDrain}), "wrong fields")
-	w.wantRefusal(add(query.Goal{Kind: "fill"}), "no goal")
-	w.wantRefusal(undo(rebalance), "No such goal")
-	w.wantRefusal(query.GoalChange{Add: []query.Goal{rebalance}, Rate: -1}, "out of range")
+	w.wantRefusal(add(drain(3)), kerr.PolicyViolation, "orders-0 (3 ", "replication factor")
+	w.wantRefusal(add(drain(9)), kerr.BrokerIDNotRegistered, "9")
+	w.wantRefusal(add(factor("orders", 4)), kerr.InvalidReplicationFactor, "4", "3")
+	w.wantRefusal(add(factor("order", 2)), kerr.UnknownTopicOrPartition, `"order"`)
+	w.wantRefusal(add(query.Goal{Kind: query.GoalDrain}), kerr.InvalidRequest, "drain", "fields")
+	w.wantRefusal(add(query.Goal{Kind: "fill"}), kerr.InvalidRequest, `"fill"`)
+	w.wantRefusal(undo(rebalance), kerr.InvalidRequest, "`yakt goals`")
+	w.wantRefusal(query.GoalChange{Add: []query.Goal{rebalance}, Rate: -1}, kerr.InvalidRequest, "-1 bytes/s")
 }
 
 func TestOnlyCopyOnADeadBrokerIsNamedAndKept(t *testing.T) {
@@ -403,16 +404,16 @@ func TestPartitionThatWouldTakeNoWritesNeedsConsent(t *testing.T) {
 	w := newWorld(t, brokers(4)...)
 	w.settings.MinISR = 2
 	w.topic("single", mib, []int32{3}, []int32{4})
-	w.wantRefusal(add(drain(3)), "single-0")
+	w.wantRefusal(add(drain(3)), kerr.PolicyViolation, "single-0")
 	w.store(query.GoalChange{Add: []query.Goal{drain(3)}, AcceptStalls: true})
 	w.finish()
-	w.wantRefusal(add(drain(4)), "--accept-stalls")
+	w.wantRefusal(add(drain(4)), kerr.PolicyViolation, "--accept-stalls")
 
 	w = newWorld(t, brokers(3)...)
 	w.topic("single", mib, []int32{3})
 	w.store(add(drain(3)))
 	w.setConfig(image.ConfigTopic, "single", "min.insync.replicas", new("2"))
-	if w.wantBlocked("single", "rejects writes"); w.reassigning() > 0 {
+	if w.wantBlocked("single", stallReason); w.reassigning() > 0 {
 		t.Error("the partition moves")
 	}
 }
@@ -478,7 +479,7 @@ func TestGoalsWaitAfterARestore(t *testing.T) {
 	if p := w.progress(); p.State != query.GoalsPaused || w.moves() != 2 || w.rate() != "" || query.Throttling(w.img) {
 		t.Fatalf("%d moves, the rate %q, and %+v", w.moves(), w.rate(), p)
 	}
-	w.wantRefusal(add(rebalance), "paused")
+	w.wantRefusal(add(rebalance), kerr.PolicyViolation, "yakt goals --resume")
 	w.store(query.GoalChange{Pause: new(false)})
 	w.finish()
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -144,7 +145,7 @@ func TestTargetWithARateOfItsOwnIsNamed(t *testing.T) {
 	w.inflow["busy"] = 2 * mib
 	w.setConfig(image.ConfigBroker, "3", goals.RateConfig, new("1000000")) // kafka-reassign-partitions leaves these
 	w.store(add(drain(2)))
-	w.wantBlocked("busy", "its own "+goals.RateConfig)
+	w.wantBlocked("busy", "broker-specific "+goals.RateConfig)
 	if p := w.progress(); p.RateNeeded > 0 || p.State != query.GoalsBlocked {
 		t.Errorf("no rate would help, and the progress is %+v", p)
 	}
@@ -212,7 +213,7 @@ func TestMinimumOfASingleBrokerNeedsConsentToo(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("single", mib, []int32{1})
 	w.setConfig(image.ConfigBroker, "1", "min.insync.replicas", new("2"))
-	w.wantRefusal(add(drain(1)), "--accept-stalls")
+	w.wantRefusal(add(drain(1)), kerr.PolicyViolation, "--accept-stalls")
 }
 
 func TestFullListOfThrottledReplicasIsNamed(t *testing.T) {
@@ -324,9 +325,9 @@ func TestRebalanceChangesOnlyItsScope(t *testing.T) {
 		w.finish()
 		w.wantReplicas(15, 15, 9, 9)
 		w.wantPartition("pinned", 2, 1, 2)
-		w.wantRefusal(add(query.Goal{Kind: query.GoalRebalance, Except: "orders,pined"}), `"pined"`)
+		w.wantRefusal(add(query.Goal{Kind: query.GoalRebalance, Except: "orders,pined"}), kerr.UnknownTopicOrPartition, `"pined"`)
 		w.outdated = []int32{7}
-		w.wantRefusal(add(scope), "Controller 7")
+		w.wantRefusal(add(scope), kerr.PolicyViolation, "yakt quorum remove 7")
 	}
 }
 
@@ -334,11 +335,11 @@ func TestBrokerWithoutARackGetsOnlyWhatNoOtherCanTake(t *testing.T) {
 	w := newWorld(t, "a", "a", "b", "b", "")
 	w.topic("two", mib, []int32{1, 3}, []int32{1, 4})
 	w.topic("four", mib, []int32{1, 2, 3, 4})
-	w.wantRefusal(add(rebalance), "these brokers have no rack: 5")
+	w.wantRefusal(add(rebalance), kerr.PolicyViolation, "broker.rack", ": 5")
 	w.store(add(factor("two", 3)))
 	w.finish()
 	w.wantReplicas(3, 3, 2, 2, 0)
-	if notes := strings.Join(w.store(add(factor("four", 5))).Notes, " "); !strings.Contains(notes, "no other broker can take: 5") {
+	if notes := strings.Join(w.store(add(factor("four", 5))).Notes, " "); !strings.Contains(notes, ": 5.") || !strings.Contains(notes, "broker.rack") {
 		t.Errorf("the notes are: %s", notes)
 	}
 	w.finish()
@@ -382,7 +383,7 @@ func TestRefusalForRoomNamesTheDirectoryAndItsCordon(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("orders", 15*mib, []int32{1})
 	w.disks[2], w.otherFiles[2] = []int64{300 * mib, 100 * mib}, 84*mib
-	w.wantRefusal(add(drain(1)), "broker 2 is 84 % full. A broker may choose any of its directories, so add that directory to")
+	w.wantRefusal(add(drain(1)), kerr.PolicyViolation, "broker 2", "84 %", "cordoned.log.dirs")
 }
 
 func TestDeadBrokerIsDrainedAfterAnUncleanElection(t *testing.T) {

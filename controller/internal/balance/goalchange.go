@@ -36,7 +36,8 @@ func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refu
 	pausesOrResumes := change.Pause != nil
 	if adds && change.Store && !pausesOrResumes && s.Paused(c.Image) {
 		return refuse(kerr.PolicyViolation,
-			"The stored goals are paused. Review them with `yakt goals`, then run `yakt goals --resume` or undo them.")
+			"The balancer's goals (drains, rebalances and similar tasks) are paused. "+
+				"Review them with `yakt goals`, then run `yakt goals --resume` or undo them.")
 	}
 	if adds && !s.HasGoal() {
 		s.Confirmed = c.Image.Epoch()
@@ -104,7 +105,8 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 	if change.Pause != nil && (automatic || !hasSettings) {
 		return nil
 	}
-	return refuse(kerr.InvalidRequest, "There is no goal to change; set one with `yakt drain` or `yakt rebalance`.")
+	return refuse(kerr.InvalidRequest, "There is no goal to change; "+
+		"start a drain or a rebalance first, with `yakt drain` or `yakt rebalance`.")
 }
 
 // checkFields refuses a goal of an unknown kind, and one that lacks a field of its kind or has one of another.
@@ -127,8 +129,8 @@ func checkFields(g query.Goal) *plan.Refusal {
 
 	// Policy only describes a goal that a policy has set.
 	if !valid || g.Policy != "" {
-		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; drain and demote take a broker, "+
-			"replicas takes a topic and a number, and rebalance may take topics and except.", g.Kind)
+		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; "+
+			"send broker for drain or demote, topic and replicas for replicas, and optionally topics and except for rebalance.", g.Kind)
 	}
 	return nil
 }
@@ -219,7 +221,7 @@ func checkScope(c *Cluster, scope goals.Scope) *plan.Refusal {
 		return refuse(kerr.InvalidRequest, "A rebalance takes at most %d names or patterns; use * for several topics.", maxScopePatterns)
 	}
 	if len(patterns) > 0 && len(c.Outdated) > 0 {
-		return refuse(kerr.PolicyViolation, "Controller %d has not registered with a release that can limit a rebalance to some topics; "+
+		return refuse(kerr.PolicyViolation, "Controller %d is not known to run a YAKt release that can limit a rebalance to some topics; "+
 			"upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
 	}
 
@@ -253,8 +255,8 @@ func undoGoal(img *image.Image, s *goals.State, g query.Goal) *plan.Refusal {
 
 func undoDrain(s *goals.State, broker int32) *plan.Refusal {
 	if s.Repair[broker] {
-		return refuse(kerr.PolicyViolation, "The policy %s created this goal, and would create it again. Start the broker, stop further "+
-			"moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
+		return refuse(kerr.PolicyViolation, "The policy %s started this drain because the broker was down, and would start it again. "+
+			"Start the broker, stop further moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
 	}
 	if !s.Drain[broker] {
 		return refuseNotStored()
@@ -307,6 +309,6 @@ func refuseUnknownTopic(topic string) *plan.Refusal {
 }
 
 func refuseNotStored() *plan.Refusal {
-	return refuse(kerr.InvalidRequest, "No such goal is stored; `yakt goals` lists them. A rebalance or replicas goal is removed once it "+
-		"is reached.")
+	return refuse(kerr.InvalidRequest, "No such goal is stored, so there is nothing to undo; see `yakt goals`. "+
+		"The goals of `yakt rebalance` and `yakt replicas` are removed once they are reached.")
 }

@@ -248,8 +248,8 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 		// log end to expire, so it sets no ValidUntil.
 		finding.timeToSettle = k.history.timeToSettle(at, now)
 		if finding.timeToSettle > 0 {
-			finding.blockedReason = fmt.Sprintf("The change waits until the ISR has been steady for %v, because %v.",
-				k.history.settleTime, ends.err)
+			finding.blockedReason = fmt.Sprintf("The partition's new leader or replica list waits until the ISR has been steady for %v, "+
+				"because %v.", k.history.settleTime, ends.err)
 		}
 	}
 

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/query"
@@ -33,7 +35,7 @@ func TestFactorIsCheckedAgainstTheBrokersFiles(t *testing.T) {
 	w.settings.MinISR = 3
 	w.setMinISRInFiles(2)
 
-	w.wantRefusal(add(factor("orders", 1)), "at least 2")
+	w.wantRefusal(add(factor("orders", 1)), kerr.InvalidReplicationFactor, "min.insync.replicas", "at least 2")
 	w.store(add(factor("orders", 2)))
 	w.finish()
 	if p := w.partition("orders", 0); len(p.Replicas) != 2 {

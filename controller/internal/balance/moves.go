@@ -23,7 +23,7 @@ import (
 // targetDownTimeout is how long the target of a move may not serve until the move is cancelled. It lets a broker restart.
 const targetDownTimeout = time.Minute
 
-const leaderlessReason = "Its leader is unavailable; the move continues once the partition has a healthy leader."
+const leaderlessReason = "The partition's leader is unavailable; the move continues once the partition has a healthy leader."
 
 // hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk
 // limit to a full disk.
@@ -145,10 +145,10 @@ func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, 
 	case r.cluster.Now.Sub(progress.targetServedAt) > targetDownTimeout:
 		return fmt.Sprintf("Broker %d, or the log directory of the new replica there, has failed.", m.Add)
 	case room < r.sizes.LeftToCopy(p.at, m.Add):
-		return fmt.Sprintf("It would have filled a disk of broker %d beyond %d %%.", m.Add, r.hardDiskLimit(m))
+		return fmt.Sprintf("The new replica would have filled a disk of broker %d beyond %d %%.", m.Add, r.hardDiskLimit(m))
 	case progress.needsFullRate && targetIsReserved:
 		// Two moves that each need the whole rate of one broker would starve each other.
-		return fmt.Sprintf("It needs the full throttle rate of broker %d, and so does another move.", m.Add)
+		return fmt.Sprintf("This move and another one each need the full throttle rate of broker %d, so they cannot run together.", m.Add)
 	case m.Automatic:
 		return r.whyPolicyGivesUp(p, m, progress, problem)
 	}
@@ -212,7 +212,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	case mayGoOn && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas):
 		return finish
 	case toReplace != goals.None:
-		return block(fmt.Sprintf("A replica is dropped only after the replica on broker %d has been replaced.", toReplace))
+		return block(fmt.Sprintf("No replica of the partition is removed until the replica on broker %d has been replaced.", toReplace))
 	}
 	return block(waitsToDrop(missing))
 }
@@ -243,8 +243,8 @@ func (r *round) missingForDrop(p partition, dropped, replacement int32) int32 {
 
 // waitsToDrop says that a partition keeps its replicas until the one on a broker is in sync.
 func waitsToDrop(missing int32) string {
-	return fmt.Sprintf("A replica is dropped only after the replica on broker %d is in sync; wait for that, or run `yakt drain %[1]d`.",
-		missing)
+	return fmt.Sprintf("No replica of the partition is removed until the replica on broker %d is in sync; "+
+		"wait for that, or run `yakt drain %[1]d`.", missing)
 }
 
 // decideEnded returns the action for a move whose partition has its final replicas. The second step of a move elects the

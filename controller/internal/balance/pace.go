@@ -253,13 +253,13 @@ func (r *round) describeOtherThrottles(p partition, target int32) string {
 	img := r.cluster.Image
 	var all []string
 	if rate := leaderThrottle(img, p); rate != "" {
-		all = append(all, fmt.Sprintf("the topic's %s, with the %s of %s on broker %d", leaderList, leaderRate, rate, p.Leader))
+		all = append(all, fmt.Sprintf("the topic's %s, which applies %s=%s of broker %d", leaderList, leaderRate, rate, p.Leader))
 	}
 
 	ownRate, hasOwnRate := brokerConfig(img, target, goals.RateConfig)
 	defaultRate, _ := img.Config(image.ConfigBroker, "", goals.RateConfig)
 	if hasOwnRate {
-		all = append(all, fmt.Sprintf("its own %s of %s on broker %d", goals.RateConfig, ownRate, target))
+		all = append(all, fmt.Sprintf("the broker-specific %s of %s on broker %d", goals.RateConfig, ownRate, target))
 	} else if defaultRate != r.state.Throttle.Ours {
 		all = append(all, fmt.Sprintf("the %s of %s that is set for all brokers", goals.RateConfig, defaultRate))
 	}

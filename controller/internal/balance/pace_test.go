@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/printed"
 	"yakt/controller/query"
@@ -58,7 +60,7 @@ func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 			t.Errorf("the notes are: %s", notes)
 		}
 		w.pass(3 * time.Minute)
-		if p := w.progress(); !strings.Contains(p.Running[0].Problem, leaderRate+" of 51200 on broker 1") ||
+		if p := w.progress(); !strings.Contains(p.Running[0].Problem, leaderRate+"=51200 of broker 1") ||
 			!strings.Contains(p.Running[0].Problem, "catching up at only 50") || p.RateNeeded > 0 || (p.State == query.GoalsBlocked) != (inflow > 0) {
 			t.Errorf("the progress is %+v", p)
 		}
@@ -122,7 +124,7 @@ func TestCordonedBrokerGetsNoReplica(t *testing.T) {
 	w.topic("orders", mib, []int32{1}, []int32{1}, []int32{2})
 	dirs := []records.UUID{{7, 7}}
 	w.write(&records.BrokerRegistrationChange{BrokerID: 3, BrokerEpoch: 1, LogDirs: dirs, CordonedLogDirs: dirs})
-	w.wantRefusal(add(factor("orders", 3)), "broker 3 are cordoned")
+	w.wantRefusal(add(factor("orders", 3)), kerr.PolicyViolation, "broker 3", "cordoned.log.dirs")
 	w.store(add(drain(1)))
 	w.finish()
 	w.wantReplicas(0, 3, 0)

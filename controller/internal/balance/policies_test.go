@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
@@ -77,7 +79,7 @@ func TestDeadBrokerIsDrainedAfterItsTime(t *testing.T) {
 	if p := w.progress(); len(p.Running) == 0 || p.Goals[0].Policy != "repair.after" || w.rate() != "10485760" {
 		t.Fatalf("the progress is %+v at the rate %s", p, w.rate())
 	}
-	w.wantRefusal(undo(drain(1)), "yakt policy hold")
+	w.wantRefusal(undo(drain(1)), kerr.PolicyViolation, "yakt policy hold")
 	w.failOver(nil)
 	w.untilEmpty(1)
 	w.wantReplicas(0, 6, 6, 12, 6, 6)
@@ -126,7 +128,7 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 		"broker 5 has replicas and is unavailable": {
 			func(w *world) { w.conditions[5] = query.Silent }, func(w *world) { delete(w.conditions, 5) },
 		},
-		"broker 5 has replicas but is not registered": {
+		"yakt drain 5": {
 			func(w *world) { w.kill(5); w.write(&records.UnregisterBroker{BrokerID: 5, BrokerEpoch: 1}) },
 			func(w *world) { w.store(add(drain(5))) },
 		},
@@ -265,7 +267,7 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
-		"has room for it below 80 %":               {full(290 * mib), full(0)},
+		"below 80 %": {full(290 * mib), full(0)},
 		"broker 2 has replicas and is unavailable": {func(w *world) { w.kill(2) }, func(w *world) { w.revive(2) }},
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
 		"need the brokers' disk usage":             {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
@@ -365,7 +367,7 @@ func TestReliefReturnsToItsOnlyTargetAfterOtherFilesHaveGrown(t *testing.T) {
 	w.relieve()
 
 	w.otherFiles[1] = 100 * mib
-	w.within(2*time.Minute, "the relief counts as futile", func() bool { return w.warns("too little space") })
+	w.within(2*time.Minute, "the relief counts as futile", func() bool { return w.warns("log.segment.delete.delay.ms") })
 	w.within(5*time.Minute, "the disk is relieved", func() bool { return w.fill(1) < 85 })
 }
 

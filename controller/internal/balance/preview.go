@@ -152,8 +152,8 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 
 	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
 	if v.offsetsErr != nil && changesPartitions {
-		notes = append(notes, fmt.Sprintf("Some brokers' log end offsets are unavailable (%v). A partition whose ISR has changed "+
-			"therefore keeps its leader for a while, and records with acks=1 may still be lost.",
+		notes = append(notes, fmt.Sprintf("Some brokers' log end offsets are unavailable (%v). The balancer therefore changes a "+
+			"partition's leader only after its ISR has been steady for a while, and that change may still lose records with acks=1.",
 			v.offsetsErr))
 	}
 
@@ -187,8 +187,8 @@ func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
 	}
 
 	if len(v.plan.Later) > 0 {
-		notes = append(notes, "Some moves need disk space that other moves free. Brokers delete an old replica only after a minute, so "+
-			"this takes longer than expected. A plan for kafka-reassign-partitions omits these moves.")
+		notes = append(notes, "Some moves need disk space that other moves free. Brokers delete an old replica only after a minute, "+
+			"so these moves take longer than estimated. A plan that is exported for kafka-reassign-partitions omits them.")
 	}
 
 	// The note advises to drain the missing broker, so it is left out if that is a goal already.
@@ -224,7 +224,7 @@ func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
 	}
 	if v.scan.ForeignReassignments > 0 {
 		notes = append(notes,
-			fmt.Sprintf("Reassignments that other tools started are treated as finished, and are not changed (%d running).",
+			fmt.Sprintf("Reassignments that other tools started are left running, and the plan assumes that they will finish (%d running).",
 				v.scan.ForeignReassignments))
 	}
 	return notes
@@ -233,15 +233,16 @@ func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
 // notesOnThrottles warns of the throttles of others that can slow the moves down. slowedTopics is the result of addTasks.
 func (v *previewer) notesOnThrottles(slowedTopics []string) (notes []string) {
 	if topics := v.cluster.TopicsThrottledByOthers(v.state); len(topics) > 0 {
-		notes = append(notes, fmt.Sprintf("The rate also applies to the replicas that %s lists in these topics: %s. Their traffic can "+
-			"starve the moves, so delete any list that is no longer needed.", goals.ListConfig, workplan.JoinFirst(topics)))
+		notes = append(notes, fmt.Sprintf("The balancer's throttle rate also applies to the replicas that %s lists in these topics: %s. "+
+			"Their traffic can starve the moves, so delete any list that is no longer needed.",
+			goals.ListConfig, workplan.JoinFirst(topics)))
 	}
 	if len(slowedTopics) > 0 {
-		notes = append(notes, fmt.Sprintf("The leaders of these topics are throttled to their %s, so the moves can take much longer: %s. "+
-			"Delete their %s if it is no longer needed.", leaderRate, workplan.JoinFirst(slowedTopics), leaderList))
+		notes = append(notes, fmt.Sprintf("The broker config %s throttles the leaders of these topics, so the moves can take much "+
+			"longer: %s. Delete the topic config %s if it is no longer needed.", leaderRate, workplan.JoinFirst(slowedTopics), leaderList))
 	}
 	if brokers := brokersWithOwnRate(v.cluster.Image); len(brokers) > 0 {
-		notes = append(notes, fmt.Sprintf("These brokers have their own %s, which overrides the rate: %s.",
+		notes = append(notes, fmt.Sprintf("These brokers have their own %s, which overrides the balancer's throttle rate: %s.",
 			goals.RateConfig, workplan.JoinFirst(brokers)))
 	}
 	return notes
@@ -295,7 +296,7 @@ func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
 
 // causeOfGap returns the most likely reason why a rebalance brings two brokers no closer, as a part of a sentence.
 func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
-	const noSwap = "no swap of two replicas improves it much while keeping the replica counts even"
+	const noSwap = "swapping replicas between brokers cannot narrow the gap much and still keep the replica counts even"
 	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
 	switch {
 	case emptiestBroker.Cordoned():

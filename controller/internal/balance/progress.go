@@ -94,8 +94,8 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 		progress.State = query.GoalsPaused
 		progress.Reason = "An operator has paused the goals; continue with `yakt goals --resume`."
 		if s.Continued(img) {
-			progress.Reason = "The goals were set before a restore, a recovery or a migration. If they still apply, run `yakt goals " +
-				"--resume`; otherwise undo them."
+			progress.Reason = "The goals are paused, because they were set before a restore, a recovery or a migration. " +
+				"If they still apply, run `yakt goals --resume`; otherwise undo them."
 		}
 	}
 

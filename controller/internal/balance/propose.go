@@ -79,7 +79,8 @@ func (b *Balancer) Propose(c Cluster, collector *brokerinfo.Collector, change qu
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, sizes, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
-		preview.Notes = append(preview.Notes, fmt.Sprintf("This replaces the stored `%s`, including its limits.", replaced))
+		preview.Notes = append(preview.Notes, fmt.Sprintf("This rebalance replaces the unfinished `%s`, including its choice of topics.",
+			replaced))
 	}
 
 	if refusal := checkPossible(&c, s, change, work); refusal != nil {
@@ -198,13 +199,11 @@ func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor in
 	minimum := c.MinISROf(t, sizes, slices.Sorted(maps.Keys(brokers))...)
 	switch {
 	case factor < minimum.Needed:
-		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, so their partitions keep their replicas until you lower that "+
-			"config.",
-			minimum.Needed)
+		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, "+
+			"so their partitions keep the current replication factor until you lower that config.", minimum.Needed)
 	case !minimum.Known:
-		return fmt.Sprintf("The replication factor may fall below min.insync.replicas, which is set only in the brokers' static config, "+
-			"and %s.",
-			sizes.WhyNoMinISR(minimum.UnknownAt))
+		return fmt.Sprintf("The new replication factor could be below min.insync.replicas, "+
+			"which is set only in the brokers' static config, and %s.", sizes.WhyNoMinISR(minimum.UnknownAt))
 	case factor == minimum.Needed && factor > 1:
 		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it will reject writes with acks=all while any replica is down.",
 			minimum.Needed)
@@ -221,7 +220,7 @@ func checkStalls(s goals.State, change query.GoalChange, stalling query.NamedPar
 
 	first := stalling.First[0]
 	return refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its min.insync.replicas, so it rejects writes with "+
-		"acks=all while it moves (%d in total); lower that config, or add --accept-stalls.",
+		"acks=all while it moves (%d in total); lower that config, or add --accept-stalls to accept the failed writes.",
 		first.Topic, first.Partition, stalling.Count)
 }
 

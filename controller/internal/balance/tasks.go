@@ -20,7 +20,7 @@ import (
 // longestThrottleEntry is the length that a throttled replica may add to a topic's list.
 const longestThrottleEntry = len(",2147483647:2147483647")
 
-const stallReason = "It has fewer replicas than its min.insync.replicas, so it rejects writes with acks=all while it moves."
+const stallReason = "The partition has fewer replicas than its min.insync.replicas, so it rejects writes with acks=all while it moves."
 
 // task is a task of the plan, or of a policy.
 type task struct {
@@ -167,7 +167,7 @@ func (r *round) decideStep(p partition, m goals.Move, replicas []int32, announce
 	// recovery only when its ISR next changes.
 	if !r.cluster.Serves(p.Leader) {
 		command := shell.Command("why", []string{p.topic.Name})
-		return block("It has no healthy leader; start the brokers that `" + command + "` lists.")
+		return block("The partition has no healthy leader; start the brokers that `" + command + "` lists.")
 	}
 
 	if m.Add == goals.None {
@@ -204,7 +204,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 		}
 	}
 	if len(remaining) < r.cluster.MinISROf(p.topic, r.sizes, remaining...).Needed {
-		return "It would have fewer replicas than its min.insync.replicas; lower that config first."
+		return "The partition would have fewer replicas than its min.insync.replicas; lower that config first."
 	}
 	return ""
 }
@@ -245,7 +245,7 @@ func (r *round) awaitSharedDisk(target int32) action {
 		return waitAs(proceeding)
 	}
 	return block(fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
-		"and there is no room for all of them.", target))
+		"and that disk would have no room for all the new replicas.", target))
 }
 
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
@@ -274,7 +274,8 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 	// The writer starts no move whose replica is not in the topic's list.
 	isListed := announced != nil && announced.Listed
 	if !isListed && r.throttleListIsFull(p.topic) {
-		return "The topic's " + goals.ListConfig + " is full; delete the entries that are no longer needed."
+		return "The topic's " + goals.ListConfig + " has reached the maximum length of a config; " +
+			"delete the entries that are no longer needed."
 	}
 
 	// The bytes of an announced move are already among the incoming ones.
@@ -283,10 +284,10 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 		needed += r.sizes.SpaceNeeded(p.at)
 	}
 	if room < needed && m.Automatic {
-		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space.", m.Add, limit)
+		return fmt.Sprintf("The new replica could fill a disk of broker %d beyond %d %%; free some space.", m.Add, limit)
 	}
 	if room < needed {
-		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",
+		return fmt.Sprintf("The new replica could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",
 			m.Add, limit)
 	}
 	return ""
@@ -300,9 +301,8 @@ func (r *round) throttleListIsFull(t *image.Topic) bool {
 
 // noSizesReason says that goals wait because the sizes that their preview had are missing.
 func noSizesReason(sizes *brokerinfo.Sizes) string {
-	return fmt.Sprintf("The goals were planned with partition sizes, but %s. To continue with replica counts only, run `yakt goals "+
-		"--resume`.",
-		sizes.WhyIncomplete())
+	return fmt.Sprintf("The moves wait: they were planned with partition sizes, but %s. "+
+		"To continue by replica counts, without disk space checks, run `yakt goals --resume`.", sizes.WhyIncomplete())
 }
 
 // whyAllWait returns a reason for an operator's move to wait that applies to all moves of its kind, or "".

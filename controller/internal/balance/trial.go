@@ -53,7 +53,7 @@ func (b *Balancer) Try(
 			fmt.Sprintf("Partitions would go offline (%d in total); `yakt can-stop` with the same brokers lists them.", lost))
 	}
 	if !sizes.Complete() {
-		notes = append(notes, fmt.Sprintf("No policy moves anything, because %s.", sizes.WhyIncomplete()))
+		notes = append(notes, fmt.Sprintf("The policies would move no replicas, because %s.", sizes.WhyIncomplete()))
 	}
 
 	engine := b.policyMemory.Load().ForTrial()
@@ -134,12 +134,13 @@ func (s *scratch) turnPoliciesOn(named map[string]string) (notes []string, _ *pl
 	assumed := map[string]string{}
 	if isLeftOff(goals.RepairAfter) {
 		assumed[goals.RepairAfter.String()] = assumedRepairAfter
-		notes = append(notes, fmt.Sprintf("%s is off; this is what it would do if it were on.", goals.RepairAfter))
+		notes = append(notes, fmt.Sprintf("The policy %s is off; this dry run shows what it would do if it were on.", goals.RepairAfter))
 	}
 	if isLeftOff(goals.RelieveAbove) {
 		threshold := goals.RelieveAbove.Text(int64(min(inForce.Threshold(), goals.MaxRelieveAbove)))
 		assumed[goals.RelieveAbove.String()] = threshold
-		notes = append(notes, fmt.Sprintf("%s is off; this is what it would do at %s.", goals.RelieveAbove, threshold))
+		notes = append(notes, fmt.Sprintf("The policy %s is off; this dry run shows what it would do with a threshold of %s.",
+			goals.RelieveAbove, threshold))
 	}
 	return notes, set(assumed)
 }

@@ -239,8 +239,8 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 	// The second best log does not win just because the best one cannot lead yet.
 	best, found := p.candidateOn(choice.Leader)
 	if found && !best.canLead() {
-		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it is healthy, or choose another broker "+
-			"with --broker.", best.broker, best.obstacle)
+		choice.Objection = fmt.Sprintf("Broker %d has the most complete log, but it %s; "+
+			"try again once it is healthy, or choose another broker with --broker.", best.broker, best.obstacle)
 	}
 	return choice, why
 }
@@ -288,10 +288,10 @@ func (p offlinePartition) whyIncomparable() string {
 		switch {
 		case c.known():
 		case !c.canLead():
-			return fmt.Sprintf("Broker %d %s, and its log is unknown; try again once it is healthy, or choose another broker with "+
-				"--broker.", c.broker, c.obstacle)
+			return fmt.Sprintf("Broker %d %s, and its log end offset is unknown; "+
+				"try again once it is healthy, or choose another broker with --broker.", c.broker, c.obstacle)
 		case someAnswer || !c.end.Unreachable:
-			return fmt.Sprintf("The log of broker %d is unknown, and may have more records than the others; "+
+			return fmt.Sprintf("The log of broker %d could not be inspected, and may have more records than the others; "+
 				"try again, or choose a leader with --broker.", c.broker)
 		}
 	}
@@ -346,13 +346,13 @@ func hasForked(p *image.Partition, c candidate, all []candidate) bool {
 func likeliestLog(p *image.Partition, all []candidate, best candidate) (broker int32, why string) {
 	const cause = "The logs' leader epochs are unknown"
 	if !slices.ContainsFunc(all, func(c candidate) bool { return suggestsLaterEpoch(p, c, best) }) {
-		return best.broker, cause + ", so the longest log with the latest known epoch is preferred; --broker chooses another."
+		return best.broker, cause + ", so the longest log with the latest known epoch is preferred; use --broker to choose another leader."
 	}
 	if last, found := lastKnownLeader(p, all); found {
-		return last, cause + ", so the last known leader is preferred; --broker chooses another."
+		return last, cause + ", so the last known leader is preferred; use --broker to choose another leader."
 	}
 	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
-	return longest.broker, cause + ", so the longest log is preferred; --broker chooses another."
+	return longest.broker, cause + ", so the longest log is preferred; use --broker to choose another leader."
 }
 
 // suggestsLaterEpoch reports whether there is a sign that a log goes on in a later epoch than its newest record has.
@@ -369,21 +369,21 @@ func suggestsLaterEpoch(p *image.Partition, c, best candidate) bool {
 
 // bestGuess chooses among logs of which none is known. A replica in a new directory comes last.
 func bestGuess(p *image.Partition, all []candidate) (broker int32, why string) {
-	const cause = "No log is known"
+	const cause = "No replica's log could be inspected"
 	all = slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return c.isNew })
 	if len(all) == 0 {
-		return goals.None, cause + "; --broker chooses the leader."
+		return goals.None, cause + "; use --broker to choose the leader."
 	}
 
 	if last, found := lastKnownLeader(p, all); found {
-		return last, cause + ", so the last known leader is preferred; --broker chooses another."
+		return last, cause + ", so the last known leader is preferred; use --broker to choose another leader."
 	}
 	for _, c := range all {
 		if !slices.Contains(p.Adding, c.broker) {
-			return c.broker, cause + ", so the order of the replicas decides; --broker chooses another."
+			return c.broker, cause + ", so the order of the replicas decides; use --broker to choose another leader."
 		}
 	}
-	return all[0].broker, cause + "; --broker chooses another."
+	return all[0].broker, cause + "; use --broker to choose another leader."
 }
 
 // lastKnownLeader returns the broker that has led last, if it is among some candidates.
@@ -412,7 +412,7 @@ func (p offlinePartition) describe() string {
 		case !c.known():
 			parts = append(parts, c.end.Err.Error())
 		default:
-			parts = append(parts, fmt.Sprintf("that of broker %d %v", c.broker, c.answer.Log))
+			parts = append(parts, fmt.Sprintf("the log of broker %d %v", c.broker, c.answer.Log))
 		}
 	}
 	if parts == nil {
@@ -420,7 +420,7 @@ func (p offlinePartition) describe() string {
 	}
 
 	for _, id := range p.outOfReach {
-		parts = append(parts, fmt.Sprintf("that of broker %d is out of reach", id))
+		parts = append(parts, fmt.Sprintf("the log of broker %d is unreachable", id))
 	}
 	return "The logs: " + strings.Join(parts, "; ") + "."
 }

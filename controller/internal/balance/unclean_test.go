@@ -205,7 +205,7 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 
 func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 	type logs = [3]scriptedLog
-	const unknown = "The log of broker 3 is unknown"
+	const unknown = "broker 3 could not be inspected"
 	runUncleanCases(t, map[string]uncleanCase{
 		"a port that opens a moment later": {
 			logs: logs{staleLog, staleLog, completeLog.after(time.Second)}, want: 3,
@@ -218,7 +218,7 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 		},
 		"the operator gives up the frozen brokers": {
 			logs: logs{silentLog, emptyLog, silentLog}, prepare: leaveOnlyNewDisk, named: 2, want: 2,
-			says: "that of broker 3 is out of reach",
+			says: "broker 3 is unreachable",
 		},
 		"a port that stays closed": {
 			logs: logs{staleLog, staleLog, silentLog}, want: -1, says: unknown,
@@ -233,7 +233,7 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: replaceDirectory, want: -1, says: "broker 2 no longer has its old",
 		},
 		"a silent replica whose directory is missing": {
-			logs: logs{staleLog, silentLog, emptyLog}, prepare: loseDirectory, want: -1, says: "log of broker 2 is unknown",
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: loseDirectory, want: -1, says: "broker 2 could not be inspected",
 		},
 		"a broker that is starting": {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
@@ -249,7 +249,7 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 runs, but is fenced",
 		},
 		"a fenced broker with the best log": {
-			logs: logs{staleLog, completeLog, emptyLog}, prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 has the best log",
+			logs: logs{staleLog, completeLog, emptyLog}, prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 has the most complete log",
 		},
 	})
 }

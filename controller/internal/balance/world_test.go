@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -259,12 +260,20 @@ func (w *world) store(change query.GoalChange) query.Preview {
 	return preview
 }
 
-func (w *world) wantRefusal(change query.GoalChange, words string) {
+// wantRefusal checks that a change is refused with an error code and stores nothing. The message must mention some
+// values, flags or configs.
+func (w *world) wantRefusal(change query.GoalChange, code *kerr.Error, mentions ...string) {
 	w.Helper()
 	change.Store = true
 	before := w.img
-	if _, refusal := w.ask(change); refusal == nil || !strings.Contains(refusal.Message, words) || w.img != before {
-		w.Fatalf("the refusal is %v, expected %q and no record", refusal, words)
+	_, refusal := w.ask(change)
+	if refusal == nil || refusal.Err != code || w.img != before {
+		w.Fatalf("the refusal is %v, expected %s and no record", refusal, code.Message)
+	}
+	for _, text := range mentions {
+		if !strings.Contains(refusal.Message, text) {
+			w.Fatalf("the refusal does not mention %q: %v", text, refusal)
+		}
 	}
 }
 

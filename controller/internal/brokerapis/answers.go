@@ -16,7 +16,7 @@ import (
 )
 
 // notABroker is the message of an error that sends a client to a broker.
-const notABroker = "This node is a controller; ask for the metadata, and send this request to a broker."
+const notABroker = "This node is a controller; refresh the cluster metadata, and send this request to a broker."
 
 // Asker has what the answer to a client depends on.
 type Asker struct {

@@ -147,7 +147,7 @@ func (c *ConfigCache) warnOfMissingDefaults(img *image.Image) {
 		return
 	}
 	c.warned = true
-	c.logger.Warn("cannot fetch the brokers' default configs, so clients of this node see only the configs in the metadata",
+	c.logger.Warn("cannot fetch the brokers' default configs, so DescribeConfigs on this node returns only dynamic configs",
 		"broker", b.ID, "err", c.entryOf(b).err)
 }
 

@@ -28,7 +28,7 @@ const (
 	maxReplicaBytes = 1 << 44
 )
 
-var errNoWorkingDir = errors.New("it reports no working log directory with its free space")
+var errNoWorkingDir = errors.New("the broker reports no working log directory with its free space")
 
 // Directory is a log directory of a broker.
 type Directory struct {

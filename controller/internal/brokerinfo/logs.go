@@ -267,5 +267,5 @@ func unknownLog(p Position) LogAnswer {
 // contradiction returns the answer for a log about which two responses disagree. A follower may still append what it
 // has fetched from the last leader.
 func (q *inquiry) contradiction() LogAnswer {
-	return LogAnswer{Err: fmt.Errorf("the log of broker %d has changed between two answers", q.Broker)}
+	return LogAnswer{Err: fmt.Errorf("the log of broker %d changed while it was being inspected", q.Broker)}
 }

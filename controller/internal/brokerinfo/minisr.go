@@ -31,7 +31,7 @@ const (
 	recheckInterval = 5 * time.Second
 )
 
-var errNoMinISR = errors.New("its answer has no valid " + configs.MinISR)
+var errNoMinISR = errors.New("the broker's response has no valid " + configs.MinISR)
 
 // storedMinISR is the value that the metadata sets for a broker, or 0, and since when this controller knows it.
 type storedMinISR struct {
@@ -166,7 +166,7 @@ func (s *Sizes) MinISR(broker int32, assumed int) (value int, known bool) {
 // WhyNoMinISR says why the result of MinISR is a guess, as a part of a sentence.
 func (s *Sizes) WhyNoMinISR(broker int32) string {
 	if err := s.minISRs[broker].err; err != nil {
-		return fmt.Sprintf("it cannot be fetched from broker %d (%v)", broker, err)
+		return fmt.Sprintf("that config cannot be fetched from broker %d (%v)", broker, err)
 	}
-	return fmt.Sprintf("it has not been fetched from broker %d yet", broker)
+	return fmt.Sprintf("that config has not been fetched from broker %d yet", broker)
 }

@@ -229,7 +229,7 @@ func (c *Collector) listOffsets(
 	timedOut := ctx.Err() != nil
 	unreachable := failedBefore || !timedOut
 
-	failure := offsetFailure{err: fmt.Errorf("cannot fetch the offsets of broker %d: %w", broker, err)}
+	failure := offsetFailure{err: fmt.Errorf("the controller cannot fetch the offsets of broker %d: %w", broker, err)}
 	if unreachable {
 		failure.retryAt = now.Add(offsetsBackoff)
 	}

@@ -88,10 +88,10 @@ func (s *Sizes) Complete() bool { return len(s.usableDirs) > 0 && len(s.failures
 // WhyIncomplete says why the sizes are not complete, as a part of a sentence.
 func (s *Sizes) WhyIncomplete() string {
 	if len(s.failures) == 0 {
-		return "no broker has been asked for its disk usage"
+		return "the controller has not collected disk usage from any broker"
 	}
 	first := slices.Min(slices.Collect(maps.Keys(s.failures)))
-	return fmt.Sprintf("cannot fetch the disk usage of broker %d (%v)", first, s.failures[first])
+	return fmt.Sprintf("the controller cannot fetch the disk usage of broker %d (%v)", first, s.failures[first])
 }
 
 // topicOf returns the sizes of a partition's topic. It returns nil if nothing is known of the topic, or if the
@@ -261,7 +261,7 @@ func (s *Sizes) DescribeFullest(broker int32) string {
 
 	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", fullest.Path, broker, fullest.Percent())
 	if len(dirs) > 1 {
-		text += " A broker may choose any of its directories, so add that directory to its cordoned.log.dirs."
+		text += " The broker may put a new replica in any of its log directories, so add the full one to its cordoned.log.dirs."
 	}
 	return text
 }

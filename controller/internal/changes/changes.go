@@ -35,7 +35,7 @@ import (
 const maxBytes = 4 << 20
 
 // ErrCompacted means that the log no longer has all changes since the given time.
-var ErrCompacted = errors.New("controller: the log begins after this time")
+var ErrCompacted = errors.New("controller: the metadata log no longer reaches back to the requested time")
 
 // Extent is the part of the log that a response contains. It never ends within a transaction.
 type Extent struct {

@@ -18,7 +18,7 @@ import (
 const HostedFeature = "yakt.hosted.dummy"
 
 // NoMessages is the reason that a client gets when it asks a dummy for the work of a real broker.
-const NoMessages = "This is a dummy broker of YAKt, which stores no messages and runs no groups or transactions; " +
+const NoMessages = "This is a dummy broker, which YAKt simulates for tests. It stores no messages and runs no groups or transactions; " +
 	"start a real broker for that."
 
 // IsHosted reports whether a broker is a dummy of --dummy-brokers.

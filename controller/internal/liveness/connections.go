@@ -141,7 +141,7 @@ func (t *Tracker) warnOfSecondProcess(p *process, next *connection) {
 	p.fetchTurns++
 	if p.fetchTurns == secondProcessTurns {
 		t.cfg.Logger.Warn("two processes seem to fetch with the id of one broker, so early fencing is off for it, "+
-			"and a crash is only detected when its session expires", "broker", p.id)
+			"and a crash is only detected when its session expires; check for a duplicate node.id", "broker", p.id)
 	}
 }
 

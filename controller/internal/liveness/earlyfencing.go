@@ -191,19 +191,19 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
 	if t.wasFencedEarly(b) {
-		return "it was fenced early once before and has not registered again since, so its session has to end first"
+		return "the same process was wrongly fenced as crashed once before, so the controller waits until its session expires"
 	}
 
 	if !t.limit.allows(domainOf(b), now) {
-		return "another rack or broker may have been fenced early within the session timeout"
+		return "only one rack or broker is fenced before its session expires, and another may have been within the last session timeout"
 	}
 
 	// Kafka trusts the last member of an ISR to have all records. That must not be one that died before this broker.
 	view := t.writer.View(now)
 	unproven := plan.AwaitedSuccessors(&view, b.ID)
 	if unproven != nil {
-		return fmt.Sprintf("the brokers %v would take over its partitions, but have not shown since the crash "+
-			"that they are alive", unproven)
+		return fmt.Sprintf("the brokers %v would take over its partitions, but the controller has not heard from them since the crash",
+			unproven)
 	}
 	return ""
 }

@@ -112,7 +112,7 @@ func (t *Tracker) discoverListeners(p *process, now time.Time) {
 	if !p.unreachable && now.Sub(p.discoveryBegan) >= discoveryTimeout {
 		p.unreachable = true
 		t.cfg.Logger.Warn("cannot reach any listener of the broker, so early fencing is off for it, "+
-			"and a crash is only detected when its session expires",
+			"and a crash is only detected when its session expires; check the network between this node and the broker",
 			"broker", p.id, "listeners", unreached)
 	}
 }

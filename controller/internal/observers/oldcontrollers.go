@@ -41,8 +41,10 @@ func (s *Server) reportCandidate(from access.Caller, asked *kmsg.VoteRequestTopi
 		return
 	}
 
-	s.logger.Warn("an old Apache controller asks for votes", "controller", asked.CandidateID, "host", from.Host,
-		"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there")
+	s.logger.Warn("an old Apache controller asks for votes; it is still running after the migration to YAKt",
+		"controller", asked.CandidateID, "host", from.Host,
+		"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` on its metadata directory, "+
+			"so that it cannot start again")
 	if asked.LastOffset > 0 {
 		s.reportOlderCluster(fmt.Sprintf("the Apache controller %d at %s", asked.CandidateID, from.Host))
 	}

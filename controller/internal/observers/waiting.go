@@ -190,10 +190,11 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 
 	s.logger.Error("broker's metadata log is ahead of the quorum's; it keeps serving clients, but gets no metadata updates",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
-		"step", "keep the broker running, and restore from a newer log: the directory of another old controller, or a copy of this "+
-			"broker's __cluster_metadata-0 (docs/recovery.md, \"A broker's metadata log is ahead\")",
-		"otherwise", "discard the broker's newer records: stop all affected brokers together, on each move __cluster_metadata-0 out of "+
-			"its log directory and keep it, and start them again")
+		"step", "to keep the newer metadata, leave the broker running, and restore the controllers from a newer log: the directory of "+
+			"another old controller, or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, "+
+			"\"A broker's metadata log is ahead\")",
+		"otherwise", "discard the broker's newer metadata: stop all affected brokers together, "+
+			"move each broker's __cluster_metadata-0 out of its log directory to a backup location, and start the brokers again")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has

@@ -26,7 +26,7 @@ func WhyMoveWaits(c *workplan.Cluster, s goals.State, v *workplan.Scan, source i
 		return whyNoRelief(c, s, v), true
 	}
 	if !isDead(c, source) {
-		return fmt.Sprintf("The repair starts no new move while a restarted process of broker %d is running.", source), false
+		return fmt.Sprintf("Broker %d is running again, so its automatic drain starts no new move.", source), false
 	}
 	return whyNoAutomaticMove(c, s, source, v), true
 }
@@ -77,7 +77,7 @@ func whySizesAreUnfit(v *workplan.Scan) string {
 // whyOperatorHolds checks that the policies are neither paused nor held off.
 func whyOperatorHolds(c *workplan.Cluster, s goals.State) string {
 	if s.PoliciesPaused(c.Image) {
-		return "Automatic moves are paused, as after a restore or a migration; run `yakt goals --resume`."
+		return "Automatic replica moves are paused, for example by an operator, a restore or a migration; run `yakt goals --resume`."
 	}
 	if left := s.Policies.HoldLeft(c.Now); left > 0 {
 		return fmt.Sprintf("A maintenance window blocks automatic moves for another %s; to end it, run `yakt policy hold off`.",
@@ -92,7 +92,8 @@ func whyQuorumIsUnfit(c *workplan.Cluster) string {
 		return c.OutdatedVoterNote()
 	}
 	if c.AbsentVoters > maxAbsentVoters {
-		return fmt.Sprintf("Automatic moves wait while %d voters are not following the active controller.", c.AbsentVoters)
+		return fmt.Sprintf("Automatic moves wait while %d voters of the quorum are not following the active controller; see `yakt status`.",
+			c.AbsentVoters)
 	}
 	return ""
 }

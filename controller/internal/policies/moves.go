@@ -41,7 +41,7 @@ type Obstacle struct {
 
 const (
 	// exemptPrefix comes before the way to lift an exemption.
-	exemptPrefix = "Its topic is exempt from automatic moves; move it with a manual goal, or "
+	exemptPrefix = "The topic is exempt from automatic moves; move the partition with `yakt drain` or `yakt rebalance`, or "
 	exemptReason = exemptPrefix + "undo the exemption that `yakt policy` lists."
 )
 
@@ -202,9 +202,9 @@ func (p *placer) whyPinned(t *image.Topic, partition *image.Partition) string {
 	case p.isExempt(t) && hasSource:
 		return exemptReason
 	case partition.Reassigning():
-		return "Another reassignment is in progress; wait for it, or cancel it."
+		return "Another reassignment of the partition is in progress; wait for it, or cancel it."
 	case !hasSource:
-		return "All its in-sync replicas are on unavailable brokers, so nothing can be copied; see `yakt status`."
+		return "All in-sync replicas of the partition are on unavailable brokers, so nothing can be copied; see `yakt status`."
 	}
 	return ""
 }
@@ -276,13 +276,13 @@ type refusals struct {
 func (p *placer) explain(refused refusals, source int32) string {
 	switch {
 	case refused.failure != "":
-		return "Its move failed, and will be retried later. " + refused.failure
+		return "The partition's move failed, and will be retried later. " + refused.failure
 	case refused.forRoom != nil:
-		return fmt.Sprintf("No eligible broker has room for it below %d %% disk usage; add a broker, or free some space.%s",
+		return fmt.Sprintf("No eligible broker has room for the replica below %d %% disk usage; add a broker, or free some space.%s",
 			p.state.PolicyLimit(), p.scan.Sizes.DescribeFullest(refused.forRoom.ID))
 	case refused.forRack:
-		return fmt.Sprintf("It would be in fewer racks, or less evenly spread over them; add or start a broker in the rack %.100q, "+
-			"or see what `yakt drain %d` would do.", p.cluster.Rack(source), source)
+		return fmt.Sprintf("After a move, the partition would be in fewer racks, or less evenly spread over them; "+
+			"add or start a broker in the rack %.100q, or see what `yakt drain %d` would do.", p.cluster.Rack(source), source)
 	default:
 		return "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor."
 	}
@@ -299,11 +299,11 @@ func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topi
 	minimum := c.MinISROf(t, sizes, p.Replicas...)
 	switch {
 	case !minimum.Known:
-		return fmt.Sprintf("A move might stop its writes, because its min.insync.replicas is set only in the brokers' static config, and "+
-			"%s. Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(minimum.UnknownAt))
+		return fmt.Sprintf("A move might block writes to the partition: its min.insync.replicas is set only in the brokers' static "+
+			"config, and %s. Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(minimum.UnknownAt))
 	case len(p.Replicas) < minimum.Needed:
-		return "It has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. Policies " +
-			"never allow that; lower that config, or run `yakt replicas`."
+		return "The partition has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. " +
+			"Automatic moves never accept that; lower that config, or add replicas with `yakt replicas`."
 	}
 	return ""
 }

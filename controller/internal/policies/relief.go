@@ -200,7 +200,7 @@ func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) qu
 		return wait
 	}
 	if runs && running.Dir != disk.path && p.Work.hasTaskOff(disk.broker) {
-		intent.Reason = "Disk balancing waits until the last move off another of the broker's log directories has started."
+		intent.Reason = "Disk balancing waits until it has started all planned moves off another log directory of this broker."
 		return intent
 	}
 	if wait := p.judgeLastRelief(disk); wait.Reason != "" {
@@ -244,7 +244,8 @@ func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64,
 		// Files are discarded as fast as they are deleted, so they take their space for good.
 		return expected.lasting + expected.deleting, wait
 	case kind == waitsForDeletions && !p.engine.histories[disk.diskID].knowsDepartures():
-		wait.Reason = fmt.Sprintf("%s Their size is unknown; check again in %d seconds.", deletionReason, DeletionDelay/time.Second)
+		wait.Reason = fmt.Sprintf("%s The size of those replicas is unknown; check again in %d seconds.",
+			deletionReason, DeletionDelay/time.Second)
 	case kind == waitsForDeletions:
 		wait.Reason = deletionReason
 	case kind == waitsForMoves && isOverdue:
@@ -253,8 +254,8 @@ func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64,
 		if disk.dir.Percent() >= critical {
 			return expected.lasting + expected.leaving, wait
 		}
-		wait = heldBack(wait, fmt.Sprintf("For %s disk balancing has waited for reassignments that are moving %s off the disk; check "+
-			"their throttle, or cancel them. At %d %% it moves other replicas.",
+		wait = heldBack(wait, fmt.Sprintf("Disk balancing has waited %s for reassignments that are moving %s off the disk; "+
+			"check their throttle, or cancel them. At %d %% disk usage it stops waiting, and moves other replicas.",
 			printed.Roughly(int64(waited/time.Second)), printed.Bytes(expected.leaving), critical))
 	case kind == waitsForMoves:
 		wait.Reason = fmt.Sprintf("Disk balancing waits for reassignments that are moving %s off the disk.", printed.Bytes(expected.leaving))
@@ -316,7 +317,8 @@ func (p *pass) judgeLastRelief(disk *contents) query.Intent {
 
 func (p *pass) futileReason() string {
 	return fmt.Sprintf("The last round of disk balancing freed too little space. The broker may share its file system with others, or "+
-		"delete late (log.segment.delete.delay.ms). To try again at once, run `yakt policy set %s=%s`.",
+		"delete moved replicas late (log.segment.delete.delay.ms). "+
+		"To try again at once, set the policy again with `yakt policy set %s=%s`.",
 		goals.RelieveAbove, goals.RelieveAbove.Text(int64(threshold(p.state))))
 }
 
@@ -330,9 +332,10 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 		return "The disk is filled by files other than the broker's replicas; free some space."
 	}
 	if result.skipsShared {
-		obstacle += " Brokers that report the same free space are excluded, because they may share its file system."
+		obstacle += " Brokers that report the same free space as the full broker get none of its replicas, " +
+			"because they may share its file system."
 	}
-	return fmt.Sprintf("Its replicas cannot move. For %s of them, this applies to each partition: %s",
+	return fmt.Sprintf("The replicas on the full disk cannot move. The main reason, which blocks %s of them: %s",
 		printed.Bytes(result.stayingFor[obstacle]), obstacle)
 }
 

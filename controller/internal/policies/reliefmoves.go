@@ -252,7 +252,7 @@ func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, sou
 		return reason
 	}
 	if slices.ContainsFunc(partition.Replicas, func(id int32) bool { return !c.Live(id) }) {
-		return "It has a replica on an unavailable broker, which has to be replaced first."
+		return "The partition has a replica on an unavailable broker, and that replica has to be replaced first."
 	}
 	if reason := WhyMoveMayStall(c, p.scan.Sizes, t, partition, source); reason != "" {
 		return reason
@@ -262,7 +262,7 @@ func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, sou
 	lagging := workplan.Without(workplan.Without(partition.Replicas, partition.ISR...), source)
 	needed := c.MinISROf(t, p.scan.Sizes, partition.Replicas...).Needed
 	if len(partition.Replicas)-len(lagging) < needed {
-		return "It has fewer in-sync replicas than its min.insync.replicas; wait until its followers have caught up."
+		return "The partition has fewer in-sync replicas than its min.insync.replicas; wait until its followers have caught up."
 	}
 	return ""
 }

@@ -75,10 +75,10 @@ func (p *pass) considerRepair(intent query.Intent, count countdown) query.Intent
 
 	if !isDead(p.Cluster, broker) {
 		if count.starting > max(repairAfter(p.state), usualStartTime) {
-			return heldBack(intent, fmt.Sprintf("Broker %d has been running for %s without becoming healthy, which pauses its repair; "+
-				"read its log, and stop it if it will not recover.", broker, printed.Roughly(int64(count.starting/time.Second))))
+			return heldBack(intent, fmt.Sprintf("Broker %d has been running for %s without becoming healthy, which pauses its automatic "+
+				"drain; read its log, and stop it if it will not recover.", broker, printed.Roughly(int64(count.starting/time.Second))))
 		}
-		intent.Reason = "The repair is paused while the broker is starting again."
+		intent.Reason = "The automatic drain is paused while the broker is starting again."
 		return intent
 	}
 
@@ -114,7 +114,8 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 		return stuckPrefix + reason
 	}
 	if count, example := p.Work.obstaclesOf(broker); count > 0 {
-		return fmt.Sprintf("Some of its partitions cannot move (%d in total); `yakt goals` lists them. For example: %s", count, example)
+		return fmt.Sprintf("Some of the broker's partitions cannot move (%d in total); `yakt goals` lists them. For example: %s",
+			count, example)
 	}
 	return ""
 }
@@ -140,7 +141,7 @@ func (p *pass) previewRepair(intent query.Intent, isDue bool) query.Intent {
 
 	// A countdown must not promise a repair that can do nothing.
 	if count, example := placer.work.obstaclesOf(broker); count > 0 && len(placer.work.Tasks) == 0 {
-		return heldBack(intent, "None of its partitions can move. "+example)
+		return heldBack(intent, "None of the broker's partitions can move. "+example)
 	}
 	return intent
 }

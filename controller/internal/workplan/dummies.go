@@ -15,10 +15,10 @@ func (c *Cluster) WhyNoCatchUp(broker int32) (reason string, endless bool) {
 	}
 
 	if _, hasReal := dummies.FirstReal(c.Image); hasReal {
-		reason = "Moves onto dummy brokers cannot finish while a real broker is registered, even with --dummy-catch-up. " +
+		reason = "Moves onto dummy (simulated) brokers cannot finish while a real broker is registered, even with --dummy-catch-up. " +
 			"Cancel them by repeating their command with --undo, such as `yakt drain ID --undo`."
 	} else if !c.DummiesCatchUp {
-		reason = "Dummy brokers do not catch up, so moves onto them cannot finish. " +
+		reason = "Dummy (simulated) brokers do not catch up, so moves onto them cannot finish. " +
 			"Restart the controller with --dummy-catch-up=1s."
 	}
 	return reason, reason != "" && dummies.IsHosted(b)

@@ -94,9 +94,9 @@ type Blocked struct {
 // reasonTexts says for each reason what is in the way, and what the operator can do.
 var reasonTexts = map[planner.Reason]string{
 	planner.NoBroker: "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor.",
-	planner.NoRack:   "It would be in fewer racks; add or start a broker in the rack that it leaves.",
-	planner.NoRoom:   "No eligible broker has room for it; add a broker, free some space, or raise --disk-limit.",
-	planner.NoSource: "All its in-sync replicas are on unavailable brokers, so nothing can be copied; see `yakt status`.",
+	planner.NoRack:   "After a move, the partition would be in fewer racks; add or start a broker in the rack that the replica leaves.",
+	planner.NoRoom:   "No eligible broker has room for the replica; add a broker, free some space, or raise --disk-limit.",
+	planner.NoSource: "All in-sync replicas of the partition are on unavailable brokers, so nothing can be copied; see `yakt status`.",
 }
 
 // Explain returns the text for a partition that is blocked for a reason.

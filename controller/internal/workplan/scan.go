@@ -163,7 +163,7 @@ func (v *Scan) noteForeignReassignment(t *image.Topic, id int32, mustChange bool
 	v.ForeignReassignments++
 	if mustChange {
 		v.BlockedTopics[t.ID] = true
-		AddNamed(&v.awaitsForeign, t, id, "Another reassignment is in progress; wait for it, or cancel it.")
+		AddNamed(&v.awaitsForeign, t, id, "Another reassignment of the partition is in progress; wait for it, or cancel it.")
 	}
 }
 

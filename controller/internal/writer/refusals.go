@@ -18,9 +18,9 @@ import (
 // These are reasons why an operation has failed. For each of them, its client gets ErrNotController.
 var (
 	errNotActive = errors.New("controller: this node is not the active controller")
-	errAbandoned = errors.New("controller: an earlier batch was lost, so the response may be wrong")
+	errAbandoned = errors.New("controller: the response is discarded, because it depends on a metadata batch that was not committed")
 	ErrGone      = errors.New("controller: the client has closed its connection")
-	errUnsettled = errors.New("controller: batches of an earlier term are still in flight")
+	errUnsettled = errors.New("controller: metadata batches of an earlier leader epoch are still in flight")
 )
 
 // These are the refusals that no plan makes. Their messages say when they apply.
@@ -36,7 +36,7 @@ var (
 	}
 	errDefectivePlan = &plan.Refusal{
 		Err: kerr.UnknownServerError,
-		Message: "The controller has refused the request, because brokers could not apply its result; " +
+		Message: "The controller has refused the request, because it would produce metadata records that brokers cannot apply; " +
 			"report this defect with the controller's log.",
 	}
 	errOverloaded = &plan.Refusal{
@@ -53,9 +53,8 @@ var (
 			"free some space on it, then try again.",
 	}
 	ErrNotController = &plan.Refusal{
-		Err: kerr.NotController,
-		Message: "This node is not the active controller; " +
-			"ask for the cluster's metadata and send the request to the controller that it names.",
+		Err:     kerr.NotController,
+		Message: "This node is not the active controller; refresh the cluster metadata, and send the request to the active controller.",
 	}
 )
 
@@ -88,7 +87,7 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 	if badInput && op.fromCaller() {
 		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err)
 	} else {
-		w.cfg.Logger.Error("records cannot be written; operation refused",
+		w.cfg.Logger.Error("metadata records cannot be written; operation refused",
 			"operation", op, "records", numRecords, "err", err)
 	}
 

@@ -81,6 +81,6 @@ func checkDirectories(before *image.Image, r records.Record) error {
 	if !ok || len(old.Replicas) == len(change.Replicas) {
 		return nil
 	}
-	return fmt.Errorf("%w: partition %s-%d changes from %d to %d replicas without their directories",
+	return fmt.Errorf("%w: partition %s-%d changes from %d to %d replicas, but the record has no log directory ids",
 		errUnreplayable, topic.Name, change.PartitionID, len(old.Replicas), len(change.Replicas))
 }

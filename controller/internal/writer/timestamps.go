@@ -80,7 +80,7 @@ func (w *Writer) noteTimestamp(timestamp int64) {
 	backByMillis := w.timestamps.latest - timestamp
 	if backByMillis > 0 {
 		w.timestamps.highestClock = timestamp
-		w.cfg.Logger.Warn("the log's timestamps were ahead of this node's clock and go back; "+
+		w.cfg.Logger.Warn("the metadata log's timestamps were ahead of this node's clock, so new records get earlier timestamps; "+
 			"check that the clocks of all controllers are synchronized", "by", time.Duration(backByMillis)*time.Millisecond)
 	}
 	w.timestamps.latest = timestamp

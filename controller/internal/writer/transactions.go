@@ -114,7 +114,7 @@ func (w *Writer) splitIntoBatches(
 
 			totalBytes += len(full)
 			if totalBytes > MaxTransactionBytes {
-				return nil, fmt.Errorf("%w: a metadata transaction has at most %d bytes",
+				return nil, fmt.Errorf("%w: the change exceeds the limit of %d bytes for a metadata transaction",
 					records.ErrBatchFull, MaxTransactionBytes)
 			}
 

@@ -66,7 +66,7 @@ func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err err
 		h.ClientID = string(clientID)
 	}
 	if !reader.Ok() {
-		return req, nil, Malformed("header ends within the client id")
+		return req, nil, Malformed("request header is truncated within the client id")
 	}
 
 	if req.IsFlexible() {

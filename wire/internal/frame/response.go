@@ -124,7 +124,7 @@ func clearNewerTags(resp kmsg.Response, version int16) {
 
 // errTooLong returns the error for a response whose length does not fit into the length field.
 func errTooLong(length int) error {
-	return fmt.Errorf("response of %d bytes is longer than a frame can be", length)
+	return fmt.Errorf("response of %d bytes exceeds the maximum size of the Kafka protocol", length)
 }
 
 // logField returns the field of a response that can be long, or nil if there is none. It only looks at

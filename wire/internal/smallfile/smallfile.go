@@ -14,7 +14,7 @@ import (
 // limit is the size of the largest file, in bytes. It is far above the trust stores of operating systems.
 const limit = 16 << 20
 
-var errTooLarge = errors.New("the file is larger than 16 MiB, too large for keys or certificates; check its name")
+var errTooLarge = errors.New("the file is larger than 16 MiB, too large for keys or certificates; check its path")
 
 // Read is [os.ReadFile] for at most 16 MiB. A larger file is an error.
 func Read(path string) ([]byte, error) {
