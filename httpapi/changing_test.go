@@ -171,7 +171,7 @@ func TestLostLeadershipLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, route := range changing {
 		w := send(serverOf(refusing(kerr.NotController, "Refresh the metadata.")), route.method, route.path, route.body)
 		detail := checkProblem(t, w, 504)
-		if !strings.Contains(detail, "outcome is unknown") || w.Header().Get("Retry-After") != "" {
+		if !strings.Contains(detail, checkOutcome) || w.Header().Get("Retry-After") != "" {
 			t.Errorf("%s: %q, %v", route.path, detail, w.Header())
 		}
 	}
@@ -185,7 +185,7 @@ func TestSlowCommitLeavesTheOutcomeUnknown(t *testing.T) {
 		})
 		w := send(s, route.method, route.path, route.body)
 		detail := checkProblem(t, w, 504)
-		if !strings.Contains(detail, "outcome is unknown") || !strings.Contains(w.Body.String(), "REQUEST_TIMED_OUT") {
+		if !strings.Contains(detail, checkOutcome) || errorNameOf(t, w) != "REQUEST_TIMED_OUT" {
 			t.Errorf("%s: %s", route.path, w.Body)
 		}
 	}

@@ -97,7 +97,8 @@ func TestLookupsShowNoMoreThanEvents(t *testing.T) {
 		{Type: events.PartitionsUnclean, Topic: "secret", Count: 3},
 	}
 	p := s.historyLookupFor(httptest.NewRequest("GET", "/", nil))
-	if e := p.LastChanges("orders", []int32{0}, nil).Events[0]; e.Text != "Topic orders was created with 1 partition." {
+	withoutConfigs := events.Event{Type: events.TopicCreated, Topic: "orders", Count: 1}
+	if e := p.LastChanges("orders", []int32{0}, nil).Events[0]; e.Text != withoutConfigs.Sentence() {
 		t.Errorf("the last change is %+v", e)
 	}
 	if all := p.UncleanElections(time.Time{}); len(all) != 1 || all[0].Count != 3 || all[0].Topic+all[0].Text != "" {

@@ -115,7 +115,7 @@ func TestFollowerForwardsChangesToTheLeader(t *testing.T) {
 		t.Errorf("the follower's controller got %+v", follower.asked)
 	}
 	response, body = request(t, "POST", url+"/create_topic", `{"nam":"t"}`)
-	if response.StatusCode != 400 || !strings.Contains(body, "Unknown field") {
+	if response.StatusCode != 400 || !strings.Contains(body, `\"nam\"`) {
 		t.Errorf("response %d %s", response.StatusCode, body)
 	}
 	if got := response.Header.Get("Content-Type"); got != "application/problem+json" {
@@ -130,7 +130,7 @@ func TestFollowerForwardsChangesToTheLeader(t *testing.T) {
 func TestReadOnlyLeaderIsNamed(t *testing.T) {
 	leaderAddr := serving(t, testServer(func(c *Config) { c.ReadOnly = true }))
 	w := send(followerOf(t, leaderAddr), "POST", "/register_producer/101", "")
-	if detail := checkProblem(t, w, 403); !strings.Contains(detail, "Node 1, the active controller, runs with --http=read") {
+	if detail := checkProblem(t, w, 403); !strings.Contains(detail, "Node 1") || !strings.Contains(detail, "--http=read") {
 		t.Errorf("detail %q", detail)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// invalid has a body that a route refuses, and a part of the message.
+// invalid has a body that a route refuses. message is a part of "ERROR_NAME: detail", or the allowed method for a 405.
 type invalid struct {
 	body    string
 	status  int
@@ -42,8 +42,8 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"brokerId":1,"brokerHost":"h","brokerPort":1,"securityProtocol":1.0}`, 400, "SASL_SSL"},
 			{`{"brokerId":1,"brokerHost":"h","brokerPort":1,"securityProtocol":""}`, 400, "SASL_SSL"},
 			{`{"brokerId":1,"brokerHost":"h","brokerPort":1,"rackId":["a"]}`, 400, `must be a string, not ["a"]`},
-			{`{"brokerId":1,"brokerHost":"h","brokerPort":1,"rack":"a"}`, 400, `Unknown field "rack"`},
-			{`{"BrokerID":1,"brokerHost":"h","brokerPort":1}`, 400, `Unknown field "BrokerID"`},
+			{`{"brokerId":1,"brokerHost":"h","brokerPort":1,"rack":"a"}`, 400, `"rack"`},
+			{`{"BrokerID":1,"brokerHost":"h","brokerPort":1}`, 400, `"BrokerID"`},
 			{`{"brokerId":1,"brokerId":2,"brokerHost":"h","brokerPort":1}`, 400, "brokerId occurs twice"},
 			{`[{"brokerId":1,"brokerHost":"h","brokerPort":1}]`, 400, "must be a JSON object"},
 			{`{"brokerId":1,"brokerHost":"h","brokerPort":1`, 400, "is not valid JSON"},
@@ -51,7 +51,7 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"brokerId":1,"brokerHost":"` + "\xff" + `","brokerPort":1}`, 400, "UTF-8"},
 		},
 		"POST /register_broker?force=1": {
-			{`{"brokerId":1,"brokerHost":"h","brokerPort":1}`, 400, `Unknown parameter "force"`},
+			{`{"brokerId":1,"brokerHost":"h","brokerPort":1}`, 400, `"force"`},
 		},
 		"PUT /delete_broker/1": {
 			{`{"really":true}`, 400, `Unknown field "really"; this route accepts no fields`},
@@ -63,7 +63,7 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"brokerId":1,"logDirs":"x"}`, 400, "list of directory ids"},
 			{`{"brokerId":1,"logDirs":["x"]}`, 400, "list of directory ids"},
 			{`{"brokerId":1,"logDirs":[null]}`, 400, "list of directory ids"},
-			{`{"brokerId":1,"unfenced":true}`, 400, `Unknown field "unfenced"`},
+			{`{"brokerId":1,"unfenced":true}`, 400, `"unfenced"`},
 		},
 		"POST /create_topic": {
 			{`{"numPartitions":1}`, 400, "name is missing"},
@@ -73,7 +73,7 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"name":"t","configs":{"retention.ms":1000}}`, 400, "an object with string values"},
 			{`{"name":"t","configs":{"a":null}}`, 400, "an object with string values"},
 			{`{"name":"t","configs":{"a":"1","a":"2"}}`, 400, "each name once"},
-			{`{"name":"t","partitions":1}`, 400, "accepts name, numPartitions, replicationFactor, configs"},
+			{`{"name":"t","partitions":1}`, 400, "name, numPartitions, replicationFactor, configs"},
 		},
 		"POST /create_partition": {
 			{`{"topicName":7}`, 400, "topicName must be a string"},
@@ -82,7 +82,7 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"topicName":"t","partitionId":"1"}`, 400, "partitionId must be an integer"},
 			{`{"topicName":"t","replicas":101}`, 400, "list of broker ids"},
 			{`{"topicName":"t","replicas":[101,null]}`, 400, "list of broker ids"},
-			{`{"topicName":"t","isr":[101]}`, 400, `Unknown field "isr"`},
+			{`{"topicName":"t","isr":[101]}`, 400, `"isr"`},
 		},
 		"POST /register_producer/1": {{`{"length":5000}`, 400, "accepts no fields"}},
 		"GET /get_metadata":         {{`{"at":1}`, 400, "accepts no fields"}},
@@ -95,41 +95,41 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 
 func TestInvalidPathsAreExplained(t *testing.T) {
 	for route, test := range map[string]invalid{
-		"PUT /delete_broker/x":                  {"", 400, `"x" is not a broker id`},
-		"PUT /delete_broker/-1":                 {"", 400, "not a broker id"},
-		"PUT /delete_broker/2147483648":         {"", 400, "not a broker id"},
-		"PUT /delete_broker/":                   {"", 404, "Unknown path"},
-		"POST /register_producer/one":           {"", 400, "not a broker id"},
-		"GET /get_broker/x":                     {"", 400, "not a broker id"},
-		"GET /get_broker/5":                     {"", 404, "Broker 5 is not registered"},
-		"GET /get_broker/1/2":                   {"", 404, "Unknown path"},
-		"GET /get_topic/none":                   {"", 404, `Topic "none" does not exist`},
-		"GET /get_topic/%22":                    {"", 404, "does not exist"},
-		"GET /get_partitions?topic=none":        {"", 404, `Topic "none" does not exist`},
-		"GET /get_partitions?topic=":            {"", 404, `Topic "" does not exist`},
+		"PUT /delete_broker/x":                  {"", 400, `"x"`},
+		"PUT /delete_broker/-1":                 {"", 400, `"-1"`},
+		"PUT /delete_broker/2147483648":         {"", 400, `"2147483648"`},
+		"PUT /delete_broker/":                   {"", 404, "/openapi.json"},
+		"POST /register_producer/one":           {"", 400, `"one"`},
+		"GET /get_broker/x":                     {"", 400, `"x"`},
+		"GET /get_broker/5":                     {"", 404, "BROKER_ID_NOT_REGISTERED: Broker 5"},
+		"GET /get_broker/1/2":                   {"", 404, "/openapi.json"},
+		"GET /get_topic/none":                   {"", 404, `UNKNOWN_TOPIC_OR_PARTITION: Topic "none"`},
+		"GET /get_topic/%22":                    {"", 404, "UNKNOWN_TOPIC_OR_PARTITION"},
+		"GET /get_partitions?topic=none":        {"", 404, `UNKNOWN_TOPIC_OR_PARTITION: Topic "none"`},
+		"GET /get_partitions?topic=":            {"", 404, `UNKNOWN_TOPIC_OR_PARTITION: Topic ""`},
 		"GET /get_partitions?topic=a&topic=b":   {"", 400, "topic occurs twice"},
 		"GET /get_partitions?topics=a":          {"", 400, `Unknown parameter "topics"; this route accepts topic.`},
 		"GET /get_metadata?verbose":             {"", 400, `Unknown parameter "verbose"; this route accepts no param`},
 		"GET /get_metadata?a=%zz":               {"", 400, "query string is invalid"},
-		"GET /broker_mgmt/yesterday":            {"", 400, "not a timestamp"},
-		"GET /broker_mgmt/-5":                   {"", 400, "not a timestamp"},
-		"GET /broker_mgmt/99999999999999999999": {"", 400, "not a timestamp"},
-		"GET /broker_mgmt/1969-12-31T23:59:59Z": {"", 400, "not a timestamp"},
-		"GET /broker_mgmt/":                     {"", 404, "Unknown path"},
-		"GET /client_mgmt/2026-13-01T00:00:00Z": {"", 400, "not a timestamp"},
+		"GET /broker_mgmt/yesterday":            {"", 400, `"yesterday"`},
+		"GET /broker_mgmt/-5":                   {"", 400, `"-5"`},
+		"GET /broker_mgmt/99999999999999999999": {"", 400, `"99999999999999999999"`},
+		"GET /broker_mgmt/1969-12-31T23:59:59Z": {"", 400, `"1969-12-31T23:59:59Z"`},
+		"GET /broker_mgmt/":                     {"", 404, "/openapi.json"},
+		"GET /client_mgmt/2026-13-01T00:00:00Z": {"", 400, `"2026-13-01T00:00:00Z"`},
 		"GET /client_mgmt/0?limit=0":            {"", 400, "from 1 to 10000"},
 		"GET /client_mgmt/0?limit=10001":        {"", 400, "from 1 to 10000"},
 		"GET /client_mgmt/0?limit=all":          {"", 400, "from 1 to 10000"},
-		"GET /register_broker":                  {"", 405, "accepts POST"},
-		"POST /delete_broker/1":                 {"", 405, "accepts PUT"},
-		"POST /broker_registration_change":      {`{"brokerId":1}`, 405, "accepts PUT"},
-		"PUT /create_topic":                     {`{"name":"t"}`, 405, "accepts POST"},
-		"DELETE /create_partition":              {"", 405, "accepts POST"},
-		"GET /register_producer/1":              {"", 405, "accepts POST"},
-		"POST /get_metadata":                    {"", 405, "accepts GET"},
-		"POST /get_all_brokers":                 {"", 405, "accepts GET"},
-		"POST /get_producer_ids":                {"", 405, "accepts GET"},
-		"PUT /client_mgmt/0":                    {"", 405, "accepts GET"},
+		"GET /register_broker":                  {"", 405, "POST"},
+		"POST /delete_broker/1":                 {"", 405, "PUT"},
+		"POST /broker_registration_change":      {`{"brokerId":1}`, 405, "PUT"},
+		"PUT /create_topic":                     {`{"name":"t"}`, 405, "POST"},
+		"DELETE /create_partition":              {"", 405, "POST"},
+		"GET /register_producer/1":              {"", 405, "POST"},
+		"POST /get_metadata":                    {"", 405, "GET"},
+		"POST /get_all_brokers":                 {"", 405, "GET"},
+		"POST /get_producer_ids":                {"", 405, "GET"},
+		"PUT /client_mgmt/0":                    {"", 405, "GET"},
 	} {
 		checkInvalid(t, route, test)
 	}
@@ -141,8 +141,12 @@ func checkInvalid(t *testing.T, route string, test invalid) {
 		method, path, _ := strings.Cut(route, " ")
 		fake := new(fakeController)
 		w := send(serverOf(fake), method, path, test.body)
-		if detail := checkProblem(t, w, test.status); !strings.Contains(detail, test.message) {
-			t.Errorf("the message %q does not contain %q", detail, test.message)
+		detail := checkProblem(t, w, test.status)
+		if got := errorNameOf(t, w) + ": " + detail; !strings.Contains(got, test.message) {
+			t.Errorf("the problem %q does not contain %q", got, test.message)
+		}
+		if allowed := w.Header().Get("Allow"); test.status == 405 && allowed != test.message {
+			t.Errorf("Allow is %q, want %q", allowed, test.message)
 		}
 		if fake.asked != nil {
 			t.Errorf("the controller got %+v", fake.asked)

@@ -112,6 +112,16 @@ func checkProblem(t *testing.T, w *httptest.ResponseRecorder, status int) string
 	return p.Detail
 }
 
+// errorNameOf returns the name of Kafka's error in a problem, or "" if it has none.
+func errorNameOf(t *testing.T, w *httptest.ResponseRecorder) string {
+	t.Helper()
+	var p problem
+	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
+		t.Fatalf("%v in %s", err, w.Body)
+	}
+	return p.Name
+}
+
 func TestUnknownPathIsNamed(t *testing.T) {
 	if detail := checkProblem(t, get(testServer(nil), "/nowhere"), 404); !strings.Contains(detail, "/nowhere") {
 		t.Errorf("the message %q does not name the path", detail)

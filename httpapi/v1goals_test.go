@@ -39,9 +39,9 @@ func TestGoalsAreOnlyStoredOnRequestAndReadStrictly(t *testing.T) {
 		t.Errorf("%d %s after %+v", w.Code, w.Body, fake.asked)
 	}
 	for body, cause := range map[string]string{
-		`{"add":[{"kind":"drain","brokers":[1]}]}`: "list of goals",
-		`{"add":{"kind":"rebalance"}}`:             "list of goals",
-		`{"rate":0}`:                               "positive",
+		`{"add":[{"kind":"drain","brokers":[1]}]}`: `{"kind": "drain"`,
+		`{"add":{"kind":"rebalance"}}`:             `{"kind": "drain"`,
+		`{"rate":0}`:                               "bytes/s",
 		`{"rate":"100MiB"}`:                        "integer",
 		`{"diskLimit":0}`:                          "percentage",
 		`{"yes":true}`:                             "store",

@@ -171,7 +171,7 @@ func TestPortsShareListenersAndLimits(t *testing.T) {
 		send(t, raft, []byte(RaftMagic))
 		expectClosed(t, raft)
 		synctest.Wait() // the log line follows
-		if !strings.Contains(log.String(), "controllers must use the first one") {
+		if !strings.Contains(log.String(), "controller.listener.names") {
 			t.Errorf("logged %q", log.String())
 		}
 		oldest := first.Dial()

@@ -168,7 +168,7 @@ func TestFailureWithAnotherLikelySourceIsOnlyASuspicion(t *testing.T) {
 		if codes(checks) != "BROKER_LOGIN_FAILED BROKER_FENCED" {
 			t.Fatalf("%s: %+v", name, checks)
 		}
-		if !strings.HasPrefix(checks[0].Summary, "A process on the host of broker 105 ") ||
+		if !advises(checks, FixLoginAtHost) || advises(checks, FixLogin) || !strings.Contains(checks[0].Summary, "host of broker 105") ||
 			fmt.Sprint(checks[1].Steps) != "[{start broker [105]}]" || !strings.Contains(checks[1].Remedy, checks[0].Code) {
 			t.Errorf("%s: %+v", name, checks)
 		}

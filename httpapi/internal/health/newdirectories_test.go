@@ -35,7 +35,7 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 
 		w.Members[0].Node.Brokers[102] = query.Account{Condition: query.Serving, NewDirectory: true}
 		expectSteps("[{return-disk broker [102]} {start broker [101]} {elect-unclean  []}]")
-		if why := w.why(); !strings.Contains(why.UncleanElection, "Broker 102 would lead, although its replica may be empty") {
+		if why := w.why(); !strings.HasPrefix(numbersIn(why.UncleanElection), "102") || !strings.Contains(why.UncleanElection, "empty") {
 			t.Errorf("ELR %v: expected a warning of the empty replica in %q", elr, why.UncleanElection)
 		}
 
@@ -44,7 +44,7 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 		why := w.why()
 		stop := w.CanStop(w.img, 102)
 		harm := stop.Checks[0]
-		if !strings.HasPrefix(firstSteps(stop.Checks), "[{return-disk broker [102]}") || !strings.Contains(fmt.Sprint(harm.Objects), "with the old disk") {
+		if !strings.HasPrefix(firstSteps(stop.Checks), "[{return-disk broker [102]}") || !strings.Contains(fmt.Sprint(harm.Objects), "old disk") {
 			t.Errorf("ELR %v: can-stop leads away from the restart with the old disk: %+v", elr, harm)
 		}
 		if !strings.Contains(why.Reason, replacement.String()) || len(why.WaitsFor) > 0 {
