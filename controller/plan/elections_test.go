@@ -109,8 +109,10 @@ func (c electionCase) reference() image.Partition {
 		}
 	}
 	if c.elr && len(isr) < c.minISR {
+		// An ISR that was large enough may have acknowledged records that the old ELR lacks.
+		oldELRIsComplete := len(old.ISR) < c.minISR
 		for id := int32(1); id <= 5; id++ {
-			had := slices.Contains(old.ISR, id) || slices.Contains(old.EligibleLeaderReplicas, id)
+			had := slices.Contains(old.ISR, id) || oldELRIsComplete && slices.Contains(old.EligibleLeaderReplicas, id)
 			if had && !slices.Contains(isr, id) && id != c.moving.lost {
 				elr = append(elr, id)
 			}
@@ -152,6 +154,9 @@ func (c electionCase) reference() image.Partition {
 			isr, elr, out.RecoveryState = []int32{leader}, nil, image.Recovering
 		} else if i := slices.Index(elr, leader); i >= 0 {
 			isr, elr = []int32{leader}, slices.Delete(elr, i, i+1)
+			if c.minISR == 1 {
+				elr = nil // The new leader alone acknowledges records that the others lack.
+			}
 		}
 		switch {
 		case !c.elr:
