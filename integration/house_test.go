@@ -286,7 +286,7 @@ var mayImport = map[string][]string{
 
 	"cmd/internal/survey":       {"client"},
 	"cmd/internal/shadow/judge": {"datadir", "oracle"},
-	"cmd/internal/shadow":       {"client", "history", "metrics", "monitor", "samelog", "security", "shadow/judge", "survey"},
+	"cmd/internal/shadow":       {"client", "config", "history", "metrics", "monitor", "samelog", "security", "shadow/judge", "survey"},
 	"cmd/internal/cli/shadow":   {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
 
 	"cmd/internal/migration/agreement": {},

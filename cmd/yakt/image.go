@@ -52,7 +52,8 @@ func (*idle) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
 
-	fmt.Fprintln(screen, "No controller runs here. This container only waits for your commands.")
+	fmt.Fprintln(screen, "No controller runs here. This container is idle, so that you can run yakt commands with kubectl exec or "+
+		"docker exec.")
 	<-ctx.Done()
 	return nil, nil
 }

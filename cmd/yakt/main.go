@@ -68,7 +68,7 @@ type commandLine struct {
 	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Balance replicas, leaders and bytes across brokers, and restore rack awareness."`
 	Replicas  balance.Replicas  `cmd:"" group:"balance" help:"Change the replication factor of a topic."`
 	Demote    balance.Demote    `cmd:"" group:"balance" help:"Move partition leadership off brokers, without moving data."`
-	Goals     balance.Goals     `cmd:"" group:"balance" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
+	Goals     balance.Goals     `cmd:"" group:"balance" help:"Show, pause or resume drains, rebalances and other balancer goals."`
 
 	Policy  balance.Policy  `cmd:"" group:"policies" help:"Show or set the policies for self-healing, disk balancing and partition limits."`
 	Protect balance.Protect `cmd:"" group:"policies" help:"Protect topics from deletion."`

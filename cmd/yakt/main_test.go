@@ -3,15 +3,20 @@ package main
 import (
 	"errors"
 	"io"
+	"log/slog"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/shadow"
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/integration/harness"
 )
 
 func TestErrorsNameTheSubcommand(t *testing.T) {
@@ -98,6 +103,38 @@ func TestServicesIgnoreTheVariableForTheServer(t *testing.T) {
 	}
 	follow := line.Selected().Target.Addr().Interface().(*shadow.Follow)
 	cmdtest.CheckRefused(t, follow.Serve(t.Context(), nil, io.Discard), "add --server")
+}
+
+func TestCommandForAControllerRecognizesAShadow(t *testing.T) {
+	harness.Slow(t)
+	_, controller := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	follow := shadow.Follow{Flags: client.Flags{Server: controller, Timeout: time.Minute}, DataDir: t.TempDir(), Addr: harness.FreeAddr(t)}
+	done := make(chan error)
+	go func() { done <- follow.Serve(t.Context(), slog.New(slog.DiscardHandler), io.Discard) }()
+	t.Cleanup(func() { <-done })
+	harness.WaitForAnswer(t, http.DefaultClient, "GET", "http://"+follow.Addr+"/v1/shadow", "200 OK")
+
+	runAt := func(server string, args ...string) error {
+		line, err := parse(newParser(), append(args, "--server", server))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return cmdtest.Execute(t, line.Selected().Target.Addr().Interface().(cli.Command), io.Discard)
+	}
+	for _, args := range [][]string{
+		{"quorum", "status"}, {"quorum", "transfer"}, {"quorum", "remove", "1"}, {"migrate", "check"},
+		{"backup", filepath.Join(t.TempDir(), "backup")},
+	} {
+		if err := runAt(follow.Addr, args...); !errors.Is(err, client.ErrShadow) {
+			t.Errorf("%v: got %v, want client.ErrShadow", args, err)
+		}
+	}
+
+	// A controller with TLS also closes the connection of a client without it.
+	withTLS := cmdtest.Settings(t, cmdtest.SecureFile(t, harness.NewCA(t)))
+	withTLS.DataDir = t.TempDir()
+	_, secured := cmdtest.RunNode(t, withTLS)
+	cmdtest.CheckRefused(t, runAt(secured, "quorum", "status"), "--command-config")
 }
 
 func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {

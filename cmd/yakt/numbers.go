@@ -75,7 +75,7 @@ func (m decimalMapper) set(target reflect.Value, text string) error {
 
 	value, err := cli.Decimal(strings.TrimSuffix(text, m.unit), 64)
 	if err != nil || !fitsInto(target, value) {
-		return fmt.Errorf("%.40q is not a whole number in the range of this value", text)
+		return fmt.Errorf("%.40q is not a whole number, or is out of range", text)
 	}
 
 	if target.CanInt() {

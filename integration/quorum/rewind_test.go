@@ -31,7 +31,7 @@ func awaitSetAside(t *testing.T, y *harness.Yakt) {
 func restoreQuorumFrom(t *testing.T, q *harness.Quorum, chosen *harness.Yakt) {
 	t.Helper()
 	dry := succeed(t, "quorum", "recover", chosen.Dir)
-	if !strings.Contains(dry, "This directory is quarantined") || !strings.Contains(dry, "Nothing has changed") {
+	if !strings.Contains(dry, "is quarantined") || !strings.Contains(dry, "Nothing has changed") {
 		t.Errorf("the dry run says:\n%s", dry)
 	}
 	succeed(t, "quorum", "recover", chosen.Dir, "--yes")

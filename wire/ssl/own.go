@@ -115,6 +115,18 @@ func (t *TLS) CheckAsClient() error {
 	return fmt.Errorf("its own trust store refuses its certificate as that of a client: %w", reason)
 }
 
+// IsValidFor reports whether a client with these settings would accept the names in one of this side's own
+// certificates for a host.
+func (t *TLS) IsValidFor(host string) bool {
+	keys := t.refreshStores().keyStore.keys
+	if keys == nil {
+		return false
+	}
+	return t.AcceptsAnyHost() || slices.ContainsFunc(keys.all, func(own tls.Certificate) bool {
+		return own.Leaf.VerifyHostname(host) == nil || namesHost(own.Leaf, host)
+	})
+}
+
 // Refusal returns why the changed files of the stores are not in use, or an empty string if none is refused.
 func (t *TLS) Refusal() string {
 	t.refreshStores()

@@ -68,11 +68,36 @@ func Execute(ctx context.Context, command Command, stdout, stderr io.Writer) err
 	}
 
 	result, runErr := command.Run(ctx, screen)
+	runErr = diagnose(ctx, runErr)
 	if result == nil {
 		return runErr
 	}
 	printErr := printResult(stdout, result, asJSON)
 	return errors.Join(runErr, printErr)
+}
+
+// A diagnosable is an error whose real cause takes another request to find. Execute sends that request once, after the
+// command has failed, so that no retry loop repeats it.
+type diagnosable interface {
+	error
+	// Diagnose returns the real cause, or nil if it finds none.
+	Diagnose(ctx context.Context) error
+}
+
+// diagnose replaces the error of a command by its real cause, if there is one. It keeps the exit code.
+func diagnose(ctx context.Context, err error) error {
+	symptom, ok := errors.AsType[diagnosable](err)
+	if !ok {
+		return err
+	}
+	cause := symptom.Diagnose(ctx)
+	if cause == nil {
+		return err
+	}
+	if exit, ok := errors.AsType[Exit](err); ok {
+		return Exit{Code: exit.Code, Err: cause}
+	}
+	return cause
 }
 
 // printResult writes a result as text or as indented JSON. A Stream chooses its format itself.

@@ -67,7 +67,7 @@ func NewBrokerClient(s config.Settings) (*BrokerClient, error) {
 	}
 
 	if bc.listener == "" {
-		return nil, fmt.Errorf("%s needs %s; name the listener of the brokers that may get these credentials",
+		return nil, fmt.Errorf("%s needs %s; set it to the broker listener that the controller should log in to",
 			config.BrokerClientConfigKey, config.BrokerClientListenerKey)
 	}
 	if err := bc.loadConfig(s); err != nil {
@@ -88,7 +88,7 @@ func (bc *BrokerClient) loadConfig(s config.Settings) error {
 	// This also refuses the file of a controller, which lacks the key. Its credentials would let a broker vote.
 	bc.protocol = strings.ToUpper(properties[protocolKey])
 	if bc.protocol == "" {
-		return fmt.Errorf("%s is missing; use the file of a client, and set it to SASL_SSL or SSL", protocolKey)
+		return fmt.Errorf("%s is missing; set it to SASL_SSL or SSL in this client properties file", protocolKey)
 	}
 
 	bc.Warnings = slices.Clone(values.Warnings)
@@ -120,8 +120,8 @@ func (bc *BrokerClient) credentialRisk(properties map[string]string) string {
 	case tls == nil:
 		return "without TLS, any host that is registered as a broker gets the credentials; use SASL_SSL"
 	case tls.AcceptsAnyHost():
-		return "without a check of host names, any certificate of the CA gets the credentials; " +
-			"remove ssl.endpoint.identification.algorithm"
+		return "without host name verification, any host with a certificate signed by the CA can get the credentials; " +
+			"remove the empty ssl.endpoint.identification.algorithm"
 	case !hasTrustStore:
 		return "without a trust store, any host with a public certificate can get the credentials; " +
 			"add ssl.truststore.location with the CA of the brokers"
@@ -159,8 +159,8 @@ func (bc *BrokerClient) describeLogDirs(
 
 	dirs := resp.(*kmsg.DescribeLogDirsResponse)
 	if dirs.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
-		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the "+
-			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.BrokerClientConfigKey)
+		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the principal in %s "+
+			"(User:ANONYMOUS if that is unset)", listener, config.BrokerClientConfigKey)
 	}
 	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
 }
@@ -201,7 +201,7 @@ func (bc *BrokerClient) request(
 	defer c.Close()
 
 	if !c.offers(kmsg.Key(req.Key()), minVersion) {
-		err := fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
+		err := fmt.Errorf("its listener %s supports no version of %s that YAKt can use", c.listener, kmsg.NameForKey(req.Key()))
 		return nil, "", refusalError{err}
 	}
 	resp, err = c.request(ctx, req)

@@ -237,7 +237,7 @@ func TestCredentialsReachNoUnverifiedHost(t *testing.T) {
 		want     string // in the error
 		gets     string
 	}{
-		"registered over HTTP":   {ca.Client(t, "broker"), saslSSL, true, "over HTTP", ""},
+		"registered over HTTP":   {ca.Client(t, "broker"), saslSSL, true, "HTTP API", ""},
 		"registered without TLS": {nil, saslPlaintext, false, "with the protocol SASL_SSL", ""},
 		"answers without TLS":    {nil, saslSSL, false, "TLS handshake", "connection"},
 		"of another CA":          {harness.NewCA(t).Client(t, "broker"), saslSSL, false, "certificate", "connection"},
@@ -267,9 +267,9 @@ func TestFileThatExposesCredentialsNeedsTheWaiver(t *testing.T) {
 		protocol int16
 	}{
 		"security.protocol=SASL_PLAINTEXT\n" + plainLogin: {"without TLS", nil, saslPlaintext},
-		"security.protocol=SSL\n" + stores + anyHost:      {"host names", ca.Elsewhere(t), ssl},
-		credentials(t, ca) + anyHost:                      {"host names", ca.Elsewhere(t), saslSSL},
-		"security.protocol=SASL_SSL\n" + plainLogin:       {"trust store", nil, -1},
+		"security.protocol=SSL\n" + stores + anyHost:      {"ssl.endpoint.identification.algorithm", ca.Elsewhere(t), ssl},
+		credentials(t, ca) + anyHost:                      {"ssl.endpoint.identification.algorithm", ca.Elsewhere(t), saslSSL},
+		"security.protocol=SASL_SSL\n" + plainLogin:       {"ssl.truststore.location", nil, -1},
 	} {
 		_, err := logDirs(t, onInternal, file)
 		cmdtest.CheckRefused(t, err, tc.risk, config.BrokerClientUnverifiedKey)
@@ -316,7 +316,7 @@ func TestLogDirsHaveAVersionAndALimit(t *testing.T) {
 	}{
 		{broker: &mockListener{version: 3}, version: 3},
 		{broker: &mockListener{version: highest + 1, topics: 50_000}, version: highest},
-		{broker: &mockListener{version: -1}, want: "no known version"},
+		{broker: &mockListener{version: -1}, want: "version of DescribeLogDirs"},
 		{broker: &mockListener{topics: 70_000}, want: "frame length"},
 		{broker: &mockListener{errorCode: kerr.ClusterAuthorizationFailed.Code}, want: "allow Describe on the cluster"},
 	} {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
@@ -100,7 +101,7 @@ func (c *BrokerCertificates) dueListeners(img *image.Image, now time.Time) map[b
 			continue
 		}
 		for _, endpoint := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
-			if !UsesTLS(endpoint) {
+			if !config.UsesTLS(ProtocolOf(endpoint)) {
 				continue
 			}
 			listener := brokerListener{broker: b.ID, epoch: b.Epoch, name: endpoint.Name}

@@ -7,6 +7,7 @@
 //	commandconfig.go  TLS and SASL from the file of --command-config
 //	ask.go            tries one server after the other, and retries
 //	http.go           requests to the HTTP API
+//	hangup.go         explains why a server has closed a connection
 //	describe.go       finds the leader, and asks it for the state of the quorum
 //	view.go           reads a response to DescribeQuorum
 //	quorum.go         the state of the quorum as a value
@@ -124,7 +125,7 @@ func (f Flags) Client() (*Client, error) {
 		c.Servers = []string{c.controllerAddr}
 	case f.serverIsDefault && config.InImage(os.Environ()):
 		if err := c.useContainerNode(); err != nil {
-			return nil, fmt.Errorf("cannot find the node of this container; add --server: %w", err)
+			return nil, fmt.Errorf("cannot determine the address of this container's controller; add --server: %w", err)
 		}
 	case f.serverIsDefault:
 		c.considerPackagedFile(packagedFile, f.readOnly, os.Stderr)
@@ -150,7 +151,7 @@ func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.C
 	stopWatching := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stopWatching()
 
-	return c.explainHangUp(use(conn))
+	return c.explainHangUp(addr, use(conn))
 }
 
 // Caller returns this client as the sender of YAKt's own RPCs.
@@ -159,7 +160,7 @@ func (c *Client) Caller() peers.Caller { return peers.Caller{Connect: c.WithConn
 // Request sends one Kafka request to a controller and returns the response.
 func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := peers.Request(ctx, c.Dial, addr, "yakt-quorum", req)
-	return resp, c.explainHangUp(err)
+	return resp, c.explainHangUp(addr, err)
 }
 
 // Follow fetches the metadata log of the quorum as an observer, and passes it to log. See wire.Observer.
@@ -169,7 +170,7 @@ func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
 	}
 
 	observer := &wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}
-	return c.explainHangUp(observer.Follow(ctx, log))
+	return c.explainHangUp(c.Servers[0], observer.Follow(ctx, log))
 }
 
 // connect opens a connection, and logs in if the client uses SASL. Before a login it sends loginPrefix. That is empty
@@ -201,14 +202,4 @@ func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Con
 func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := security.Connect(ctx, addr, c.TLS)
 	return conn, c.withConnectHint(err)
-}
-
-// explainHangUp adds the likely causes to an error if the controller has closed the connection, and the user gave no
-// --command-config. It returns any other error, and nil, unchanged.
-func (c *Client) explainHangUp(err error) error {
-	if !c.HasConfig && wire.HungUp(err) {
-		return fmt.Errorf("%w; if the controller uses TLS or SASL, add --command-config; "+
-			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
-	}
-	return err
 }

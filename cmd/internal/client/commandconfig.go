@@ -172,7 +172,7 @@ func checkClientKey(key, value, protocol string) (keep bool, err error) {
 		}
 		return true, nil
 
-	case family == "ssl" && usesTLS(protocol):
+	case family == "ssl" && config.UsesTLS(protocol):
 		return true, nil // Package ssl checks it when it loads the stores.
 
 	case strings.Contains(key, ".sasl.oauthbearer.allowed."):
@@ -188,9 +188,6 @@ func checkClientKey(key, value, protocol string) (keep bool, err error) {
 
 // usesSASL reports whether a security protocol, in upper case, is SASL_PLAINTEXT or SASL_SSL.
 func usesSASL(protocol string) bool { return strings.HasPrefix(protocol, "SASL_") }
-
-// usesTLS reports whether a security protocol, in upper case, is SSL or SASL_SSL.
-func usesTLS(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
 
 // isSecurityKey reports whether package ssl or package sasl knows a key.
 func isSecurityKey(key string) bool {
@@ -219,7 +216,7 @@ func (c *Client) setUpSecurity(properties, inUTF8 map[string]string) (err error)
 		}
 	}
 
-	if usesTLS(protocol) {
+	if config.UsesTLS(protocol) {
 		maps.DeleteFunc(properties, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
 		c.TLS, err = security.NewTLS(properties, inUTF8, ssl.Client)
 	}

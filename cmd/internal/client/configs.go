@@ -36,11 +36,11 @@ func (bc *BrokerClient) AskConfigs(
 
 	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
 	if len(resources) != 1 {
-		return nil, errors.New("its answer to DescribeConfigs does not describe it")
+		return nil, errors.New("the broker's DescribeConfigs response is missing its configs")
 	}
 	if resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
-		return nil, fmt.Errorf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the "+
-			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.BrokerClientConfigKey)
+		return nil, fmt.Errorf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the principal in %s "+
+			"(User:ANONYMOUS if that is unset)", listener, config.BrokerClientConfigKey)
 	}
 	return resources[0].Configs, kerr.ErrorForCode(resources[0].ErrorCode)
 }

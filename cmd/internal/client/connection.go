@@ -98,8 +98,8 @@ func (bc *BrokerClient) CanAsk(b *image.Broker) error {
 func (bc *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
-		return nil, refusalError{errors.New("it was registered over HTTP, so it is not asked: " +
-			"its address is not trusted with the broker credentials")}
+		return nil, refusalError{errors.New("it was registered through YAKt's HTTP API, " +
+			"so the controller does not connect to it or send it credentials")}
 	}
 
 	addresses := addressesOf(bc.Cluster.Image(), b, bc.allowsListener)
@@ -175,7 +175,7 @@ func (bc *BrokerClient) noListenerError() error {
 	if bc.listener == "" {
 		return fmt.Errorf("it has no %s listener; set %s and %s", bc.protocol, config.BrokerClientListenerKey, config.BrokerClientConfigKey)
 	}
-	return fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
+	return fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file named by %s",
 		bc.listener, bc.protocol, config.BrokerClientListenerKey, protocolKey, config.BrokerClientConfigKey)
 }
 

@@ -73,7 +73,7 @@ func (c *Client) scheduleWaitNotice(lastErr *atomic.Pointer[error]) (stop func()
 	timer := time.AfterFunc(waitNoticeDelay, func() {
 		defer close(written)
 
-		reason := "no server has named the leader yet"
+		reason := "no controller has reported a quorum leader yet"
 		if err := lastErr.Load(); err != nil {
 			reason = (*err).Error()
 		}
@@ -157,7 +157,7 @@ func (c *Client) findLeaderElsewhere(ctx context.Context, server string, control
 func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) {
 	// A restarted node lists no controllers until it has heard from a leader.
 	if len(addrs) == 0 {
-		return nil, fmt.Errorf("%w; %s; /readyz of a YAKt node lists the other voters", errNoLeader, majorityAdvice)
+		return nil, fmt.Errorf("%w; %s; for the other voters' addresses, see /readyz of a YAKt node", errNoLeader, majorityAdvice)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -217,8 +217,8 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 	// A 404 for something that does not exist, such as a topic, names Kafka's error. One for a path does not.
 	unknownPath := status == http.StatusNotFound && problem.Name == ""
 	if unknownPath || status == http.StatusMethodNotAllowed {
-		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w; "+
-			"use the controller listener's port in --server, and if you already do, upgrade that controller", addr, ErrNoRoute)
+		return fmt.Errorf("%s is a health check port or an older YAKt; %w; set --server to the controller listener's port, "+
+			"or upgrade that controller", addr, ErrNoRoute)
 	}
 
 	if status == http.StatusUnauthorized && c.Login == nil {
@@ -254,8 +254,7 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error 
 		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both, "+
 			"and `yakt shadow` serves a read-only API for Apache's controllers", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):
-		// "One" is the YAKt controller that the text of ErrNoRoute asks for.
-		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
+		return fmt.Errorf("%s is a broker; %w; set --server to a controller", addr, ErrNoRoute)
 	case err != nil && c.TLS == nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+
 			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL%s", addr, warning)
@@ -263,7 +262,7 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error 
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w%s", addr, err, warning)
 	}
 	// YAKt answers there. A signpost is a process at an old address that only points brokers to the controllers.
-	return fmt.Errorf("%s runs with --http=off, is a signpost, or has lost the connection; %w; "+
+	return fmt.Errorf("%s runs with --http=off, is a `yakt signpost` redirector, or has lost the connection; %w; "+
 		"if HTTP is off, restart it with --http=read, or use `yakt quorum status`%s", addr, ErrNoRoute, warning)
 }
 

@@ -61,7 +61,7 @@ func TestGetUsesTLSAndCredentials(t *testing.T) {
 	}
 	cmdtest.CheckRefused(t, get(stores, "security.protocol=SASL_SSL", scramOfAdmin+`"wrong";`), "Authentication failed")
 	cmdtest.CheckRefused(t, get(stores, "security.protocol=SSL"), "requires authentication", "--command-config")
-	cmdtest.CheckRefused(t, get(), "if it uses TLS, add --command-config")
+	cmdtest.CheckRefused(t, get(), "--command-config", "security.protocol=SSL")
 }
 
 func TestGetSaysWhyAServerLacksARoute(t *testing.T) {

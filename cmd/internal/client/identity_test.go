@@ -190,7 +190,7 @@ func TestSharedAddressCountsOnlyWithProof(t *testing.T) {
 
 			_, err := askAmong(t, local, remote)
 			if !proves {
-				cmdtest.CheckRefused(t, err, "broker 102 advertises that address too")
+				cmdtest.CheckRefused(t, err, "broker 102", "advertised.listeners")
 			} else if err != nil {
 				t.Errorf("the broker that runs there is not believed: %v", err)
 			}

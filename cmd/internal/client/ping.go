@@ -115,7 +115,7 @@ func (bc *BrokerClient) pingAt(ctx context.Context, broker int32, at address) po
 func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at address) pong {
 	var seen handshake
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		if UsesTLS(at.Endpoint) {
+		if config.UsesTLS(ProtocolOf(at.Endpoint)) {
 			return dialUnverifiedTLS(ctx, addr, &seen)
 		}
 		return security.Connect(ctx, addr, nil)
@@ -130,7 +130,7 @@ func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at ad
 	defer c.Close()
 
 	// Before a login, a broker answers ApiVersions once, and checks no ids in it. So there is no proof to get.
-	if usesSASL(protocolOf(at.Endpoint)) {
+	if usesSASL(ProtocolOf(at.Endpoint)) {
 		return pong{at: at, answered: true}
 	}
 	return bc.pongOf(ctx, c, broker, at)
@@ -166,11 +166,8 @@ func (bc *BrokerClient) pongOf(ctx context.Context, c *connection, broker int32,
 	return pong{at: at, answered: err == nil, who: who}
 }
 
-// UsesTLS reports whether a listener's security protocol is SSL or SASL_SSL.
-func UsesTLS(e records.Endpoint) bool { return usesTLS(protocolOf(e)) }
-
-// protocolOf returns the name of a listener's security protocol, or "" for an unknown one.
-func protocolOf(e records.Endpoint) string {
+// ProtocolOf returns the name of a listener's security protocol, or "" for an unknown one.
+func ProtocolOf(e records.Endpoint) string {
 	if e.SecurityProtocol < 0 || int(e.SecurityProtocol) >= len(plan.SecurityProtocols) {
 		return ""
 	}

@@ -48,7 +48,7 @@ func (c *Client) CheckRelease(ctx context.Context, addr string) error {
 	switch release := records.ReleaseOf(features); {
 	case release.ConfluentServer:
 		return fmt.Errorf("the controller at %s runs %v, but YAKt supports only Apache Kafka and Confluent's "+
-			"community builds; keep the present controllers", addr, release)
+			"community builds; do not migrate this cluster", addr, release)
 	case release.Unsupported():
 		return fmt.Errorf("the controller at %s runs %v, but YAKt needs Kafka 3.9 or later; upgrade the cluster first",
 			addr, release)

@@ -70,7 +70,7 @@ func (c *Client) describeRoles(ctx context.Context, addr string, id int32) (*kms
 
 	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
 	if len(resources) != 1 {
-		return nil, errors.New("the response to DescribeConfigs does not describe the node")
+		return nil, errors.New("the DescribeConfigs response is missing the node's configs")
 	}
 	return &resources[0], nil
 }

@@ -131,7 +131,7 @@ func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Wri
 		return
 	}
 
-	hint := "to use the controller of this host, run the command with --command-config " + file
+	hint := "to connect to the local controller, run the command with --command-config " + file
 	if readOnly && !c.answers(c.Servers[0]) {
 		defaultAddr := c.Servers[0]
 		err := c.useControllerOf(file)
@@ -141,7 +141,7 @@ func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Wri
 		}
 
 		// This is no reason to give up: the default may be about to start, and the command may wait for it.
-		hint = fmt.Sprintf("cannot use the controller of this host in %s: %v", file, err)
+		hint = fmt.Sprintf("cannot use the local controller's settings in %s: %v", file, err)
 	}
 	c.connectHint = hint
 }

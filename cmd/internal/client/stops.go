@@ -104,7 +104,7 @@ func (q *Quorum) JudgeStops(reachable map[int32]bool) {
 		switch {
 		case hasNoRole:
 			m.Stop = Safe
-			m.StopReason = "it does not vote and is not a registered broker"
+			m.StopReason = "it is neither a voter nor a registered broker"
 		case !judged || ignoresPartitions:
 			m.Stop, m.StopReason = judgeBrokerLocally(m.Broker)
 		case judgedLocally && m.AgesUnknown && m.Stop == Safe:

@@ -98,7 +98,7 @@ func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the response to DescribeQuorum does not describe the metadata log")
+		return errors.New("the DescribeQuorum response is missing the metadata partition")
 	}
 	partition := &resp.Topics[0].Partitions[0]
 	err := kerr.ErrorForCode(partition.ErrorCode)

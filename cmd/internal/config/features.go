@@ -39,7 +39,7 @@ func (s *Settings) addFeature(entry string) error {
 		return errors.New("use --metadata-version for this feature")
 	case records.FeatureKRaftVersion:
 		if levelText != "1" {
-			return errors.New("YAKt always has level 1; omit the flag")
+			return errors.New("YAKt always uses kraft.version=1; omit the flag")
 		}
 		return nil
 	}
@@ -50,7 +50,7 @@ func (s *Settings) addFeature(entry string) error {
 	}
 	turnsOnELR := name == records.FeatureELRVersion && level > 0
 	if turnsOnELR && !s.MetadataVersion.HasELR() {
-		return errors.New("it needs a later metadata.version; set --metadata-version to 4.0-IV1 or later")
+		return errors.New("this feature needs a later metadata.version; set --metadata-version to 4.0-IV1 or later")
 	}
 
 	if s.FirstFeatures == nil {

@@ -15,7 +15,7 @@ func TestWrongFeaturesOfANewClusterAreRefused(t *testing.T) {
 		"shares.version=1":                   "unknown; Kafka has eligible.leader.replicas.version, group.version",
 		"group.version=1":                    "remove one of them",
 		"metadata.version=21":                "use --metadata-version",
-		"kraft.version=0":                    "always has level 1",
+		"kraft.version=0":                    "kraft.version=1",
 		"eligible.leader.replicas.version=1": "4.0-IV1 or later",
 	} {
 		_, err := cmdtest.ParseSettings(t, "", "--metadata-version=3.9-IV0", "--feature=group.version=0", "--feature", entry)

@@ -28,8 +28,8 @@ func (s *Settings) CheckFirstStart() error {
 
 	startsWithOthers := len(s.Voters) > 0 || s.Wait
 	if s.Standalone && startsWithOthers {
-		return errors.New("--standalone does not go with --wait, or with controller.quorum.voters, " +
-			"whose nodes start a cluster together; remove one of them")
+		return errors.New("--standalone starts a cluster alone, so it cannot be combined with --wait or controller.quorum.voters; " +
+			"remove either --standalone or the other setting")
 	}
 
 	if err := s.CheckOwnEntry(); err != nil {
@@ -39,7 +39,7 @@ func (s *Settings) CheckFirstStart() error {
 	// The flag -e asks to join a cluster, but with nobody to join, the node would start a new one.
 	peersListOnlyThisNode := s.inputs.ownAddrInPeers != "" && len(s.Peers) == 0
 	if peersListOnlyThisNode && !s.Standalone {
-		return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
+		return errors.New("-e (--peers) lists only this node; add another controller, or omit -e to start a new cluster")
 	}
 
 	return s.checkOwnVoterEntry()
@@ -84,6 +84,6 @@ func (s *Settings) checkNotMoved() error {
 	if newDir == "" {
 		return nil
 	}
-	return fmt.Errorf("%s has no log, and `yakt migrate` has moved the log of %s to %s; "+
+	return fmt.Errorf("%s has no metadata log, and `yakt migrate` has moved the log from %s to %s; "+
 		"correct the data directory (-d), or list the other controllers with -e and remove --standalone", s.DataDir, oldDir, newDir)
 }

@@ -39,7 +39,7 @@ func (s *Settings) addFirstUsersFromFile(file string) (problems []error) {
 	text, err := properties.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		// An operator can delete the passwords after the first start. So only CheckFirstStart refuses this.
-		s.UsersFileErr = fmt.Errorf("--add-scram: %w; create the file, or omit the flag if the cluster exists", err)
+		s.UsersFileErr = fmt.Errorf("--add-scram: %w; create this file of users, or omit the flag if the cluster exists", err)
 		return nil
 	}
 	if err != nil {

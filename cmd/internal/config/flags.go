@@ -21,8 +21,8 @@ import (
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
 	Sources
-	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Migrate from the Apache controller or combined node whose properties are given."`
-	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, go on although committed records are missing."`
+	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Migrate from the Apache controller or combined node with these settings."`
+	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, accept the loss of committed metadata."`
 
 	// BrokersToo accepts the properties of a broker, as --take-over does.
 	BrokersToo bool `kong:"-"`

@@ -42,7 +42,7 @@ func TestInvalidFirstUsersAreRefusedWithoutTheirSecrets(t *testing.T) {
 	long, salt := strings.Repeat("secret", 6000), strings.Repeat("AAAA", 100_000)
 	for want, entry := range map[string]string{
 		"entry 2: write SCRAM-SHA-512=[":     "SCRAM-SHA-512=name=a,password=secret",
-		"a comma as saltedpassword":          "SCRAM-SHA-512=[name=a,password=x,secret]",
+		"comma":                              "SCRAM-SHA-512=[name=a,password=x,secret]",
 		"a key is unknown":                   "SCRAM-SHA-512=[name=a,password=x,secret=secret]",
 		"the value of salt is not valid":     "SCRAM-SHA-512=[name=a,password=secret,salt=secret!]",
 		"iterations is 4095; use 4096":       "SCRAM-SHA-512=[name=a,password=secret,iterations=4095]",
@@ -69,5 +69,5 @@ func TestInvalidFirstUsersAreRefusedWithoutTheirSecrets(t *testing.T) {
 // An operator can delete the file of passwords after the first start.
 func TestOnlyAFirstStartNeedsTheFileOfUsers(t *testing.T) {
 	s := cmdtest.Settings(t, "", "--add-scram", "@/nowhere/users")
-	cmdtest.CheckRefused(t, s.CheckFirstStart(), "/nowhere/users", "omit the flag if the cluster exists")
+	cmdtest.CheckRefused(t, s.CheckFirstStart(), "--add-scram", "/nowhere/users")
 }

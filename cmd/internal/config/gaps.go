@@ -39,8 +39,8 @@ const (
 const yaktMaxSASLBytes = 64 << 10
 
 // retentionAdvice is the advice for both limits on the retention of the metadata log.
-const retentionAdvice = "YAKt deletes the metadata log behind its snapshots; " +
-	"remove the key, and keep the past with yakt.history.retention.ms or `yakt backup`"
+const retentionAdvice = "YAKt deletes the metadata records that a snapshot covers; remove the key, " +
+	"and use yakt.history.retention.ms or `yakt backup` to keep past changes"
 
 var gaps = []gap{
 	{
@@ -56,7 +56,7 @@ var gaps = []gap{
 	{
 		keys:       []string{"zookeeper.metadata.migration.enable"},
 		isHarmless: matches("(?i)false"),
-		advice:     "finish the migration from ZooKeeper with Kafka 3.9 first, which ends with removing this key",
+		advice:     "finish the migration from ZooKeeper with Kafka 3.9 first, and then remove this key",
 	},
 	{
 		// These are gaps only with the prefix of a listener. Without one they apply, and never get here.
@@ -68,7 +68,7 @@ var gaps = []gap{
 		keys:       []string{"connection.failed.authentication.delay.ms"},
 		onlyWith:   "SASL",
 		isHarmless: between(0, kafkaFailedLoginMs),
-		advice:     "YAKt waits 100 ms, and longer after repeated failures; remove the key",
+		advice:     "YAKt always delays a failed login by 100 ms, and longer after repeated failures; remove the key",
 	},
 	{
 		keys:       []string{"sasl.server.max.receive.size"},
@@ -86,19 +86,19 @@ var gaps = []gap{
 		keys:       []string{"unstable.feature.versions.enable"},
 		isHarmless: matches("(?i)false"),
 		onlyWarn:   true,
-		advice:     "YAKt refuses each request for a feature level that Kafka has not released; remove the key",
+		advice:     "YAKt does not support unstable feature versions; remove the key",
 	},
 	{
 		keys:       []string{"metric.reporters", "kafka.metrics.reporters"},
 		isHarmless: matches(`org\.apache\.kafka\.common\.metrics\.JmxReporter`),
 		onlyWarn:   true,
-		advice:     "YAKt runs no Java reporters; let your monitoring read /metrics",
+		advice:     "YAKt runs no Java reporters; scrape /metrics instead",
 	},
 	{
 		keys:       []string{"controller.quorum.election.timeout.ms", "controller.quorum.election.backoff.max.ms"},
 		isHarmless: between(kafkaElectionTimeoutMs, kafkaElectionTimeoutMs), // Both keys have this default.
 		onlyWarn:   true,
-		advice:     "YAKt times its elections by the quorum's fetch timeout; set that instead",
+		advice:     "YAKt derives its election timeouts from controller.quorum.fetch.timeout.ms; set that key instead",
 	},
 }
 

@@ -84,7 +84,7 @@ func (r row) setFromProperty(text string) error {
 
 	// A stray backslash joins the next line to this value. If that line has a secret, the parser's error would quote it.
 	if !IsSecret(r.Key) && swallowedSecret.MatchString(text) {
-		return errors.New("the value contains the next key; remove the backslash at the end of the line")
+		return errors.New("a trailing backslash joins the next line to this value; remove the backslash")
 	}
 	return r.Value.set(text)
 }
@@ -126,7 +126,7 @@ func (s *Settings) loadAuthorizer() error {
 		return nil
 
 	case `"` + standardAuthorizer + `"`, "'" + standardAuthorizer + "'":
-		return fmt.Errorf("%s: quotes are part of a value; remove them", authorizerKey)
+		return fmt.Errorf("%s: the quotes are read as part of the value; remove them", authorizerKey)
 
 	default:
 		return fmt.Errorf("%s: YAKt cannot load %s; use %s", authorizerKey, class, standardAuthorizer)

@@ -37,6 +37,9 @@ type Listener struct {
 	Protocol string
 }
 
+// UsesTLS reports whether a security protocol, in upper case, is SSL or SASL_SSL.
+func UsesTLS(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
+
 // Uses reports whether the protocol of a listener includes a kind of security, which is "SSL" or "SASL".
 func (l *Listener) Uses(security string) bool {
 	return slices.Contains(strings.Split(l.Protocol, "_"), security)

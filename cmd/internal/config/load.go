@@ -23,7 +23,7 @@ func Load(flags Flags) (Settings, error) {
 	}
 
 	if flag := s.DummyFlag(); flag != "" && s.TakeOver {
-		err = errors.Join(err, fmt.Errorf("%s is only for tests, and --take-over for a real cluster; remove one of them", flag))
+		err = errors.Join(err, fmt.Errorf("%s is only for tests, and cannot be combined with --take-over; remove one of them", flag))
 	}
 
 	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.

@@ -39,7 +39,7 @@ func (s *Settings) useQuorum() (problems []error) {
 	}
 
 	if s.Wait && !hasPeers {
-		problems = append(problems, errors.New("--wait needs -e; add the members of the quorum to join"))
+		problems = append(problems, errors.New("--wait needs -e (--peers); list the controllers of the existing quorum there"))
 	}
 	return problems
 }

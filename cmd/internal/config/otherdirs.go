@@ -66,7 +66,8 @@ func (s *Settings) CheckOtherDirs() (warnings []string, err error) {
 		if other.Kind == datadir.Unreadable {
 			warnings = append(warnings, s.Mask(other.Problem).Error())
 		} else if other.Kind != datadir.Sealed {
-			warning := fmt.Errorf("node %d uses %s, and not its log in %s; keep the unused log until `yakt status` shows "+
+			warning := fmt.Errorf("node %d uses %s, and ignores its other metadata log in %s; "+
+				"keep the unused log until `yakt status` shows "+
 				"a healthy cluster with all its topics", s.NodeID, s.DataDir, other.Data)
 			warnings = append(warnings, s.Mask(warning).Error())
 		}
@@ -106,16 +107,17 @@ func (s *Settings) mayLeaveBehind(other datadir.Directory) bool {
 func (s *Settings) leftBehindError(other datadir.Directory) error {
 	switch other.Kind {
 	case datadir.Unreadable:
-		return fmt.Errorf("%s has no log, and the log of node %d may be in %s: %w; make it readable, or take it out of "+
-			"log.dirs if it has never had that log", s.DataDir, s.NodeID, other.Dir, other.Problem)
+		return fmt.Errorf("%s has no metadata log, and the log of node %d may be in %s: %w; make that directory readable, "+
+			"or remove it from log.dirs if it never had the log", s.DataDir, s.NodeID, other.Dir, other.Problem)
 	case datadir.Sealed:
-		return fmt.Errorf("%s has no log, and the log of node %d in %s is sealed; specify the directory that it was migrated to, or join "+
-			"the other controllers with -e", s.DataDir, s.NodeID, other.Data)
+		return fmt.Errorf("%s has no metadata log, and the log of node %d in %s is sealed (locked by a migration); "+
+			"specify the directory that it was migrated to, "+
+			"or join the other controllers with -e (--peers)", s.DataDir, s.NodeID, other.Data)
 	}
 
 	if !s.usesListedDir() {
-		return fmt.Errorf("the metadata log of node %d is in %s, but -d is %s, which has none; correct -d, or join the running "+
-			"controllers with -e and without --standalone", s.NodeID, other.Dir, s.DataDir)
+		return fmt.Errorf("the metadata log of node %d is in %s, but -d is %s, which has none; correct -d, "+
+			"or list the running controllers with -e (--peers) and omit --standalone", s.NodeID, other.Dir, s.DataDir)
 	}
 	return fmt.Errorf("the metadata log of node %d is in %s, but the configured directory is %s, which has none; "+
 		"set metadata.log.dir to %[2]s, or move all its files to %[3]s while the node is stopped",

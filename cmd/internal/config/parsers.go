@@ -148,7 +148,7 @@ func parseControllerPrincipals(text string) ([]string, error) {
 		return nil, err
 	}
 	if slices.Contains(principals, wire.Anonymous) {
-		return nil, fmt.Errorf("%s would let any client vote; list the controllers' certificates", wire.Anonymous)
+		return nil, fmt.Errorf("%s would let any client vote; list the principals of the controllers' certificates", wire.Anonymous)
 	}
 	return principals, nil
 }

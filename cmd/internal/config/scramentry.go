@@ -78,7 +78,8 @@ func parseScramPairs(pairs string) (map[string]string, error) {
 	for pair := range strings.SplitSeq(strings.TrimRight(pairs, ","), ",") {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return nil, errors.New("the entry has a part that is not KEY=VALUE; give a password that contains a comma as saltedpassword")
+			return nil, errors.New("the entry has a part that is not KEY=VALUE; if the password contains a comma, " +
+				"use saltedpassword and salt instead")
 		}
 
 		isQuoted := len(value) > 1 && strings.HasPrefix(value, `"`) && strings.HasSuffix(value, `"`)

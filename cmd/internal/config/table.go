@@ -162,13 +162,13 @@ func listenerSection(s *Settings) section {
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
 			DefaultNote: "only for a client that cannot use any broker",
-			Meaning:     "Include the active controller in the metadata for clients."},
+			Meaning:     "List the active controller in Metadata responses."},
 		{Key: "yakt.list.controller.networks", Common: true, Value: optional(list(&s.ListControllerFor, "networks", parseNetwork)),
-			Meaning: "Always [include it](configuration.md#admin-hosts-that-cannot-reach-the-brokers) for clients in these networks, " +
+			Meaning: "Always [list it](configuration.md#admin-hosts-that-cannot-reach-the-brokers) for clients in these networks, " +
 				"such as 10.1.0.0/16."},
 		{Key: "yakt.client.listener.names", Common: true, Value: optional(list(&s.ClientListeners, "listener names", parseListenerName)),
 			DefaultNote: "usually the brokers' inter-broker listener",
-			Meaning:     "The brokers' listeners for [clients of this node](configuration.md#clients-of-a-controller)."},
+			Meaning:     "Broker listeners to advertise to [this node's clients](configuration.md#clients-of-a-controller)."},
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
 		{Key: "socket.request.max.bytes", Common: true, Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
@@ -190,14 +190,14 @@ func listenerSection(s *Settings) section {
 
 // quorumSection has the lists of controllers, from which members.go derives Peers and Voters, and the leader's timeout.
 func quorumSection(s *Settings) section {
-	return section{title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
+	return section{title: "Quorum", intro: "Precedence: `-e`, then the voters, then the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.inputs.peersFlag, "list", pointer),
 			Meaning: "The other controllers. A node with an empty data directory joins them. " +
-				"Listing a controller's new address here also confirms its change of address."},
+				"Listing a controller's new address here approves the move."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
 		{Key: "controller.quorum.voters", Value: optional(list(&s.inputs.listedVoters, "ID@HOST:PORT", parseVoter)),
-			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
+			Meaning: "All controllers. Nodes without data form a cluster together, or join it."},
 		{Key: "controller.quorum.bootstrap.servers",
 			Value:   optional(list(&s.inputs.bootstrapServers, "HOST:PORT", parseServer)),
 			Meaning: "Controllers to contact in order to join the quorum."},
@@ -272,19 +272,18 @@ func brokerSection(s *Settings) section {
 		{Key: "controller.quota.window.size.seconds", Common: true, Value: duration(&s.inputs.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of each quota window."},
 		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
-			Meaning: "Set this to the brokers' value. If the balancer cannot query the brokers, it " +
+			Meaning: "Must match the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
 		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true,
 			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT",
 			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
 				"configs](../security.md#connect-the-controllers-to-the-brokers)."},
 		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
-			Value: optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
-			Meaning: "Properties file with the broker credentials: TLS and SASL for that listener, as for `--command-config` of Kafka's " +
-				"tools."},
+			Value:   optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
+			Meaning: "Client properties file with the controller's TLS and SASL credentials for that listener."},
 		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
-			Meaning: "Allow sending the broker credentials without TLS, a trust store or host name verification."},
+			Meaning: "Allow sending these credentials without TLS, a trust store or host name verification."},
 	}}
 }
 
@@ -317,13 +316,12 @@ func securitySection(s *Settings) section {
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
-			Meaning: "The principals of the other controllers, besides this node's own. Without it, a node " +
+			Meaning: "The principals of the other controllers, besides this node's own. If unset, a node " +
 				"[recognizes them by their addresses](security.md#which-principals-count-as-controllers)."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plaintext as well as TLS, while you turn TLS on or off in a running cluster."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),
-			Meaning: "Whether to accept passwords without TLS from other machines. By default, only SASL PLAIN may " +
-				"send them; true also allows HTTP, and false forbids both."},
+			Meaning: "Accept passwords without TLS from other machines. Unset: only for SASL PLAIN; true: also for HTTP; false: never."},
 		{Flag: LessSecurityFlag, Value: boolean(&s.AllowLessSecurity),
 			Meaning: "Start even if the settings turn off TLS, authentication or the authorizer that the cluster uses."},
 		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Secret for delegation tokens. Setting it enables them."},
@@ -390,7 +388,7 @@ var saslSection = section{
 		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passedThrough(booleanKind), DefaultNote: "false",
 			Meaning: "Accept any issuer."},
 		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passedThrough(booleanKind), DefaultNote: "false",
-			Meaning: "Also accept tokens that were issued for other services."},
+			Meaning: "Accept tokens for any audience."},
 		{Key: "sasl.oauthbearer.sub.claim.name", Common: true, Value: passedThrough("text"), DefaultNote: "sub",
 			Meaning: "The claim that contains the user name."},
 		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passedThrough("0 or more"), DefaultNote: "30",
@@ -400,8 +398,7 @@ var saslSection = section{
 		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passedThrough("1 or more"), DefaultNote: "10000",
 			Meaning: "Backoff after a failed fetch."},
 		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passedThrough("list"),
-			Meaning: "A file or an `http:` URL for the keys works only if it is listed here. " +
-				"If this is set, it limits `https:` URLs too."},
+			Meaning: "Allowed JWKS URLs. Required for a file or an `http:` URL; if set, it also limits `https:` URLs."},
 	},
 }
 

@@ -100,12 +100,12 @@ func (s *Settings) checkBeside() error {
 	missing := s.missingBesideBroker()
 	switch {
 	case len(missing) > 0:
-		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt starts beside it. Give YAKt %s; "+
+		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt must run as a separate node. Give YAKt %s; "+
 			"see docs/migration-combined.md", s.Beside.NodeID, strings.Join(missing, ", and "))
 	case len(s.Beside.Servers) == 0:
 		return errors.New("the properties list no controller; add controller.quorum.bootstrap.servers")
 	case s.Standalone || s.Wait:
-		return errors.New("--standalone and --wait do not go with the file of a combined node; remove them")
+		return errors.New("--standalone and --wait cannot be used when migrating from a combined node; remove them")
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (s *Settings) checkAcceptLoss() error {
 		return errors.New("--accept-loss only applies to a take-over; add --take-over, or remove it")
 	}
 	if s.Beside != nil {
-		return errors.New("--accept-loss has no effect beside combined nodes, " +
+		return errors.New("--accept-loss has no effect when migrating from combined nodes, " +
 			"because they keep running and vote only for a log with all committed records; remove it")
 	}
 	return nil

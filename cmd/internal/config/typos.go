@@ -147,8 +147,8 @@ func (s *Settings) checkForMisplacedSwitch(key string) error {
 
 		// A stray backslash, or a word such as "export" before it, has made the switch a part of this value.
 		if strings.Contains(value, switchKey+"=") {
-			return fmt.Errorf("its value contains %s, which is therefore not set; give that key a line of its own, "+
-				"and remove a backslash before it", switchKey)
+			return fmt.Errorf("%s is read as part of this value, so it is not set; put it on its own line, "+
+				"and remove any backslash at the end of the line before", switchKey)
 		}
 
 		hasAuthorizerAsValue := switchKey == authorizerKey && value == standardAuthorizer

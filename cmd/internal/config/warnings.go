@@ -77,7 +77,7 @@ func (s *Settings) dataDirWarnings() []string {
 	if !wasCutAtComma {
 		return nil
 	}
-	return []string{"metadata.log.dir is one path, but this node's data is at the part before its comma; set it to " + dir}
+	return []string{"metadata.log.dir takes one path, not a list, and this node's data is in the first entry; set it to " + dir}
 }
 
 const (

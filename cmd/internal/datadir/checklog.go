@@ -122,7 +122,7 @@ func metadataProblems(img *image.Image) []string {
 	// YAKt's own log never has an incomplete transaction, so it cannot begin with one.
 	if img.InTransaction() {
 		problems = append(problems, fmt.Sprintf("the log has an unfinished metadata transaction at offset %d; "+
-			"start the old controllers, which end it, and stop them again", img.Stable().EndOffset()))
+			"start the old controllers so that they end the transaction, then stop them and retry", img.Stable().EndOffset()))
 	}
 	return problems
 }

@@ -67,7 +67,7 @@ func TestStartRecognizesEachKindOfDirectory(t *testing.T) {
 		"without its identity":     {datadir.Damaged, files{"raft/000002.log": ""}, "no meta.properties"},
 		"with an empty identity":   {datadir.Damaged, files{meta: "", "raft/": ""}, meta},
 		"sealed by migrate out":    {datadir.Sealed, files{meta + ".migrated": own, "raft/": ""}, "is sealed"},
-		"nested, without its log":  {datadir.Damaged, files{"yakt/" + meta: own}, "keeps its data in"},
+		"nested, without its log":  {datadir.Damaged, files{"yakt/" + meta: own}, "JAVA_HOME"},
 		"with a file for a folder": {datadir.Unreadable, files{"raft": ""}, "cannot read"},
 	} {
 		found := datadir.Inspect(writeFiles(t, test.files))

@@ -3,7 +3,7 @@
 // start, and names the remedy for an error of the disk.
 package datadir
 
-// This file says what a directory is, for the server and for each command. YAKt needs no format: a node takes a directory
+// This file says what a directory is, for the server and for each command. YAKt needs no formatting step: a node takes a directory
 // without an identity (meta.properties) for a new one. So each directory that only looks new, or that belongs to Apache
 // Kafka, must be recognized here, before anything is written.
 
@@ -107,11 +107,12 @@ func classify(dir string, listing dirListing) (Kind, error) {
 
 	// A migration or a restore puts the identity in place last. Until then its directory would pass for a new one.
 	case Exists(migrate.Unfinished(dir)) || listing.has(splitFolder):
-		return Unfinished, fmt.Errorf("`yakt migrate` or `yakt restore` has not finished %s; repeat that command, "+
+		return Unfinished, fmt.Errorf("`yakt migrate` or `yakt restore` has not finished writing %s; repeat that command, "+
 			"or choose another directory with -d", dir)
 
 	case listing.hasLog():
-		return Damaged, fmt.Errorf("%s holds a log but no %s, so its owner is unknown. Put that file back. If it is lost: %s",
+		return Damaged, fmt.Errorf("%s holds a metadata log but no %s, so its node id and cluster id are unknown. Put that file back. "+
+			"If it is lost: %s",
 			dir, store.MetaFile, store.AdviceOnDamage())
 	}
 	return New, nil
@@ -139,8 +140,8 @@ func classifyOwn(dir string, listing dirListing) (Kind, error) {
 // CheckStart returns an error unless this process can run a node whose data directory is Dir.
 func (d Directory) CheckStart() error {
 	if d.IsNested() {
-		return fmt.Errorf("the node of %s keeps its data in %s; start it with Kafka's scripts and YAKt's JAVA_HOME, "+
-			"or with --take-over again", d.Dir, d.Data)
+		return fmt.Errorf("%s is a Kafka directory with YAKt's data in %s; start this node with --take-over again, "+
+			"or with kafka-server-start.sh and JAVA_HOME set to YAKt", d.Dir, d.Data)
 	}
 	if d.Problem != nil {
 		return d.Problem
@@ -151,7 +152,7 @@ func (d Directory) CheckStart() error {
 // apacheDirError refuses a directory of Apache Kafka, with the advice that fits how far a migration has come there.
 func apacheDirError(dir string) error {
 	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote) {
-		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it against a start of Kafka; "+
+		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and --take-over has sealed it so that Kafka cannot start on it; "+
 			"start this node with --take-over again", dir)
 	}
 
@@ -163,5 +164,5 @@ func apacheDirError(dir string) error {
 
 	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To migrate its cluster, add --take-over "+
 		"(YAKT_TAKE_OVER=true); see docs/migration.md. To start a new cluster, choose an empty "+
-		"directory with -d (log.dirs); YAKt needs no format", dir)
+		"directory with -d (log.dirs); YAKt needs no formatting step", dir)
 }

@@ -52,7 +52,8 @@ func (d Directory) IsNested() bool { return d.Data != d.Dir }
 // is still there lacks the changes that YAKt has made since.
 func (d Directory) CheckApacheDir() error {
 	if d.IsNested() {
-		return fmt.Errorf("%s belongs to YAKt, which keeps its data in %s; specify an Apache Kafka directory, or use `yakt migrate out`",
+		return fmt.Errorf("%s belongs to YAKt, which keeps its data in %s; specify an Apache Kafka directory, "+
+			"or roll back with `yakt migrate out`",
 			d.Dir, d.Data)
 	}
 	return nil

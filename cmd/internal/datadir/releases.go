@@ -15,7 +15,7 @@ import (
 
 // confluentProblem is the problem of a log that Confluent Server has written.
 const confluentProblem = "this cluster runs Confluent Server, but YAKt supports only Apache Kafka and Confluent's " +
-	"community builds; keep the present controllers"
+	"community builds; do not migrate this cluster"
 
 // isConfluentServer reports whether Confluent Server has written a log. Its metadata.version is 0, and it has other features
 // that YAKt does not know. None of them can be downgraded, so the operator must not get that advice.

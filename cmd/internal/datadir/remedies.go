@@ -74,9 +74,9 @@ func permissionRemedy(path string) string {
 
 	// A recursive chown is only advised for a data directory, and not for just any folder that has the file.
 	if dataDir, ok := enclosingDataDir(path); ok {
-		return fmt.Sprintf("%s; run it as %s, or change the owner: %s", cause, owner, chownCommand(self, dataDir))
+		return fmt.Sprintf("%s; run YAKt as %s, or change the owner: %s", cause, owner, chownCommand(self, dataDir))
 	}
-	return fmt.Sprintf("%s; run it as %s, or give %s access with chown or chmod", cause, owner, self)
+	return fmt.Sprintf("%s; run YAKt as %s, or give %s access with chown or chmod", cause, owner, self)
 }
 
 // nearestVisible returns a path if this user can see something there, or else the nearest such folder above it.

@@ -83,7 +83,7 @@ func replayApache(log *migrate.Apache, steps *progress.Reporter, afterBatch batc
 // unreadableLogError adds advice to the error of a log in Apache's layout.
 func unreadableLogError(err error) error {
 	return fmt.Errorf("YAKt cannot read this log: %w; if Confluent Server or a later release of Kafka wrote it, "+
-		"keep the present controllers until YAKt supports that release", err)
+		"do not migrate until YAKt supports that release", err)
 }
 
 // CheckpointOf returns the image before the batches of a log in Apache's layout. Without a checkpoint, that is empty.

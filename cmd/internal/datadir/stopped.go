@@ -55,7 +55,8 @@ func WithStopAdvice(err error) error {
 // CheckNoBroker refuses the id of a broker for a new controller. Brokers and controllers share one range of node ids.
 func CheckNoBroker(img *image.Image, id int32) error {
 	if _, isBroker := img.Broker(id); isBroker {
-		return fmt.Errorf("a broker has the id %d; choose another one with -i, or if that broker is permanently gone, unregister it "+
+		return fmt.Errorf("a broker has the id %d; choose another controller id with -i, or if that broker is permanently gone, "+
+			"unregister it "+
 			"while the old controllers run", id)
 	}
 	return nil

@@ -65,11 +65,11 @@ func TestFolderThatCannotBeWrittenStopsNothing(t *testing.T) {
 	n.start()
 	n.create("orders")
 	n.compact()
-	wantTexts(t, n.all(events.Query{Topic: "orders"}), "Topic orders was created with 1 partition.")
+	wantTopicEvents(t, n.all(events.Query{Topic: "orders"}), creationOf("orders"))
 	check(t, os.Remove(folder))
 	n.stop()
 	n.start()
-	wantTexts(t, n.all(events.Query{Topic: "orders"}), "Topic orders was created with 1 partition.")
+	wantTopicEvents(t, n.all(events.Query{Topic: "orders"}), creationOf("orders"))
 }
 
 func TestSizeIsBoundedAndALateConsumerLearnsIt(t *testing.T) {

@@ -51,7 +51,7 @@ const (
 	maxAnswer = 16 << 20
 )
 
-var errNotYet = errors.New("its history has not reached the gap")
+var errNotYet = errors.New("that controller does not have the missing events yet")
 
 // Peers are the other controllers.
 type Peers struct {

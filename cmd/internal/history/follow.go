@@ -137,7 +137,7 @@ func (h *History) record(entries []entry) {
 	// A fault in the history must not end the controller, nor end it again at each start.
 	defer func() {
 		if p := recover(); p != nil {
-			h.config.Logger.Error("cannot derive events; the history will have a gap",
+			h.config.Logger.Error("cannot derive events from metadata records; the event history will have a gap",
 				"advice", "only `yakt events` is affected; report this line as a bug",
 				"err", p, "stack", string(debug.Stack()))
 		}
@@ -159,7 +159,7 @@ func (h *History) record(entries []entry) {
 		// Stored offsets can come again in a later epoch, as after a restore. Their old events never happened in this log.
 		next := entries[0].batch
 		if next.BaseOffset() < stored.to && next.LeaderEpoch() > stored.epoch {
-			h.config.Logger.Warn("the log has lost records; removing their events from `yakt events`", "offset", next.BaseOffset(),
+			h.config.Logger.Warn("the metadata log has lost records; removing their events from `yakt events`", "offset", next.BaseOffset(),
 				"advice", "this is expected after a restore from a backup; otherwise run `yakt status`")
 			h.store.change(func() { h.store.truncate(next.BaseOffset()) })
 		}

@@ -167,7 +167,7 @@ func (h *History) Close() {
 	select {
 	case <-done:
 	case <-time.After(closeTimeout):
-		h.config.Logger.Warn("the history is still being written; stopping without it",
+		h.config.Logger.Warn("stopping before the event history is fully written",
 			"advice", "only the newest events of `yakt events` are affected")
 	}
 }

@@ -52,7 +52,7 @@ func (s *store) load(discard bool) {
 func (s *store) loadFile(from int64, isNewest bool) {
 	seg, err := s.readSegment(from, isNewest)
 	if err != nil {
-		s.logger.Warn("cannot read a file of the history", "err", err,
+		s.logger.Warn("cannot read an event history file", "err", err,
 			"advice", "`yakt events` is missing the events of that file; check its permissions and disk")
 		return
 	}
@@ -80,7 +80,7 @@ func (s *store) readSegment(from int64, isNewest bool) (*segment, error) {
 
 	// The newest file was still open when the node stopped, so it is normal that it has no end.
 	if !isNewest || seg == nil {
-		s.logger.Warn("a file of the history is damaged; keeping its intact part", "file", s.path(from),
+		s.logger.Warn("an event history file is damaged; keeping its intact part", "file", s.path(from),
 			"advice", "`yakt events` may have a gap; the cluster's metadata is not affected")
 	}
 	return seg, nil

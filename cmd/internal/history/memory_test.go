@@ -34,7 +34,7 @@ func TestStreamsThatReadNothingTakeBoundedMemory(t *testing.T) {
 		n.create(numbered(fmt.Sprint("more-", round, "-"), 0, 5000)...)
 	}
 	n.create("last")
-	reader.want(t, "Topic last was created with 1 partition.")
+	reader.want(t, creationOf("last"))
 	each := (memory() - before) / streams
 	if t.Logf("%d KiB for each stream", each>>10); each > 256<<10 {
 		t.Error("that is too much")

@@ -187,6 +187,28 @@ func wantTexts(t *testing.T, got []events.Event, want ...string) {
 	}
 }
 
+// topicEvent has the fields that identify the creation or deletion of a topic.
+type topicEvent struct {
+	kind       events.Type
+	topic      string
+	partitions int
+}
+
+func creationOf(topic string) topicEvent { return topicEvent{events.TopicCreated, topic, 1} }
+
+func deletionOf(topic string) topicEvent { return topicEvent{events.TopicDeleted, topic, 1} }
+
+func (want topicEvent) matches(e events.Event) bool {
+	return want == topicEvent{e.Type, e.Topic, e.Count}
+}
+
+func wantTopicEvents(t *testing.T, got []events.Event, want ...topicEvent) {
+	t.Helper()
+	if !slices.EqualFunc(want, got, topicEvent.matches) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 // stream reads server-sent events.
 type stream struct {
 	lines  *bufio.Reader
@@ -247,11 +269,11 @@ func (s *stream) next() (e events.Event, err error) {
 	}
 }
 
-func (s *stream) want(t *testing.T, text string) events.Event {
+func (s *stream) want(t *testing.T, want topicEvent) events.Event {
 	t.Helper()
 	e, err := s.next()
-	if err != nil || e.Text != text || e.ID != s.lastID {
-		t.Fatalf("got %+v with id %s, %v; want %s", e, s.lastID, err, text)
+	if err != nil || !want.matches(e) || e.ID != s.lastID {
+		t.Fatalf("got %+v with id %s, %v; want %+v", e, s.lastID, err, want)
 	}
 	return e
 }

@@ -127,7 +127,7 @@ func TestAuthorOutlivesTheLogAndAllNodes(t *testing.T) {
 	q.agree()
 	for _, n := range q.nodes[3:] {
 		all := n.all(events.Query{Topic: "orders"})
-		wantTexts(t, all, "Topic orders was created with 1 partition.", "Topic orders was deleted with its 1 partition.")
+		wantTopicEvents(t, all, creationOf("orders"), deletionOf("orders"))
 		if e := all[1]; e.Principal != "User:alice" || e.ClientID != "cleanup" || e.Address != "192.0.2.7" {
 			t.Errorf("the deletion is %+v", e)
 		}
@@ -146,7 +146,7 @@ func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
 	q.leader().compact()
 	q.restart(away)
 	s := mustFollow(t, away.Addr(), "type=topic", "Last-Event-ID", before[len(before)-1].ID)
-	s.want(t, "Topic missed was created with 1 partition.")
+	s.want(t, creationOf("missed"))
 	q.agree()
 }
 
@@ -173,7 +173,7 @@ func TestConsumerResumesThroughFailovers(t *testing.T) {
 		defer s.cancel()
 		for ; got < until; got++ {
 			s.raw = strings.Builder{}
-			lastID = s.want(t, fmt.Sprintf("Topic t%d was created with 1 partition.", got)).ID
+			lastID = s.want(t, creationOf(fmt.Sprint("t", got))).ID
 		}
 	}
 	var stopped *running

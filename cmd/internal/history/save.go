@@ -24,10 +24,10 @@ func (s *store) save() {
 	err := s.write()
 	switch {
 	case err != nil && !s.failing:
-		s.logger.Warn("cannot write the history; keeping the newest events in memory", "err", err,
+		s.logger.Warn("cannot write the event history; keeping the newest events in memory", "err", err,
 			"advice", "`yakt events` may have a gap after a restart; check the data directory's disk and permissions")
 	case err == nil && s.failing:
-		s.logger.Info("the history is being written again")
+		s.logger.Info("event history writes have recovered")
 	}
 
 	s.failing = err != nil

@@ -248,7 +248,7 @@ func (s *store) repair(damaged *segment) {
 // keepIntact replaces a damaged segment with the intact beginning of its file. The rest becomes a gap.
 func (s *store) keepIntact(i int) {
 	damaged := s.segments[i]
-	s.logger.Warn("a file of the history is damaged or gone; keeping its intact part", "file", s.path(damaged.from),
+	s.logger.Warn("an event history file is damaged or missing; keeping its intact part", "file", s.path(damaged.from),
 		"advice", "`yakt events` may have a gap; the cluster's metadata is not affected")
 
 	var frames []frame

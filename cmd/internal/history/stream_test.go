@@ -52,14 +52,14 @@ func TestStreamContinuesAPageAndResumes(t *testing.T) {
 	n := single(t, "", 1)
 	n.create("a", "b")
 	page, _, _ := n.page("limit=1&type=topic")
-	wantTexts(t, page.Events, "Topic b was created with 1 partition.")
+	wantTopicEvents(t, page.Events, creationOf("b"))
 	n.create("c")
 	fromPage, fromNow := mustFollow(t, n.Addr(), "type=topic&after="+page.Next), mustFollow(t, n.Addr(), "type=topic")
 	n.delete(alice, "a")
-	c := fromPage.want(t, "Topic c was created with 1 partition.")
+	c := fromPage.want(t, creationOf("c"))
 	resumed := mustFollow(t, n.Addr(), "type=topic&after="+page.Next, "Last-Event-ID", c.ID)
 	for _, s := range []*stream{fromPage, fromNow, resumed} {
-		e := s.want(t, "Topic a was deleted with its 1 partition.")
+		e := s.want(t, deletionOf("a"))
 		hidden := func(r rune) bool { return r != '\n' && !unicode.IsGraphic(r) }
 		if e.ClientID != alice.ClientID || strings.ContainsFunc(s.raw.String(), hidden) {
 			t.Errorf("the stream has %q", s.raw.String())
@@ -137,8 +137,8 @@ func TestCallersSeeWhatTheirACLsAllow(t *testing.T) {
 	s := mustFollow(t, n.Addr(), "since=1h")
 	n.delete(alice, "hidden")
 	n.delete(alice, "mine")
-	for _, text := range []string{"created with 1 partition.", "deleted with its 1 partition."} {
-		if e := s.want(t, "Topic mine was "+text); e.Principal+e.ClientID+e.Address != "" || e.Values != nil {
+	for _, want := range []topicEvent{creationOf("mine"), deletionOf("mine")} {
+		if e := s.want(t, want); e.Principal+e.ClientID+e.Address != "" || e.Values != nil {
 			t.Errorf("a reader of the topic sees %+v", e)
 		}
 	}

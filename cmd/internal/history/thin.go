@@ -64,7 +64,7 @@ func (s *store) thinOldest() bool {
 
 	thinned := thinnedSegment(s.sum, covers, kept)
 	if err := s.overwrite(thinned); err != nil {
-		s.logger.Warn("cannot compact the history; deleting its oldest events instead", "err", err)
+		s.logger.Warn("cannot compact the event history; deleting its oldest events instead", "err", err)
 		return false
 	}
 

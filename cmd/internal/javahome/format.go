@@ -61,7 +61,7 @@ func (p process) format(options formatOptions, stdout io.Writer) error {
 	}
 	fmt.Fprintf(stdout, "Formatting metadata directory %s for YAKt with metadata.version %v.\n", dir, settings.MetadataVersion)
 	if options.releaseVersion == "" && p.findServerJar() == "" {
-		fmt.Fprintln(stdout, "The class path shows no release of Kafka. Check that the brokers support that version.")
+		fmt.Fprintln(stdout, "Cannot detect the Kafka release from the class path. Check that the brokers support this metadata.version.")
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (p process) firstStartOf(options formatOptions, s config.Settings) (first f
 			continue
 		}
 		if first.MetadataVersion != "" {
-			return first, errors.New("two options name the metadata.version; keep only --release-version")
+			return first, errors.New("metadata.version is given twice, in --feature or --release-version; keep only --release-version")
 		}
 		first.MetadataVersion = strings.TrimSpace(level)
 	}
@@ -147,7 +147,8 @@ func checkQuorumOptions(options formatOptions, hasStaticVoters bool) error {
 	case given == 0 && !hasStaticVoters:
 		return fmt.Errorf("%w; give one of %s", errNoVoters, choices)
 	case given == 1 && hasStaticVoters && !options.noInitialControllers:
-		return errors.New("--standalone and --initial-controllers do not go with " + votersKey + "; remove one of them")
+		return errors.New("--standalone and --initial-controllers cannot be combined with " + votersKey +
+			"; remove the flag or the property")
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (p process) writeImageConfigs() error {
 	// After any other end, server.properties may be an old one.
 	output, err := cmd.CombinedOutput()
 	if !bytes.Contains(output, []byte(clusterIDVariable+" environment variable is not set")) {
-		return errors.Join(fmt.Errorf("%s has not prepared the properties:\n%s", imageClass, bytes.TrimSpace(output)), err)
+		return errors.Join(fmt.Errorf("%s did not generate the properties file:\n%s", imageClass, bytes.TrimSpace(output)), err)
 	}
 	return nil
 }

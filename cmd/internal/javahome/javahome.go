@@ -137,7 +137,8 @@ func (p process) isDedicatedController(file string, overrides []string) (bool, e
 		return false, err
 	}
 	if !info.Mode().IsRegular() {
-		return false, fmt.Errorf("%s has to be read more than once; write the properties into a regular file", file)
+		return false, fmt.Errorf("%s is not a regular file, and YAKt must read it more than once; "+
+			"write the properties into a regular file", file)
 	}
 
 	text, err := source.ReadKey(source.Input{File: file, Environ: p.environ, Overrides: overrides}, "process.roles")

@@ -152,12 +152,12 @@ func TestRefusedFormatChangesNothing(t *testing.T) {
 		{alone, "", "--cluster-id is missing"},
 		{alone, "-t", "-t needs a value"},
 		{alone, "-t id --new-option", "does not support the option --new-option"},
-		{alone, "-t id -S SCRAM-SHA-512=[name=a,password=b hunter]", "belongs to no option"},
+		{alone, "-t id -S SCRAM-SHA-512=[name=a,password=b hunter]", "unexpected argument"},
 		{alone, "-t id -S SCRAM-SHA-512=[name=a,hunter]", "--add-scram"},
 		{alone, "-t id -r 9.9", `release version "9.9" is not supported`},
-		{alone, "-t id -r 4.1 -f metadata.version=27", "two options"},
-		{alone, "-t id -f kraft.version=0", "always has level 1"},
-		{alone, "-t id -s", "do not go with controller.quorum.voters"},
+		{alone, "-t id -r 4.1 -f metadata.version=27", "only --release-version"},
+		{alone, "-t id -f kraft.version=0", "kraft.version=1"},
+		{alone, "-t id -s", "combined with controller.quorum.voters"},
 		{withOthers, "-t id", "give one of"},
 		{withOthers, "-t id -s -N", "only one of"},
 		{withOthers, "-t id -I 1@127.0.0.1:1", "directory id"},
@@ -215,7 +215,7 @@ func TestOnlyTheOwnFormatLetsANodeBeginACluster(t *testing.T) {
 	write(t, filepath.Join(byApache.dir, "meta.properties"), identity)
 	byApache.mustFormat(t, "-t", "id", "-g")
 	_, err = byApache.load(t)
-	cmdtest.CheckRefused(t, err, "Apache Kafka has formatted")
+	cmdtest.CheckRefused(t, err, byApache.dir, "Apache Kafka", "kafka-storage.sh format")
 
 	// The note of an interrupted format does not count once Apache has a log there, whatever the operator's flags say.
 	byApache.environ = []string{"YAKT_OPTS=--take-over=false -d elsewhere --http=read"}
@@ -228,7 +228,7 @@ func TestOnlyTheOwnFormatLetsANodeBeginACluster(t *testing.T) {
 	ofServer := newController(t, alone)
 	write(t, filepath.Join(ofServer.dir, "raft", "LOCK"), "")
 	_, err = ofServer.load(t)
-	cmdtest.CheckRefused(t, err, "data directory of `yakt server`")
+	cmdtest.CheckRefused(t, err, ofServer.dir, "`yakt server`")
 
 	ofAnotherNode := newController(t, withOthers)
 	ofAnotherNode.mustFormat(t, "-t", "id", "-s")
@@ -299,7 +299,7 @@ func TestAllElseIsForTheRealJava(t *testing.T) {
 		{},
 	} {
 		_, err := Run(args, nil, io.Discard, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "has no real Java") {
+		if err == nil || !strings.Contains(err.Error(), realHomeVariable) {
 			t.Errorf("%q: got %v, want a search for Java", args, err)
 		}
 	}

@@ -88,7 +88,7 @@ func (o *formatOptions) parseNext(args []string) (rest []string, err error) {
 	rest = args[1:]
 	if !strings.HasPrefix(args[0], "-") {
 		// The argument may be a part of a password, so the error does not repeat it.
-		return rest, errors.New("format: an argument belongs to no option; remove it, or quote a value that has spaces")
+		return rest, errors.New("format: unexpected argument without an option; remove it, or quote a value that has spaces")
 	}
 
 	name, value, hasValue := splitOption(args[0])

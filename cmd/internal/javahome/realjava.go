@@ -29,7 +29,8 @@ func runRealJava(args, environ []string, stderr io.Writer) error {
 	java, err := findRealJava(environ)
 	asksForVersion := len(args) == 1 && (args[0] == "-version" || args[0] == "--version")
 	if err != nil && asksForVersion {
-		fmt.Fprintf(stderr, "%s\nIt runs Kafka's dedicated controllers, and has found no Java for other programs.\n",
+		fmt.Fprintf(stderr, "%s\nThis java is YAKt, which only runs Kafka's dedicated controllers. "+
+			"It has found no real Java for other programs.\n",
 			version.Current())
 		return nil
 	}
@@ -72,7 +73,7 @@ func findRealJava(environ []string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("this java is YAKt, which only formats and runs dedicated controllers, and %s has no real "+
-		"Java for this command; set %s to the home of one", where, realHomeVariable)
+		"Java for this command; set %s to a Java installation", where, realHomeVariable)
 }
 
 // isThisProgram reports whether a path leads to the file of the running program.

@@ -82,7 +82,7 @@ func (s *Server) Load(ctx context.Context) (config.Settings, error) {
 
 	warnings := droppedOptionWarnings(source.JavaOptions(s.process.environWithOptions()))
 	if err := completeMarker(s.dir); err != nil {
-		warnings = append(warnings, "scripts find no cluster id in meta.properties: "+err.Error())
+		warnings = append(warnings, "cannot add the cluster id to meta.properties, so scripts that read it there may fail: "+err.Error())
 	}
 	settings.Values.Warnings = append(settings.Values.Warnings, warnings...)
 
@@ -104,8 +104,8 @@ func checkDirectory(dir string) error {
 
 	// Such a directory has a valid identity and no seal, so Apache's controller would start on it.
 	if migrate.BelongsToYakt(dir) {
-		return fmt.Errorf("%s is a data directory of `yakt server`, which nothing protects from Apache's controller; "+
-			"start it with `yakt server`, or convert it for Kafka's scripts, as after `yakt restore`: move its files elsewhere, "+
+		return fmt.Errorf("%s was written by `yakt server` or `yakt restore`, and Kafka's scripts could start Apache's controller on it "+
+			"by mistake; start it with `yakt server`. To use Kafka's scripts instead, move its files elsewhere, "+
 			"run `kafka-storage.sh format` with this JAVA_HOME and the same cluster id, and move the files into a new folder %s",
 			dir, filepath.Join(dir, migrate.InnerFolder))
 	}
@@ -194,8 +194,8 @@ func isOnlyFormattedByApache(dir string) bool {
 
 // refuseOrWarnOfApacheFormat tells the operator why a node on such a directory begins no cluster.
 func (s *Server) refuseOrWarnOfApacheFormat(settings *config.Settings) error {
-	text := fmt.Sprintf("Apache Kafka has formatted %s, which has no log, so this node can only join other controllers; "+
-		"to begin a new cluster, move its files elsewhere and run `kafka-storage.sh format` with this JAVA_HOME", s.dir)
+	text := fmt.Sprintf("%s was formatted by Apache Kafka, not YAKt, and has no log, so this node can only join other controllers; "+
+		"to start a new cluster, move the directory's files elsewhere and run `kafka-storage.sh format` with this JAVA_HOME", s.dir)
 	if len(settings.ControllerAddrs()) == 0 {
 		return errors.New(text)
 	}
@@ -239,7 +239,7 @@ func (s *Server) EndFirstStart(ctx context.Context, current func() *image.Image,
 		}
 	}
 	if err := removeFirstStart(s.dir); err != nil {
-		logger.Warn("cannot remove the options of the format", "err", err,
+		logger.Warn("cannot delete the file with the options of kafka-storage.sh format", "err", err,
 			"advice", "delete that file; with it, this node could start a second cluster if it loses its log")
 	}
 }

@@ -66,7 +66,8 @@ func (p process) addController(stdout, stderr io.Writer) (isOurs bool, err error
 	case !isController || !dir.IsNested():
 		return false, nil
 	case dir.Kind == datadir.New:
-		return true, fmt.Errorf("the controller of %s has no directory id yet; start it, and repeat this command", dir.Dir)
+		return true, fmt.Errorf("the controller in %s has never started, so it has no directory id yet; start it, "+
+			"and repeat this command", dir.Dir)
 	case dir.Problem != nil:
 		return true, dir.Problem
 	}

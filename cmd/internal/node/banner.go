@@ -200,7 +200,7 @@ func (b banner) writeAddresses(w *lineWriter) {
 	}
 	if settings.HTTP != config.HTTPOff {
 		scheme := "http"
-		if settings.Uses("SSL") {
+		if config.UsesTLS(settings.Protocol) {
 			scheme = "https"
 		}
 		w.line("  web page    %s://%s/", scheme, settings.Advertise)
@@ -214,7 +214,7 @@ func (b banner) writeAddresses(w *lineWriter) {
 	w.line("  data        %s (%s)", settings.DataDir, dirState)
 	w.line("  cluster id  %s", b.clusterID)
 	if b.hasDummies {
-		w.line("  brokers     dummies of --dummy-brokers, which store no messages")
+		w.line("  brokers     simulated (--dummy-brokers); they store no messages")
 	}
 }
 
@@ -351,8 +351,7 @@ func (b banner) brokerSecurityProperties() []string {
 				`required username="USER" password="PASSWORD";`)
 	}
 
-	usesTLS := strings.HasSuffix(protocol, "SSL")
-	if usesTLS {
+	if config.UsesTLS(protocol) {
 		properties = append(properties, "ssl.truststore.type=PEM", "ssl.truststore.location=CA.pem")
 	}
 	return properties

@@ -76,7 +76,7 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 	err := migrate.ReadNote(file, &cfg.Waiting)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err,
-			"advice", "such a broker may go undetected; if one was reported before this start, follow "+
+			"advice", "such a broker may go undetected; if `yakt status` listed one before this start, follow "+
 				"\"A broker's metadata log is ahead\" in docs/recovery.md")
 	}
 

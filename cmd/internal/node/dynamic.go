@@ -59,7 +59,8 @@ func (n *Node) followConfigs(ctx context.Context) {
 			ignoredKeys := slices.Sorted(maps.Keys(current.Ignored))
 			n.logger.Warn("dynamic configs have no effect on this controller",
 				"configs", strings.Join(ignoredKeys, ","),
-				"advice", "it uses its properties file; move the configs there, and delete the dynamic ones unless brokers need them")
+				"advice", "this controller reads them only from its properties file; move the configs there, "+
+					"and delete the dynamic ones unless brokers need them")
 		}
 		previous = current
 	}
@@ -120,7 +121,7 @@ func addOverrides(ctx context.Context, perIP map[string]int, overrides string, l
 
 		addrs, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 		if err != nil {
-			logger.Warn("a host of "+overridesKey+" has no address", "host", host, "err", err,
+			logger.Warn("cannot resolve a host name in "+overridesKey, "host", host, "err", err,
 				"advice", "its connection limit does not apply; correct the name, or use an IP address")
 		}
 		for _, addr := range addrs {

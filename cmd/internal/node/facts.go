@@ -131,7 +131,7 @@ func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
 	leader, _ := n.controller.Leader()
 	if n.awaitsAdmission(leader, standing) && facts.SetAside == "" {
 		listedIn, _ := n.settings.ControllerListOrigin()
-		facts.Unadmitted = fmt.Sprintf("it runs at %s, and takes the other controllers from %s",
+		facts.Unadmitted = fmt.Sprintf("it runs at %s, and reads its list of controllers from %s",
 			n.settings.Advertise, listedIn)
 	}
 	facts.Strangers = n.describeRefusedPeers(standing)

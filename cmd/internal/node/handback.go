@@ -83,7 +83,7 @@ func ReportHandBack(ctx context.Context, settings config.Settings, options Optio
 		return err
 	}
 
-	n.logger.Warn("Apache's controller has started on its directory; this node no longer opens any port",
+	n.logger.Warn("Apache's controller has started after the rollback; this node no longer opens any port",
 		"dir", note.ApacheDir, "advice", "stop and disable this node")
 	<-ctx.Done()
 	return nil

@@ -24,6 +24,6 @@ func (n *Node) rememberAddress(ctx context.Context) {
 	}
 
 	if err := n.settings.RememberAddress(); err != nil {
-		n.logger.Warn("cannot store the advertised address; the next start derives it again", "err", err)
+		n.logger.Warn("cannot store the advertised address; the next start derives it from the settings again", "err", err)
 	}
 }

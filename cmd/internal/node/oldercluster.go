@@ -61,7 +61,8 @@ func (n *Node) olderClusterCallback() func(witness string) {
 
 // stopForOlderCluster writes the note, and makes Wait return with the explanation.
 func (n *Node) stopForOlderCluster(witness string) {
-	n.logger.Error("a node of an older cluster is connecting to this address; stopping", "node", witness,
+	n.logger.Error("this node started a new cluster, but a node of an existing cluster expects its controller here; "+
+		"stopping", "node", witness,
 		"advice", "this node may have started on an empty directory by mistake; its exit message lists the remedies")
 
 	dir := n.settings.DataDir

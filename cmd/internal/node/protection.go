@@ -62,7 +62,7 @@ func (n *Node) missingProtection(expected datadir.Protection) []string {
 // allowed that.
 func (n *Node) checkProtection() error {
 	if n.settings.AllowLessSecurity {
-		n.logger.Warn(config.LessSecurityFlag+" is set; the node would start without security if --config were missing",
+		n.logger.Warn(config.LessSecurityFlag+" is set, so this node does not refuse a start with weaker security settings",
 			"advice", "remove the flag after this start")
 		return nil
 	}
@@ -82,12 +82,12 @@ func (n *Node) checkProtection() error {
 		return nil
 	}
 
-	remedy := "correct the file of --config"
+	remedy := "correct the --config file"
 	if !n.hasProperties() {
 		remedy = "add --config with the controller's properties file"
 	}
 	return fmt.Errorf("the cluster in %s was secured with %s, which this start would turn off; %s. "+
-		"To turn that off on purpose, start once with %s",
+		"If that is intended, start once with %s",
 		n.settings.DataDir, strings.Join(missing, " and "), remedy, config.LessSecurityFlag)
 }
 
@@ -163,5 +163,5 @@ func (n *Node) logUnenforcedACLs(ctx context.Context) {
 		}
 	}
 	n.logger.Warn("the cluster has ACLs, but this node has no authorizer and allows every request",
-		"advice", "start it with --config and authorizer.class.name, unless the ACLs are for the brokers alone")
+		"advice", "start it with --config and authorizer.class.name, unless only the brokers should enforce the ACLs")
 }

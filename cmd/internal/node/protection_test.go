@@ -47,7 +47,7 @@ func TestStartWithLessSecurityIsRefused(t *testing.T) {
 		{file: secure + cmdtest.WithAuthorizer},
 		{file: "", refusal: []string{"TLS and authentication and an authorizer", "add --config",
 			config.LessSecurityFlag}},
-		{file: "num.partitions=2", refusal: []string{"TLS and authentication and an authorizer", "correct the file"}},
+		{file: "num.partitions=2", refusal: []string{"TLS and authentication and an authorizer", "--config file"}},
 		{file: secure, refusal: []string{"with an authorizer,"}},
 		{file: secure + cmdtest.WithAuthorizer + "ssl.client.auth=none", refusal: []string{"with authentication,"}},
 		{file: secure + cmdtest.WithAuthorizer + config.PlaintextKey + "=true"}, // the documented way back
@@ -94,7 +94,7 @@ func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 	}
 	cmdtest.CheckRefused(t, startOnce(t, used, ""), "with TLS,", "add --config")
 	cmdtest.CheckRefused(t, startOnce(t, restore.DataDir, ""), "with TLS,", "add --config")
-	cmdtest.CheckRefused(t, startOnce(t, restore.DataDir, "num.partitions=2"), "with TLS,", "correct the file")
+	cmdtest.CheckRefused(t, startOnce(t, restore.DataDir, "num.partitions=2"), "with TLS,", "--config file")
 	// The used directory may have been on its way back to plain text.
 	if err := errors.Join(startOnce(t, used, "num.partitions=2"), startOnce(t, restore.DataDir, secure)); err != nil {
 		t.Error(err)

@@ -48,7 +48,8 @@ func (n *Node) checkOwnState() error {
 	stuck := n.whyStuck()
 	switch {
 	case n.log.LostFile() != "":
-		return errors.New("this node has lost a file, and takes no part in its quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
+		return errors.New("this node has lost a file from its data directory, " +
+			"and takes no part in its quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
 			"before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
 	case stuck != "":
 		return errors.New("this node is stuck: " + stuck)
@@ -110,7 +111,7 @@ func (n *Node) whyStuck() string {
 		return fmt.Sprintf("a disk write has been blocked for %v", blocked.Round(time.Second))
 	}
 	if n.controller.Stuck() {
-		return "its changes have not been committed for several seconds"
+		return "its metadata writes have not been committed for several seconds"
 	}
 	return ""
 }

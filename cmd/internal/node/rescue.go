@@ -12,7 +12,7 @@ import (
 // ownMetadata returns the newest metadata that this node has, unless a leader can deliver a confirmed copy.
 func (n *Node) ownMetadata() (rescue.Metadata, error) {
 	if _, hasLog := n.currentPhase().(serving); !hasLog {
-		return rescue.Metadata{}, errors.New("it has not opened a log; its /readyz says why")
+		return rescue.Metadata{}, errors.New("the controller has not opened its metadata log; its /readyz says why")
 	}
 
 	// If only the caller cannot reach the leader, its backups must fail, so that somebody repairs that.
@@ -27,7 +27,8 @@ func (n *Node) ownMetadata() (rescue.Metadata, error) {
 		self = fmt.Sprintf("controller %d, which has lost a file: %s", n.controller.NodeID(), n.log.LostFile())
 	case n.log.Verdict() != "":
 		// Its log may not be the cluster's, and never changes again.
-		return rescue.Metadata{}, errors.New("it is quarantined; to back up its log anyway, use --dir on its machine")
+		return rescue.Metadata{}, errors.New("the controller is quarantined (excluded from the quorum); to back up its log anyway, " +
+			"use --dir on its machine")
 	}
 	inMemory := rescue.Metadata{Cluster: n.log.ClusterID(), Image: n.controller.Image(), Source: "the memory of " + self}
 

@@ -89,7 +89,7 @@ func (s serving) whyNoLog() error {
 	if n.log.TakenForCopy() {
 		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
 		command := query.Command("quorum readmit", []string{member})
-		text += ". If this is the member's original directory and not a clone, run `" + command + "`"
+		text += ". If this is the controller's original data directory and not a clone, run `" + command + "`"
 	}
 	return setAsideError(text)
 }

@@ -158,11 +158,11 @@ func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string 
 		return fmt.Sprintf("CLUSTER_AUTHORIZATION_FAILED: %.200s may not send %s; allow it ClusterAction on the cluster, "+
 			"or add it to super.users.", from.Principal, key.api.Name())
 	case code == kerr.PrincipalDeserializationFailure.Code:
-		return "PRINCIPAL_DESERIALIZATION_FAILURE: The requests that it forwards for clients have a principal in an " +
-			"unknown format; let its principal.builder.class serialize as Kafka's default one does."
+		return "PRINCIPAL_DESERIALIZATION_FAILURE: The broker forwards client requests with a principal in an unknown format; " +
+			"its principal.builder.class must serialize principals as DefaultKafkaPrincipalBuilder does."
 	case staleHeartbeat && registered && key.epoch < b.Epoch:
 		return fmt.Sprintf("STALE_BROKER_EPOCH: Its heartbeats have epoch %d, but another process has registered this id "+
-			"with epoch %d; stop the one that is not to have the id, and restart the other if it is fenced.",
+			"with epoch %d; stop the duplicate process, and restart the real broker if it is fenced.",
 			key.epoch, b.Epoch)
 	case staleHeartbeat:
 		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone. If you have unregistered it, a restart registers " +

@@ -57,7 +57,7 @@ func FromDirectory(dir string) (Metadata, error) {
 	source := "the files in " + dir
 	for _, known := range []records.SnapshotID{remains.Furthest(), newestSnapshot} {
 		if isNewer(known, endOf(img)) {
-			source += fmt.Sprintf(", whose later records up to offset %d are incomplete and left out", known.EndOffset)
+			source += fmt.Sprintf(", without their later records up to offset %d, which are incomplete", known.EndOffset)
 			break
 		}
 	}

@@ -83,7 +83,8 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 }
 
 // ErrHasLeader is the refusal of a node in a working quorum. The copy of any other node is then out of date.
-var ErrHasLeader = errors.New("its quorum has a leader; make sure that the command can reach that controller")
+var ErrHasLeader = errors.New("the quorum has an active controller, so the backup must come from there; " +
+	"make sure that this command can reach it")
 
 // ErrNoAnswer means that no node has begun a response. They may be down, Apache's, or of an older release.
 var ErrNoAnswer = errors.New("no controller has answered")
@@ -126,7 +127,8 @@ func FromNodes(
 		return Metadata{}, nil, ErrNoAnswer
 	}
 	if best.Cluster == "" {
-		return Metadata{}, nil, errors.Join(errors.New("no controller has sent its local metadata either"), errors.Join(skipped...))
+		return Metadata{}, nil, errors.Join(errors.New("no controller has sent its local copy of the metadata "+
+			"either"), errors.Join(skipped...))
 	}
 	return best, skipped, nil
 }

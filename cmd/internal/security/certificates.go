@@ -4,9 +4,11 @@ package security
 // reloads a store whose file has changed, and does so in each handshake and each call of Expiry.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"yakt/cmd/internal/peers"
@@ -35,6 +37,20 @@ func (n *Node) CheckCertificates() error {
 		}
 	}
 	return nil
+}
+
+// WrongHosts describes each listener whose certificate is not valid for its advertised host. That is no error, because
+// clients may skip the verification of host names.
+func (n *Node) WrongHosts() []string {
+	var findings []string
+	for _, l := range n.All() {
+		host, _, err := net.SplitHostPort(cmp.Or(l.Advertise, l.Addr))
+		if err == nil && l.TLS != nil && !l.TLS.IsValidFor(host) {
+			findings = append(findings, fmt.Sprintf("the certificate of the listener %s is not valid for its advertised host %s, "+
+				"so brokers and controllers that verify host names will reject it; check ssl.keystore.location", l.ListenerName, host))
+		}
+	}
+	return findings
 }
 
 // WatchCertificates reloads changed stores, and logs once when a certificate has expired. It runs until ctx ends, or

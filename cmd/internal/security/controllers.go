@@ -33,8 +33,8 @@ import (
 )
 
 // errUnrecognizable is the error for a listener that demands authentication, but offers controllers no way to pass it.
-var errUnrecognizable = errors.New("the controllers cannot recognize each other; add " +
-	"ssl.truststore.location, or let them authenticate with sasl.mechanism.controller.protocol=PLAIN")
+var errUnrecognizable = errors.New("the controllers cannot authenticate each other; add ssl.truststore.location, " +
+	"or set sasl.mechanism.controller.protocol=PLAIN")
 
 // IsController reports whether the other end of a connection has proved to be a controller. Without authentication,
 // nobody has. It may dial other controllers to find out, and then blocks for up to about probeTimeout.
@@ -95,8 +95,7 @@ func (l *Listener) checkController(p wire.Peer) error {
 // principal is empty if the peer has none.
 func (l *Listener) notControllerError(principal string) error {
 	if principal == "" {
-		return errors.New("the other end has not proved to be a controller; " +
-			"give it a certificate or a PLAIN user")
+		return errors.New("the peer has not authenticated as a controller; configure a client certificate or a SASL PLAIN user on it")
 	}
 
 	key := config.ControllersKey
@@ -155,7 +154,7 @@ func (l *Listener) User() string {
 // CheckOwnCredential returns an error if a controller with this node's settings would refuse this node's calls.
 func (l *Listener) CheckOwnCredential() error {
 	if l.login != nil && !l.acceptsOwnLogin {
-		return fmt.Errorf("the password that it sends is not the one of user_%s in its sasl.jaas.config; make the two equal", l.User())
+		return fmt.Errorf("in its sasl.jaas.config, password differs from user_%s; set both to the same value", l.User())
 	}
 	if l.TLS == nil {
 		return nil

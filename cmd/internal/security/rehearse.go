@@ -63,7 +63,8 @@ func (l *Listener) rehearseCertificate(conn *ssl.Conn) error {
 	// address, so this node would not recognize it by the address.
 	leaf := conn.ConnectionState().PeerCertificates[0]
 	if isServerOnly(leaf) && l.SASL == nil && !l.isControllerCertificate(leaf, principal) {
-		return fmt.Errorf("the certificate of %s is only for servers, so it calls with another one; "+
+		return fmt.Errorf("the certificate of %s is only for servers (no clientAuth usage), "+
+			"so that controller connects with another certificate; "+
 			"list the principals of both in %s=%[1]s;…", principal, config.ControllersKey)
 	}
 	return nil
@@ -107,13 +108,13 @@ func (l *Listener) remedyFor(err error) string {
 	// The voter has refused the handshake. That is how crypto/tls names an alert from the other end.
 	operation := failedOperation(err)
 	if operation == "remote error" {
-		return "it refuses this node; compare ssl.keystore.location, ssl.enabled.protocols and " +
-			"ssl.cipher.suites with its trust store and its settings"
+		return "that controller rejects the TLS handshake; check that it trusts this node's certificate (ssl.keystore.location), " +
+			"and that ssl.enabled.protocols and ssl.cipher.suites match"
 	}
 
 	unreachable := operation == "dial" && !wire.HungUp(err)
 	if unreachable || errors.Is(err, context.DeadlineExceeded) {
-		return "start it, or run the check on the machine of a controller"
+		return "start that controller, or run the check on a controller's machine"
 	}
 
 	// The voter runs, but does not understand this node, as when only one of the two uses TLS.

@@ -52,7 +52,7 @@ func TestRehearsalNamesTheLineThatMendsAConnection(t *testing.T) {
 		"replace the certificate in its ssl.keystore.location":     startVoter(t, ca.Expired(t, "c2")),
 		"correct CONTROLLER:SSL in listener.security.protocol.map": startVoter(t, nil),
 		"ssl.enabled.protocols":                                    startVoter(t, outdated),
-		"start it":                                                 harness.FreeAddr(t),
+		"start that controller":                                    harness.FreeAddr(t),
 	} {
 		if err := node.Rehearse(t.Context(), addr); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

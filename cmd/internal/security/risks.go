@@ -106,14 +106,14 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 	skipsHostCheck := n.TLS.AcceptsAnyHost()
 
 	if n.login != nil && skipsHostCheck {
-		risks.add("host names are not checked; any certificate of the CA is enough to obtain the controllers' password",
-			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates")
+		risks.add("host names are not checked; any host with a certificate signed by the CA can obtain the controllers' password",
+			"remove the empty ssl.endpoint.identification.algorithm, and add the controllers' host names to their certificates")
 	}
 
 	// The empty principal is no super user. If even that is eligible, each certificate is.
 	if n.Authenticates() && skipsHostCheck && n.certificateIsEligible("") {
-		risks.add("any certificate of the CA that answers at a voter's address can vote",
-			"remove ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
+		risks.add("any host at a voter's address can vote if it has a certificate signed by the CA",
+			"remove the empty ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
 	}
 }
 
@@ -122,7 +122,7 @@ func (n *Node) addAuthorizationRisks(risks *riskList) {
 	hasAuthorizer := n.settings.Authorizer != nil
 
 	if hasAuthorizer && !n.Authenticates() {
-		risks.add("authorization without authentication; every direct caller is User:ANONYMOUS",
+		risks.add("authorization without authentication; every client that connects directly is User:ANONYMOUS",
 			"limit ACLs for User:ANONYMOUS to the hosts of brokers and controllers")
 	}
 	if !hasAuthorizer && len(n.settings.TokenKey) > 0 {

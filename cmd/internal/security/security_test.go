@@ -158,7 +158,7 @@ func TestControllersMustRecognizeEachOther(t *testing.T) {
 	cmdtest.Settings(t, file)
 	voters := "\ncontroller.quorum.voters=1@127.0.0.1:5010,2@127.0.0.1:5020,3@127.0.0.1:5030"
 	_, err := cmdtest.ParseSettings(t, file+voters)
-	cmdtest.CheckRefused(t, err, "cannot recognize each other")
+	cmdtest.CheckRefused(t, err, "ssl.truststore.location", "sasl.mechanism.controller.protocol=PLAIN")
 	cmdtest.Settings(t, strings.Replace(file, "SCRAM-SHA-512", "SCRAM-SHA-512,PLAIN", 1)+
 		"sasl.mechanism.controller.protocol=PLAIN\nlistener.name.controller.plain.sasl.jaas.config="+
 		"org.apache.kafka.common.security.plain.PlainLoginModule required "+

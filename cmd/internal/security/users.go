@@ -51,7 +51,7 @@ type Users struct {
 
 // errUsersUnknown marks an answer as provisional. After a failed login, the client then gets no refusal, and can try
 // again, for example at another controller.
-var errUsersUnknown = errors.New("this node may be missing the newest users; /readyz has the reason")
+var errUsersUnknown = errors.New("this node's metadata may be stale, and missing new SCRAM users; /readyz has the reason")
 
 // SetController names the controller whose image has the users. Call it before a port is served.
 func (u *Users) SetController(c Controller) { u.controller = c }

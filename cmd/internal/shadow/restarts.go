@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/survey"
@@ -156,7 +157,7 @@ func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 	sent := time.Now()
 	for _, endpoint := range client.OwnListeners(s.Image(), b) {
 		tls := s.Cluster.TLS
-		if !client.UsesTLS(endpoint) {
+		if !config.UsesTLS(client.ProtocolOf(endpoint)) {
 			tls = nil
 		} else if tls == nil {
 			continue

@@ -171,8 +171,8 @@ func (c *cluster) backupFile() string { return filepath.Join(c.operatorDir, "met
 // saveBackup fails unless a leader has confirmed the backup, because only that promises all acknowledged changes.
 func (c *cluster) saveBackup() error {
 	flags := c.connectionFlags(c.addressList(c.controllers))
-	out, err := c.yakt(append([]string{"backup", c.backupFile()}, flags...)...)
-	if err == nil && strings.Contains(string(out), "No leader has confirmed") {
+	out, err := c.yakt(append([]string{"backup", c.backupFile(), "--json"}, flags...)...)
+	if err == nil && strings.Contains(string(out), `"unconfirmed":`) {
 		err = fmt.Errorf("it is unconfirmed: %s", oneLine(string(out)))
 	}
 	if err != nil {

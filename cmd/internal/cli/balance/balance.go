@@ -97,10 +97,10 @@ func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error
 type Options struct {
 	client.Flags
 	cli.Format
-	Yes  bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
-	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
-	Undo bool   `help:"Remove the goal, and cancel its running moves. Finished moves are not reverted."`
-	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions (- is standard output), and change nothing."`
+	Yes  bool   `help:"Store the goal, which starts the work. Otherwise only show a preview."`
+	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C cancels nothing."`
+	Undo bool   `help:"Remove the goal, and cancel its running moves. Finished moves stay."`
+	Plan string `placeholder:"FILE" help:"Only write the plan as JSON for kafka-reassign-partitions (- is standard output)."`
 	Limits
 
 	// partial is the flag --partial, which only a drain has.
@@ -110,18 +110,18 @@ type Options struct {
 // Limits apply to all goals together, and end once the last one is reached.
 type Limits struct {
 	Rate         Rate   `placeholder:"100MiB" help:"Replication throttle per receiving broker, in bytes/s (default: 50MiB)."`
-	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"Highest disk usage that a move may cause (default: at most 80)."`
+	DiskLimit    *int32 `type:"percent" placeholder:"PERCENT" help:"Highest disk usage that a move may cause (default: at most 80%)."`
 	AcceptStalls bool   `help:"Also move partitions that will reject acks=all writes during the move."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Options) Help() string {
-	return "The preview covers this goal and all stored goals. A stored goal survives controller failovers and restarts; `yakt goals` " +
-		"shows its progress. " + waitHelp
+	return "A goal is a request that the controller stores and carries out by reassignments, even across failovers. " +
+		"The preview includes the earlier goals, which `yakt goals` shows. " + waitHelp
 }
 
 // waitHelp is a part of the help of each command that has --wait.
-const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, can never be reached, or stay blocked for --timeout."
+const waitHelp = "The exit code of --wait is 1 if the goals are paused, removed, impossible, or blocked for --timeout."
 
 // request returns a request that sets the limits.
 func (l Limits) request() httpapi.GoalsRequest {
@@ -244,9 +244,9 @@ func (f planFile) Text(w io.Writer) {
 type Goals struct {
 	client.Flags
 	cli.Format
-	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
+	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C cancels nothing."`
 	Pause  bool `xor:"wait,pause" help:"Stop starting new moves, including those of policies. Running moves finish."`
-	Resume bool `xor:"pause" help:"Continue after --pause, a restore, a recovery or a migration."`
+	Resume bool `xor:"pause" help:"Resume the moves that --pause, a restore, a recovery or a migration paused."`
 	Limits
 }
 
@@ -286,9 +286,9 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // describePause says what --pause has achieved.
 func describePause(p *progress) string {
 	if len(p.Goals) == 0 && !p.PoliciesPaused {
-		return "There is nothing to pause: no goal is set, and no policy moves replicas. A goal that you add later starts at once."
+		return "There is nothing to pause: no goal is set, and no policy moves replicas. A later drain or rebalance will start immediately."
 	}
-	return "No new move starts, not even for a policy, until you run `yakt goals --resume`."
+	return "No new reassignment starts, not even an automatic one, until you run `yakt goals --resume`."
 }
 
 // changesGoals reports whether the command has a limit, --pause or --resume.

@@ -230,7 +230,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	}
 
 	c.start(&Replicas{c.options(func(o *Options) { o.Plan = file }), "orders", 2}).
-		ends(true, "Nothing has to move", "has no partition")
+		ends(true, "Nothing has to move", file+" is empty")
 	c.drain(func(o *Options) { o.Plan, o.Yes = file, true }, 103).ends(false, "cannot be combined with --yes")
 	c.drain(func(o *Options) { o.Plan = filepath.Join(file, "below") }, 103).ends(false, "--plan: ")
 	c.drain(func(o *Options) { o.Wait = true }, 103).ends(false, "--wait needs --yes")
@@ -285,7 +285,7 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 	waiting := c.start(&Replicas{c.options(yesWait), "orders", 3}).shows("moving")
 	c.serves("/v1/events", "The balancer began to move")
 	c.start(&Replicas{c.options(undo), "orders", 3}).ends(true, "is undone")
-	waiting.ends(false, "gone but not reached")
+	waiting.ends(false, "--undo", "yakt events --type goal")
 	c.serves("/v1/events", "was cancelled")
 
 	c.start(&Replicas{c.options(yesWait), "orders", 3}).endsByCopying("All goals are reached")

@@ -30,7 +30,7 @@ type Policy struct {
 	Set    SetPolicies  `cmd:"" help:"Set policies, or turn them off."`
 	Try    TryPolicies  `cmd:"" help:"Dry run: show what the policies would do now, or if a broker died."`
 	Exempt ExemptTopics `cmd:"" help:"Exempt topics from automatic moves."`
-	Hold   HoldPolicies `cmd:"" help:"Open a maintenance window, during which no automatic move starts."`
+	Hold   HoldPolicies `cmd:"" help:"Suspend automatic reassignments for a maintenance window."`
 }
 
 // PolicyFlags are the flags of each command for policies.
@@ -89,7 +89,7 @@ func parseValues(args []string) (map[string]json.RawMessage, error) {
 type ExemptTopics struct {
 	PolicyFlags
 	Topics []string `arg:"" name:"TOPIC" help:"Topic names. The wildcards * and ? are allowed."`
-	Undo   bool     `help:"Remove the exemption for exactly these names and patterns."`
+	Undo   bool     `help:"Remove these exemptions, written as they were added."`
 }
 
 // Run implements cli.Command.
@@ -119,7 +119,7 @@ func (c *HoldPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 type Protect struct {
 	PolicyFlags
 	Topics []string `arg:"" name:"TOPIC" help:"Topic names. The wildcards * and ? are allowed."`
-	Undo   bool     `help:"Remove the protection for exactly these names and patterns."`
+	Undo   bool     `help:"Remove these protections, written as they were added."`
 }
 
 // Run implements cli.Command.

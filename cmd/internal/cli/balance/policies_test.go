@@ -24,8 +24,8 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&SetPolicies{flags, []string{"min.replication.factor=4,move.rate=off"}}).ends(true, "until 4 brokers")
 	c.start(&Goals{Flags: c.flags, Limits: Limits{Rate: 1 << 20}}).ends(false, "yakt policy set move.rate=1MiB")
 	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true)
-	c.start(&ShowPolicies{flags}).ends(true, "1h30m", "85% (default)", "50MiB (default)", "until you run `yakt goals --resume`")
-	c.start(&Goals{Flags: c.flags}).ends(true, "There are no goals.", "until you run `yakt goals --resume`")
+	c.start(&ShowPolicies{flags}).ends(true, "1h30m", "85% (default)", "50MiB (default)", "`yakt goals --resume`")
+	c.start(&Goals{Flags: c.flags}).ends(true, "There are no goals.", "`yakt goals --resume`")
 	c.start(&Goals{Flags: c.flags, Resume: true}).ends(true)
 	c.history("policy",
 		"A policy changed: repair.after = 1h30m.", "A policy changed: relieve.above = 85%.", "A policy changed: move.rate = 1500MB.",
@@ -35,7 +35,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&ExemptTopics{flags, []string{"odrers", "orders"}, true}).ends(true, "automatic moves: ord*\n", "was not in the list")
 	c.start(&TryPolicies{PolicyFlags: flags}).ends(true, "would move nothing", "Nothing has changed.")
 	c.start(&TryPolicies{PolicyFlags: flags, Dead: []int32{999}}).ends(false, "999 is not registered")
-	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"relieve.above=200%"}}).ends(false, "is not a valid value")
+	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"relieve.above=200%"}}).ends(false, "relieve.above", "200%")
 	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"103"}}).ends(false, "--dead 103")
 	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
 	c.start(&HoldPolicies{flags, "2h"}).ends(true, "no automatic move starts before 2")

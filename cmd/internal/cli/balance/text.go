@@ -43,7 +43,7 @@ func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Bl
 func (p *preview) Text(w io.Writer) {
 	// The preview of an undo still counts the moves that it cancels, so its numbers would mislead.
 	if p.options.Undo {
-		cli.Line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished moves are not reverted.",
+		cli.Line(w, "The goal `%s` is undone. Its running reassignments are cancelled; finished ones are not reverted.",
 			strings.TrimPrefix(p.command(), "yakt "))
 		return
 	}
@@ -51,7 +51,7 @@ func (p *preview) Text(w io.Writer) {
 	p.printTotals(w)
 	printBrokers(w, p.Brokers, p.Sized)
 	printPartitions(w, "Cannot move now", p.Blocked)
-	printPartitions(w, "No writes with acks=all while moving", p.Stalling)
+	printPartitions(w, "Will reject acks=all writes while moving", p.Stalling)
 	for _, note := range p.Notes {
 		cli.Line(w, "\nNote: %s", note)
 	}
@@ -97,9 +97,10 @@ func (p *preview) printNextStep(w io.Writer) {
 	case planPath == planOnStdout:
 		// The plan follows.
 	case planPath != "" && len(p.Assignments) == 0:
-		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", planPath)
+		cli.Line(w, "\nThe plan in %s is empty, so do not pass it to kafka-reassign-partitions.", planPath)
 	case planPath != "":
-		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", planPath, cli.Amount(len(p.Assignments), "partition"))
+		cli.Line(w, "\nNothing has changed. "+
+			"The file %s has the reassignment plan for %s.", planPath, cli.Amount(len(p.Assignments), "partition"))
 	case p.Endless != "":
 		cli.Line(w, "\nNothing has changed.")
 	default:
@@ -189,7 +190,8 @@ func (p *progress) Text(w io.Writer) {
 	printPartitions(w, "Slow or waiting", p.Slow())
 
 	if reached && len(ofOperators) > 0 {
-		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(ofOperators))
+		cli.Line(w, "\nThese goals stay in effect until you repeat their command with --undo, or unregister the broker: "+
+			"%s.", cli.List(ofOperators))
 	}
 	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
 		cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If the broker is permanently gone, run "+
@@ -218,7 +220,7 @@ func (p *progress) summary() string {
 	}
 	if p.RateNeeded > 0 {
 		raiseRate := query.Command("goals", nil, nextWholeMiB(p.RateNeeded).flag())
-		text += " A move cannot catch up; run `" + raiseRate + "`."
+		text += " The throttle is too low for a new replica to catch up; run `" + raiseRate + "`."
 	}
 	return text
 }

@@ -19,7 +19,7 @@ const trialPath = policiesPath + "/try"
 // TryPolicies shows what the policies would do.
 type TryPolicies struct {
 	PolicyFlags
-	Values []string `arg:"" optional:"" sep:"none" name:"NAME=VALUE" help:"Other values to try, such as relieve.above=70%."`
+	Values []string `arg:"" optional:"" sep:"none" name:"NAME=VALUE" help:"Policy values to try, such as relieve.above=70%."`
 	Dead   []int32  `placeholder:"BROKER" help:"Assume that these brokers have died."`
 }
 
@@ -63,7 +63,7 @@ func (t *trial) Text(w io.Writer) {
 	}
 
 	for _, wait := range t.Waits {
-		cli.Line(w, "\n%s would wait with broker %d: %s", wait.Policy, wait.Broker, wait.Reason)
+		cli.Line(w, "\n%s would postpone its action on broker %d: %s", wait.Policy, wait.Broker, wait.Reason)
 	}
 	for _, note := range t.Notes {
 		cli.Line(w, "\nNote: %s", note)

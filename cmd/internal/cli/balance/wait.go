@@ -166,9 +166,11 @@ func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal query.Goa
 	case nothingLeftOfBroker:
 		return remaining, nil
 	case err != nil:
-		return remaining, fmt.Errorf("the goal `%v` is gone, and may not have been reached: %w; see `yakt events --type goal`", goal, err)
+		return remaining, fmt.Errorf("the goal `%v` is no longer listed, and cannot be verified as reached: %w; "+
+			"see `yakt events --type goal`", goal, err)
 	case hasWork(remaining):
-		return remaining, fmt.Errorf("the goal `%v` is gone but not reached: it was undone, or the cluster has changed since; see `yakt "+
+		return remaining, fmt.Errorf("the goal `%v` is no longer listed, but work remains: someone ran --undo, "+
+			"or the cluster changed after the goal was reached; see `yakt "+
 			"events --type goal`", goal)
 	}
 	return remaining, nil

@@ -29,7 +29,7 @@ import (
 // YAKt's.
 type Backup struct {
 	File string `arg:"" help:"The file to write, or - for standard output. An older backup is replaced only on success."`
-	Keep *int   `placeholder:"N" help:"Add the backup to the directory <file>, and keep the newest N there."`
+	Keep *int   `placeholder:"N" help:"Treat <file> as a directory, and keep the newest N backups there."`
 	Dir  string `placeholder:"DIR" help:"Back up from this YAKt data directory, even if it is damaged."`
 	client.Flags
 	cli.Format
@@ -197,7 +197,8 @@ func (s savedBackup) Text(w io.Writer) {
 		fmt.Fprintln(w, "Deleted", file)
 	}
 	for _, file := range s.Spared {
-		fmt.Fprintf(w, "Kept %s, because it is unreadable, belongs to another cluster, or may have records that the cluster has lost.\n", file)
+		fmt.Fprintf(w, "Kept the old backup %s, because it is unreadable, belongs to another cluster, "+
+			"or may have metadata that the new backup is missing.\n", file)
 	}
 }
 

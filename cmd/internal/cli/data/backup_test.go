@@ -224,3 +224,24 @@ func TestRestoreOffersARehearsalWithoutSecurityOnlyOnLoopback(t *testing.T) {
 		}
 	}
 }
+
+func TestRestorePointsToTheStepsOfTheRunbook(t *testing.T) {
+	for _, written := range []bool{false, true} {
+		var printed strings.Builder
+		restored{DataDir: "rehearsal", NodeID: 1, Addr: "127.0.0.1:5050", Written: written}.Text(&printed)
+		text := printed.String()
+
+		for _, want := range []string{"yakt status", resetBrokersGuide} {
+			if !strings.Contains(text, want) {
+				t.Errorf("the output is missing %q:\n%s", want, text)
+			}
+		}
+		// A rehearsal that used the real properties file would connect to the real controllers.
+		if strings.Contains(text, "--config") || strings.Contains(text, "%!") {
+			t.Errorf("the output has --config or a formatting error:\n%s", text)
+		}
+		if written && strings.Index(text, "--allow-less-security") > strings.Index(text, "systemctl") {
+			t.Errorf("the rehearsal comes after the real start:\n%s", text)
+		}
+	}
+}

@@ -30,8 +30,8 @@ const ioBufferBytes = 64 << 10
 type Dump struct {
 	Hex       bool     `help:"Read record values as hex from standard input, one per line."`
 	Roundtrip bool     `help:"With --hex: decode each value, encode it again and print it as hex."`
-	Secrets   bool     `help:"Show password hashes and sensitive configs of files."`
-	Strict    bool     `help:"Reject values that Kafka accepts but never writes."`
+	Secrets   bool     `help:"Do not redact password hashes and sensitive configs."`
+	Strict    bool     `help:"Reject encodings that Kafka reads but never writes."`
 	Files     []string `arg:"" optional:"" name:"file" help:"Log segments, snapshots or a stopped data directory."`
 }
 
@@ -68,7 +68,7 @@ func (c *Dump) run(stdin io.Reader, stdout, stderr io.Writer) error {
 func (c *Dump) checkFlags() error {
 	switch {
 	case c.Hex && len(c.Files) > 0:
-		return errors.New("--hex reads standard input; remove the files")
+		return errors.New("--hex reads standard input; omit the file arguments")
 	case c.Roundtrip && !c.Hex:
 		return errors.New("--roundtrip needs --hex")
 	case c.Hex && c.Secrets:
@@ -189,13 +189,14 @@ func printDirectoryNotes(stderr io.Writer, dir string, stopped *offline.Director
 	snapshots := stopped.Snapshots()
 	if log.Start > 0 && len(snapshots) > 0 {
 		oldest := filepath.Join(dir, datadir.MetadataDir, snapshots[0].FileName())
-		note("%s has the metadata before offset %d", oldest, log.Start)
+		note("the snapshot %s has the metadata before offset %d", oldest, log.Start)
 	}
 
 	// raft's log can have batches that are no part of the metadata log; see records.Sequence.
 	dropped := stopped.Dropped()
 	if dropped > 0 {
-		note("%d stored batches are not shown: they are out of sequence in the metadata log, so no node applies them", dropped)
+		note("%d stored batches are not shown: they are out of sequence, so no node applies them and they are not part of the metadata "+
+			"log", dropped)
 	}
 	note("%s", log.certainty())
 }

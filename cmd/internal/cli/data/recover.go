@@ -26,8 +26,8 @@ import (
 // only voter, and its log becomes the committed log. Without --yes, the command only reports the
 // consequences.
 type Recover struct {
-	Dir string `arg:"" help:"The data directory with the highest last epoch, then the highest offset."`
-	Yes bool   `help:"Change the data directory. Without this flag, the command only prints the consequences."`
+	Dir string `arg:"" help:"The surviving data directory with the highest last epoch, then offset."`
+	Yes bool   `help:"Perform the recovery. Otherwise only print the consequences."`
 	cli.Format
 }
 
@@ -35,8 +35,8 @@ type Recover struct {
 const maxPrintedBatches = 20
 
 // joinUnderScripts says how the other controllers join a recovered or restored one, if they get no flags.
-const joinUnderScripts = "Under Kafka's scripts, format their new directories with --no-initial-controllers. Their properties files must " +
-	"list this node."
+const joinUnderScripts = "If Kafka's scripts start the other controllers, run `kafka-storage.sh format --no-initial-controllers` on " +
+	"each. Their properties files must list this node."
 
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
@@ -172,10 +172,10 @@ func (r *recovery) Text(w io.Writer) {
 // printQuorum prints the old members, and the role that this node has after the recovery.
 func (r *recovery) printQuorum(w io.Writer) {
 	fmt.Fprintf(w, "\nMembers of the quorum:\n  %s\n", strings.Join(r.members, "\n  "))
-	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in a new epoch that no other controller can reach.")
+	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in a new epoch higher than that of any other controller.")
 	if r.SetAside != "" {
 		fmt.Fprintln(w)
-		cli.Line(w, "This directory is quarantined, because %s.", r.SetAside)
+		cli.Line(w, "This node is quarantined (excluded from the quorum), because %s.", r.SetAside)
 		fmt.Fprintln(w, "The recovery lifts the quarantine. Stop all other controllers before you start this node, or it may be "+
 			"quarantined again.")
 	}
@@ -209,7 +209,7 @@ func (r *recovery) printNextStep(w io.Writer) {
 	if r.Done {
 		fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
 			"Never start another old controller on its old data directory.\n"+
-			"Move these directories elsewhere, and start their controllers with empty ones and: -e %[1]d/%s\n", r.NodeID, r.addr)
+			"On each other controller, replace the data directory with an empty one, and start it with -e %[1]d/%s\n", r.NodeID, r.addr)
 		if r.layout.IsNested() {
 			fmt.Fprintln(w, joinUnderScripts)
 		}

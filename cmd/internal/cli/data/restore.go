@@ -24,6 +24,9 @@ import (
 	"yakt/raftlog/migrate"
 )
 
+// resetBrokersGuide has the steps for the brokers. Messages do not summarize them, because a skipped step can lose messages.
+const resetBrokersGuide = `"Reset the brokers" in docs/recovery.md`
+
 // Restore writes a data directory from a backup. Its node leads alone, and other nodes can join
 // it. Without --yes the command only reports.
 type Restore struct {
@@ -248,33 +251,36 @@ func (r restored) Text(w io.Writer) {
 	}
 
 	dir, addr := query.ShellWord(r.DataDir), query.ShellWord(r.Addr)
-	if r.nested {
-		fmt.Fprintf(w, "\n%s is complete. Start node %d as usual, and then the other controllers with new directories.\n%s\n",
-			dir, r.NodeID, joinUnderScripts)
-	} else {
-		fmt.Fprintf(w, `
-%s is complete. FILE is the properties file of the controller. Start the node:
-  yakt server -i %d -a %s -d %[1]s --config FILE
-On each other controller, with a new directory (keep the old one):
-  yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
-`, dir, r.NodeID, addr)
+	fmt.Fprintf(w, "\nThe backup is restored into %s.\n", dir)
+	if r.ownedByRoot {
+		fmt.Fprintf(w, "The files belong to root. If the controller runs as another user, first run `chown -R USER %s`.\n", dir)
 	}
-	// FILE would connect a rehearsal to the real controllers. Without FILE there is no security, so only loopback qualifies.
+
+	// The rehearsal comes first, because the steps of a real restore would connect it to the real controllers.
+	// Without a properties file there is no security, so only loopback qualifies.
 	if host, _, _ := net.SplitHostPort(r.Addr); query.IsLoopback(host) && !r.nested {
-		fmt.Fprintf(w, "To only rehearse the restore, leave the real controllers running, and start the node without FILE:\n"+
+		fmt.Fprintf(w, "\nFor a rehearsal, leave the real controllers running, and start this one without their properties file:\n"+
 			"  yakt server -i %d -a %s -d %s --allow-less-security\n", r.NodeID, addr, dir)
 	}
-	if r.ownedByRoot {
-		fmt.Fprintf(w, "The files belong to root. If the node runs as another user, first run `chown -R USER %s`.\n", dir)
+
+	fmt.Fprintf(w, `
+For a real restore:
+1. Stop the other controllers, and replace their data directories with empty ones. Keep the old
+   directories, but never start a controller on them again.
+2. Start this controller as usual, for example with systemctl. It must use the restored directory,
+   node id %d and the address %s.
+3. Start the other controllers. They join if their properties files list that address, or with -e %[1]d/%[2]s.
+`, r.NodeID, addr)
+	if r.nested {
+		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
 	}
-	fmt.Fprintf(w, "After a real recovery, never start an old controller again.\n"+
-		"To list the brokers whose metadata log is ahead of the backup, run:\n  yakt quorum status --server %s\n", addr)
+	fmt.Fprintf(w, "4. Run `yakt status`. If it lists brokers whose metadata log is ahead of the backup,\n   follow %s.\n", resetBrokersGuide)
 }
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
 func (r restored) explain(w io.Writer) {
 	if !r.nested {
-		fmt.Fprintln(w, "\nIf Kafka's scripts start this controller, run `kafka-storage.sh format` before the restore.")
+		fmt.Fprintln(w, "\nIf kafka-server-start.sh starts this controller, run `kafka-storage.sh format` before you add --yes.")
 	}
 	fmt.Fprintf(w, `
 Each broker has its own metadata log, which may be newer. Leave the brokers running. Copy meta.properties
@@ -288,11 +294,11 @@ Restoring loses all changes made after the backup:
 - A partition that has been moved since can lose ALL its messages, because its old, empty broker leads again.
 - Deleted users and permissions are valid again.
 
-Afterwards, "yakt quorum status" lists each broker whose metadata log is ahead. Such a broker gets no updates but keeps
-serving clients. To discard the newer records, stop all these brokers together, move %s out of
-their log directories, and start them again. Keep the moved folders. Their partitions are unavailable meanwhile.
-Brokers in the backup: %s. More may have been added since.
+Afterwards, "yakt status" lists each broker whose metadata log is ahead of the backup. Such a broker serves clients, but
+gets no metadata updates until it discards that log. This needs an outage of all these brokers, and can delete messages,
+so follow %[6]s.
+Brokers in the backup: %[7]s. More may have been added since.
 
 Nothing has changed. To write %[1]s, add --yes.
-`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr), r.End, datadir.MetadataDir, cli.List(r.brokers))
+`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr), r.End, datadir.MetadataDir, resetBrokersGuide, cli.List(r.brokers))
 }

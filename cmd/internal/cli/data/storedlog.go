@@ -47,7 +47,7 @@ func (l storedLog) certainty() string {
 	case l.End:
 		return "all records are committed"
 	case 0:
-		return "no record is known to be committed, because the node did not store its commit offset"
+		return "it is unknown which records are committed, because the node did not store its commit offset"
 	}
-	return fmt.Sprintf("records below offset %d are committed; the quorum may have lost later ones", l.Committed)
+	return fmt.Sprintf("records below offset %d are committed; later records may be uncommitted", l.Committed)
 }

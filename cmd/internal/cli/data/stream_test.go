@@ -96,8 +96,8 @@ func TestCheckReadsABackupAndRestoresNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: cut, Check: true}, io.Discard), "is damaged")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, Yes: true}, io.Discard), "--check cannot be combined")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, DataDir: temporary}, io.Discard), "--check cannot be combined")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, Yes: true}, io.Discard), "--check", "--yes")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, DataDir: temporary}, io.Discard), "--check", " -d ")
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Yes: true}, io.Discard), "with -d")
 	checkEmpty(t, temporary)
 }

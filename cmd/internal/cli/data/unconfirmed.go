@@ -61,7 +61,7 @@ func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
 	if s.Unconfirmed == "" {
 		return
 	}
-	cli.Line(w, "No leader has confirmed this backup. It comes from %s.", s.Unconfirmed)
+	cli.Line(w, "This backup may be stale, because no active controller provided it. It comes from %s.", s.Unconfirmed)
 	fmt.Fprintln(w, "It may be missing changes made after the time above, or end with changes that were never committed.\nBefore you "+
 		"restore it, see docs/recovery.md: another controller or a broker may have a newer log.")
 }
@@ -72,6 +72,6 @@ func (c *Backup) failIfUnconfirmed(backup savedBackup) error {
 	if backup.Unconfirmed == "" || c.Dir != "" {
 		return nil
 	}
-	return errors.New("the backup is complete, but no leader has confirmed it; keep the older backups too, " +
-		"because this one may be missing the newest changes")
+	return errors.New("the backup was written, but no active controller provided it, so it may be missing the newest changes; " +
+		"keep the older backups too")
 }

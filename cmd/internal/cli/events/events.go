@@ -29,7 +29,7 @@ type Command struct {
 
 	Since     string `placeholder:"AGE|TIME" help:"Start at this age or time, such as 90m, 7d or 2026-03-01T12:00."`
 	After     string `placeholder:"ID" help:"Start after the event with this id."`
-	Topic     string `placeholder:"NAME" help:"Only events of this topic, which may be deleted."`
+	Topic     string `placeholder:"NAME" help:"Only events of this topic, even a deleted one."`
 	Broker    *int32 `placeholder:"ID" help:"Only events that involve this broker."`
 	Principal string `placeholder:"User:NAME" help:"Only changes by this principal."`
 	Type      string `placeholder:"TYPE,…" help:"Only events of these types, such as topic.deleted or acl."`
@@ -203,7 +203,8 @@ func (r *reader) noteMissingEvents(page events.Page) {
 	// A node whose history is full first drops the oldest changes of ISRs and leaders, up to the time Thinned.
 	reachesThinnedPart := !hasEarlierPages && since.Before(page.Thinned)
 	if reachesThinnedPart && !r.flags.Follow {
-		r.note("To save space, this node has dropped the ISR and leader changes up to " + page.Thinned.Local().Format(time.RFC3339) + ".")
+		r.note("To save space, this node has deleted the events about ISR and leader changes up " +
+			"to " + page.Thinned.Local().Format(time.RFC3339) + ".")
 	}
 }
 

@@ -43,7 +43,7 @@ func (r *reader) write(event events.Event) (err error) {
 func recreateCommand(deletion events.Event) string {
 	command := deletion.Recreation()
 	if command == "" {
-		return "# Its definition is unknown: an earlier release wrote this event, or you have no permission to describe its configs."
+		return "# Cannot recreate this topic: an earlier YAKt release did not record its settings, or you need DescribeConfigs on it."
 	}
 	return escape.Text(command)
 }

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"yakt/cmd/internal/cli"
@@ -68,8 +67,7 @@ func check(ctx context.Context, settings config.Settings, path string) error {
 		return fmt.Errorf("HTTP is disabled on this node; give it a health address with --health (%s)", config.HealthKey)
 	}
 
-	usesTLS := strings.HasSuffix(settings.Protocol, "SSL") // The protocol is SSL or SASL_SSL.
-	if !usesTLS {
+	if !config.UsesTLS(settings.Protocol) {
 		return get(ctx, "http", settings.Addr, path)
 	}
 

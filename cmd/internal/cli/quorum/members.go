@@ -101,7 +101,7 @@ func identify(ctx context.Context, cluster *client.Client, wantedID int32, addr 
 type Remove struct {
 	client.Flags
 	cli.Format
-	Node string `arg:"" name:"ID[/DIRECTORY]" help:"The controller. Add its directory id if two have the same id."`
+	Node string `arg:"" name:"ID[/DIRECTORY]" help:"Node id, and the directory id if two controllers share it."`
 }
 
 // Run implements cli.Command.
@@ -176,6 +176,6 @@ func (name memberName) findIn(quorum *client.Quorum) (client.Member, error) {
 	case 1:
 		return found[0], nil
 	}
-	return client.Member{}, fmt.Errorf("node %d has several directories; choose one, for example %d/%s",
+	return client.Member{}, fmt.Errorf("node %d is listed with several directory ids; choose one, for example %d/%s",
 		name.id, name.id, found[0].Directory)
 }

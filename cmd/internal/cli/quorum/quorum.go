@@ -26,7 +26,7 @@ type Commands struct {
 	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or confirm its new address."`
 	Remove   Remove       `cmd:"" help:"Remove a controller from the quorum. Its process keeps running."`
 	Transfer Transfer     `cmd:"" help:"Transfer leadership to another voter."`
-	Readmit  Readmit      `cmd:"" help:"Readmit a voter that was wrongly quarantined as a clone."`
+	Readmit  Readmit      `cmd:"" help:"Readmit a voter that was mistaken for a clone of its disk."`
 	Recover  data.Recover `cmd:"" help:"Recover from quorum loss: make a stopped controller the only voter."`
 }
 
@@ -69,8 +69,9 @@ func (m membership) Text(w io.Writer) {
 
 	// Brokers look for the active controller only at their bootstrap servers, and are fenced if none of those runs.
 	if m.movedFrom != "" {
-		fmt.Fprintf(w, "add its new address to the brokers' controller.quorum.bootstrap.servers, or run `yakt signpost -a %s --to "+
-			"HOST:PORT,...` with the addresses of all controllers\n", escape.Text(m.movedFrom))
+		fmt.Fprintf(w, "add this node's new address to the brokers' controller.quorum.bootstrap.servers, "+
+			"or redirect them from the old address with `yakt signpost -a %s --to HOST:PORT,...`, "+
+			"listing all controllers\n", escape.Text(m.movedFrom))
 	}
 }
 

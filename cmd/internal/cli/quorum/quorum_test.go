@@ -130,7 +130,7 @@ func TestMembersAreFoundByName(t *testing.T) {
 	q.Members = append(q.Members, client.Member{ID: 2, Directory: "e"})
 	for name, want := range map[string]string{
 		"1": "", "1/d": "", "2/e": "",
-		"2":   "several directories",
+		"2":   "2/d",
 		"2/x": "has no node 2/x",
 		"7":   "has no node 7",
 	} {

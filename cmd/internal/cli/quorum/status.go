@@ -97,7 +97,7 @@ func (q quorumState) remarks() []string {
 		// This broker knows committed changes that the controllers lack, as after the restore of a backup.
 		if m.Lost {
 			remarks = append(remarks, fmt.Sprintf("broker %d gets no metadata, because its metadata log is ahead of the quorum's; before "+
-				"you stop it, read the advice in the log of node %d", m.ID, q.Leader))
+				"you stop it, read the advice in the server log of node %d", m.ID, q.Leader))
 		}
 	}
 

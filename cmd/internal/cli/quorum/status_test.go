@@ -134,7 +134,7 @@ func TestStatusNamesTheStateOfEachBroker(t *testing.T) {
 	_, out := statusOf(t, `[{"id":101,"offline":1,"belowMinIsr":7},{"id":102,"fenced":true},{"id":103},{"id":104}]`,
 		[3]int64{101, 100, 10}, [3]int64{102, 100, 60_000}, [3]int64{103, -1, 10}, [3]int64{104, -1, 60_000})
 	err := matchesAll(out, `^101 +observer +100 +0 .* no .* ok$`, `^102 +observer +100 +- .* fenced,silent$`,
-		`^103 .* waiting$`, `^104 .* silent$`, `^broker 103 gets no metadata, .*the log of node 1`,
+		`^103 .* waiting$`, `^104 .* silent$`, `^broker 103 gets no metadata, .*log of node 1`,
 		`node 101: without it, 8 of its partitions would have too few`)
 	if err != nil || strings.Contains(out, "broker 104") {
 		t.Error(err, out)

@@ -32,7 +32,7 @@ type Elect struct {
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"The partition number (default: all partitions)."`
 	Unclean   bool    `help:"Elect the live replica with the highest leader epoch, then the longest log. May lose records."`
-	Broker    *int32  `placeholder:"ID" help:"With --unclean: elect this broker, even if another replica's log is unknown."`
+	Broker    *int32  `placeholder:"ID" help:"With --unclean: elect this broker, even if another replica cannot be queried."`
 	Yes       bool    `help:"Accept the data loss. Without this flag, --unclean only shows what is at risk."`
 }
 
@@ -58,8 +58,8 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 
 	switch {
 	case result.DryRun && result.Elected > 0:
-		return result, errors.New("nothing has changed; to keep the records, start the brokers that are down, each on its original disk " +
-			"if that still exists; to accept the loss instead, add --yes")
+		return result, errors.New("nothing has changed; to keep the records, bring back a broker that has them, " +
+			"on its original disk if that still exists; to accept the loss instead, add --yes")
 	case result.Failed > 0:
 		return result, cli.Exit{Code: 1}
 	}
@@ -92,7 +92,7 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 		// Only a delay that the operator would notice is explained.
 		delay := time.Duration(result.WaitMillis) * time.Millisecond
 		if delay > time.Second {
-			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, because the brokers' log end offsets are unavailable.\n",
+			fmt.Fprintf(screen, "Cannot query the brokers' log end offsets; waiting %v, so that lagging replicas leave the ISR of %s.\n",
 				delay.Round(time.Second), cli.Amount(result.Waiting, "partition"))
 		}
 		peers.Pause(ctx, delay)

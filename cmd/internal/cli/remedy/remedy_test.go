@@ -141,7 +141,7 @@ func TestUncleanElectionDoesWhatItHasShown(t *testing.T) {
 	c.expect(preview, false, "All replicas are offline", "2 partitions would stay offline")
 	c.fence(101, false)
 	c.expect(preview, false, "Broker 101 would lead", "only broker 102 is known to have all acknowledged records", "orders-0, orders-1",
-		"on its original disk if that still exists; to accept the loss instead, add --yes")
+		"original disk", "--yes")
 	c.expect(&Elect{Flags: c.flags, Yes: true}, false, "2 partitions could not")
 	for want, wrong := range map[string]*Elect{
 		"empty":              {Topic: new("")},

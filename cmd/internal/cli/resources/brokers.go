@@ -21,7 +21,7 @@ type Brokers struct {
 
 // Help implements kong.HelpProvider.
 func (*Brokers) Help() string {
-	return "The state is that of the broker's registration. `yakt status` shows whether the broker is healthy."
+	return "STATE shows the registration, such as fenced. `yakt status` shows whether the broker is healthy."
 }
 
 // Run implements cli.Command.

@@ -195,7 +195,7 @@ func TestChangeIsRepeatedOnlyIfItHadNoEffect(t *testing.T) {
 	defer crashing.Close()
 	c.flags = []string{"--server", crashing.Listener.Addr().String() + "," + c.addr}
 	_, err := c.run("topics", "delete", "a", "b", "--yes")
-	cmdtest.CheckRefused(t, err, "may have been applied", "no request was sent for b")
+	cmdtest.CheckRefused(t, err, "may have been applied", "not attempted after that failure: b")
 	c.wantTopics(2)
 }
 

@@ -106,7 +106,7 @@ func changeEach(names []string, status string, send func(name string, response a
 		// If the cluster does not answer, each further topic would only wait for another timeout.
 		skipped := names[i+1:]
 		if !client.Refused(err) && len(skipped) > 0 {
-			failures = append(failures, fmt.Errorf("no request was sent for %s", cli.List(skipped)))
+			failures = append(failures, fmt.Errorf("not attempted after that failure: %s", cli.List(skipped)))
 			break
 		}
 	}

@@ -141,7 +141,7 @@ func (d topicDescription) Text(w io.Writer) {
 	cli.Line(table, "\nCONFIGS")
 	switch {
 	case t.Configs == nil:
-		cli.Line(table, "Hidden, because they need the permission DescribeConfigs on the topic.")
+		cli.Line(table, "Not shown: you need the DescribeConfigs permission on the topic.")
 	case len(t.Configs) == 0:
 		cli.Line(table, "None are set, so the brokers' defaults apply.")
 	default:

@@ -31,7 +31,7 @@ type report struct {
 	Settings []config.Setting `json:"settings"`
 	// Ignored has the keys that have no effect on this node.
 	Ignored []string `json:"ignored"`
-	// Notes says what the command has assumed about the start.
+	// Notes says what the command has assumed about the start, and what may be intended.
 	Notes []string `json:"notes"`
 	// Warnings has the findings that do not make the command fail.
 	Warnings []string `json:"warnings"`
@@ -69,12 +69,12 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 	if isNested {
 		result.Notes = append(result.Notes, "the node keeps its data in "+layout.Data+
-			", so it runs under Kafka's scripts or with --take-over")
+			", so these settings were checked for a start with kafka-server-start.sh or --take-over")
 	}
 
 	// Kafka's sample file has such a value, so it is no error, and a start does not mention it.
 	if settings.MaxFrameBytes > config.MaxRequestBytes {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("socket.request.max.bytes counts as %d, "+
+		result.Warnings = append(result.Warnings, fmt.Sprintf("socket.request.max.bytes is capped at %d, "+
 			"because a request to YAKt must be smaller than 16 MiB", config.MaxRequestBytes))
 	}
 
@@ -86,6 +86,7 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	nodeSecurity, securityErr := security.Load(settings)
 	if loadErr == nil && securityErr == nil {
 		result.Warnings = append(result.Warnings, startWarnings(settings, nodeSecurity)...)
+		result.Notes = append(result.Notes, nodeSecurity.WrongHosts()...)
 	}
 
 	// The node also acts as a client of the brokers, with a file of its own for that.
@@ -119,7 +120,7 @@ func startWarnings(settings config.Settings, nodeSecurity *security.Node) []stri
 	warnings = append(warnings, otherLogs...)
 	certificateErr := nodeSecurity.CheckCertificates()
 	if err := nodeSecurity.CheckOwnCredential(); err != nil && settings.ListsControllers() {
-		warnings = append(warnings, "controllers with the same settings would refuse this node's connections: "+err.Error())
+		warnings = append(warnings, "other controllers with these TLS and SASL settings would refuse this node's connections: "+err.Error())
 	}
 
 	// The error may quote a secret from a config provider, which Mask keeps out of the output.

@@ -61,7 +61,7 @@ func TestAllErrorsComeAtOnce(t *testing.T) {
 func TestRequestLimitAboveTheCapIsNamed(t *testing.T) {
 	for limit, isCapped := range map[string]bool{"16777215": false, "16777216": true} {
 		out, err := check(t, "socket.request.max.bytes="+limit, false)
-		if err != nil || strings.Contains(out, "counts as 16777215") != isCapped {
+		if err != nil || strings.Contains(out, "at 16777215") != isCapped {
 			t.Errorf("%s: %v:\n%s", limit, err, out)
 		}
 	}
@@ -79,6 +79,29 @@ func TestCertificateThatOtherControllersWouldRefuseGetsAWarning(t *testing.T) {
 		}
 		if warns := strings.Contains(strings.Join(got.Warnings, " "), "certificate"); warns != serverOnly {
 			t.Errorf("with a certificate only for servers: %v, the warnings are %q", serverOnly, got.Warnings)
+		}
+	}
+}
+
+func TestCertificateForAnotherHostGetsANote(t *testing.T) {
+	file := cmdtest.SecureFile(t, harness.NewCA(t)) // Its certificate is for localhost and 127.0.0.1.
+	for _, c := range []struct {
+		host, extra string
+		wantsNote   bool
+	}{
+		{host: "127.0.0.1"},
+		{host: "localhost"},
+		{host: "10.0.0.3", wantsNote: true},
+		{host: "controller-3.example", wantsNote: true},
+		{host: "10.0.0.3", extra: "ssl.endpoint.identification.algorithm="},
+	} {
+		out, err := check(t, file+"listeners=CONTROLLER://:9093\nadvertised.listeners=CONTROLLER://"+c.host+":9093\n"+c.extra, true)
+		var got report
+		if err != nil || json.Unmarshal([]byte(out), &got) != nil {
+			t.Fatalf("%+v: %v:\n%s", c, err, out)
+		}
+		if strings.Contains(strings.Join(got.Notes, " "), c.host) != c.wantsNote {
+			t.Errorf("%+v: the notes are %q", c, got.Notes)
 		}
 	}
 }

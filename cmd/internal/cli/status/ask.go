@@ -122,7 +122,7 @@ func joinFailures(failures []error) error {
 	err := errors.Join(failures...)
 	anyAnswered := client.Status(err) != 0
 	if client.DialFailed(err) && !anyAnswered {
-		return fmt.Errorf("%w\nno controller answers; set --server or YAKT_SERVER to a running controller or shadow", err)
+		return fmt.Errorf("%w\nno controller answers; set --server or YAKT_SERVER to a running controller or `yakt shadow` process", err)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ type CanStop struct {
 	cli.Format
 	IDs []string `arg:"" name:"ID" help:"Brokers and controllers that would be down at the same time."`
 
-	CredentialsFixed bool `help:"Confirm that these brokers' credentials are corrected, so STOP_NEEDS_LOGIN does not count for them."`
+	CredentialsFixed bool `help:"Skip STOP_NEEDS_LOGIN for these brokers: you have corrected their controller login."`
 }
 
 // Help implements kong.HelpProvider.

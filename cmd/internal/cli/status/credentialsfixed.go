@@ -24,7 +24,7 @@ func (p *prediction) trustCredentials() {
 		}
 	}
 	p.Answer = "yes"
-	p.Summary = "The stop is safe, given that the brokers' credentials are fixed."
+	p.Summary = "The stop is safe, assuming that you have corrected the brokers' credentials for the controllers."
 	p.Ignored = []string{loginCode}
 }
 

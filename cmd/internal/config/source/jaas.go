@@ -34,7 +34,7 @@ func (l *List) addLoginModule(use mechanismUse, strict bool) error {
 	general, hasGeneral := use.lookUp(l, jaasKey)
 	if hasGeneral && fitsServer(use.mechanism, general.Text) {
 		l.warn("%v: %s is used instead of the JAAS file in %s, although Kafka prefers the file; "+
-			"remove the key, or rename it to %s", general.Origin, general.Key, optsVariable, specificKey)
+			"remove the key to use the file, or rename it to %s to keep its value", general.Origin, general.Key, optsVariable, specificKey)
 		return nil
 	}
 

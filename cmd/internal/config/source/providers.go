@@ -63,8 +63,8 @@ func (p parameters) key(name string) string { return p.prefix + name }
 func (p parameters) get(name string) (text string, set bool, err error) {
 	v, set := p.list.values[p.key(name)]
 	if ref := referencePattern.FindString(v.Text); ref != "" {
-		err = fmt.Errorf("%s has the reference %s, but config providers cannot depend on each other or form "+
-			"a circle; write the value itself", p.key(name), ref)
+		err = fmt.Errorf("%s has the reference %s, but a config provider's own settings cannot contain references; "+
+			"use a literal value", p.key(name), ref)
 	}
 	return v.Text, set, err
 }
@@ -89,7 +89,7 @@ func newEnvProvider(params parameters) (provider, error) {
 		text, isSet := params.list.env[name]
 		switch {
 		case path != "":
-			return "", errors.New("a variable has no path and no default; write ${PROVIDER:VARIABLE}")
+			return "", errors.New("a reference to a variable cannot have a path or a default; write ${PROVIDER:VARIABLE}")
 		case !isAllowed(name):
 			return "", missingf("the variable is not allowed; add it to %s", params.key(parameter))
 		case !isSet:

@@ -28,7 +28,7 @@ var referencePattern = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`
 var usualProviderName = regexp.MustCompile(`(?i)env|file|dir|secret|vault`)
 
 // errCycle is the error for references whose texts lead back to one of them.
-var errCycle = errors.New("the config providers refer to each other in a circle; let one of them hold the value")
+var errCycle = errors.New("the references are circular; replace one of them with a literal value")
 
 // IsProviderKey reports whether a key declares or configures config providers.
 func IsProviderKey(key string) bool {
@@ -182,7 +182,7 @@ func (r *resolver) lookUp(ref string) (string, error) {
 
 	isNested := strings.Contains(ref[1:], "${") // The slice skips the reference's own dollar sign.
 	if isNested && r.isDeclared(name) {
-		return "", errors.New("references cannot be nested; write the inner value itself")
+		return "", errors.New("references cannot be nested; replace the inner one with a literal value")
 	}
 
 	// The limit is checked before the call, so that no more is read, and after it, for the text that exceeds it.
@@ -225,7 +225,8 @@ func (r *resolver) newProvider(name string) (provider, error) {
 		if r.client {
 			return nil, fmt.Errorf("%s is not allowed; add it to %s in %s", class, allowedProvidersProperty, optsVariable)
 		}
-		r.list.warn("%s: %s does not list %s; as in Kafka, that does not restrict a server's own properties",
+		r.list.warn("%s: %s does not list %s; the provider is used anyway, because, as in Kafka, "+
+			"that list does not apply to a server's own properties",
 			optsVariable, allowedProvidersProperty, class)
 	}
 
@@ -257,7 +258,7 @@ func (r *resolver) checkChain(ref, text string) error {
 	r.onPath[ref] = false
 
 	if hasReference {
-		return missingf("its value has another reference, which Kafka does not follow; store the value itself")
+		return missingf("the resolved value contains another reference, which Kafka does not expand; store a literal value")
 	}
 	return nil
 }
