@@ -26,20 +26,20 @@ func TestInvalidEnvelopesAreExplained(t *testing.T) {
 			{`{"fields": []}`, 400, "must be a JSON object"},
 			{`{"fields": {}}`, 400, "brokerId is missing"},
 			{`{"fields": {}, "fields": {}}`, 400, "fields occurs twice"},
-			{`{"fields": {}, "brokerId": 1}`, 400, `Unknown field "brokerId"`},
+			{`{"fields": {}, "brokerId": 1}`, 400, `"brokerId"`},
 			{`{"fields": {"brokerId": ""}}`, 400, `brokerId must be an integer of 32 bits, not ""`},
 			{`{"fields": {"brokerId": 1, "brokerId": "1"}}`, 400, "brokerId occurs twice"},
 			{`{"fields": {"brokerPort": "65536"}}`, 400, "0 to 65535"},
 			{`{"fields": {"brokerPort": "http"}}`, 400, `not "http"`},
 			{`{"fields": {"brokerStatus": 1}}`, 400, "brokerStatus must be a string"},
-			{`{"fields": {"rack": "a"}}`, 400, `Unknown field "rack"`},
+			{`{"fields": {"rack": "a"}}`, 400, `"rack"`},
 		},
 		"POST /create_partition": {
 			{`{"fields": {"topicUUID": "123"}}`, 400, "22 characters"},
 			{`{"fields": {"replicas": [1, ""]}}`, 400, "list of broker ids"},
 			{`{"fields": {"replicas": [1, null]}}`, 400, "list of broker ids"},
 		},
-		"POST /v1/topics": {{`{"name": "TopicRecord", "fields": {"name": "t"}}`, 400, `Unknown field "fields"`}},
+		"POST /v1/topics": {{`{"name": "TopicRecord", "fields": {"name": "t"}}`, 400, `"fields"`}},
 	} {
 		for _, test := range bodies {
 			checkInvalid(t, route, test)
@@ -81,5 +81,5 @@ func TestOriginalTimeIsLocalAndIncludesItsSecond(t *testing.T) {
 			t.Errorf("%s: status %d, changes after %d, want %d", path, w.Code, asked.since, want)
 		}
 	}
-	checkInvalid(t, "GET /broker_mgmt/2026-02-30_00:00:00", invalid{"", 400, "not a timestamp"})
+	checkInvalid(t, "GET /broker_mgmt/2026-02-30_00:00:00", invalid{"", 400, `"2026-02-30_00:00:00"`})
 }

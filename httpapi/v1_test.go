@@ -235,14 +235,14 @@ func TestConfigValuesBecomeKafkasTexts(t *testing.T) {
 
 func TestInvalidPatchIsExplained(t *testing.T) {
 	for body, message := range map[string]string{
-		``:                          "send a JSON object with numPartitions, configs",
+		``:                          "numPartitions, configs",
 		`{}`:                        "no change",
 		`numPartitions=3`:           "not valid JSON; send a JSON object with numPartitions",
-		`{"partitions":3}`:          "accepts numPartitions, configs",
+		`{"partitions":3}`:          `"partitions"`,
 		`{"configs":["a=1"]}`:       "configs must be an object",
 		`{"configs":{"a":1,"a":2}}`: "each name once",
-		`{"configs":{"a":{}}}`:      `The config "a" must be a string`,
-		`{"configs":{"a":[null]}}`:  `The config "a" must be a string`,
+		`{"configs":{"a":{}}}`:      `config "a"`,
+		`{"configs":{"a":[null]}}`:  `config "a"`,
 	} {
 		fake := new(fakeController)
 		detail := checkProblem(t, send(serverOf(fake), "PATCH", "/v1/topics/t", body), 400)

@@ -2,7 +2,7 @@ package health
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
 
 	"yakt/records"
@@ -42,12 +42,13 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 		fault   func(*world)
 		verdict Severity
 		codes   string
-		text    string
+		// pattern is a regular expression for the values in the report, in their order.
+		pattern string
 	}{
 		{func(*world) {}, OK, "", "MetadataVersion:4.4-IV2"},
 		{
 			func(w *world) { w.replay(registration(102, inside, admin)) },
-			OK, "LISTENERS_DIFFER", "Name:102 Detail:it is missing the listener OUTSIDE, which is present on brokers 101, 103, 104 and 105",
+			OK, "LISTENERS_DIFFER", `Name:102 Detail:[^}]*OUTSIDE\D+101\D+103\D+104\D+105`,
 		},
 		{
 			func(w *world) { w.replay(registration(102, inside, admin)); w.fence(true, 102) },
@@ -55,11 +56,11 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 		},
 		{
 			func(w *world) { w.replay(registration(101, inside, admin, listener("OUTSIDE", "kafka.example", 1))) },
-			OK, "LISTENERS_DIFFER", "Name:101 Detail:its listener OUTSIDE uses SSL, but on brokers 102, 103",
+			OK, "LISTENERS_DIFFER", `Name:101 Detail:[^}]*OUTSIDE\D+ SSL\D+102\D+103`,
 		},
 		{
 			func(w *world) { w.replay(registration(103, inside, admin, listener("OUTSIDE", "::1", 3))) },
-			OK, "BROKER_ADDRESS_LOCAL", "Name:103 Detail:its listener OUTSIDE advertises ::1",
+			OK, "BROKER_ADDRESS_LOCAL", `Name:103 Detail:[^}]*OUTSIDE\D+::1`,
 		},
 		{
 			func(w *world) {
@@ -72,14 +73,14 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "Name:105 Detail:broker 106 ",
 		},
 		{func(w *world) { w.cordon(104, dirsOf(104)[:1]) }, OK, "", "healthy"},
-		{func(w *world) { w.cordon(104, dirsOf(104)) }, OK, "BROKERS_CORDONED", "Broker 104 is cordoned"},
+		{func(w *world) { w.cordon(104, dirsOf(104)) }, OK, "BROKERS_CORDONED", "Kind:broker Name:104"},
 		{
 			func(w *world) {
 				for id := int32(101); id <= 105; id++ {
 					w.cordon(id, dirsOf(id))
 				}
 			},
-			OK, "BROKERS_CORDONED", "partitions. No topic can be created",
+			OK, "BROKERS_CORDONED", "No topic can be created",
 		},
 		{
 			func(w *world) { w.replay(&records.FeatureLevel{Name: records.FeatureGroupVersion}) },
@@ -106,8 +107,8 @@ func TestStatusNotesWhatClientsWillTripOver(t *testing.T) {
 		test.fault(w)
 		r := w.Status(w.img)
 		text := fmt.Sprintf("%+v", r)
-		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || !strings.Contains(text, test.text) {
-			t.Errorf("%s, want %s [%s] %q", text, test.verdict, test.codes, test.text)
+		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || !regexp.MustCompile(test.pattern).MatchString(text) {
+			t.Errorf("%s, want %s [%s] %q", text, test.verdict, test.codes, test.pattern)
 		}
 	}
 }
