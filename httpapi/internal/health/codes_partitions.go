@@ -108,7 +108,7 @@ var policyCodes = []codeEntry{
 		meaning: `A broker's disk has reached [the warning threshold](reference/policies.md#disks), by default 85%.
 			A full log directory fails, and a broker stops when it has none left.`,
 		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance} or the policy
-			{relieve.above}.`,
+			{relieve.above}. To accept the usage, raise the policy {warn.above}.`,
 	},
 	{
 		code: "BROKER_DISKS_UNCHECKED", severity: Note,
