@@ -138,7 +138,7 @@ func (c *besideCluster) startYakt(i int) {
 // startWaiting starts all nodes of YAKt anew, and waits until the status names the command.
 func (c *besideCluster) startWaiting(t *testing.T) {
 	t.Helper()
-	const again = "restart each node that has rolled back" // one that was down hands back first
+	const again = "To take over once more" // one that was down hands back first
 	for next := again; strings.Contains(next, again); {
 		for i, p := range c.yakt {
 			if p != nil {

@@ -160,14 +160,14 @@ type mishap struct{ name, step, fault string }
 var mishaps = func() (all []mishap) {
 	for _, step := range [][2]string{
 		{"Retire", "elected by the old voters"}, {"Stand", "taking over from the combined nodes"},
-		{"Confirm", "confirming the retirement"}, {"Continue", "the old voters are removed"}, {"Join", "raftlog: new leader"},
+		{"Confirm", "confirming the removal"}, {"Continue", "the old voters are removed"}, {"Join", "raftlog: new leader"},
 		{"LastEntry", "rolling back to Apache's controllers"}, {"Deliver", "elected by the combined nodes"},
 	} {
 		for _, fault := range []string{"KillYakt", "KillOld", "CutOld"} {
 			all = append(all, mishap{step[0] + fault, step[1], fault})
 		}
 	}
-	return append(all, mishap{"ConfirmLoseDisk", "confirming the retirement", "LoseDisk"})
+	return append(all, mishap{"ConfirmLoseDisk", "confirming the removal", "LoseDisk"})
 }()
 
 // TestElectionSurvivesAFault moves in and out with a fault at one step, and does what the status says.
@@ -288,7 +288,7 @@ func (c *besideCluster) rescue(t *testing.T) {
 			newest, end = command, own
 		}
 	}
-	if out := runYakt(t, append(newest, "--yes")...); !strings.Contains(out, "seal nothing else") {
+	if out := runYakt(t, append(newest, "--yes")...); !strings.Contains(out, "Do not seal") {
 		t.Errorf("the command gives the steps for other controllers: %s", out)
 	}
 	for i := range c.yakt {

@@ -224,11 +224,11 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 	trial := harness.StartYakt(t)
 	trial.Stop(t)
 	for want, args := range map[string][]string{
-		"add --config":              {},
-		"belongs to node 2":         {"--config", h.files[0], "--override", "log.dirs=" + h.dirs[1]},
-		"correct CLUSTER_ID":        {"--config", h.files[0], "--cluster-id", "another"},
-		"is left over from a trial": {"--config", h.files[0], "-d", trial.Dir},
-		"belongs to Apache Kafka":   {"--config", h.files[0], "-d", h.dirs[0]},
+		"add --config":            {},
+		"belongs to node 2":       {"--config", h.files[0], "--override", "log.dirs=" + h.dirs[1]},
+		"correct CLUSTER_ID":      {"--config", h.files[0], "--cluster-id", "another"},
+		"yakt migrate seal":       {"--config", h.files[0], "-d", trial.Dir},
+		"belongs to Apache Kafka": {"--config", h.files[0], "-d", h.dirs[0]},
 		"Mount its volume": {"--config", h.files[0], "--override", "log.dirs=" + harness.TempDir(t),
 			"--override", "controller.quorum.voters=1@" + h.addrs[0]},
 	} {

@@ -105,7 +105,7 @@ func (c *cluster) moveBack(t *testing.T, withKills bool) {
 	status := example(t, "migrate status")
 	const allHaveHandedBack = "Then run `kubectl delete pod -n kafka "
 
-	c.awaitOutput(t, yakt(controllers[1], "migrate out"), "Before that, pause Strimzi")
+	c.awaitOutput(t, yakt(controllers[1], "migrate out"), "pause Strimzi")
 	c.follow(t, "pause-reconciliation=true")
 	if withKills {
 		c.kill(t, controllers[0])

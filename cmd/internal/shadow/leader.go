@@ -94,7 +94,8 @@ func (s *shadow) askLeader(ctx context.Context, q wire.Quorum) (leader, error) {
 		return leader{}, err
 	}
 	if !isApache {
-		warning := fmt.Sprintf("YAKt leads this cluster, so nothing is compared; use the controllers' own page, as at %s", addr)
+		warning := fmt.Sprintf("YAKt leads this cluster, so nothing is compared; "+
+			"use the web page of a controller instead, such as %s", addr)
 		return leader{Quorum: q, isYAKt: true, warning: warning}, nil
 	}
 

@@ -149,7 +149,8 @@ func (m *mirror) Replace(offset int64, epoch int32, _ int64, file io.Reader) err
 	m.uncommitted = nil
 	m.last = landmark{}
 	if s.tally.To > 0 && s.tally.To < offset {
-		s.Logger.Warn("records missed; the leader has sent a checkpoint in their place", "from", s.tally.To, "to", offset,
+		s.Logger.Warn("the shadow has missed records that the leader has already deleted, "+
+			"and has loaded a snapshot instead", "from", s.tally.To, "to", offset,
 			"advice", "`yakt shadow report` does not cover these offsets; the cluster is not affected")
 	}
 	s.change(func() { s.tally.Skip(img, judge.GapCheckpoint) })

@@ -170,7 +170,7 @@ func (s *shadow) run(ctx context.Context) error {
 	parts.Go(func() {
 		for peers.Pause(ctx, saveInterval) {
 			if err := s.save(); err != nil {
-				s.Logger.Warn("cannot store the counts", "err", err,
+				s.Logger.Warn("cannot store the comparison's results", "err", err,
 					"advice", "`yakt shadow report` may be incomplete after a restart; check the disk and permissions of --data-dir")
 			}
 		}
@@ -197,7 +197,7 @@ func (s *shadow) open(maxBytes int64) error {
 	}
 
 	if stored := s.tally.ClusterID; stored != "" && stored != s.ClusterID && s.tally.To > 0 {
-		return fmt.Errorf("%s has the counts of cluster %s, not of %s; correct --cluster-id, or use another --data-dir",
+		return fmt.Errorf("%s has a shadow's data for cluster %s, not for %s; correct --cluster-id, or use another --data-dir",
 			s.DataDir, stored, s.ClusterID)
 	}
 	s.tally.ClusterID = s.ClusterID
@@ -205,7 +205,8 @@ func (s *shadow) open(maxBytes int64) error {
 	// A history without a tally may be of another cluster, or no history at all, and must be neither shown nor deleted.
 	folder := filepath.Join(s.DataDir, history.Folder)
 	if _, err := os.Stat(folder); err == nil && fresh {
-		return fmt.Errorf("%s exists, but %s does not; move that folder away, or use another --data-dir", folder, tallyFile)
+		return fmt.Errorf("%s exists without %s, so it may not be this shadow's history; move that folder away, "+
+			"or use another --data-dir", folder, tallyFile)
 	}
 	if err := s.save(); err != nil {
 		return err

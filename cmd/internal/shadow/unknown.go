@@ -84,7 +84,8 @@ func markUnknown(facts *httpapi.Facts, found survey.Survey) {
 		case found.Quorum != nil && found.Quorum.AgesUnknown():
 			m.WhyUnknown = "the active controller does not report which voters have caught up"
 		case m.CaughtUp && !m.Reachable:
-			m.WhyUnknown = "it was fetching the log just now, but the shadow gets no answer from " + m.Address + ": " + m.Silence
+			m.WhyUnknown = "it has recently fetched from the active controller, " +
+				"but the shadow gets no answer from " + m.Address + ": " + m.Silence
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 			"fix the cause and repeat it", err, c.Dir)
 	}
 
-	const done = "%s has the log of the new controllers. The node can start with process.roles=broker."
+	const done = "%s now has a copy of the new controllers' metadata log. The node can start with process.roles=broker."
 	return startable{Dirs: []string{c.Dir}, format: done}, nil
 }
 

@@ -130,13 +130,13 @@ func TestTakeOverSucceedsOnlyOnceABrokerFollowsAndApacheDoesNotLead(t *testing.T
 	yakt.continueLog(t)
 	yakt.start(t, kafka)
 	takeOver := &TakeOver{Flags: client.Flags{Server: yakt.addr, Timeout: 2 * time.Second}, Yes: true}
-	awaitOutput(t, takeOver, false, "no broker follows it")
+	awaitOutput(t, takeOver, false, "no broker fetches")
 
 	harness.StartObserver(t, &harness.Yakt{Addr: yakt.addr, ClusterID: cmdtest.SomeClusterID}, kafka.ID)
 	awaitOutput(t, takeOver, true, "YAKt runs the cluster")
 
 	kafka.Restart(newCluster(t))
-	awaitOutput(t, takeOver, false, "the combined node 1 leads another one")
+	awaitOutput(t, takeOver, false, "combined node 1 leads")
 	awaitStep(t, yakt.addr, "Stop each combined node that does not follow YAKt")
 }
 
@@ -146,7 +146,7 @@ func TestEmptiedKafkaCanBeTakenOverAfterTheAdviceOfTheStatus(t *testing.T) {
 	yakt := newBesideNode(t, 11)
 	yakt.continueLog(t)
 	yakt.start(t, kafka)
-	awaitStep(t, yakt.addr, "stop YAKt's nodes, move their directories elsewhere, and start them again")
+	awaitStep(t, yakt.addr, "move YAKt's directories")
 
 	yakt.stop()
 	mustWork(t, os.Rename(yakt.dir, yakt.dir+".old"))
@@ -199,7 +199,7 @@ func TestCopyOfACombinedNodeIsContinuedWithoutSealingTheOthers(t *testing.T) {
 	var page strings.Builder
 	yakt := newBesideNode(t, 11)
 	mustWork(t, cmdtest.Execute(t, &In{Dir: dir, DataDir: yakt.dir, NodeID: &yakt.id, Advertise: yakt.addr, Yes: true}, &page))
-	if text := page.String(); !strings.Contains(text, "seal nothing else") || strings.Contains(text, "OLD-DIR") {
+	if text := page.String(); !strings.Contains(text, "Do not seal") || strings.Contains(text, "OLD-DIR") {
 		t.Error(text)
 	}
 }
@@ -209,7 +209,7 @@ func TestStatusNamesTheRegistrationsThatAWayBackHasLeft(t *testing.T) {
 	state := newCluster(t)
 	state.Registered = map[int32]string{11: harness.FreeAddr(t), 12: harness.FreeAddr(t)}
 	kafka := harness.StartFakeCombined(t, 1, state)
-	awaitStep(t, kafka.Addr, "The former controllers [11 12] are still registered")
+	awaitStep(t, kafka.Addr, "[11 12] are still registered")
 }
 
 func TestCheckSaysThatAFormerCombinedNodeMustUnregisterItsBroker(t *testing.T) {

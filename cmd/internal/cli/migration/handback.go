@@ -51,7 +51,7 @@ func (c *Out) askQuorum(ctx context.Context, cluster *client.Client, screen io.W
 	// The last entry may also be that of an earlier run of the command, which then goes on from there.
 	committed := answer.Entry != nil
 	if committed {
-		fmt.Fprintln(screen, "The quorum has committed its last entry, and accepts no more changes.")
+		fmt.Fprintln(screen, "The rollback is committed. YAKt's quorum accepts no more changes.")
 		return awaitHandBack(ctx, cluster, answer)
 	}
 
@@ -115,7 +115,8 @@ func (r rehearsedOut) Text(w io.Writer) {
 	default:
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, metadata changes pause until Apache's controllers run.")
 		if len(strimziPods(r.Nodes)) > 0 {
-			fmt.Fprintln(w, "Before that, pause Strimzi and take JAVA_HOME out of the node pool, as in docs/strimzi.md.")
+			fmt.Fprintln(w, "Before --yes, pause Strimzi's reconciliation, and remove the JAVA_HOME that starts YAKt from the node "+
+				"pool, as in docs/strimzi.md.")
 		}
 	}
 

@@ -25,13 +25,13 @@ import (
 // --yes it only reports.
 type In struct {
 	Dir    string   `arg:"" optional:"" help:"The log directory of a stopped Apache controller or, as a last resort, of a broker."`
-	Others []string `arg:"" optional:"" help:"Log directories of the other controllers. The newest log is imported, and all are sealed."`
+	Others []string `arg:"" optional:"" help:"Log directories of the other controllers. The newest log is imported, and all are sealed (locked against any start)."`
 
 	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must be new or empty."`
 	NodeID     *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: the id in the first directory)."`
 	Advertise  string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: the old controller's address)."`
-	Yes        bool   `help:"Write the new directory and seal the old one."`
-	Undo       bool   `help:"Remove the new directory, and let the old controller start again."`
+	Yes        bool   `help:"Write the new directory, and seal the old one so that no controller starts on it."`
+	Undo       bool   `help:"Undo the import: delete the new directory, and let the old controller start again."`
 	AcceptLoss bool   `help:"Continue although acknowledged changes may be missing."`
 
 	client.Flags `set:"server_help=Replicate the log from these running controllers until they stop. Alias: --from."`
@@ -47,7 +47,7 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	// Running controllers can take the place of a directory, except for an undo.
 	needsDir := len(cluster.Servers) == 0 || c.Undo
 	if needsDir && c.Dir == "" {
-		return nil, errors.New("the log directory of the old controller is missing; add it after `migrate in`")
+		return nil, errors.New("specify the log directory of the old controller, as in `yakt migrate in DIR`")
 	}
 	if c.NodeID != nil && *c.NodeID < 0 {
 		return nil, errors.New("the id is negative; set -i to 0 or more")
@@ -171,8 +171,8 @@ type prepared struct {
 }
 
 func (p prepared) Text(w io.Writer) {
-	fmt.Fprintf(w, "%s has the log up to offset %d. Nothing else has changed.\nWith --yes, the command keeps replicating the log, and "+
-		"tells you when to stop the controllers.\n", p.Copy, p.End)
+	fmt.Fprintf(w, "%s has a copy of the metadata log up to offset %d. Nothing else has changed.\nWith --yes, "+
+		"the command keeps replicating the log, and tells you when to stop the controllers.\n", p.Copy, p.End)
 }
 
 // continued is the result of In with --yes.
@@ -214,15 +214,16 @@ func (c continued) Text(w io.Writer) {
 	}
 
 	if slices.ContainsFunc(c.logs, endsWithRetirement) {
-		fmt.Fprintln(w, ".\nThis log ends in an unfinished take-over, in which the combined nodes have lost their votes.\n"+
-			"Start YAKt's nodes as before, with --take-over, and seal nothing else.")
+		fmt.Fprintln(w, ".\nThis log ends in an unfinished take-over, which has removed the combined nodes from the voters.\n"+
+			"Start YAKt's nodes with the same flags as before, including --take-over. Do not seal any other directory.")
 		return
 	}
 
 	switch {
 	case c.beside:
-		fmt.Fprintln(w, ".\nStart YAKt's nodes as before, the others with empty directories, and seal nothing else.\n"+
-			"Keep their old directories until the cluster is healthy.")
+		fmt.Fprintln(w, ".\nStart YAKt's nodes with the same flags as before: this node on that imported log, "+
+			"and the others with empty directories.\nDo not seal any other directory. "+
+			"Keep the nodes' old directories until the cluster is healthy.")
 	case areOfBrokers(c.logs):
 		fmt.Fprintf(w, ".\nStart controller %d with its usual settings, and then the other controllers with empty directories.\n"+
 			"Keep their old directories, but never start a controller on them again.\n", c.NodeID)
@@ -240,7 +241,7 @@ On each of the other controllers:
 	for _, old := range c.logs {
 		isOfBroker := old.Follows()
 		if isOfBroker {
-			fmt.Fprintf(w, "If a broker uses this directory itself, unseal it once the node runs:\n  %s\n",
+			fmt.Fprintf(w, "If a broker still needs the sealed directory, unseal it once the new controller runs:\n  %s\n",
 				query.Command("migrate seal", []string{old.Dir()}, "--undo"))
 		}
 	}

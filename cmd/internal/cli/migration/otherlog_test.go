@@ -84,7 +84,7 @@ func TestCopyOfAnotherLogIsNeitherResumedNorErased(t *testing.T) {
 
 			copyDir := migrate.CopyBeside(in.DataDir)
 			repeated := in
-			cmdtest.CheckRefused(t, cmdtest.Execute(t, &repeated, io.Discard), "another log", copyDir)
+			cmdtest.CheckRefused(t, cmdtest.Execute(t, &repeated, io.Discard), "a different log", copyDir)
 			kept, err := migrate.OpenApache(copyDir)
 			if err != nil {
 				t.Fatal(err)
@@ -119,7 +119,7 @@ func TestStoppedControllerOfAnotherLogIsNotSealed(t *testing.T) {
 		in.Dir = controllerDir(t, noOpLog(t, length, 2, 2000))
 		in.Yes = true
 		in.AcceptLoss = true
-		cmdtest.CheckRefused(t, cmdtest.Execute(t, &in, io.Discard), "another log", in.Dir)
+		cmdtest.CheckRefused(t, cmdtest.Execute(t, &in, io.Discard), "a different log", in.Dir)
 		if _, sealed, err := migrate.ReadIdentity(in.Dir); sealed || err != nil {
 			t.Errorf("sealed: %t, %v", sealed, err)
 		}

@@ -30,13 +30,13 @@ import (
 type Out struct {
 	client.Flags `set:"server_help=Addresses of running controllers; one is enough. Each node then writes its own directory."`
 
-	Dir          string `arg:"" optional:"" help:"Without --server: the stopped data directory with the newest log."`
+	Dir          string `arg:"" optional:"" help:"Without --server: the data directory of the stopped YAKt node with the newest log."`
 	To           string `placeholder:"OUT" help:"A new or empty directory, for one folder per controller."`
 	Controllers  string `short:"c" placeholder:"ID@HOST:PORT,…" help:"Apache's controllers."`
 	ListenerName string `default:"CONTROLLER" placeholder:"NAME" help:"Name of the controller listener (default: CONTROLLER)."`
-	Yes          bool   `help:"Write Apache's directories and seal YAKt's."`
+	Yes          bool   `help:"Write Apache's directories, and seal YAKt's so that no node starts on them."`
 	Undo         bool   `help:"Remove the directories in --to, and let the node start again."`
-	AcceptLoss   bool   `help:"Continue although a majority of the other nodes is still running."`
+	AcceptLoss   bool   `help:"Continue although a majority of the other nodes is still running. Their newer changes are lost."`
 	cli.Format
 }
 
@@ -150,7 +150,7 @@ type handedBack struct {
 
 func (h handedBack) Text(w io.Writer) {
 	fmt.Fprintf(w, "%s is sealed. Seal the directories of the other nodes: yakt migrate seal DIR\n"+
-		"Move each folder to its controller, as log.dirs of its properties file. Then start all of them:\n  %s\n%s",
+		"Move each of these folders to its controller's host, and point log.dirs at it. Then start all controllers:\n  %s\n%s",
 		h.Sealed, strings.Join(h.Folders, "\n  "), h.Warning)
 }
 

@@ -82,8 +82,8 @@ func (s seal) state() string {
 	case !s.Sealed:
 		return "a controller can start on it again"
 	case !s.HasLog:
-		return "sealed, but it has no metadata log, so Kafka can start without it; " +
-			"seal metadata.log.dir, or else the first of log.dirs"
+		return "sealed, but it has no metadata log, so Kafka can still start; also seal metadata.log.dir (by default, " +
+			"the first of log.dirs)"
 	}
 	return "sealed; no controller starts on it"
 }

@@ -19,7 +19,7 @@ import (
 type Signpost struct {
 	Addr   string `short:"a" required:"" placeholder:"OLD-HOST:PORT" help:"Address of the old controller."`
 	To     string `placeholder:"HOST:PORT,…" help:"Addresses of the new controllers."`
-	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
+	Config string `placeholder:"FILE" help:"Properties file of the old controller. Needed if brokers connect to it with TLS or SASL."`
 	config.Sources
 
 	LogFormat string `enum:"text,json" default:"text" placeholder:"text|json" help:"Format of the log."`
@@ -75,8 +75,8 @@ func (c *Signpost) checkNewControllers() error {
 			return fmt.Errorf("--to: %w", err)
 		}
 		if config.SameAddr(addr, c.Addr) {
-			return fmt.Errorf("--to has %s, the address of the signpost itself; "+
-				"a controller there redirects brokers without help", addr)
+			return fmt.Errorf("--to has %s, the address of the signpost itself; if a new controller runs at that address, "+
+				"it needs no signpost", addr)
 		}
 	}
 	return nil

@@ -99,7 +99,7 @@ func (r statusResult) printPlainBrokerSettings(w io.Writer) {
 		if len(c.PlainBroker) == 0 {
 			continue
 		}
-		fmt.Fprintf(w, "\nThese lines make node %d a plain broker:\n", c.NodeID)
+		fmt.Fprintf(w, "\nTo make node %d a broker only, put these lines into its properties file:\n", c.NodeID)
 		for _, line := range c.PlainBroker {
 			fmt.Fprintln(w, "   ", escape.Text(line))
 		}

@@ -22,7 +22,7 @@ import (
 // TakeOver lets a node that waits beside combined nodes win an election among them. Without --yes it only
 // checks.
 type TakeOver struct {
-	client.Flags `set:"server_help=One of YAKt's waiting nodes, which then stands for election."`
+	client.Flags `set:"server_help=A YAKt node that was started with --take-over. It stands for election among the combined nodes."`
 
 	Yes bool `help:"Remove the Apache voters from the quorum, and import their log."`
 	cli.Format
@@ -130,7 +130,7 @@ type takenOver struct {
 }
 
 func (r takenOver) Text(w io.Writer) {
-	fmt.Fprintf(w, "YAKt runs the cluster %s, and node %d is the active controller.\n"+
-		"The combined nodes keep running as brokers. `yakt migrate status` shows whether all follow, and what is left to do.\n",
+	fmt.Fprintf(w, "YAKt runs the cluster %s, and node %d is the active controller.\nThe combined nodes keep running as brokers. "+
+		"`yakt migrate status` shows whether all brokers use the new controllers, and what is left to do.\n",
 		escape.Text(r.Cluster), r.Leader)
 }

@@ -26,7 +26,7 @@ const defaultAddr = "127.0.0.1:5090"
 
 // Commands is `yakt shadow`.
 type Commands struct {
-	Follow Follow `cmd:"" default:"withargs" help:"Follow Apache's controllers, and serve the page, status and history. This is the default."`
+	Follow Follow `cmd:"" default:"withargs" help:"Monitor Apache's controllers read-only, and serve a web page, status and history. This is the default."`
 	Report Report `cmd:"" help:"Compare the Apache controller's decisions with YAKt's."`
 }
 
@@ -35,11 +35,11 @@ type Follow struct {
 	client.Flags `set:"server_help=Addresses of the Apache controllers; one is enough."`
 
 	ClusterID        string   `placeholder:"ID" help:"Expected cluster id. With ACLs, controllers report it only to principals with ALTER on the cluster."`
-	DataDir          string   `short:"d" default:"yakt-shadow" placeholder:"DIR" help:"Directory for the counts and the history (default: yakt-shadow)."`
-	Addr             string   `short:"a" default:"127.0.0.1:5090" placeholder:"HOST:PORT" help:"Address of the page and the HTTP API (default: 127.0.0.1:5090)."`
-	TLSConfig        string   `placeholder:"FILE" help:"Properties file with the ssl.* keys of that address. ssl.client.auth=required authenticates its clients."`
+	DataDir          string   `short:"d" default:"yakt-shadow" placeholder:"DIR" help:"Directory for the comparison's results and the history (default: yakt-shadow)."`
+	Addr             string   `short:"a" default:"127.0.0.1:5090" placeholder:"HOST:PORT" help:"Address of the web page and the HTTP API (default: 127.0.0.1:5090)."`
+	TLSConfig        string   `placeholder:"FILE" help:"Properties file with the ssl.* keys for --addr. ssl.client.auth=required authenticates its clients."`
 	NoAuthentication bool     `help:"Allow unauthenticated access to the metadata on a non-loopback address."`
-	HostNames        []string `placeholder:"NAME" help:"Additional host names that browsers use for that address."`
+	HostNames        []string `placeholder:"NAME" help:"Additional host names that browsers use for --addr."`
 	LogFormat        string   `enum:"text,json" default:"text" placeholder:"text|json" help:"Format of the log."`
 }
 
@@ -115,7 +115,7 @@ func (c *Follow) printBanner(stdout io.Writer, clusterID, addr string) {
 	}
 
 	var text strings.Builder
-	cli.Line(&text, "YAKt follows %s as a shadow, and changes nothing.", clusterName(clusterID))
+	cli.Line(&text, "YAKt follows %s as a shadow (a read-only observer), and changes nothing.", clusterName(clusterID))
 	cli.Line(&text, "  page:    %s://%s/", scheme, addr)
 	cli.Line(&text, "  health:  yakt status %s", flags)
 	cli.Line(&text, "  report:  yakt shadow report %s", flags)

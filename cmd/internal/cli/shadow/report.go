@@ -52,7 +52,7 @@ func (c *Report) askShadow(ctx context.Context) (found judge.Report, err error) 
 		return found, err
 	}
 	if len(shadow.Servers) > 1 {
-		return found, errors.New("each shadow has its own counts; set --server to one address")
+		return found, errors.New("a report covers only one shadow; set --server to one address")
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, shadow.Timeout)
@@ -61,7 +61,7 @@ func (c *Report) askShadow(ctx context.Context) (found judge.Report, err error) 
 	err = shadow.GetJSON(ctx, addr, "/v1/shadow", &found)
 	switch {
 	case errors.Is(err, client.ErrNoRoute):
-		err = fmt.Errorf("%s is no shadow; set --server to the address that `yakt shadow` has printed", addr)
+		err = fmt.Errorf("%s is not a shadow; set --server to the address that `yakt shadow` has printed", addr)
 	case client.DialFailed(err):
 		err = fmt.Errorf("%w\nno shadow answers; start `yakt shadow`, check --server, or name a log directory", err)
 	}
@@ -73,7 +73,7 @@ func (c *Report) judgeDirectory(ctx context.Context) (judge.Report, error) {
 	case c.Server != "":
 		return judge.Report{}, errors.New("name either a directory or --server")
 	case *c.Dir == "":
-		return judge.Report{}, errors.New("the name of the directory is empty")
+		return judge.Report{}, errors.New("the directory argument is an empty string")
 	}
 	settings, err := c.readSettings()
 	if err != nil {

@@ -64,7 +64,7 @@ func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	second := c
 	second.Addr = "127.0.0.1:0"
 	cmdtest.CheckRefused(t, second.Serve(t.Context(), noLog, io.Discard), "a directory of its own")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Report{Flags: c.Flags}, io.Discard), "is no shadow")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Report{Flags: c.Flags}, io.Discard), "`yakt shadow`", c.Server)
 
 	cmdtest.StopNode(t, n)
 	expect("GET", "/v1/health", "QUORUM_UNKNOWN")

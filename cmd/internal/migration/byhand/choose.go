@@ -95,7 +95,8 @@ func describeApache(old *migrate.Apache, screen io.Writer) {
 			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
 	}
 	if old.Sealed {
-		fmt.Fprintln(screen, "The directory is sealed. An earlier migration was interrupted, or is complete.")
+		fmt.Fprintln(screen, "The directory is sealed (locked against any start) by an earlier migration, "+
+			"which was interrupted or is complete.")
 	}
 	if old.Follows() {
 		fmt.Fprintln(screen, "This is a broker's metadata log. It may be missing the latest changes.")
@@ -172,7 +173,8 @@ func (c choice) warning() string {
 		return fmt.Sprintf(unprovenIn, c.unproven)
 	case c.hasSingleVoter():
 		return fmt.Sprintf(
-			"If %s is an older copy of the controller's directory, repeat this command with --undo.\n", c.log.Dir())
+			"If %s is an older copy of the controller's directory and not the one that it last ran on, "+
+				"repeat this command with --undo.\n", c.log.Dir())
 	}
 	return ""
 }
@@ -214,8 +216,9 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 		}
 	}
 	if !f.cmd.AcceptLoss {
-		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\nrun `yakt migrate in DIR` without --from and --yes on each "+
-			"controller, and import the newest log\nif their directories are permanently lost, repeat this command with --accept-loss",
+		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\non each controller, "+
+			"run `yakt migrate in DIR` with neither --from nor --yes, and then import the log with the highest epoch and end\n"+
+			"if their directories are permanently lost, repeat this command with --accept-loss",
 			unproven)
 	}
 
@@ -225,16 +228,16 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 	if err != nil {
 		return choice{}, err
 	}
-	fmt.Fprintf(f.cmd.Screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
+	fmt.Fprintf(f.cmd.Screen, "the log replicated with --from: epoch %d, end %d\n", copied.LastEpoch, copied.End)
 	best := append(slices.Clone(logs), copied).newest()
 
 	// A copy from before a second format is often the longer log. If it won without a comparison, the old cluster's
 	// metadata would be continued, and the real directories sealed.
 	for _, old := range logs {
 		if best == copied && !canCompare(old, copied) {
-			return choice{}, fmt.Errorf("the log in %s has no offset in common with the copy in %s, so they may belong to "+
-				"different clusters with the same id; if the copy is outdated, move it elsewhere and repeat this command, "+
-				"and if the directory is outdated, repeat the command without it", old.Dir(), f.Dir)
+			return choice{}, fmt.Errorf("the log in %s has no offset in common with the log replicated to %s, "+
+				"so they may belong to different clusters with the same id\nif %[2]s is outdated, "+
+				"move it elsewhere and repeat this command\nif %[1]s is outdated, repeat the command without it", old.Dir(), f.Dir)
 		}
 	}
 	return choice{log: best, lossy: true}, nil

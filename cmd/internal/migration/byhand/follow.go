@@ -256,8 +256,8 @@ func (f *follower) checkSameLog(old *migrate.Apache) error {
 
 // otherLogError returns the refusal for a log that has the cluster id of the copy, but other records.
 func (f *follower) otherLogError(whoHas string) error {
-	return fmt.Errorf("%s another log than the copy in %s, as after a format with the same cluster id; "+
-		"if the copy is outdated, move it elsewhere and repeat this command", whoHas, f.Dir)
+	return fmt.Errorf("%s a different log than the one replicated to %s, as after a format with the same cluster id; "+
+		"if the replicated log is outdated, move it elsewhere and repeat this command", whoHas, f.Dir)
 }
 
 // Replace implements wire.MetadataLog. The draft begins anew once the copy has caught up again.

@@ -123,7 +123,8 @@ func warnOfUnprovenContinuation(img *image.Image) string {
 // cannot replay, which Apache may still read.
 func Warning(img *image.Image) string {
 	if img == nil {
-		return "\nWarning: YAKt cannot replay this log, so it is unknown whether the balancer has left throttles behind.\n"
+		return "\nWarning: YAKt cannot replay this log, so it is unknown whether its balancer has left replication throttles behind.\n" +
+			"Check the topics and brokers with kafka-configs.sh.\n"
 	}
 
 	lines := leftovers.Warnings(img)

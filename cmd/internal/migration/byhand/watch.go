@@ -89,8 +89,9 @@ func (f *follower) nextStep(quorum wire.Quorum, found probeResult) string {
 	case found.onlyLeader:
 		return fmt.Sprintf("Only node %d is left. Stop it now.", quorum.Leader)
 	case lacksLeadersDir && lacksDirsOfMajority:
-		return fmt.Sprintf("The copy has caught up, but this command was not given the directory of node %d, which is the leader.\nRun "+
-			"it there. If you stop the controllers now, acknowledged changes may be missing here.", quorum.Leader)
+		return fmt.Sprintf("The copy has caught up, but this command was not given the directory of node %d, which is the leader.\n"+
+			"Run the command on that node's host, with its directory. If you stop the controllers now, "+
+			"this import may be missing acknowledged changes.", quorum.Leader)
 	}
 	return fmt.Sprintf("The copy has caught up. Stop Apache's controllers now, node %d last.", quorum.Leader)
 }

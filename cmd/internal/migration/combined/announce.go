@@ -78,7 +78,7 @@ func (a *announcer) announce(ctx context.Context, conn net.Conn) error {
 	_, apacheLeads := img.Broker(itsLeader)
 	if apacheLeads && !a.warned {
 		a.logger.Warn("a combined node follows one of Apache's controllers, and not YAKt", "leader", itsLeader,
-			"advice", "it may have lost its directory; `yakt migrate status` has the next step")
+			"advice", "the combined node may have lost its metadata log directory; `yakt migrate status` has the next step")
 	}
 	a.warned = apacheLeads
 

@@ -148,7 +148,7 @@ func (b *ballot) win(ctx context.Context, lastEpoch int32, logEnd election.Posit
 			return epoch, granted, nil
 		}
 	}
-	return 0, nil, fmt.Errorf("no majority has granted its vote: %w", whyNot)
+	return 0, nil, fmt.Errorf("no majority of the combined nodes has voted for this node: %w", whyNot)
 }
 
 // maxBackoff limits the pause of a backoff, before its random part is added.

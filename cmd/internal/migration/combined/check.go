@@ -149,8 +149,8 @@ func (n *Node) check(ctx context.Context) *Plan {
 	}
 
 	if len(plan.Nodes) < len(state.voters) {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("Apache's quorum has %d voters, and YAKt's will have %d, so it survives "+
-			"fewer failures. List more nodes with -e.", len(state.voters), len(plan.Nodes)))
+		plan.Notes = append(plan.Notes, fmt.Sprintf("Apache's quorum has %d voters, and YAKt's will have %d, "+
+			"so it survives fewer failures. List more nodes with --peers.", len(state.voters), len(plan.Nodes)))
 	}
 
 	// The cluster works now, so nothing is gained by beginning while any node is unwell.
@@ -167,8 +167,9 @@ func (n *Node) checkRescue(ctx context.Context, state sharedState) *Plan {
 	return &Plan{
 		Cluster: state.cluster,
 		Nodes:   nodes,
-		Notes: []string{"The combined nodes have no working leader, so only YAKt's nodes were checked. This node wins only if its log is " +
-			"as new as that of a majority, which cannot be checked beforehand."},
+		Notes: []string{"The combined nodes have no working leader, so only YAKt's nodes were checked. " +
+			"The take-over succeeds only if this node's log is as new as that of a majority of the combined nodes, " +
+			"which cannot be checked beforehand."},
 		Ready: nodes[0].Problem == "" && election.Majority(countReady(nodes), len(nodes)),
 	}
 }
@@ -191,9 +192,10 @@ func (n *Node) checkPeer(ctx context.Context, peer agreement.Voter, all []agreem
 	answer, err := Kind.Call(ctx, n.security.Newcomer(), peer.Address, rehearse)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
-		return errors.New("it does not wait beside combined nodes; start it with --take-over and a combined node's properties file")
+		return errors.New("it was not started for a take-over from combined nodes; " +
+			"start it with --take-over and a combined node's properties file")
 	case errors.Is(err, link.ErrItself):
-		return fmt.Errorf("a node with the id %d answers at its address; correct -i or -e", n.settings.NodeID)
+		return fmt.Errorf("its address leads to a node with this node's own id, %d; correct --node-id or --peers", n.settings.NodeID)
 	case err != nil:
 		return fmt.Errorf("it does not answer; start it: %w", err)
 	case len(answer.Nodes) == 0:
@@ -205,11 +207,11 @@ func (n *Node) checkPeer(ctx context.Context, peer agreement.Voter, all []agreem
 	bothKnowCluster := ownCluster != "" && answer.Cluster != ""
 	switch {
 	case itself.ID != peer.ID:
-		return fmt.Errorf("node %d answers at its address; correct -e", itself.ID)
+		return fmt.Errorf("a different node, %d, answers at its address; correct --peers", itself.ID)
 	case bothKnowCluster && answer.Cluster != ownCluster:
 		return fmt.Errorf("it follows the cluster %s; correct its properties file", answer.Cluster)
 	case !listsExactly(answer.Nodes, all):
-		return errors.New("its -e lists other nodes; give all nodes the same list")
+		return errors.New("its --peers differs from this node's; give all nodes the same list")
 	case itself.Problem != "" && !rescue:
 		return errors.New(itself.Problem)
 	}
@@ -250,14 +252,16 @@ func (n *Node) checkVoters(ctx context.Context, state sharedState, quorum *clien
 func (c Caller) verifyBothWays(ctx context.Context, voter records.Voter, registered []records.Voter) error {
 	asRegistered, isRegistered := findVoter(registered, voter.ID)
 	if !isRegistered {
-		return errors.New("it is not registered as broker and controller; that needs metadata.version 3.7")
+		return errors.New("it is not registered as both broker and controller; " +
+			"controllers register only with metadata.version 3.7 or later")
 	}
 
 	if _, err := c.verify(ctx, voter); err != nil {
 		return err
 	}
 	if _, err := c.verify(ctx, asRegistered); err != nil {
-		return fmt.Errorf("a rollback needs the controller address that it advertises; correct advertised.listeners: %w", err)
+		return fmt.Errorf("the controller address that it advertises does not work, so a later rollback would fail; "+
+			"correct advertised.listeners: %w", err)
 	}
 	return nil
 }

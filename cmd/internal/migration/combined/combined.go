@@ -86,7 +86,7 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Node {
 		localLog: &localLog{listener: s.ListenerName},
 		shared: sharedState{
 			fetchErr:     errors.New("this node is copying the metadata log"),
-			rehearsalErr: errors.New("this node is rehearsing the migration"),
+			rehearsalErr: errors.New("this node is rehearsing the migration (a dry run)"),
 		},
 	}
 	n.localLog.image.Store(new(image.Image))
@@ -160,8 +160,8 @@ func (n *Node) open() (hasData bool, err error) {
 	// The combined node on this machine keeps running, so nothing may be written into its log directory.
 	for _, place := range []string{dir, filepath.Dir(dir)} {
 		if datadir.Exists(place, store.MetaFile) {
-			return false, fmt.Errorf("%s is a log directory of Apache Kafka, which this node never touches; give it its own directory or "+
-				"volume with -d", place)
+			return false, fmt.Errorf("%s is a log directory of Apache Kafka, which this node never touches; "+
+				"give it its own directory or volume with --data-dir", place)
 		}
 	}
 	if err := migrate.ClearAbandonedJoin(dir); err != nil {

@@ -54,7 +54,8 @@ func findNode(ctx context.Context, cluster *client.Client) (addr string, status 
 		case answer.Role == takeover.Apache:
 			return fmt.Errorf("%s is one of Apache's controllers; set --server to a YAKt node that is waiting beside them", server)
 		case answer.Combined == nil:
-			return fmt.Errorf("%s does not run beside combined nodes, and needs no such command; see `yakt migrate status`", server)
+			return fmt.Errorf("%s does not run beside combined nodes, so `yakt migrate take-over` does not apply to it; "+
+				"see `yakt migrate status`", server)
 		}
 
 		addr = server
@@ -153,11 +154,12 @@ func (l leaders) whatIsMissing() string {
 	follows := func(m client.Member) bool { return m.Broker != nil && m.Lag >= 0 }
 	switch {
 	case l.apache != nil:
-		return fmt.Sprintf("has the log of an earlier take-over, while the combined node %d leads another one", l.apache.Leader)
+		return fmt.Sprintf("has the log of an earlier take-over, while the combined node %d leads a quorum with "+
+			"a different log", l.apache.Leader)
 	case l.yakt == nil:
 		return "has removed the old voters, and waits for a majority of YAKt's nodes"
 	case !slices.ContainsFunc(l.yakt.Members, follows):
-		return "has a leader, but no broker follows it"
+		return "is in a YAKt quorum that has a leader, but no broker fetches from that leader yet"
 	}
 	return ""
 }

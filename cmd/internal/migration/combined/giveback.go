@@ -78,13 +78,14 @@ func directoryOf(q *client.Quorum, id int32) records.UUID {
 // last entry cannot be undone, so one that named too many other nodes would leave the cluster without a quorum.
 func (c Caller) checkFormerVoter(ctx context.Context, v records.Voter, leaderEpoch int32) error {
 	if v.DirectoryID == records.ZeroUUID {
-		return errors.New("it does not follow the log; start it, or unregister its broker if it is permanently gone")
+		return errors.New("it is not fetching the metadata log; start it, or unregister its broker if it is permanently gone")
 	}
 
 	epoch, err := c.verify(ctx, v)
 	if err != nil {
-		return fmt.Errorf("it is not a combined node, or its controller listener does not answer (%w); a rollback needs that controller, "+
-			"so restart it with its old properties file, which has process.roles=broker,controller", err)
+		return fmt.Errorf("it is not a combined node, or its controller listener does not answer (%w); "+
+			"a rollback needs this node as a controller, so restart it with its old properties file, "+
+			"which has process.roles=broker,controller", err)
 	}
 	if epoch != leaderEpoch {
 		return fmt.Errorf("the node at %s follows another leader; repeat the command", c.addrOf(v))
@@ -281,7 +282,7 @@ func (c *Courier) deliver(ctx context.Context) error {
 	}
 	t.epoch = epoch
 	t.rules = election.GiveBack(election.IDs(t.voters), c.tail.positions())
-	c.logger.Info("elected by the combined nodes; giving them the log", "epoch", t.epoch)
+	c.logger.Info("rollback: elected by the combined nodes as their temporary leader; replicating the log to them", "epoch", t.epoch)
 
 	lacking, err := c.serveLog(ctx, t, b.conns)
 	if err != nil {
@@ -291,7 +292,8 @@ func (c *Courier) deliver(ctx context.Context) error {
 	// Only a voter that has the last entry's batch knows that it is one again.
 	lacksLog := func(v records.Voter) bool { return slices.Contains(lacking, v.ID) }
 	t.resign(ctx, slices.DeleteFunc(slices.Clone(t.voters), lacksLog), t.epoch)
-	return fmt.Errorf("the combined nodes have not elected a leader; these nodes are missing the end of the log: %v", lacking)
+	return fmt.Errorf("the combined nodes have not elected a leader; the combined nodes that are still missing the end "+
+		"of the log are %v", lacking)
 }
 
 // takenOverAgain reports whether a voter's epoch has made the jump of another take-over since the last entry.

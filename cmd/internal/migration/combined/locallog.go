@@ -278,7 +278,8 @@ func (l *localLog) checkUsable() error {
 	img := l.image.Load()
 	for _, v := range l.electorate.Voters {
 		if _, isBroker := img.Broker(v.ID); !isBroker {
-			return fmt.Errorf("the voter %d is not a broker. If it is a YAKt node, list it with -e; otherwise see docs/migration.md", v.ID)
+			return fmt.Errorf("the voter %d is not a broker. If it is a YAKt node, list it with --peers; "+
+				"otherwise see docs/migration.md", v.ID)
 		}
 	}
 	return datadir.CheckEnd(img, election.IDs(l.electorate.Voters))

@@ -102,7 +102,7 @@ func (n *Node) checkOwnSettings(state sharedState) (problems []string) {
 
 	// A forgotten list must not turn a quorum that survives a failure into a single controller.
 	if s.NamedVoters() == 0 && len(state.voters) > 1 {
-		problems = append(problems, "this node would be the only controller; list all of YAKt's nodes with -e")
+		problems = append(problems, "this node would be the only controller; list all of YAKt's nodes with --peers")
 	}
 	if err := s.CheckOwnEntry(); err != nil {
 		problems = append(problems, err.Error())

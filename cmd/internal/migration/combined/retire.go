@@ -71,7 +71,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 		return err
 	}
 
-	n.setStep("asks the old voters for their votes")
+	n.setStep("is standing for election among the combined nodes")
 	b := t.openBallot(ctx, t.voters)
 	defer b.close()
 	if err := n.catchUpBeforeVote(ctx, b); err != nil {
@@ -165,7 +165,7 @@ func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
 
 	// If this term fails, the next attempt must not fetch from the deposed leader.
 	n.update(func(s *sharedState) {
-		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
+		s.fetchErr = errors.New("this node has replaced the leader of the combined nodes, as part of the take-over")
 	})
 
 	t.rules = election.Retire(election.IDs(t.voters), local.tail.positions())
@@ -230,7 +230,7 @@ func describeWait(t *election.Term) string {
 	if t.Stored() {
 		return fmt.Sprintf("waits for a heartbeat of the brokers %v", t.Silent())
 	}
-	return fmt.Sprintf("waits until the nodes %v fetch from it; start them, and let them reach its port", t.Lacking())
+	return fmt.Sprintf("waits until the nodes %v fetch from it; check that those nodes run and can reach its port", t.Lacking())
 }
 
 // confirm fills the log from its end up to an offset, and repeats the retirement there.
@@ -263,7 +263,7 @@ func (n *Node) confirm(t *term, logEnd, offset int64) error {
 	if err := n.localLog.write(batches...); err != nil {
 		return err
 	}
-	n.logger.Info("confirming the retirement of the old voters", "offset", offset)
+	n.logger.Info("confirming the removal of the old voters by writing it to the log a second time", "offset", offset)
 	t.append(batches)
 	return nil
 }

@@ -264,7 +264,8 @@ func (t *term) announceTo(ctx context.Context, v records.Voter, endTerm context.
 	t.repeat(ctx, t.addrOf(v), pollInterval, func(ctx context.Context, conn net.Conn) error {
 		voterEpoch, err := t.beginEpoch(ctx, conn, t.Self, t.epoch)
 		if voterEpoch > t.epoch {
-			endTerm(fmt.Errorf("node %d has started a later epoch; it may be unable to reach %s", v.ID, peers.AddrOf(t.Self)))
+			endTerm(fmt.Errorf("node %d has started a later epoch, which ends this attempt; "+
+				"it may be unable to reach this node at %s", v.ID, peers.AddrOf(t.Self)))
 		}
 		return err
 	})

@@ -183,7 +183,7 @@ func (c Caller) verify(ctx context.Context, v records.Voter) (epoch int32, err e
 	case errors.Is(err, errRefused):
 		return epoch, nil // A refusal also shows that the voter has considered the request.
 	case errors.Is(err, kerr.InvalidVoterKey):
-		return 0, fmt.Errorf("another node or another directory answers at %s", addr)
+		return 0, fmt.Errorf("the node at %s has a different node id or directory id than the voter", addr)
 	case wire.HungUp(err):
 		return 0, fmt.Errorf("%w; it needs Kafka 4.0 or later", err)
 	}

@@ -114,7 +114,7 @@ var (
 	ErrTooFew = errors.New("no majority of the voters answers")
 	// ErrSuperseded means that a node must not be a candidate, because the voters follow controllers that its log
 	// does not know.
-	ErrSuperseded = errors.New("other controllers have imported the log since this node last followed it")
+	ErrSuperseded = errors.New("other YAKt nodes have already taken over since this node last fetched the metadata log")
 )
 
 // CandidateEpoch returns the epoch in which a node asks for votes. numVoters counts all voters, logEpoch is the last

@@ -59,7 +59,7 @@ func checkFinished(nodes []Node) error {
 	}
 
 	if 2*finished <= len(nodes) {
-		return errors.New("no majority is known to have rolled back; start YAKt on the nodes that are down")
+		return errors.New("cannot confirm that a majority of the nodes has rolled back; start YAKt on the nodes that are down")
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func pollNode(ctx context.Context, cluster *client.Client, voter records.Voter, 
 		return previous
 	}
 	return Node{State: Down, Notes: []string{
-		"unless it has already rolled back, start YAKt there once more before Apache's controller",
+		"unless its server log says that it has rolled back, start YAKt there once more before Apache's controller",
 	}}
 }
 

@@ -56,8 +56,8 @@ func (m *Member) checkSelf() Node {
 	}
 
 	if _, err := os.Stat(node.Dir); errors.Is(err, os.ErrNotExist) {
-		node.Notes = append(node.Notes, fmt.Sprintf("%s does not exist; if it needs a volume, or another owner than %s, "+
-			"prepare it first", node.Dir, node.Owner))
+		node.Notes = append(node.Notes, fmt.Sprintf("%s does not exist, and will be created; if it needs a volume, "+
+			"or an owner other than %s, create it yourself first", node.Dir, node.Owner))
 	}
 	return node
 }

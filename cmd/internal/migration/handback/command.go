@@ -96,8 +96,8 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answ
 		if peer.Plan == nil {
 			return nil
 		}
-		return fmt.Errorf("node %d is left over from an earlier rollback, and YAKt leads again at %s; nothing has changed, so repeat the "+
-			"command with --server %[2]s", answer.Self.ID, addr)
+		return fmt.Errorf("node %d is left over from an earlier rollback, and a later YAKt quorum has its leader at %s; "+
+			"nothing has changed, so repeat the command with --server %[2]s", answer.Self.ID, addr)
 	})
 	return cmp.Or(refusals...) // The first one is enough.
 }
@@ -177,7 +177,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 		a, err = AskNode(ctx, cluster, addr, q)
 		if errors.As(err, new(*net.OpError)) {
 			// The error is not wrapped, or withAdvice would blame --server for it.
-			return a, true, fmt.Errorf("the last leader does not answer (%v); %s", err, majorityAdvice)
+			return a, true, fmt.Errorf("the last known leader does not answer (%v); %s", err, majorityAdvice)
 		}
 	}
 
@@ -190,7 +190,8 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	case a.Refusal != "":
 		return a, a.Retry, fmt.Errorf("%s: %s", addr, a.Refusal)
 	case a.Entry == nil && a.Plan == nil:
-		return a, false, fmt.Errorf("%s: the response has no plan; run this command from the same release as the nodes", addr)
+		return a, false, fmt.Errorf("%s: unexpected response without a rollback plan; "+
+			"run this command from the same release as the nodes", addr)
 	}
 	return a, false, nil
 }
@@ -201,6 +202,6 @@ func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr st
 	if status.Role == takeover.Waiting {
 		return fmt.Errorf("%s has not taken over, so there is nothing to roll back; `yakt migrate status` has the next step", addr)
 	}
-	return fmt.Errorf("%s: %w. If the release is older than this command's, upgrade all nodes; "+
+	return fmt.Errorf("%s: %w. If the node's release is older than this command's, upgrade all nodes; "+
 		"otherwise see `yakt migrate status`", addr, err)
 }

@@ -36,7 +36,7 @@ const Feature = "yakt.hand.back"
 func Begun(s config.Settings) (*migrate.HandBack, error) {
 	steps, err := migrate.ReadHandBack(s.DataDir, apacheDir(s))
 	if steps != nil && steps.Node != s.NodeID {
-		return nil, fmt.Errorf("%s belongs to node %d, which has rolled back, not to node %d; correct the node id or the directory",
+		return nil, fmt.Errorf("%s belongs to node %d, which has rolled back, but this is node %d; correct the node id or the directory",
 			s.DataDir, steps.Node, s.NodeID)
 	}
 	return steps, err
@@ -52,7 +52,7 @@ func Retire(dataDir, apacheDir string) error {
 
 	err = steps.Clear()
 	if errors.Is(err, raftlog.ErrInUse) {
-		return fmt.Errorf("%w; this node has rolled back, so stop Apache's controller to take over again", err)
+		return fmt.Errorf("%w; this node has rolled back. Only if you want to migrate to YAKt again, stop Apache's controller first", err)
 	}
 	return err
 }

@@ -98,7 +98,8 @@ func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image
 	case err != nil:
 		return downNode(voter.ID, img)
 	case answer.Self.ID != voter.ID:
-		return notReadyNode(fmt.Sprintf("node %d answers at its address; start it, or remove it", answer.Self.ID))
+		return notReadyNode(fmt.Sprintf("a different node, %d, answers at its address; start the right node there, "+
+			"or remove this voter from the quorum", answer.Self.ID))
 	case answer.Refusal != "":
 		return notReadyNode(answer.Refusal)
 	}
@@ -117,7 +118,7 @@ func downNode(id int32, img *image.Image) Node {
 			"`yakt quorum remove %d`", id)
 		return Node{State: Down, Problems: []string{problem}}
 	}
-	return Node{State: Down, Notes: []string{"it was not checked; start YAKt there once more, so that it rolls back"}}
+	return Node{State: Down, Notes: []string{"it is down, so it was not checked; start YAKt there once more, so that it rolls back"}}
 }
 
 // checkGoals returns a problem while the balancer has throttles, or may set some before the last
@@ -144,8 +145,9 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 		if len(progress.Goals) == 0 {
 			return nil
 		}
-		return []string{"the balancer is still working, and Apache's controller would never remove its throttles; run `yakt goals " +
-			"--pause`, and wait until `yakt goals` lists no running move. To cancel the moves instead, remove each goal with --undo"}
+		return []string{"YAKt's balancer is still working, and Apache's controller would never remove the replication throttles of its " +
+			"moves; run `yakt goals --pause`, and wait until `yakt goals` lists no running move. To cancel the moves instead, " +
+			"remove each goal with --undo"}
 	}
 }
 
@@ -183,9 +185,9 @@ func (m *Member) checkOldControllers(plan *Plan, running []string) {
 			"log from before the migration; stop them, and run `yakt migrate seal DIR` there",
 			strings.Join(running, ", ")))
 	case controllers > len(plan.Nodes):
-		plan.Notes = append(plan.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters roll back, and the others become "+
-			"observers. Let them join YAKt first, or add each to Apache's quorum afterwards with `kafka-metadata-quorum.sh "+
-			"add-controller`", controllers, len(plan.Nodes)))
+		plan.Notes = append(plan.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters roll back, "+
+			"and the others become observers. Let the others join YAKt's quorum first, "+
+			"or add each to Apache's quorum afterwards with `kafka-metadata-quorum.sh add-controller`", controllers, len(plan.Nodes)))
 	}
 }
 
@@ -208,7 +210,8 @@ func (m *Member) checkBrokers(plan *Plan, img *image.Image) {
 	for broker := range img.Brokers() {
 		if broker.Fenced && broker.Epoch < continuation.Offset {
 			plan.Notes = append(plan.Notes, fmt.Sprintf("broker %d is fenced, and its metadata log may be ahead of the quorum's since "+
-				"offset %d; Apache's controllers would halt it, so start it first", broker.ID, continuation.Offset))
+				"offset %d; Apache's controllers would then halt it, so start it before the rollback, "+
+				"while YAKt can check its log", broker.ID, continuation.Offset))
 		}
 	}
 }

@@ -133,7 +133,7 @@ func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answe
 	case err != nil:
 		return answer, err
 	case answer.Entry != nil && records.ParseHandBack(answer.Entry) == nil:
-		return answer, errors.New("the answer has a damaged entry")
+		return answer, errors.New("the node's response has a damaged rollback entry")
 	}
 	return answer, nil
 }

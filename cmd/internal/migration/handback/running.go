@@ -190,7 +190,7 @@ func (m *Member) commitLastEntry(successors []records.Voter, a *Answer) {
 
 	if err := m.log.Load().HandBack(successors); err != nil {
 		// The next leader may still commit the entry. The caller finds out by asking again.
-		m.logger.Warn("the last entry is not known to be committed", "err", err,
+		m.logger.Warn("cannot confirm that the rollback is committed", "err", err,
 			"advice", "the quorum may or may not have rolled back; if `yakt migrate out` has failed, repeat it")
 		a.Refusal = err.Error()
 		a.Retry = true

@@ -63,7 +63,7 @@ func (s *Stopped) finish() {
 
 	node := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir, Notes: s.leftToDo}
 	if s.steps.Empty {
-		node.Notes = []string{"it missed the end of the log, so Apache's controller fetches the rest from its leader"}
+		node.Notes = []string{"it missed the end of the log, so Apache's controller automatically fetches the rest from its leader"}
 	}
 	if err != nil {
 		node.State = Unfinished
@@ -116,7 +116,7 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 		if theyLead {
 			s.leftToDo = courier.Unregister(ctx)
 			for _, step := range s.leftToDo {
-				s.logger.Warn("a step of the rollback remains to be done", "step", step)
+				s.logger.Warn("a manual step of the rollback remains to be done", "step", step)
 			}
 			s.finish()
 		}

@@ -97,7 +97,7 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 
 	// The peer may be left from an earlier hand-back. Such an entry must not end the log of this quorum.
 	if !m.isVoterIn(last) && !m.isForCombined(last) {
-		m.logger.Warn("a peer belongs to a quorum of Apache's controllers without this node", "peer", addr,
+		m.logger.Warn("a peer belongs to a quorum of Apache's controllers that does not include this node", "peer", addr,
 			"advice", "if the cluster was rolled back to Apache, stop this node and run `yakt migrate seal DIR`")
 		return
 	}
@@ -146,7 +146,8 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 	log := m.log.Load()
 	apacheEpoch, quorum, err := m.describeApache(ctx, addr, log.ClusterID())
 	if err != nil {
-		m.logger.Warn("a peer runs Apache's controller, which does not answer", "peer", addr, "err", err)
+		m.logger.Warn("a peer runs Apache's controller, but does not describe its quorum, "+
+			"so this node cannot tell whether the cluster has rolled back", "peer", addr, "err", err)
 		return nil
 	}
 	// The controllers in combined nodes run all the time, so they are no news unless one of them leads.
@@ -181,7 +182,8 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 			voters = append(voters, voter)
 		}
 	default:
-		m.logger.Warn("a peer runs Apache's controller; waiting for their leader", "peer", addr, "epoch", apacheEpoch)
+		m.logger.Warn("a peer runs Apache's controller; waiting until Apache's controllers have a leader, "+
+			"to learn whether the cluster has rolled back", "peer", addr, "epoch", apacheEpoch)
 		return nil
 	}
 	return substituteEntry(voters, apacheEpoch)
@@ -284,7 +286,7 @@ func askEpoch(ctx context.Context, conn net.Conn, cluster string) (int32, error)
 		return 0, err
 	}
 	if len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the response to Fetch does not have the metadata log")
+		return 0, errors.New("the response to Fetch does not have the partition __cluster_metadata-0")
 	}
 	return fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch, nil
 }

@@ -24,8 +24,8 @@ const (
 func (r *Report) nextBeside() (step string, complete bool) {
 	_, hasHandedBack := r.findYAKtNode(agreement.HandedBack)
 	if hasHandedBack && r.Active == takeover.Apache {
-		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, restart each node that has " +
-			"rolled back." + r.adviceOnRegistrations(), false
+		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, " +
+			"restart each YAKt node that has rolled back." + r.adviceOnRegistrations(), false
 	}
 	if leader, ok := r.find(func(c Controller) bool { return c.leadsAnotherLog }); ok {
 		return r.nextForAnotherLog(leader), false
@@ -53,8 +53,8 @@ func (r *Report) nextBeside() (step string, complete bool) {
 		return r.nextAfterTakeOver()
 	}
 	if withLog, ok := r.findYAKtNode(takeover.Running); ok {
-		return fmt.Sprintf("The combined nodes lead, and node %d has missed the rollback. Stop it, or let it reach them so that it rolls "+
-			"back too.", withLog.NodeID), false
+		return fmt.Sprintf("The combined nodes lead, and node %d has missed the rollback. Stop it, "+
+			"or restore its connection to the combined nodes so that it rolls back too.", withLog.NodeID), false
 	}
 	return r.nextBeforeTakeOver(), false
 }
@@ -69,15 +69,15 @@ func (r *Report) adviceOnRegistrations() string {
 
 // nextForAnotherLog returns the step for a combined node that leads another log than that of YAKt's nodes.
 func (r *Report) nextForAnotherLog(leader Controller) string {
-	finding := fmt.Sprintf("The combined node at %s leads a log that has diverged from YAKt's. If this lasts, it has lost its directory, "+
-		"or was reformatted. ", leader.Address)
+	finding := fmt.Sprintf("The combined node at %s leads a log that has diverged from YAKt's. If this lasts, "+
+		"that node has lost its directory, or was reformatted. ", leader.Address)
 
 	// While any broker follows YAKt, its directories have the metadata of a cluster that is in use.
 	if r.Active == takeover.Running && len(r.Followed) > 0 {
 		return finding + "Stop each combined node that does not follow YAKt, and " + seeLostVolumes
 	}
-	return finding + "Restore the combined nodes' directories. To keep their new cluster instead, stop YAKt's nodes, move their " +
-		"directories elsewhere, and start them again; " + seeLostVolumes
+	return finding + "Restore the combined nodes' directories. To give up the old metadata and keep the cluster that they have now " +
+		"formed, stop YAKt's nodes, move YAKt's directories elsewhere, and start YAKt's nodes again; " + seeLostVolumes
 }
 
 // nextWithoutLeader returns the next step while neither side has a leader.
@@ -96,7 +96,7 @@ func (r *Report) nextWithoutLeader() string {
 	switch {
 	case anyIsAbsent && mayHaveLoss && !isUnderWay:
 		// Only a leader can tell a plain broker from a combined node that is down.
-		return forAbsent + " If it is a plain broker by now: " + forLoss
+		return forAbsent + " If that node is only a broker by now: " + forLoss
 	case anyIsAbsent:
 		return forAbsent
 	case isUnderWay:
@@ -121,8 +121,8 @@ func (r *Report) nextForLostQuorum() (step string, found bool) {
 	}
 
 	if candidate, anyWaits := r.bestCandidate(); anyWaits && candidate.facts.Epoch == 0 {
-		return "None of YAKt's nodes has a log. If YAKt has not taken over, wait until the combined nodes have a leader. Otherwise " +
-			"restore their directories. If the directories are lost, import a broker's metadata log; " +
+		return "None of YAKt's nodes has a log. If YAKt has not taken over, wait until the combined nodes have a leader. " +
+			"Otherwise restore the data directories of YAKt's nodes. If the directories are lost, import a broker's metadata log; " +
 			seeLostVolumes, true
 	}
 	return "", false
@@ -151,7 +151,7 @@ func (r *Report) nextForAbsentCombinedNode() (step string, found bool) {
 	case absent.NodeID < 0:
 		return fmt.Sprintf("Start the combined node at %s, or restore the network to it.", absent.Address), true
 	case absent.Runs == takeover.Apache && r.Active == takeover.Running:
-		return fmt.Sprintf("Node %d runs, but does not follow; restore the network to it. If it was reformatted, %s",
+		return fmt.Sprintf("Node %d runs, but does not fetch from the leader; restore the network to it. If it was reformatted, %s",
 			absent.NodeID, seeLostVolumes), true
 	}
 	return fmt.Sprintf("Start node %d, or restore the network to it.", absent.NodeID), true
@@ -171,8 +171,8 @@ func (r *Report) nextForAbsentYAKtNode() (step string, found bool) {
 func (r *Report) nextBeforeTakeOver() string {
 	candidate, anyWaits := r.bestCandidate()
 	if !anyWaits {
-		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the " +
-			"combined nodes, as in docs/migration-combined.md, and ask one of them for the status." + r.adviceOnRegistrations()
+		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the combined nodes, " +
+			"as in docs/migration-combined.md, and repeat this command with a YAKt node as --server." + r.adviceOnRegistrations()
 	}
 
 	if blocked, ok := r.find(func(c Controller) bool { return c.facts.Blocks }); ok {
@@ -208,9 +208,9 @@ func (r *Report) nextAfterTakeOver() (step string, complete bool) {
 	if !complete || len(stillCombined) == 0 {
 		return step, complete
 	}
-	return fmt.Sprintf("YAKt runs the cluster. These nodes are still combined, so you can still roll back: %s. Once you decide to keep "+
-		"YAKt, restart them one at a time with the lines above, and keep their old properties files. Any other broker needs the new "+
-		"addresses first.", idList(stillCombined)), false
+	return fmt.Sprintf("YAKt runs the cluster. These nodes are still combined, so you can still roll back: %s. "+
+		"Once you decide to keep YAKt, restart them one at a time with the lines above, and keep their old properties files. "+
+		"Before that, give any other broker the new controllers' addresses.", idList(stillCombined)), false
 }
 
 // find returns the first controller that meets a condition.

@@ -21,22 +21,24 @@ const lastResort = `If that does not help, see "When a take-over cannot finish" 
 var stepTexts = map[agreement.Action]string{
 	agreement.StartApache:   "On node {node}, stop and disable YAKt, and start Apache's controller.",
 	agreement.AwaitHandBack: "Wait until node {node} has rolled back; see its line above.",
-	agreement.StartVoter: "Start node {node} with `yakt server --take-over`, or with Apache's controller. If its " +
-		"directory is sealed, Apache needs `yakt migrate seal DIR --undo` first.",
-	agreement.Unblock: "Do not go on until node {node} says so.",
+	agreement.StartVoter: "Start node {node} with `yakt server --take-over` to continue the migration, " +
+		"or else with Apache's controller. If its directory is sealed, Apache's controller needs `yakt migrate seal DIR --undo` first.",
+	agreement.Unblock: "Do not go on until node {node} shows \"waiting: go on\" above; until then, its line gives the reason.",
 	agreement.AwaitApache: "Wait until Apache's controller at {address} has a leader; it may still be starting. " +
 		"It needs a majority of the controllers.",
-	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. If this lasts, " +
-		"and it or the active controller was reformatted, stop that controller and move its files elsewhere.",
-	agreement.AddVoter: "Node {node} runs Apache's controller, but does not vote. Add it with " +
-		"`kafka-metadata-quorum.sh add-controller`, after `remove-controller` if it has lost its directory, or stop it.",
-	agreement.StayOrReplace:  "Nothing, if the cluster stays with Apache's controllers. To migrate: " + replace,
-	agreement.Replace:        replace,
-	agreement.MountOrReplace: "Mount the waiting node's missing volume. Only if it is permanently lost: " + replace,
-	agreement.StartNode:      "Start the controller at {address} with `yakt server --config FILE --take-over`.",
-	agreement.ShowHandBack: "A YAKt node has missed the rollback, and learns of it only from Apache's controller. On node {node}, stop " +
-		"YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, and start Apache's controller. " + lastResort,
-	agreement.FollowAdvice: "Node {node} waits; see its line above. " + lastResort,
+	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. " +
+		"If this lasts, check whether it or the active controller was reformatted. Stop the one that was, and move its files elsewhere.",
+	agreement.AddVoter: "Node {node} runs Apache's controller, but does not vote. Stop it, " +
+		"or add it with `kafka-metadata-quorum.sh add-controller`. If it has lost its directory, run `remove-controller` first.",
+	agreement.StayOrReplace: "Nothing, if the cluster stays with Apache's controllers. To migrate: " + replace,
+	agreement.Replace:       replace,
+	agreement.MountOrReplace: "Mount the missing volume of the waiting node; its line above names the directory. " +
+		"Only if it is permanently lost: " + replace,
+	agreement.StartNode: "Start the controller at {address} with `yakt server --config FILE --take-over`.",
+	agreement.ShowHandBack: "Another YAKt node has missed the rollback, and learns of it only from Apache's controller. " +
+		"On node {node}, stop YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, " +
+		"and start Apache's controller. " + lastResort,
+	agreement.FollowAdvice: "Node {node} waits; its line above gives the reason. " + lastResort,
 	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has lost its data, see " +
 		"\"Recover from quorum loss\" in docs/recovery.md.",
 	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +

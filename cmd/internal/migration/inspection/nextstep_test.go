@@ -26,11 +26,11 @@ func TestNextStep(t *testing.T) {
 		"On node 3, stop": {
 			leader, node(2, takeover.Waiting), node(3, takeover.Apache),
 		},
-		"Node 3 runs Apache's controller, but does not vote. Add": {leader, observer},
-		"after `remove-controller`":                               {leader, formatted},
-		"does not vote or follow":                                 {leader, {NodeID: 3, Runs: takeover.Apache}},
-		"Only if it is permanently lost: On node 2, stop":         {leader, node(2, takeover.Apache), empty},
-		"--undo` first":                                           {leader, node(2, agreement.Silent)},
+		"add-controller":                                  {leader, observer},
+		"remove-controller":                               {leader, formatted},
+		"does not vote or follow":                         {leader, {NodeID: 3, Runs: takeover.Apache}},
+		"Only if it is permanently lost: On node 2, stop": {leader, node(2, takeover.Apache), empty},
+		"--undo` first":                                   {leader, node(2, agreement.Silent)},
 	} {
 		r := Report{Controllers: all}
 		if all[0].Leads {

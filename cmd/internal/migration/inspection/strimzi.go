@@ -13,9 +13,11 @@ import (
 // These steps serve several actions.
 const (
 	// Strimzi does not roll a controller while another one is missing from the quorum, so it only replaces the first.
-	replacePod = "Run `kubectl delete pod -n {namespace} {pod}`. It returns as YAKt while its node pool has JAVA_HOME."
-	awaitPod   = "Wait until the pod {pod} runs. If it keeps restarting, read `kubectl logs -n {namespace} {pod}`. " +
-		"If Apache's controller refuses its directory there, put JAVA_HOME back into the node pool."
+	replacePod = "Run `kubectl delete pod -n {namespace} {pod}`. The pod restarts with YAKt, " +
+		"as long as its node pool sets JAVA_HOME to YAKt's folder."
+	awaitPod = "Wait until the pod {pod} runs. If it keeps restarting, read `kubectl logs -n {namespace} {pod}`. " +
+		"If that log shows that Apache's controller refuses its directory, put JAVA_HOME back into the node pool, " +
+		"so that the pod runs YAKt."
 )
 
 // strimziStepTexts replaces some of stepTexts. {handedBack} stands for the pods of all nodes that have handed back.
@@ -24,10 +26,11 @@ var strimziStepTexts = map[agreement.Action]string{
 		"docs/strimzi.md. Then run `kubectl delete pod -n {namespace} {handedBack}`.",
 	agreement.StayOrReplace: "Nothing, if the cluster stays with Apache's controllers. To migrate, add JAVA_HOME to " +
 		"their node pool, as in docs/strimzi.md. Strimzi then replaces the first pod.",
-	agreement.Replace:        replacePod,
-	agreement.MountOrReplace: "Reattach the waiting node's volume. Only if it is permanently lost: " + replacePod,
-	agreement.StartVoter:     awaitPod,
-	agreement.StartNode:      awaitPod,
+	agreement.Replace: replacePod,
+	agreement.MountOrReplace: "Reattach the volume of the waiting node; its line above names the directory. " +
+		"Only if it is permanently lost: " + replacePod,
+	agreement.StartVoter: awaitPod,
+	agreement.StartNode:  awaitPod,
 }
 
 // strimziStep returns the words for an action on a controller. It returns false if that is no pod of Strimzi, or if the

@@ -31,8 +31,8 @@ func Warnings(img *image.Image) []string {
 
 	if brokers := slices.Sorted(maps.Keys(query.BrokersWithNewReplicas(img))); len(brokers) > 0 {
 		lines = append(lines, fmt.Sprintf("These brokers have replicas of offline partitions in a new log directory: %v. "+
-			"Apache's controller may never learn of that directory, and could then not elect them even when they are in sync. "+
-			"Give these partitions a leader first, or restart the brokers once they have one.", brokers))
+			"Apache's controller may never learn of that directory, and could then not elect these replicas even when they are in "+
+			"sync. Give these partitions a leader first, or restart the brokers once the partitions have a leader.", brokers))
 	}
 	return lines
 }

@@ -146,7 +146,7 @@ func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *
 			if !slices.Contains(alreadyReported, addr) {
 				logger.Warn("an old Apache controller is running", "address", addr,
 					"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there",
-					"advice", "if it belongs to another cluster, delete "+file)
+					"advice", "if that controller belongs to another cluster, silence this warning by deleting "+file)
 			}
 		}
 

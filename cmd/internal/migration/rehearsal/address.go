@@ -20,8 +20,8 @@ import (
 
 // addressAdvice ends a problem with the advertised address of a dedicated controller. A running broker keeps the address
 // that its leader has named, and tries it once that connection ends. So a corrected file alone is not enough.
-const addressAdvice = "put the address that the brokers use into controller.quorum.voters and advertised.listeners " +
-	"of the controller's file, restart Apache's controller with it, and then each broker"
+const addressAdvice = "put the address that the brokers use into controller.quorum.voters and advertised.listeners of the controller's " +
+	"properties file, restart Apache's controller, and then restart each broker"
 
 // checkLoopback refuses an address that only the controller's own machine can reach, if a broker may run on another one.
 func (r *Report) checkLoopback() {
@@ -49,13 +49,13 @@ func (r *Report) checkLoopback() {
 		return
 	}
 
-	advice := addressAdvice + ". If all brokers do reach it over loopback, it is enough to put localhost into listeners " +
-		"of that file, and to pass it with --config"
+	advice := addressAdvice + ". If all brokers do reach the controller over loopback, just put localhost into listeners of that file, " +
+		"and pass the file with --config"
 	if r.combined {
 		advice = "correct -a or --advertise"
 	}
-	r.addProblem("the brokers would look for the controller at %s, but broker %d advertises another machine, and would be "+
-		"cut off; %s", addresses[local], brokers[remote].ID, advice)
+	r.addProblem("the brokers would look for the controller at %s, a loopback address, but broker %d advertises another machine, "+
+		"and would be cut off; %s", addresses[local], brokers[remote].ID, advice)
 }
 
 // countsAsRemote reports whether a broker's listeners lead to another machine. One on loopback proves nothing beside

@@ -26,8 +26,9 @@ func (r *Report) checkKafka39Brokers() {
 		}
 	}
 	if len(ids) > 0 {
-		r.addNote("Kafka 3.9, which has no eligible leader replicas (ELR), runs on these brokers: %s. YAKt's guarantee applies only "+
-			"after you upgrade the brokers and turn ELR on; see docs/kafka-3.9.md.", nameOwners(ids))
+		r.addNote("Kafka 3.9, which has no eligible leader replicas (ELR), runs on these brokers: %s. "+
+			"YAKt's guarantee against losing acknowledged records applies only after you upgrade the brokers and turn ELR on; "+
+			"see docs/kafka-3.9.md.", nameOwners(ids))
 	}
 }
 

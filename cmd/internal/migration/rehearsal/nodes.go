@@ -17,8 +17,8 @@ import (
 // checkNodes finds a cluster id that is too long for a quorum, voters that are brokers too, and brokers of Kafka 3.9.
 func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
-		r.addProblem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
-			"remove the other voters first", config.MaxClusterIDBytes)
+		r.addProblem("with a cluster id of more than %d bytes, YAKt runs only a single controller; keep Apache's controllers, "+
+			"or give up redundancy and remove the other voters first", config.MaxClusterIDBytes)
 	}
 	if r.image == nil {
 		return
@@ -100,14 +100,15 @@ func (r *Report) checkCombined() {
 		r.addProblem("the voters %v are also brokers; under Strimzi, YAKt only replaces controllers that have their own node pool%s",
 			combined, ifFormer)
 	case r.combined && len(combined) < len(r.quorum.Voters()):
-		r.addProblem("only the voters %v are also brokers; replace them with dedicated controllers first, with "+
-			"`kafka-metadata-quorum.sh`%s", combined, ifFormer)
+		r.addProblem("only the voters %v are also brokers, and YAKt cannot take over such a mixed quorum; "+
+			"replace them with dedicated controllers first, with `kafka-metadata-quorum.sh`%s", combined, ifFormer)
 	case len(onKafka39) > 0:
 		// Before the election, YAKt verifies each voter with a pre-vote (KIP-996), which Kafka 3.9 does not have.
 		r.addProblem("the voters %v are combined nodes of Kafka 3.9, but a take-over from combined nodes needs Kafka 4.0 "+
 			"or later; upgrade these nodes first%s", onKafka39, ifFormer)
 	case r.combined && hasControllersFile:
-		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md%s",
+		r.addProblem("the voters %v are also brokers; pass the properties file of one of them with --config, "+
+			"as in docs/migration-combined.md%s",
 			combined, ifFormer)
 	}
 }

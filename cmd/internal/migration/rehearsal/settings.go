@@ -167,7 +167,7 @@ func (r *Report) checkApacheDir() {
 	dir := r.settings.applied.ApacheDir
 	if _, _, err := migrate.ReadIdentity(dir); err != nil {
 		r.addNote("This machine has no readable directory of a controller in %s, where --take-over would look. "+
-			"On the controller's own machine, correct log.dirs or mount its volume.", dir)
+			"That is expected on any other machine. On the controller's own machine, correct log.dirs or mount its volume.", dir)
 	}
 }
 
@@ -270,9 +270,8 @@ func (r *Report) checkOldKeysOf(kind resourceKind) {
 
 	for _, key := range slices.Sorted(maps.Keys(ownersByKey)) {
 		owners := ownersByKey[key]
-		r.addNote("Kafka 4 has no config %q, which %d of the %s have. YAKt keeps it, and cannot set it. To delete "+
-			"it: kafka-configs.sh --bootstrap-server BROKER --alter --entity-type %[3]s --entity-name %s "+
-			"--delete-config %s",
+		r.addNote("Kafka 4 has no config %q, but it is set on %d of the %s. YAKt keeps the value, but you cannot change it. "+
+			"To delete it: kafka-configs.sh --bootstrap-server BROKER --alter --entity-type %[3]s --entity-name %s --delete-config %s",
 			key, len(owners), kind.entityType, query.ShellWord(owners[0]), query.ShellWord(key))
 	}
 }
@@ -286,7 +285,7 @@ func (r *Report) checkDifferences() {
 
 	defaults := differingDefaults(s)
 	if len(defaults) > 0 {
-		r.addNote("These defaults differ from Kafka's: %s.", strings.Join(defaults, ", "))
+		r.addNote("These settings are not configured, and YAKt's defaults differ from Kafka's: %s.", strings.Join(defaults, ", "))
 	}
 
 	node, err := security.Load(s)

@@ -75,7 +75,7 @@ func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Req
 	conn := r.conns[broker]
 	r.mu.Unlock()
 	if conn == nil {
-		return nil, errors.New("the authentication does not start with SaslHandshake")
+		return nil, errors.New("the broker has sent SaslAuthenticate without a SaslHandshake")
 	}
 	return wire.Ask(ctx, conn, from.ClientID, req)
 }

@@ -101,8 +101,9 @@ func (r *redirector) update(ctx context.Context) {
 func (r *redirector) followLeader(quorum *client.Quorum) {
 	leader, ok := quorum.LeaderAt(r.listener)
 	if !ok {
-		r.logger.Warn("the leader has no address for brokers", "leader", quorum.Leader, "listener", r.listener,
-			"advice", "brokers cannot be redirected to it; give the new controllers a controller listener of that name")
+		r.logger.Warn("the active controller does not advertise the listener that the brokers use", "leader", quorum.Leader, "listener", r.listener,
+			"advice", "brokers cannot be redirected to it; give the new controllers a controller listener with the same "+
+				"name as the old one")
 		return
 	}
 	r.signpost.Follow(leader)

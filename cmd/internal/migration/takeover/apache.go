@@ -93,19 +93,19 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 	}
 	if quorum.Cluster != f.cluster {
 		// "The file" is this node's configuration file, which names both the controllers and the directory.
-		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the properties file",
+		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, but %s belongs to cluster %s; correct the properties file",
 			quorum.LeaderAddr, quorum.Cluster, t.settings.ApacheDir, f.cluster)
 	}
 
 	whyNot := t.noteLeader(f.log, quorum)
 	switch whyNot {
 	case agreement.Superseded:
-		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
-			"if this node is to join it later, move the files of that directory elsewhere", quorum.Epoch, t.settings.ApacheDir)
+		return nil, fmt.Errorf("the leader's epoch has jumped to %d, so another migration has replaced the log in %s; "+
+			"if this node is to join that quorum later, move the files of that directory elsewhere", quorum.Epoch, t.settings.ApacheDir)
 	case agreement.OtherVoters:
 		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of them was reformatted. "+
-			"If that quorum is the real one, move this directory's files elsewhere; otherwise stop that controller, and move its files "+
-			"elsewhere",
+			"If that quorum is the real one, with the cluster's original metadata, move this directory's files elsewhere; "+
+			"otherwise stop that controller, and move its files elsewhere",
 			quorum.LeaderAddr, t.settings.ApacheDir)
 	}
 	return quorum, nil
@@ -134,7 +134,7 @@ func (t *Takeover) followLeader(quorum *client.Quorum) {
 
 // rehearse does what `yakt migrate check` does, with the credentials of this node, and notes the result.
 func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
-	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", quorum.Leader)
+	t.logger.Info("rehearsing the migration with Apache's quorum (a read-only dry run)", "leader", quorum.Leader)
 	apache := t.apacheClient(t.snapshot())
 	dir := filepath.Join(t.settings.ApacheDir, rehearsalFolder)
 	report, err := rehearsal.OnNode(ctx, apache, t.settings, dir)

@@ -75,7 +75,8 @@ func (t *Takeover) publishDataDir(ctx context.Context) error {
 	if err := t.apacheLog.Finish(t.settings.DataDir); err != nil {
 		return err
 	}
-	t.logger.Info("a majority has sealed its directories; this node imports the log",
+	t.logger.Info("a majority of the controllers have sealed Apache's directories, so that Apache's quorum cannot return; "+
+		"this node imports the log",
 		"dir", t.settings.DataDir, "end", t.apacheLog.End)
 
 	t.depose(context.WithoutCancel(ctx)) // Its requests outlast Run, which is about to end ctx.

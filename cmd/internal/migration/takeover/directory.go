@@ -172,15 +172,16 @@ func checkMayUnseal(dir string) error {
 		return nil
 	}
 
-	override := "Only if no YAKt node has ever run this cluster, and none will start again, delete " + notePath(dir) + " and repeat this " +
+	override := "Unsealing the directory could cause a split brain. Only if no YAKt node has ever run this cluster, " +
+		"and none will start again, delete " + notePath(dir) + " and repeat this " +
 		"command"
 	switch n.KeepsSeal(id.Node) {
 	case agreement.Left:
 		return fmt.Errorf("YAKt has taken over the log of %s; start the node with --take-over, and roll back with `yakt migrate out "+
 			"--server HOST:PORT`. %s", dir, override)
 	case agreement.Bound:
-		return fmt.Errorf("this node has agreed that node %d imports the log; start it with --take-over again. It then joins that node, "+
-			"or withdraws its vote once Apache's controllers have a leader again. %s",
+		return fmt.Errorf("this node has agreed that node %d imports the log in a take-over; start this node with --take-over again. "+
+			"It then joins that node, or withdraws from the take-over once Apache's controllers have a leader again. %s",
 			n.Vote.Node, override)
 	}
 	return nil

@@ -66,7 +66,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	if len(t.Addresses()) == 0 {
 		forNewCluster := "leave out --take-over"
 		if s.ByKafkaScripts { // The operator has not given that flag, and cannot remove it.
-			forNewCluster = "move the files of the directory elsewhere and format it again"
+			forNewCluster = "move the files of that directory elsewhere and format it again with kafka-storage.sh"
 		}
 		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings list no other controller. Mount its volume, or "+
 			"correct log.dirs. To start a new cluster, %s", s.ApacheDir, forNewCluster)
@@ -175,7 +175,7 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 
 	if phase == agreement.Open && hasLog(s.ApacheDir) {
 		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed, so its controller could still start. "+
-			"If %[1]s was imported from Apache's log, run `%[3]s`. Only if it is left over from a trial, move it elsewhere",
+			"If %[1]s was imported from Apache's log, run `%[3]s`. Only if %[1]s is left over from an earlier test, move it elsewhere",
 			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
 	}
 	return true, nil
@@ -237,7 +237,7 @@ func (t *Takeover) findProblems(unfit datadir.UnfitError) *rehearsal.Report {
 		t.logger.Info("note on the migration", "note", text)
 	}
 	if t.apacheLog.Follows() {
-		t.logger.Warn("this controller is not a voter in Apache's log, but becomes one when it joins YAKt's quorum",
+		t.logger.Warn("this controller is not a voter in Apache's quorum, but becomes one when it joins YAKt's quorum",
 			"advice", "if it is meant to be an observer, stop it")
 	}
 

@@ -112,7 +112,7 @@ func Ask(ctx context.Context, from peers.Caller, addr string, hasNews bool) (Sta
 
 	status, err := Question.Call(ctx, from, addr, hasNews)
 	if errors.Is(err, peers.ErrUnknownRPC) {
-		err = errors.New("it runs a YAKt release without --take-over, has rolled back, or is stopping")
+		err = errors.New("it runs a YAKt release that is too old for --take-over, has rolled back, or is stopping")
 	}
 	return status, err
 }

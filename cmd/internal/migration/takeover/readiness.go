@@ -114,32 +114,35 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 		return f.withPeers(fmt.Errorf("%s has no log of Apache's controller, so this node does not count towards a majority, and only "+
 			"joins once YAKt has taken over. If a volume is missing, stop this node and mount it", s.ApacheDir))
 	case agreement.Left:
-		return f.withPeers(fmt.Errorf("%s is permanently sealed and %s is empty, so this node only joins a running quorum. If a volume "+
-			"is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
+		return f.withPeers(fmt.Errorf("%s is permanently sealed, because YAKt has taken over, but YAKt's directory %s is empty, "+
+			"so this node only joins a running quorum. If a volume is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
 	case agreement.OtherVoters:
-		return f.withPeers(fmt.Errorf("the quorum at %s has imported a log that shares no voter with the log in %s, so one of them was "+
-			"reformatted. If that quorum is the real one, move the files of that directory elsewhere; otherwise stop the quorum",
+		return f.withPeers(fmt.Errorf("the quorum at %s has imported a log that shares no voter with the log in %s, "+
+			"so one of them was reformatted. If that quorum is the real one, with the cluster's original metadata, "+
+			"move this node's files out of %[2]s; otherwise stop that quorum",
 			quorum, s.ApacheDir))
 	case agreement.LacksRecords:
-		return f.withPeers(fmt.Errorf("%s, but the quorum at %s has imported a log that ends before that offset. See \"When a take-over "+
-			"cannot finish\" in docs/recovery.md, or join it with --accept-loss",
+		return f.withPeers(fmt.Errorf("%s, but the quorum at %s has imported a log that ends before that offset. "+
+			"See \"When a take-over cannot finish\" in docs/recovery.md, or restart this node with --accept-loss to join that quorum "+
+			"without those records",
 			f.describeEvidence(), quorum))
 	case agreement.NotAlone:
-		return f.withPeers(fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was formatted "+
-			"with --standalone by mistake, move its files elsewhere. If it is the real log, stop the other controllers, and remove them "+
-			"from the settings or add --accept-loss", s.ApacheDir))
+		return f.withPeers(fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. "+
+			"If it was formatted with --standalone by mistake, move its files elsewhere. If it is the real log, "+
+			"stop the other controllers, and then either remove them from the settings or add --accept-loss", s.ApacheDir))
 	case agreement.Superseded:
-		return f.withPeers(fmt.Errorf("%s reports that another migration has imported the log in %s, so this node only joins that quorum "+
-			"once it runs YAKt. If that quorum is permanently lost, see \"When a take-over cannot finish\" in docs/recovery.md",
+		return f.withPeers(fmt.Errorf("%s reports that another migration has imported the log in %s, "+
+			"so this node waits until the quorum of that migration runs YAKt, and then joins it. If that quorum is permanently lost, "+
+			"see \"When a take-over cannot finish\" in docs/recovery.md",
 			f.committed.Source, s.ApacheDir))
 	case agreement.Vetoed:
 		return f.withPeers(fmt.Errorf("%s, and the logs of the waiting nodes end before that offset, so a volume may be an old copy. "+
-			"Mount the right volume, or replace the controller that has the whole log. If those records are permanently lost, start each "+
-			"waiting node with --accept-loss", f.describeEvidence()))
+			"Mount the right volume, or start YAKt with --take-over on the controller that has the whole log. "+
+			"If those records are permanently lost, start each waiting node with --accept-loss", f.describeEvidence()))
 	case agreement.Bound:
 		return f.withPeers(fmt.Errorf("this node has agreed that node %d imports Apache's metadata log, and is waiting for it; start that node if it is down", own.Vote.Node))
 	case agreement.Agreeing:
-		return ordinaryStep("the controllers are agreeing on one log")
+		return ordinaryStep("the controllers are choosing the newest log to import")
 	}
 	return nil
 }
@@ -151,12 +154,12 @@ func (f facts) whyNotRehearsed() error {
 	case f.rehearsed && f.state().Phase == agreement.Sealed:
 		return nil
 	case f.apacheHasLeader && f.rehearsalErr == nil:
-		return ordinaryStep("this node is rehearsing the migration")
+		return ordinaryStep("this node is rehearsing the migration (a dry run)")
 	case !f.apacheHasLeader && f.peerHasRehearsed():
 		// Neither side has a majority, and only the next controller can change that.
 		return nil
 	case f.rehearsalErr != nil:
-		return f.withPeers(fmt.Errorf("this node cannot rehearse: %w", f.rehearsalErr))
+		return f.withPeers(fmt.Errorf("this node cannot rehearse the migration (a dry run): %w", f.rehearsalErr))
 	}
 	return ordinaryStep("this node is looking for the other controllers")
 }
@@ -222,7 +225,8 @@ func (t *Takeover) logReadiness(lastReason string) string {
 
 	switch {
 	case err == nil && !f.apacheHasLeader:
-		t.logger.Warn("neither Apache's controllers nor YAKt's have a majority; continue the take-over immediately")
+		t.logger.Warn("neither Apache's controllers nor YAKt's have a majority; continue the take-over immediately",
+			"advice", "metadata cannot change until you replace the next Apache controller with `yakt server --take-over`")
 	case err == nil:
 		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
 			"advice", fmt.Sprintf("node %d leads; replace it last for the shortest pause", f.apacheLeader))

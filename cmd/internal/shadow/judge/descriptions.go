@@ -35,16 +35,16 @@ var descriptions = map[IncidentKind]Description{
 		Title:  "A replica on a new disk became the leader although another replica could lead",
 		Scope:  "election",
 		Apache: "Elected {apache}, which had returned with a new log directory.",
-		YAKt:   "Would have elected {yakt}. In an unclean election, a running replica with later records would have won instead.",
+		YAKt:   "Would have elected {yakt}. If that election was unclean, a running replica with newer records would have won instead.",
 		Consequence: "If the new disk was empty, the other replicas delete their records to match it. " +
-			"YAKt would have kept the records of its leader.",
+			"YAKt would have kept the records of the leader that it elected.",
 	},
 	LastLeaderElected: {
 		Title:  "The last known leader was elected without a comparison of the logs",
 		Scope:  "election",
 		Apache: "Elected {apache}, the last known leader, because no replica was known to have all acknowledged records.",
-		YAKt: "Would first have compared the replicas' logs, and elected another replica if it had later records. " +
-			"By default, YAKt waits up to a minute for a broker that is down, and up to ten minutes for a broker that is starting.",
+		YAKt: "Would first have compared the replicas' logs, and elected another replica if it had newer records. By default, " +
+			"YAKt waits up to a minute for a broker that is down, and up to ten minutes for a broker that is starting.",
 		Consequence: "If the leader lost records in a crash, the other replicas delete those records too, and YAKt could have kept them. " +
 			"If it lost none, YAKt's wait would only have made the outage longer.",
 	},
@@ -52,18 +52,19 @@ var descriptions = map[IncidentKind]Description{
 		Title:  "An unclean election did not compare the logs",
 		Scope:  "election",
 		Apache: "Elected {apache}, which was out of sync.",
-		YAKt:   "Would first have compared the logs of the running replicas, and elected another replica if it had later records.",
+		YAKt:   "Would first have compared the logs of the running replicas, and elected another replica if it had newer records.",
 		Consequence: "Acknowledged records may be lost with either controller. YAKt would have lost fewer if another running replica " +
 			"had more records, but the comparison delays the election.",
 	},
 	EarlierUncleanElection: {
-		Title:  "YAKt would have held an unclean election earlier",
+		Title:  "YAKt would have run an unclean election earlier",
 		Scope:  "election",
 		Apache: "Left {partitions} offline at that time.",
-		YAKt: "Would have elected {yakt} without being asked, although no running replica was known to have all acknowledged records. " +
-			"A replica with later records would have won instead, if it had answered in time.",
+		YAKt: "Would have elected {yakt} automatically, although no running replica was known to have all acknowledged records. " +
+			"A replica with newer records would have won instead, if it had answered in time.",
 		Consequence: "The outage would have been shorter, but any records that the new leader was missing would have been lost. " +
-			"If a complete replica returned before Apache's controller held its election, YAKt would have done worse.",
+			"If a replica with all records returned before Apache's controller elected a leader, " +
+			"YAKt could have lost records that Apache kept.",
 	},
 	KeptOnline: {
 		Title:       "YAKt would have had a leader where Apache's controller had none",
@@ -87,7 +88,7 @@ var descriptions = map[IncidentKind]Description{
 		Consequence: "Clients would have used another broker. If either leader was out of sync, different records may have survived.",
 	},
 	ReassignmentContinued: {
-		Title:  "A reassignment ended with only lost disks in sync",
+		Title:  "A reassignment ended although all remaining in-sync replicas had lost their disks",
 		Scope:  "reassignment",
 		Apache: "Removed the old replicas, although each remaining in-sync replica had lost its log directory.",
 		YAKt:   "Would have kept the old replicas, and left the reassignment in progress.",
@@ -213,5 +214,6 @@ func (t *Tally) bookkeepingSummary() string {
 	if t.Bookkeeping == 0 {
 		return ""
 	}
-	return fmt.Sprintf("In %s, only the bookkeeping differs, with no effect on leaders or clients.", amount(t.Bookkeeping, "decision"))
+	return fmt.Sprintf("In %s, only bookkeeping in the metadata differs, "+
+		"with no effect on leaders or clients.", amount(t.Bookkeeping, "decision"))
 }

@@ -29,10 +29,10 @@ const (
 
 // limits says what no report can prove.
 var limits = []string{
-	"Lost records: the metadata log does not contain the topics' records, so it cannot show whether any were lost.",
-	"Refusals: the log has no refused requests and no callers, so YAKt's checks and permissions could be too lax.",
-	"Placement: new partitions get the replicas that Apache's controller has chosen.",
-	"Timing: the log has no heartbeats. YAKt fences crashed brokers sooner, and avoids silent brokers in elections.",
+	"Lost records: the metadata log does not contain the topics' records, so a shadow cannot check whether any were lost.",
+	"Refusals: the log has no rejected requests and no principals, so a shadow cannot check that YAKt would reject the same requests.",
+	"Placement: the comparison takes the replicas of new partitions from Apache's controller, so YAKt's own placement is not checked.",
+	"Timing: the log has no heartbeats. YAKt fences crashed brokers sooner, and avoids electing brokers that have missed heartbeats.",
 	"Unclean recovery: a shadow cannot read the replicas' logs, so it does not know which replica YAKt would find best.",
 	"YAKt's own quorum: a shadow neither stores nor replicates the log, and serves no broker.",
 }

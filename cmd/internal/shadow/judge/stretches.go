@@ -106,7 +106,7 @@ type entry struct {
 // replay returns the state after a batch, and the batch's metadata records.
 func replay(before *image.Image, b records.Batch) (after *image.Image, entries []entry, err error) {
 	if b.BaseOffset() != before.EndOffset() {
-		return nil, nil, fmt.Errorf("the log has a gap: offset %d comes where %d should", b.BaseOffset(), before.EndOffset())
+		return nil, nil, fmt.Errorf("the log has a gap: found offset %d, but expected %d", b.BaseOffset(), before.EndOffset())
 	}
 	defer func() {
 		switch failure := recover().(type) {
