@@ -6,14 +6,17 @@ package shadow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/survey"
 	"yakt/httpapi"
+	"yakt/wire"
 )
 
 const (
@@ -71,6 +74,9 @@ func (s *shadow) lastLeader() leader {
 // askVoter is the shadow's survey.Ask.
 func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
 	quorum, err := s.describeQuorum(ctx, reply.Member.Address)
+	if wire.HungUp(err) && s.runsYAKt(ctx, reply.Member.Address) {
+		err = errReplaced
+	}
 	if err != nil {
 		s.noteSilence(reply, err)
 		return reply.Err
@@ -78,6 +84,15 @@ func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
 	reply.Member.Reachable = true
 	reply.Quorum = quorum
 	return nil
+}
+
+// errReplaced is the reason why a voter does not describe the quorum during a rolling take-over.
+var errReplaced = errors.New("it runs YAKt, and is not in Apache's quorum; during a migration, follow `yakt migrate status`")
+
+// runsYAKt reports whether a node of YAKt answers at an address.
+func (s *shadow) runsYAKt(ctx context.Context, addr string) bool {
+	isApache, err := security.ProbeApache(ctx, addr, s.Cluster.TLS)
+	return err == nil && !isApache
 }
 
 // noteSilence notes in a reply why the voter has not answered.

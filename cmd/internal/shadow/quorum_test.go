@@ -52,6 +52,8 @@ type fakeQuorum struct {
 	brokerCrashed int64
 	// hidden has the nodes that drop each connection of the shadow, but still fetch from the leader.
 	hidden map[int32]bool
+	// replaced is a voter that runs a waiting node of YAKt, which answers only ApiVersions. It is 0 if there is none.
+	replaced int32
 	// session is the leader's broker.session.timeout.ms.
 	session  string
 	requests []kmsg.Request
@@ -121,6 +123,10 @@ func (q *fakeQuorum) serve(node int32, conn net.Conn) {
 		if req == nil || drops {
 			return
 		}
+		q.locked(func() { drops = node == q.replaced && req.Key() != kmsg.ApiVersions.Int16() })
+		if drops {
+			return
+		}
 		if fetch, ok := req.(*kmsg.FetchRequest); ok {
 			q.hold(fetch)
 		}
@@ -185,6 +191,9 @@ func (q *fakeQuorum) answer(node int32, req kmsg.Request) kmsg.Response {
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Vote.Int16()}}
 		if node == q.broker {
 			resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Produce.Int16()}}
+		}
+		if node == q.replaced {
+			resp.ApiKeys = nil
 		}
 	case *kmsg.DescribeClusterResponse:
 		resp.ClusterID = "one"

@@ -155,6 +155,24 @@ func TestUnreachableAdvertisedAddressIsNamedAsTheCause(t *testing.T) {
 	}
 }
 
+func TestReplacedControllerIsToldFromOneThatHangsUp(t *testing.T) {
+	q := startFakeQuorum(t, 101, 1, 2, 3)
+	q.locked(func() {
+		q.replaced = 2
+		q.hidden[3] = true
+	})
+	s := newShadow(Config{Cluster: &client.Client{}})
+
+	for node, isReplaced := range map[int32]bool{2: true, 3: false} {
+		var reply survey.Reply
+		reply.Member.Address = q.addr(node)
+		err := s.askVoter(t.Context(), &reply)
+		if err == nil || errors.Is(err, errReplaced) != isReplaced || reply.Member.Reachable {
+			t.Errorf("node %d: %v, %+v", node, err, reply.Member)
+		}
+	}
+}
+
 func TestFailuresOfSeveralControllersAreOneLine(t *testing.T) {
 	s := shadow{problem: errors.Join(errors.New("first"), errors.New("second"))}
 	if reason := s.ready().Error(); !strings.HasSuffix(reason, "first; second") {

@@ -12,13 +12,11 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/controller/query"
 )
 
-const (
-	// restOfPause is the pause of a migration beside the time to copy the log. See docs/performance.md.
-	restOfPause = 2 * time.Second
-	mebibyte    = 1 << 20
-)
+// restOfPause is the pause of a migration beside the time to copy the log. See docs/performance.md.
+const restOfPause = 2 * time.Second
 
 // MarshalJSON says whether the cluster is ready, and why not.
 func (r *Report) MarshalJSON() ([]byte, error) {
@@ -127,8 +125,8 @@ func (r *Report) printSteps(w io.Writer) {
 	pause := (r.migrationTime + restOfPause).Round(time.Second)
 	copyTime := r.migrationTime.Round(100 * time.Millisecond)
 	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus %s.\n"+
-		"That includes %v to copy %.1f MiB with %d records after the checkpoint, measured on this machine.\n",
-		pause, delay, copyTime, float64(r.logBytes)/mebibyte, r.recordsAfterCheckpoint)
+		"That includes %v to copy %s with %d records after the checkpoint, measured on this machine.\n",
+		pause, delay, copyTime, query.BytesText(r.logBytes), r.recordsAfterCheckpoint)
 	fmt.Fprintf(w, "\nNext: %s\n", next)
 }
 

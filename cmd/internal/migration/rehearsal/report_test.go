@@ -50,3 +50,13 @@ func TestReportKeepsNotesApartFromProblems(t *testing.T) {
 		t.Errorf("the note is missing:\n%s", &page)
 	}
 }
+
+func TestReportGivesASmallLogInASmallUnit(t *testing.T) {
+	r := Report{quorum: new(client.Quorum), logBytes: 12 << 10}
+	var page strings.Builder
+	r.Text(&page)
+
+	if !strings.Contains(page.String(), " 12 KiB ") {
+		t.Errorf("the size is missing:\n%s", &page)
+	}
+}
