@@ -70,7 +70,20 @@ func (o *observation) findLeader(ctx context.Context) (leader, error) {
 		}
 		failures = append(failures, err)
 	}
-	return leader{}, errors.Join(failures...)
+	return leader{}, joinInOneLine(failures)
+}
+
+// joinInOneLine is errors.Join with semicolons instead of line breaks. Callers put the result into log lines and sentences.
+func joinInOneLine(errs []error) error {
+	if len(errs) == 0 {
+		return nil
+	}
+
+	joined := errs[0]
+	for _, err := range errs[1:] {
+		joined = fmt.Errorf("%w; %w", joined, err)
+	}
+	return joined
 }
 
 // askForLeader returns the leader that the controller at an address names, and remembers its epoch. It accepts

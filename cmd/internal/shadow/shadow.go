@@ -25,7 +25,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -268,8 +267,7 @@ func (s *shadow) ready() error {
 
 	switch {
 	case s.problem != nil:
-		// The problem has a line for each controller, but the reason becomes part of a sentence.
-		return errors.New("the shadow cannot follow the log: " + strings.ReplaceAll(s.problem.Error(), "\n", "; "))
+		return fmt.Errorf("the shadow cannot follow the log: %v", s.problem)
 	case s.caughtUp.IsZero():
 		return errors.New("the shadow is still reading the log")
 	case time.Since(s.caughtUp) > maxSilence:

@@ -174,8 +174,16 @@ func TestReplacedControllerIsToldFromOneThatHangsUp(t *testing.T) {
 }
 
 func TestFailuresOfSeveralControllersAreOneLine(t *testing.T) {
-	s := shadow{problem: errors.Join(errors.New("first"), errors.New("second"))}
-	if reason := s.ready().Error(); !strings.HasSuffix(reason, "first; second") {
+	first, second := harness.FreeAddr(t), harness.FreeAddr(t)
+	s := newShadow(Config{Cluster: &client.Client{Servers: []string{first, second}}})
+	observer := wire.Observer{Servers: s.servers(), Dial: s.dial}
+	s.problem = observer.Follow(t.Context(), nil)
+
+	reason := s.ready().Error()
+	if !strings.Contains(reason, first) || !strings.Contains(reason, second) || strings.Contains(reason, "\n") {
 		t.Errorf("the reason is %q", reason)
+	}
+	if !errors.Is(s.problem, syscall.ECONNREFUSED) {
+		t.Errorf("the cause is lost: %v", s.problem)
 	}
 }

@@ -269,7 +269,7 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if reason := firstLine(err); reason != loggedReason {
+		if reason := firstFailure(err); reason != loggedReason {
 			n.logger.Warn("cannot follow the metadata log of the combined nodes", "err", err)
 			loggedReason = reason
 		}

@@ -151,8 +151,8 @@ func yaktNodes(s config.Settings) []agreement.Voter {
 // oneLine returns the text of an error with all its lines joined.
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// firstLine returns the first line of the text of an error.
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
+// firstFailure returns the text of the first failure in an error that may list one for each controller.
+func firstFailure(err error) string {
+	first, _, _ := strings.Cut(oneLine(err), "; ")
+	return first
 }
