@@ -243,6 +243,14 @@ func suggestServerFlag(err error, args []string) error {
 	if len(args) > 0 && strings.HasPrefix(args[0], "--server") {
 		return fmt.Errorf("%w; put --server after the command, as in `yakt status --server HOST:PORT`", err)
 	}
+
+	hasWordAfterShadow := len(args) > 1 && args[0] == "shadow" && !strings.HasPrefix(args[1], "-")
+	if hasWordAfterShadow && strings.Contains(args[1], ":") {
+		return fmt.Errorf("%w; put --server before the address", err)
+	}
+	if hasWordAfterShadow && args[1] == "status" {
+		return fmt.Errorf("%w; run `yakt status --server HOST:PORT` with the address of the shadow", err)
+	}
 	return err
 }
 

@@ -142,6 +142,8 @@ func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
 		"server.properties":                        "--config",
 		"--server a:1 status":                      "after the command",
 		"shadow --bootstrap-server a:1":            "use --server",
+		"shadow a:1":                               "--server before",
+		"shadow status":                            "yakt status --server",
 		"quorum status --bootstrap-controller=a:1": "use --server",
 	} {
 		if _, err := parse(newParser(), strings.Fields(line)); err == nil || !strings.Contains(err.Error(), want) {

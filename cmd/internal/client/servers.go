@@ -100,7 +100,8 @@ func parseServer(server string) (addr string, isHTTPS bool, _ error) {
 		parsed, err := url.Parse(server)
 		switch {
 		case err != nil || defaultPorts[parsed.Scheme] == "" || parsed.Hostname() == "":
-			return "", false, errors.New("the URL is not valid; use HOST:PORT, http://HOST:PORT or https://HOST:PORT")
+			return "", false, errors.New("the URL is not valid; use HOST:PORT without a listener name, " +
+				"or the http:// or https:// URL of a YAKt node")
 		case parsed.User != nil:
 			return "", false, errors.New("the URL has credentials; put them into the file of --command-config")
 		case parsed.Path != "" && parsed.Path != "/":
@@ -110,6 +111,9 @@ func parseServer(server string) (addr string, isHTTPS bool, _ error) {
 		isHTTPS = parsed.Scheme == "https"
 	}
 
+	if !strings.Contains(addr, ":") { // The server may be one of Apache's controllers, which have another usual port.
+		return "", false, fmt.Errorf("%q is not HOST:PORT; add the port, usually 5010 for YAKt and 9093 for Apache's controllers", addr)
+	}
 	_, _, err := config.SplitAddr(addr)
 	return addr, isHTTPS, err
 }

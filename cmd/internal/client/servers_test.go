@@ -62,6 +62,13 @@ func TestServerComesFromTheFlagThenTheVariableThenTheDefault(t *testing.T) {
 	}
 }
 
+func TestAddressOfApachesControllerGetsAFittingHint(t *testing.T) {
+	for server, want := range map[string]string{"localhost": "9093", "CONTROLLER://localhost:9093": "listener name"} {
+		_, err := client.Flags{Server: server}.Client()
+		cmdtest.CheckRefused(t, err, "--server", want)
+	}
+}
+
 func TestServerMayBeAURL(t *testing.T) {
 	for server, want := range map[string]string{
 		"http://a:1": "a:1", "HTTP://a:1/#topics": "a:1", "http://[::1]:1/": "[::1]:1", "https://a:1": "a:1", "https://a": "a:443",
