@@ -83,7 +83,7 @@ func (f *follower) commitAll() {
 
 var bootstrap = &records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)}
 
-func config(key, value string) records.Record {
+func configRecord(key, value string) records.Record {
 	return &records.Config{ResourceType: image.ConfigBroker, Name: key, Value: &value}
 }
 
@@ -98,14 +98,14 @@ func (f *follower) expect(retention string, decisions int64) {
 func TestOnlyCommittedRecordsCount(t *testing.T) {
 	f := startFollower(t, t.TempDir())
 	f.send(1, bootstrap)
-	f.send(1, config("log.retention.ms", "1000"))
+	f.send(1, configRecord("log.retention.ms", "1000"))
 	_, err := f.Committed(1)
 	must(t, err)
 	f.expect("", 0)
 
 	must(t, f.Truncate(1, 1))
-	must(t, f.Append(batchAt(t, 1, 2, began, config("log.retention.ms", "3000"))[:40]))
-	f.send(2, config("log.retention.ms", "2000"))
+	must(t, f.Append(batchAt(t, 1, 2, began, configRecord("log.retention.ms", "3000"))[:40]))
+	f.send(2, configRecord("log.retention.ms", "2000"))
 	f.commitAll()
 	f.expect("2000", 1)
 
@@ -125,7 +125,7 @@ func TestRestartCountsNothingTwiceAndShowsTheGap(t *testing.T) {
 	var f *follower
 	for range 2 {
 		f = startFollower(t, dir)
-		f.send(1, bootstrap, config("log.retention.ms", "1000"))
+		f.send(1, bootstrap, configRecord("log.retention.ms", "1000"))
 		f.commitAll()
 		f.expect("1000", 1)
 		f.stop()
@@ -142,7 +142,7 @@ func TestRestartCountsNothingTwiceAndShowsTheGap(t *testing.T) {
 		t.Errorf("a broken download gives %v", err)
 	}
 	must(t, f.Replace(50, 2, 0, &checkpoint))
-	f.send(2, config("log.retention.ms", "2000"))
+	f.send(2, configRecord("log.retention.ms", "2000"))
 	f.commitAll()
 	f.expect("2000", 2)
 	if gaps := f.shadow.report().Gaps; !slices.Equal(gaps, []judge.Gap{{From: 2, To: 50, Reason: judge.GapCheckpoint}}) {
@@ -153,7 +153,7 @@ func TestRestartCountsNothingTwiceAndShowsTheGap(t *testing.T) {
 func TestCountsOfAnotherLogAreNotContinued(t *testing.T) {
 	dir := t.TempDir()
 	f := startFollower(t, dir)
-	f.send(1, bootstrap, config("log.retention.ms", "1000"))
+	f.send(1, bootstrap, configRecord("log.retention.ms", "1000"))
 	f.commitAll()
 	f.stop()
 
@@ -202,7 +202,7 @@ func TestShadowComparesItsLogAfterEachConnection(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			f := startFollower(t, t.TempDir())
 			must(t, f.catchUp(first, noOp(1, 1, began)))
-			f.send(1, config("log.retention.ms", "1000")) // No later leader has this batch, which is no loss.
+			f.send(1, configRecord("log.retention.ms", "1000")) // No later leader has this batch, which is no loss.
 			if restarts {
 				f.stop()
 				f = startFollower(t, f.shadow.DataDir)
@@ -226,8 +226,8 @@ func TestCountsWithoutALandmarkAreContinued(t *testing.T) {
 
 	f := startFollower(t, dir)
 	then := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	must(t, f.catchUp(batchAt(t, 0, 1, then, bootstrap, config("log.retention.ms", "1000")),
-		batchAt(t, 2, 1, then+1, config("log.retention.ms", "2000"))))
+	must(t, f.catchUp(batchAt(t, 0, 1, then, bootstrap, configRecord("log.retention.ms", "1000")),
+		batchAt(t, 2, 1, then+1, configRecord("log.retention.ms", "2000"))))
 	f.expect("2000", 2)
 }
 
@@ -235,7 +235,7 @@ func TestSecretsStayOffTheDisk(t *testing.T) {
 	dir := t.TempDir()
 	f := startFollower(t, dir)
 	secret := []byte("hunter2")
-	f.send(1, bootstrap, config("ssl.key.password", string(secret)),
+	f.send(1, bootstrap, configRecord("ssl.key.password", string(secret)),
 		&records.Config{ResourceType: image.ConfigBroker, ResourceName: "7", Name: "plugin.token", Value: new(string(secret))},
 		&records.UserScramCredential{Name: "alice", Mechanism: 1, Salt: secret, StoredKey: secret, ServerKey: secret})
 	f.commitAll()
@@ -256,7 +256,7 @@ func TestYAKtsOwnDecisionsAreNotCounted(t *testing.T) {
 	f := startFollower(t, t.TempDir())
 	f.askLeader = func(q wire.Quorum) (leader, error) { return leader{Quorum: q, isYAKt: true}, nil }
 	must(t, f.Leader(wire.Quorum{Leader: 1, Epoch: 1}))
-	f.send(1, bootstrap, config("log.retention.ms", "1000"))
+	f.send(1, bootstrap, configRecord("log.retention.ms", "1000"))
 	f.commitAll()
 	f.expect("1000", 0)
 }

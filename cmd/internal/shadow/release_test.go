@@ -25,9 +25,9 @@ func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	dir, server := t.TempDir(), "--server="+peers.Addr(loopback, q.ports[1])
 	q.locked(func() {
 		q.commit(bootstrap)
-		q.commit(config("log.retention.ms", "1000"))
+		q.commit(configRecord("log.retention.ms", "1000"))
 		q.commit(&records.ProducerIDs{BrokerID: 101, NextProducerID: 7}) // YAKt would not plan this, so it is a finding.
-		q.commit(config("log.retention.ms", "1500"))
+		q.commit(configRecord("log.retention.ms", "1500"))
 	})
 
 	released := harness.StartShadowOf(t, program, dir, server)
@@ -43,7 +43,7 @@ func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 		t.Errorf("after the upgrade the shadow has\n%+v\nwant\n%+v", got, want)
 	}
 
-	q.locked(func() { q.commit(config("log.retention.ms", "2000")) })
+	q.locked(func() { q.commit(configRecord("log.retention.ms", "2000")) })
 	if got := awaitHistoryAndCounts(t, upgraded, 3).tally; got.From != want.tally.From || got.Missed != 0 {
 		t.Errorf("the counts do not continue: %+v", got)
 	}
