@@ -274,7 +274,7 @@ func TestDrainIsShownEverywhere(t *testing.T) {
 	c.start(&remedy.Unregister{Flags: c.flags, Broker: 103}).ends(true)
 	c.history("goal,topic.configured",
 		"The goal to drain broker 103 was set.", "The balancer's goals were paused.", "The balancer's goals were resumed.",
-		"rate = 1048576.", "The goal to drain broker 103 was reached.",
+		"A limit for the balancer's replica moves was set: rate = 1048576.", "The goal to drain broker 103 was reached.",
 		"The goal to drain broker 103 ended.")
 }
 
