@@ -112,7 +112,7 @@ func (t *TLS) CheckAsClient() error {
 		}
 	}
 	reason := stores.trustStore.verifyOwn(&keys.all[0], x509.ExtKeyUsageClientAuth)
-	return fmt.Errorf("its own trust store refuses its certificate as that of a client: %w", reason)
+	return fmt.Errorf("the node's own trust store refuses its certificate for client authentication: %w", reason)
 }
 
 // IsValidFor reports whether a client with these settings would accept the names in one of this side's own
