@@ -59,15 +59,15 @@ func (s *scrape) addQueue() {
 
 	s.addActive()
 	s.gauge(kafkaController+"eventqueueoperationsstartedcount",
-		"Changes that this node has planned as the active controller.", float64(now.Queued.Count))
+		"Operations that this node has processed as the active controller.", float64(now.Queued.Count))
 	s.gauge(kafkaController+"eventqueueoperationstimedoutcount",
 		"Changes that this node refused because too many were waiting.", float64(now.Overloaded))
 	s.gauge(kafkaController+"newactivecontrollerscount",
-		"Active controller changes that this node has seen since its start.", float64(s.log.Leaders))
+		"New active controllers that this node has seen since its start.", float64(s.log.Leaders))
 	s.gauge(kafkaController+"timedoutbrokerheartbeatcount",
 		"Brokers that this node has fenced because their heartbeats timed out.", float64(now.Expired))
 	s.flag(kafkaController+"ignoredstaticvoters",
-		"1 if this node was started with a list of voters. It only counts when a quorum starts for the first time.",
+		"1 if this node was started with a list of voters, which is only used to bootstrap a quorum.",
 		s.node.ListedVoters)
 }
 
@@ -104,7 +104,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 	s.meter(stats+"uncleanleaderelections", "Unclean leader elections since the start of this node, "+
 		"counted as Apache counts them.", s.controller.Elections.Unclean)
 	s.meter(stats+"electionfromeligibleleaderreplicas",
-		"New leaders from the eligible leader replicas. They have all committed records.",
+		"Leader elections from the eligible leader replicas, without data loss.",
 		s.controller.Elections.FromELR)
 }
 
@@ -271,7 +271,7 @@ func (s *scrape) addLog() {
 		float64(s.log.StartOffset), labels...)
 	s.gauge(group+"logendoffset", "Offset after the last metadata record on this node.",
 		float64(s.log.EndOffset), labels...)
-	s.gauge(group+"numlogsegments", "Files with the metadata log. YAKt keeps it in a Pebble database.",
+	s.gauge(group+"numlogsegments", "Files of the Pebble database that holds the metadata log.",
 		float64(s.log.Files), labels...)
 	s.gauge(group+"size", "Size of the metadata log on disk, in bytes.", float64(s.log.DiskBytes), labels...)
 
@@ -380,5 +380,5 @@ func (s *scrape) addChannel() {
 	addGauge("request_size_avg", "Mean size of the requests to other controllers, in bytes.", recentSizes.Mean())
 	addGauge("request_size_max", "Size of the largest request to another controller, in bytes.", largest)
 	s.counter(group.jmx+"request_size_max_total",
-		"Size of the largest request to another controller, in bytes. It can fall, although it is a counter.", largest)
+		"Size of the largest request to another controller, in bytes. Treat it as a gauge: it can fall.", largest)
 }

@@ -121,7 +121,7 @@ func (p *page) summary(name, help string, all, baseline histogram.Values, scale 
 	}
 
 	p.add(dto.MetricType_SUMMARY, name, help, &dto.Metric{Summary: summary}, labels)
-	p.counter(name+"_count_total", help+" This is the number of values.", float64(all.Count), labels...)
+	p.counter(name+"_count_total", help+" This is the sample count.", float64(all.Count), labels...)
 }
 
 // raft adds an attribute of Kafka's raft metrics, such as high-watermark, under both names.
@@ -140,7 +140,7 @@ func (p *page) meanAndMax(attribute, help string, recent histogram.Values) {
 
 	// Strimzi's rules make a counter of a maximum.
 	counterName := "kafka_server_raftmetrics_" + strings.ReplaceAll(attribute, "-", "_") + "_max_total"
-	p.counter(counterName, "The longest "+help+" It can fall, although it is a counter.", longest)
+	p.counter(counterName, "The longest "+help+" Treat it as a gauge: it can fall.", longest)
 }
 
 // prefixes has the beginning of the names in a group of metrics, in each of the two schemes. They may be equal.

@@ -94,7 +94,7 @@ func (s *scrape) addCountsAndTimes(key int16, name string, now, baseline wire.AP
 	const noSuchQueue = " It is always 0 ms, because YAKt has no such queue."
 	addZeros("requestqueuetimems", "Time in the queue for a request thread."+noSuchQueue)
 	addZeros("responsequeuetimems", "Time in the queue for a network thread."+noSuchQueue)
-	addZeros("throttletimems", "Time that a quota delayed a response. It is always 0 ms, because clients wait instead.")
+	addZeros("throttletimems", "Time that a quota delayed a response. It is always 0 ms: throttling is client-side.")
 }
 
 // localAndRemoteTimes divides the times of an API as Kafka does: into work on this node, and the wait for others.
@@ -143,7 +143,7 @@ func (s *scrape) addSockets() {
 
 	const pool = "kafka_network_socketserver_memorypool"
 	s.gauge(pool+"used", "Memory of the requests that have no response yet, in bytes.", float64(now.RequestBytes))
-	s.gauge(pool+"available", "Memory that further requests may take, in bytes.", float64(now.FreeRequestBytes))
+	s.gauge(pool+"available", "Free memory for requests, in bytes.", float64(now.FreeRequestBytes))
 
 	acceptRate := perSecond(now.Accepted, baseline.Accepted, s.rateSeconds)
 	s.gauge(group+"broker_connection_accept_rate", "Connections per second that this node has accepted.", acceptRate)

@@ -97,7 +97,7 @@ func (s *scrape) addGoals() {
 	}
 	for _, state := range states {
 		s.flag("yakt_balancer_state", "1 for the current state of the balancer, and 0 for the others. "+
-			"Without goals, the state is reached.",
+			"Without goals, the state is \"reached\".",
 			progress.State == state, "state", string(state))
 	}
 

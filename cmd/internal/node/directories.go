@@ -74,5 +74,5 @@ func expectDirectory(r *survey.Reply, expected records.UUID) {
 	r.Member.OtherDirectory = true
 	r.Member.Reachable = false
 	r.Member.Node = nil
-	r.Member.Silence = fmt.Sprintf("it runs with directory id %.40s, but the voter has directory id %s", facts.Directory, expected)
+	r.Member.Silence = fmt.Sprintf("it runs with directory id %.40s, but the quorum expects directory id %s", facts.Directory, expected)
 }

@@ -130,7 +130,7 @@ func newAPIServer(env map[string]string) (*apiServer, error) {
 	for _, name := range []string{"token", "namespace", "ca.crt"} {
 		content, err := os.ReadFile(filepath.Join(serviceAccountDir, name))
 		if err != nil {
-			return nil, fmt.Errorf("%w; let the pod mount the token of its service account", err)
+			return nil, fmt.Errorf("%w; mount the service account token in the pod", err)
 		}
 		files[name] = strings.TrimSpace(string(content))
 	}
@@ -207,7 +207,7 @@ func (a *apiServer) get(url string) (map[string][]byte, error) {
 	case status == http.StatusNotFound:
 		return nil, errors.New("there is no such Secret; create it, or correct its name")
 	case status == http.StatusForbidden:
-		return nil, errors.New("the pod may not read this Secret; let its service account get it, with a Role")
+		return nil, errors.New("the pod may not read this Secret; grant its service account the verb get with a Role")
 	case status != http.StatusOK:
 		err := fmt.Errorf("the API server of Kubernetes answers with the status %d", status)
 		if status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
