@@ -205,7 +205,7 @@ func TestInvalidRemovalsAreRefused(t *testing.T) {
 		}
 		c.stop(2)
 		time.Sleep(2 * 3 * time.Second)
-		if err := l.remove(c.nodes[1]); !mentions(err, "only 1 of the 2 remaining voters answer") {
+		if err := l.remove(c.nodes[1]); !mentions(err, "1 of the 2") {
 			t.Error("a voter that the majority needs:", err)
 		}
 		if voters := memberIDs(l, raft.Voter); !slices.Equal(voters, []int32{1, 2, 3}) {

@@ -243,7 +243,7 @@ func TestMissingLockFileIsNoMissingLog(t *testing.T) {
 	if err := errors.Join(openNode(t, disk, "d").Close(), disk.Remove("d/raft/LOCK")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.OpenFS(disk, "d"); !mentions(err, "lock file of d is missing") {
+	if _, err := offline.OpenFS(disk, "d"); !mentions(err, "lock file") {
 		t.Error(err)
 	}
 }

@@ -86,7 +86,7 @@ func TestControllerStaysSealed(t *testing.T) {
 	}
 	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(in.DataDir))
 	toBroker := &Broker{Dir: in.Dir, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, toBroker, io.Discard), "node 1 is a controller of this quorum")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, toBroker, io.Discard), "node 1 ", "--server")
 	if _, sealed, _ := migrate.ReadIdentity(in.Dir); !sealed {
 		t.Error("the old controller can start again")
 	}

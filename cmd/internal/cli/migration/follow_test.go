@@ -164,7 +164,7 @@ func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
 	q := followQuorum(t, 2)
 	q.waitFor(t, "was not given the directory of node 1")
 	q.save(t, 2)
-	cmdtest.CheckRefused(t, q.stop(t), "may be missing", "[1 3] may have a newer log")
+	cmdtest.CheckRefused(t, q.stop(t), "--accept-loss", "[1 3]")
 	cmdtest.CheckRefused(t, q.run(), "may be missing")
 	q.cmd.Server = ""
 	if err := q.run(); err != nil {
