@@ -109,18 +109,18 @@ var sentences = []struct {
 		"Check again once the controllers' metadata is restored."},
 	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recovery.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, " +
-		"move their data directories elsewhere, and start them with empty directories and with -e listing the controllers to join. " +
-		"Keep the old directories: they may have the only copy of some changes."},
-	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute " +
-		"if the active controller can verify its log. " +
-		"Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, " +
-		"and start it with an empty directory and with -e listing the other controllers. Never delete the old directory: " +
+		"move their data directories elsewhere, and start them with empty directories and with --peers listing the controllers to " +
+		"join. Keep the old directories: they may have the only copy of some changes."},
+	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute if the active controller can verify its " +
+		"log. Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, " +
+		"and start it with an empty directory and with --peers listing the other controllers. Never delete the old directory: " +
 		"if topics are missing, it may have the only copy; see docs/recovery.md."},
 	{ListMembers, "Make the configuration change that the check CONTROLLER_OUTDATED shows for NODES, " +
 		"and restart only the changed controllers, with the same data."},
 	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, " +
-		"and start the node with an empty directory and with -e listing the other controllers. Never delete the old directory: " +
-		"it may have the only copy of some changes. To keep this node's metadata instead of the quorum's, see docs/recovery.md."},
+		"and start the node with an empty directory and with --peers listing the other controllers. " +
+		"Never delete the old directory: it may have the only copy of some changes. " +
+		"To keep this node's metadata instead of the quorum's, see docs/recovery.md."},
 	{Readmit, "If the data directory of NODES is the original and not a clone, " +
 		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`; upgrade the node first if it runs an older release. " +
 		"If the node runs on a cloned disk, stop it."},
