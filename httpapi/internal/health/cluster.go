@@ -65,8 +65,8 @@ type cluster struct {
 	overdue map[events.PartitionID]bool
 	// leadersWithFollowers has the answers of hasInSyncFollower, by broker.
 	leadersWithFollowers map[int32]bool
-	// lossTopics has the result of topicsWithLosses. It is nil until that is called.
-	lossTopics map[string]bool
+	// losses has the result of recentLosses. It is nil until that is called.
+	losses []events.Event
 	// outOfSyncPairs has the result of outOfSyncFollowers. It is nil until that is called.
 	outOfSyncPairs map[followerOfLeader]bool
 }

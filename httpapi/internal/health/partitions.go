@@ -87,11 +87,10 @@ func describeRisk(risk query.StopRisk) string {
 // checkUncleanElections lists the recent elections whose winner may lack acknowledged records, the newest first.
 // It is only a note, and has no remedy, because nothing brings those records back.
 func (c *cluster) checkUncleanElections(checks *checkList) {
-	if c.facts.History == nil {
+	elections := c.recentLosses()
+	if len(elections) == 0 {
 		return
 	}
-	since := c.facts.Time.Add(-lossReportPeriod)
-	elections := c.facts.History.UncleanElections(since)
 
 	var found finding
 	var elected, replaced int

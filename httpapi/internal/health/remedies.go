@@ -173,8 +173,8 @@ var sentences = []struct {
 	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
 		"if an empty replica is elected, the other replicas delete their records."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
-		"that disk may have all records. `yakt can-stop` lists the partitions that are already offline, " +
-		"but the restart does not harm them. Accept an unclean election only if the disk is gone or did not help."},
+		"that disk may have all records. Restart it even though `yakt can-stop` lists the partitions that are already offline. " +
+		"Accept an unclean election only if the disk is gone or did not help."},
 	{Start, "Start NODES with the same data, or repair the network if the process is running."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
 	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
@@ -250,10 +250,10 @@ type remedy struct {
 	tasks map[task]bool
 	// lastAsked has the latest action that addBrokerStep has got for each broker. A scan repeats it for many partitions.
 	lastAsked *brokerTable[Action]
+	// caution is a first sentence, for something to consider before any step.
+	caution string
 	// hint is a last sentence, for the case that the steps are impossible or do not help.
 	hint string
-	// startMayTruncate says that a broker which the remedy starts may delete the only copy of some records.
-	startMayTruncate bool
 	// ownSentences replaces the usual sentences of some actions.
 	ownSentences map[Action]string
 }
@@ -298,8 +298,8 @@ func (r remedy) has(condition func(task) bool) bool {
 	return false
 }
 
-// stepsAndText returns the steps of the remedy in the order in which to do them. The text has a sentence for each
-// step, and then the hint.
+// stepsAndText returns the steps of the remedy in the order in which to do them. The text has the caution,
+// a sentence for each step, and then the hint.
 func (r remedy) stepsAndText() (steps []Step, text string) {
 	actions := map[Action]bool{}
 	for t := range r.tasks {
@@ -308,6 +308,9 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 
 	steps = []Step{}
 	var parts []string
+	if r.caution != "" {
+		parts = append(parts, r.caution)
+	}
 	for _, sentence := range sentences {
 		if !actions[sentence.action] {
 			continue
@@ -317,9 +320,6 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {
 				continue
-			}
-			if r.startMayTruncate && step.Action == Start && kind == kindBroker {
-				parts = append(parts, truncationWarning)
 			}
 			steps = append(steps, step)
 			parts = append(parts, strings.Replace(words, "NODES", nameAll(kind, step.IDs), 1))

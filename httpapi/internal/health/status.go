@@ -154,7 +154,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
-	c.protectRecords(checks, partitions.groups.of(Offline).remedy)
+	saveReplicasFirst(checks, partitions.groups.of(Offline).remedy)
 	return c.withKafkasTools(checks)
 }
 

@@ -4,65 +4,59 @@ package health
 // records became the leader truncates its log to the new leader's when it starts.
 
 import (
-	"yakt/controller/image"
+	"slices"
+
+	"yakt/controller/events"
 )
 
-// truncationWarning precedes the step that starts a broker, if remedy.startMayTruncate is set.
+// truncationWarning begins such a remedy. After the steps, it would come too late for an operator who works from the top.
 const truncationWarning = "If a broker has been down since an unclean election or a disk replacement, " +
 	"copy its log directories before you start it: on startup it deletes any records that the new leader does not have."
 
-// startsBroker reports whether a task is the start of a broker.
-func startsBroker(t task) bool { return t.action == Start && t.kind == kindBroker }
+// recentLosses returns the events within the lossReportPeriod that may have lost records. Besides unclean elections, those are
+// replicas with a new disk, whose election looks like a clean one.
+//
+// It caches the answer. A second search could run out of time, and the warning would then be missing beside the reported loss.
+func (c *cluster) recentLosses() []events.Event {
+	if c.losses == nil && c.facts.History != nil {
+		since := c.facts.Time.Add(-lossReportPeriod)
+		c.losses = append([]events.Event{}, c.facts.History.UncleanElections(since)...)
+	}
+	return c.losses
+}
 
-// protectRecords prepares each check that starts a broker for the records that the start could delete. offline is the
-// remedy of the offline partitions.
-func (c *cluster) protectRecords(checks checkList, offline remedy) {
+// warnOfTruncation adds the warning to the remedy of a partition, if the remedy starts a broker and records may have been lost.
+// cause is the event that has led to the partition's state, however long ago, or the zero value.
+func (c *cluster) warnOfTruncation(p *Partition, cause events.Event) {
+	startsBroker := func(step Step) bool {
+		return step.Kind == kindBroker && (step.Action == Start || step.Action == FixLogin)
+	}
+	if !slices.ContainsFunc(p.Steps, startsBroker) {
+		return // This spares most answers a search of the history.
+	}
+
+	concernsTopic := func(loss events.Event) bool {
+		return loss.Topic == p.Topic || loss.Topic == "" // An event without a topic stands for many topics.
+	}
+	if cause.Type == events.PartitionsUnclean || slices.ContainsFunc(c.recentLosses(), concernsTopic) {
+		p.Remedy = truncationWarning + " " + p.Remedy
+	}
+}
+
+// saveReplicasFirst repeats the steps that save the replicas of offline partitions in each remedy that starts a broker.
+// Under Apache's controller, the start of any broker can elect an empty replica; see unelectedReplicas.
+func saveReplicasFirst(checks checkList, offline remedy) {
+	copyStep, needed := offline.step(CopyReplicas, kindBroker)
+	if !needed {
+		return
+	}
+	diskStep, _ := offline.step(ReturnDisk, kindBroker)
+
+	startsBroker := func(t task) bool { return t.action == Start && t.kind == kindBroker }
 	for i := range checks {
-		fix := &checks[i].fix
-		if !fix.has(startsBroker) {
-			continue
-		}
-		fix.startMayTruncate = len(c.topicsWithLosses()) > 0
-
-		// Under Apache's controller, the start of any broker can elect an empty replica; see unelectedReplicas.
-		// The steps that save the other replicas must then come first in each remedy.
-		if copyStep, needed := offline.step(CopyReplicas, kindBroker); needed {
-			diskStep, _ := offline.step(ReturnDisk, kindBroker)
+		if fix := &checks[i].fix; fix.has(startsBroker) {
 			fix.add(CopyReplicas, kindBroker, copyStep.IDs...)
 			fix.add(ReturnDisk, kindBroker, diskStep.IDs...)
 		}
 	}
-}
-
-// mayHaveLostRecords reports whether a topic is among the topicsWithLosses.
-func (c *cluster) mayHaveLostRecords(topic *image.Topic) bool {
-	const manyTopics = "" // An event without a topic stands for many topics.
-	topics := c.topicsWithLosses()
-	return topics[topic.Name] || topics[manyTopics]
-}
-
-// topicsWithLosses returns the topics that may have lost records while one of the fenced brokers was down, however long ago
-// that was. Besides unclean elections, it counts replicas that have got a new disk, whose election looks like a clean one.
-// It caches the answer.
-func (c *cluster) topicsWithLosses() map[string]bool {
-	if c.lossTopics != nil || c.facts.History == nil {
-		return c.lossTopics
-	}
-
-	fenced := c.findBrokers(func(b *image.Broker) bool { return b.Fenced }).ids
-	fencings := c.facts.History.LastFencings(fenced)
-	downSince := c.facts.Time
-	for _, id := range fenced {
-		// A fencing that the history does not have gives the zero time, so the whole history is searched.
-		if fencedAt := fencings.Events[id].Time; fencedAt.Before(downSince) {
-			downSince = fencedAt
-		}
-	}
-
-	// A broker is down for a while before it is fenced, and the elections of a fencing precede its last record.
-	c.lossTopics = map[string]bool{}
-	for _, loss := range c.facts.History.UncleanElections(downSince.Add(-lossReportPeriod)) {
-		c.lossTopics[loss.Topic] = true
-	}
-	return c.lossTopics
 }

@@ -21,27 +21,23 @@ func (h pastWithLoss) UncleanElections(since time.Time) []events.Event {
 }
 
 func TestRemedySavesTheLogsThatABrokerWouldTruncate(t *testing.T) {
-	const day = 24 * time.Hour
-	fencedAgo := func(age time.Duration) past {
-		return past{&events.Event{Time: now.Add(-age), Type: events.PartitionsChanged}}
-	}
+	fencing := past{&events.Event{Time: now, Type: events.PartitionsChanged}}
 	lostAgo := func(age time.Duration, topic string) events.Event {
 		return events.Event{Time: now.Add(-age), Type: events.PartitionsUnclean, Topic: topic, Count: 1}
 	}
+	oldLoss := lostAgo(2*lossReportPeriod, "t")
 
 	for name, test := range map[string]struct {
 		history         History
 		inWhy, inStatus bool
 	}{
-		"no history":                    {nil, false, false},
-		"no loss":                       {fencedAgo(time.Hour), false, false},
-		"a loss since the fencing":      {pastWithLoss{fencedAgo(time.Hour), lostAgo(time.Minute, "t")}, true, true},
-		"a loss during the fencing":     {pastWithLoss{fencedAgo(3 * day), lostAgo(3*day+time.Second, "t")}, true, true},
-		"a loss in a long outage":       {pastWithLoss{fencedAgo(3 * day), lostAgo(2*day, "t")}, true, true},
-		"a fencing before the history":  {pastWithLoss{past{}, lostAgo(2*day, "t")}, true, true},
-		"a loss in many topics":         {pastWithLoss{fencedAgo(time.Hour), lostAgo(time.Minute, "")}, true, true},
-		"a loss in another topic":       {pastWithLoss{fencedAgo(time.Hour), lostAgo(time.Minute, "other")}, false, true},
-		"a loss long before the outage": {pastWithLoss{fencedAgo(time.Hour), lostAgo(2*day, "t")}, false, false},
+		"no history":               {nil, false, false},
+		"no loss":                  {fencing, false, false},
+		"a recent loss":            {pastWithLoss{fencing, lostAgo(time.Minute, "t")}, true, true},
+		"a loss in many topics":    {pastWithLoss{fencing, lostAgo(time.Minute, "")}, true, true},
+		"a loss in another topic":  {pastWithLoss{fencing, lostAgo(time.Minute, "other")}, false, true},
+		"an old, unrelated loss":   {pastWithLoss{fencing, oldLoss}, false, false},
+		"an old loss as the cause": {past{&oldLoss}, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(true)
@@ -58,7 +54,6 @@ func TestRemedySavesTheLogsThatABrokerWouldTruncate(t *testing.T) {
 				}
 			}
 
-			// A warning that follows the step comes too late for an operator who works from top to bottom.
 			if strings.HasPrefix(why.Remedy, truncationWarning) != test.inWhy {
 				t.Errorf("the remedy of the partition is: %s", why.Remedy)
 			}
@@ -66,5 +61,31 @@ func TestRemedySavesTheLogsThatABrokerWouldTruncate(t *testing.T) {
 				t.Errorf("the remedy of the fenced broker is: %s", fenced.Remedy)
 			}
 		})
+	}
+}
+
+// pastThatTimesOut finds its loss only in the first search, as if that had used up the time for the history.
+type pastThatTimesOut struct {
+	past
+	searches int
+}
+
+func (h *pastThatTimesOut) UncleanElections(since time.Time) []events.Event {
+	h.searches++
+	if h.searches > 1 {
+		return nil
+	}
+	return h.past.UncleanElections(since)
+}
+
+func TestSlowHistoryDoesNotHideTheWarningOfAReportedLoss(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, 101)
+	w.History = &pastThatTimesOut{past: past{&events.Event{Time: now, Type: events.PartitionsUnclean, Count: 1}}}
+
+	checks := w.Status(w.img).Checks
+	if !strings.Contains(codes(checks), "RECORDS_MAY_BE_LOST") || !strings.HasPrefix(checks[0].Remedy, truncationWarning) {
+		t.Errorf("the checks are %s, and the first remedy is: %s", codes(checks), checks[0].Remedy)
 	}
 }

@@ -149,6 +149,7 @@ func (c *cluster) addLastChanges(why *Why) {
 	}
 
 	// Each state needs a lookup of its own, because other changes count for it.
+	causes := map[int32]events.Event{}
 	for _, state := range AllStates {
 		ids := idsInState(why.Partitions, state)
 		if len(ids) == 0 {
@@ -160,10 +161,15 @@ func (c *cluster) addLastChanges(why *Why) {
 			p := &why.Partitions[i]
 			if event, ok := changes.Events[p.Partition]; ok {
 				p.LastChange = changeOf(event)
+				causes[p.Partition] = event
 			} else if p.State == state {
 				why.HistoryBegins = changes.Since
 			}
 		}
+	}
+
+	for i, p := range why.Partitions {
+		c.warnOfTruncation(&why.Partitions[i], causes[p.Partition])
 	}
 }
 
@@ -226,7 +232,6 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Offline {
 		fix.hint = c.otherReplicasHint(p, awaited, fix)
 	}
-	fix.startMayTruncate = fix.has(startsBroker) && c.mayHaveLostRecords(p.topic)
 	explained.Steps, explained.Remedy = c.forKafkasTools(fix, "").stepsAndText()
 	return explained
 }
