@@ -112,7 +112,8 @@ func unpackEnvelope(
 
 	host, ok := netip.AddrFromSlice(req.ClientHostAddress)
 	if !ok {
-		cause := fmt.Errorf("the client's IP address has the invalid length of %d bytes", len(req.ClientHostAddress))
+		cause := fmt.Errorf("the client's IP address has the invalid length of %d bytes, which no Kafka broker sends; "+
+			"check which process has forwarded the request", len(req.ClientHostAddress))
 		return access.Caller{}, nil, &envelopeRefusal{kerr.InvalidRequest, cause}
 	}
 

@@ -74,7 +74,7 @@ func TestDamagedEntryIsReportedWithItsOffset(t *testing.T) {
 		{"a shortened value", "checksum", func(t *testing.T, db *pebble.DB, index uint64) {
 			must(db.Set(databaseKey(index), value(t, db, index)[:40], nil))
 		}},
-		{"a short value", "10 bytes are left", func(t *testing.T, db *pebble.DB, index uint64) {
+		{"a short value", "10 bytes", func(t *testing.T, db *pebble.DB, index uint64) {
 			must(db.Set(databaseKey(index), value(t, db, index)[:10], nil))
 		}},
 		{"a missing entry", "is missing", func(t *testing.T, db *pebble.DB, index uint64) {

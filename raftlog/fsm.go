@@ -150,7 +150,7 @@ func (f *fsm) drop(entry *raft.Log, reason error) {
 	}
 
 	f.log.lastDroppedIndex.Store(entry.Index)
-	f.log.logger.Warn("raftlog: dropped a batch; after a leader change this is normal, and its changes were never acknowledged",
+	f.log.logger.Warn("raftlog: dropped a batch, so this node does not apply its changes; after a leader change this is normal",
 		"index", entry.Index, "term", entry.Term, "err", reason)
 	f.log.wakeNotifier() // A batch of another term shows that leadership was lost.
 }

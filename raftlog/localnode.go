@@ -125,7 +125,8 @@ func (n localNode) Moved(server raft.ServerID, address string) {
 func (n localNode) Heard(leader raft.ServerID, address string, term uint64) {
 	key, err := records.ParseReplicaKey(string(leader))
 	if err != nil {
-		n.log.logger.Error("raftlog: ignoring a leader whose id is not NODE-ID:DIRECTORY-ID", "err", err)
+		n.log.logger.Error("raftlog: ignoring a leader whose id is not NODE-ID:DIRECTORY-ID", "address", address, "err", err,
+			"advice", "no YAKt controller has such an id; check which process runs at that address")
 		return
 	}
 

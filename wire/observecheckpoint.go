@@ -120,7 +120,7 @@ func snapshotPartition(resp *kmsg.FetchSnapshotResponse) (*kmsg.FetchSnapshotRes
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the response to FetchSnapshot does not have the metadata log")
+		return nil, errors.New("the controller's response to FetchSnapshot is malformed: it must have exactly one partition")
 	}
 
 	partition := &resp.Topics[0].Partitions[0]

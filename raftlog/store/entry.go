@@ -87,7 +87,7 @@ func entryChecksum(key, value []byte) uint32 {
 func entryData(key, value []byte) ([]byte, error) {
 	index := entryIndex(key)
 	if len(value) < entryHeaderLen {
-		return nil, fmt.Errorf("raftlog: entry %d is damaged: only %d bytes are left", index, len(value))
+		return nil, fmt.Errorf("raftlog: entry %d is damaged: it is truncated to %d bytes", index, len(value))
 	}
 
 	computed := entryChecksum(key, value)

@@ -84,7 +84,7 @@ func (r row) setFromProperty(text string) error {
 
 	// A stray backslash joins the next line to this value. If that line has a secret, the parser's error would quote it.
 	if !IsSecret(r.Key) && swallowedSecret.MatchString(text) {
-		return errors.New("a trailing backslash joins the next line to this value; remove the backslash")
+		return errors.New("the value contains another key; put that key on its own line, and remove any backslash at the end of this line")
 	}
 	return r.Value.set(text)
 }

@@ -41,7 +41,7 @@ func (s *Server) reportCandidate(from access.Caller, asked *kmsg.VoteRequestTopi
 		return
 	}
 
-	s.logger.Warn("an old Apache controller asks for votes; it is still running after the migration to YAKt",
+	s.logger.Warn("an old Apache controller asks for votes; if its cluster was migrated to YAKt, it must not keep running",
 		"controller", asked.CandidateID, "host", from.Host,
 		"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` on its metadata directory, "+
 			"so that it cannot start again")

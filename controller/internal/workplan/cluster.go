@@ -78,8 +78,8 @@ func (c *Cluster) SizesQuery(maxAge time.Duration, wait bool) brokerinfo.SizesQu
 
 // OutdatedVoterNote says that moves wait for the upgrade of a voter. Outdated must not be empty.
 func (c *Cluster) OutdatedVoterNote() string {
-	return fmt.Sprintf("No replica moves until controller %d is known to run the active controller's YAKt release, because an older "+
-		"release would misread the moves; upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
+	return fmt.Sprintf("Some moves wait until controller %d is known to run the active controller's YAKt release, "+
+		"because an older release would misread them; upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
 }
 
 // Partition returns a partition and its topic. Both are nil if the partition is gone.

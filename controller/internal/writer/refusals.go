@@ -85,7 +85,7 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 	badInput := tooLarge || errors.Is(err, records.ErrInvalidString)
 
 	if badInput && op.fromCaller() {
-		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err)
+		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err, "advice", "report this as a bug")
 	} else {
 		w.cfg.Logger.Error("metadata records cannot be written; operation refused",
 			"operation", op, "records", numRecords, "err", err)

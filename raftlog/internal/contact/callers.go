@@ -60,7 +60,7 @@ func (m *Monitor) admitCaller(ctx context.Context, caller link.Hello, mayCallBac
 	case isOlderRelease(caller):
 		err = m.admitOlderCaller(ctx, caller.From)
 	case !atKnownAddress && !mayCallBack:
-		err = fmt.Errorf("node %d connects from %s, which is not its known address", nodeID(caller.From), caller.Address)
+		err = fmt.Errorf("node %d advertises %s, which is not its known address", nodeID(caller.From), caller.Address)
 	case !atKnownAddress:
 		err = m.ChangeAddress(ctx, caller.From, caller.Address, ByHandshake)
 	case mayCallBack:

@@ -70,7 +70,7 @@ func (m *Monitor) checkIsTheMember(ctx context.Context) error {
 		// A copy that has taken the place of its original must not vote without what that one has stored.
 		if resp.Acknowledged > m.node.State().LastIndex {
 			return errors.New("it is missing entries that a controller with the same ids has acknowledged, " +
-				"so its data directory is a clone")
+				"so its data directory is a clone or an old copy; stop it, and see CONTROLLER_SET_ASIDE in docs/health.md")
 		}
 
 		// The member has not refused this process, and its own call has reached a node that is set aside.

@@ -209,7 +209,8 @@ func (r *recovery) printNextStep(w io.Writer) {
 	if r.Done {
 		fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
 			"Never start another old controller on its old data directory.\n"+
-			"On each other controller, replace the data directory with an empty one, and start it with -e %[1]d/%s\n", r.NodeID, r.addr)
+			"On each other controller, move the data directory elsewhere and keep it.\n"+
+			"Then start that controller with an empty directory and -e %[1]d/%s\n", r.NodeID, r.addr)
 		if r.layout.IsNested() {
 			fmt.Fprintln(w, joinUnderScripts)
 		}

@@ -75,7 +75,8 @@ func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Req
 	conn := r.conns[broker]
 	r.mu.Unlock()
 	if conn == nil {
-		return nil, errors.New("the broker has sent SaslAuthenticate without a SaslHandshake")
+		return nil, errors.New("the peer has sent SaslAuthenticate without a SaslHandshake, which no Kafka broker does; " +
+			"check which process connects from that address")
 	}
 	return wire.Ask(ctx, conn, from.ClientID, req)
 }
