@@ -393,7 +393,7 @@ func fetchedPartition(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartiti
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the response to Fetch does not have the metadata log")
+		return nil, errors.New("the controller's response to Fetch is malformed: it must have exactly one partition")
 	}
 	return &resp.Topics[0].Partitions[0], nil
 }

@@ -52,7 +52,7 @@ func TestMistakesChangeNoConfig(t *testing.T) {
 		{"GET", ofBalancer, "", 404, unknown},
 		{"PATCH", ofBalancer, `{"configs":{"yakt.balance.drain.101":"true"}}`, 404, unknown},
 		{"DELETE", ofBalancer + "/yakt.balance.policy.repair.after", "", 404, unknown},
-		{"POST", "/register_broker", `{"brokerId":2147483647,"brokerHost":"h","brokerPort":1}`, 400, "goals"},
+		{"POST", "/register_broker", `{"brokerId":2147483647,"brokerHost":"h","brokerPort":1}`, 400, "node.id"},
 
 		// In Kafka's request, an empty id stands for all brokers.
 		{"PATCH", "/v1/brokers//configs", valid, 400, "not a broker id"},
