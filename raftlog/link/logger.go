@@ -4,16 +4,18 @@ package link
 // so that a healthy node shows none of them:
 //
 //	raft's level    slog's level
-//	Error           Warn           but Debug for a failed call to another member
+//	Error           Warn           but Debug for a failed call to another member, or a connection that this node has closed
 //	Warn, Info      Debug          package raftlog itself logs changes of leaders, and snapshots
 //	Debug, Trace    below Debug
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 
@@ -42,7 +44,7 @@ func NewRaftLogger(to *slog.Logger) *raftLogger { return &raftLogger{to: to} }
 func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 	// A leader that has compacted an entry sends the follower a snapshot instead, so this is no failure.
 	isCompactedEntry := msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))
-	if isCompactedEntry || isFailedCall(args) {
+	if isCompactedEntry || isFailedCall(args) || slices.ContainsFunc(args, isClosedByThisNode) {
 		level = slog.LevelDebug
 	}
 	if !l.enabled(level) {
@@ -66,6 +68,12 @@ func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 func isFailedCall(args []any) bool {
 	namesMember := slices.Contains(args, "peer") || slices.Contains(args, "target")
 	return namesMember && slices.Contains(args, "error")
+}
+
+// isClosedByThisNode reports whether an argument is the error of a connection that this node has closed, as at each shutdown.
+func isClosedByThisNode(arg any) bool {
+	err, isError := arg.(error)
+	return isError && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown))
 }
 
 // attributeKey returns one of raft's keys as text. An error gets the key that it has in YAKt's own lines.

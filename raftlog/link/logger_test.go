@@ -3,6 +3,7 @@ package link
 import (
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 
@@ -35,5 +36,16 @@ func TestRetriedCallsAreNoWarnings(t *testing.T) {
 	l.Error("failed to make requestVote RPC", "target", raft.Server{ID: "2:d"}, "error", io.EOF)
 	if out.Len() > 0 {
 		t.Errorf("each call to a dead member is reported: %s", &out)
+	}
+}
+
+func TestClosingAConnectionIsNoWarning(t *testing.T) {
+	for cause, isWarning := range map[error]bool{net.ErrClosed: false, raft.ErrTransportShutdown: false, io.ErrUnexpectedEOF: true} {
+		var out strings.Builder
+		l := NewRaftLogger(slog.New(slog.NewTextHandler(&out, nil)))
+		l.Error("failed to decode incoming command", "error", &net.OpError{Op: "read", Err: cause})
+		if isLogged := out.Len() > 0; isLogged != isWarning {
+			t.Errorf("for the cause %v, the log has %q", cause, &out)
+		}
 	}
 }
