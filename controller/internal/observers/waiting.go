@@ -194,7 +194,8 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 			"another old controller, or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, "+
 			"\"A broker's metadata log is ahead\")",
 		"otherwise", "discard the broker's newer metadata: stop all affected brokers together, "+
-			"move each broker's __cluster_metadata-0 out of its log directory to a backup location, and start the brokers again")
+			"move each broker's __cluster_metadata-0 out of its log directory to a backup location, and start the brokers again; "+
+			"after a restore from a backup, follow \"Reset the brokers\" in docs/recovery.md instead")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has

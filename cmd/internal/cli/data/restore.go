@@ -264,9 +264,9 @@ func (r restored) Text(w io.Writer) {
 	}
 
 	fmt.Fprintf(w, `
-For a real restore:
-1. Stop the other controllers, and replace their data directories with empty ones. Keep the old
-   directories, but never start a controller on them again.
+To bring the cluster back:
+1. If you have not done so yet, stop the other controllers, and replace their data directories with empty
+   ones. Keep the old directories, but never start a controller on them again.
 2. Start this controller as usual, for example with systemctl. It must use the restored directory,
    node id %d and the address %s.
 3. Start the other controllers. They join if their properties files list that address, or with -e %[1]d/%[2]s.
@@ -275,6 +275,7 @@ For a real restore:
 		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
 	}
 	fmt.Fprintf(w, "4. Run `yakt status`. If it lists brokers whose metadata log is ahead of the backup,\n   follow %s.\n", resetBrokersGuide)
+	fmt.Fprintln(w, `5. Finish with "Verify the recovery" on that page.`)
 }
 
 // explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
@@ -286,7 +287,8 @@ func (r restored) explain(w io.Writer) {
 Each broker has its own metadata log, which may be newer. Leave the brokers running. Copy meta.properties
 and %[5]s from one broker's log directory into an empty folder, and inspect that first:
   yakt migrate in FOLDER -d %[1]s -i %d -a %s
-If it prints an end offset above %d, repeat it with --yes, and do not use this backup.
+If it prints an end offset above %d, use that log instead of this backup, unless you want to discard the
+later changes; see "Rebuild the quorum from a broker" in docs/recovery.md.
 
 Restoring loses all changes made after the backup:
 - Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.

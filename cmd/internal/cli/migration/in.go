@@ -246,7 +246,7 @@ On each of the other controllers:
 		}
 	}
 	if c.Lossy {
-		fmt.Fprintln(w, "`yakt quorum status` then lists each broker whose metadata log is ahead of the quorum's.")
+		fmt.Fprintln(w, "`yakt status` then lists each broker whose metadata log is ahead of the quorum's.")
 	}
 	fmt.Fprint(w, c.Warning)
 }

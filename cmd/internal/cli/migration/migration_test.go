@@ -54,7 +54,7 @@ func TestMoveOutAndIn(t *testing.T) {
 		"is not a valid directory name": {Dir: apache, DataDir: in.DataDir + "/."},
 		"new overlap":                   {Dir: apache, DataDir: filepath.Join(apache, "new")},
 		"1 overlap":                     {Dir: apache, Others: []string{apache}, DataDir: in.DataDir},
-		"or a new folder in it":         {Dir: apache, DataDir: left.Dir},
+		"already exists":                {Dir: apache, DataDir: left.Dir},
 	} {
 		cmdtest.CheckRefused(t, cmdtest.Execute(t, &wrong, io.Discard), reason)
 	}

@@ -146,8 +146,13 @@ func (r report) Text(w io.Writer) {
 	printSection(w, "These keys have no effect on this node", r.Ignored)
 	printSection(w, "Notes", r.Notes)
 	printSection(w, "Warnings", r.Warnings)
-	if len(r.Errors) == 0 {
-		fmt.Fprintln(w, "\nYAKt accepts these settings.")
+	if len(r.Errors) > 0 {
+		return
+	}
+
+	fmt.Fprintln(w, "\nYAKt accepts these settings.")
+	if len(r.Notes)+len(r.Warnings) > 0 {
+		fmt.Fprintln(w, "Read the notes and warnings above before you start the node.")
 	}
 }
 
