@@ -228,7 +228,7 @@ func TestOnlyTheOwnFormatLetsANodeBeginACluster(t *testing.T) {
 	ofServer := newController(t, alone)
 	write(t, filepath.Join(ofServer.dir, "raft", "LOCK"), "")
 	_, err = ofServer.load(t)
-	cmdtest.CheckRefused(t, err, ofServer.dir, "`yakt server`")
+	cmdtest.CheckRefused(t, err, ofServer.dir, "`yakt server`", "`yakt restore`")
 
 	ofAnotherNode := newController(t, withOthers)
 	ofAnotherNode.mustFormat(t, "-t", "id", "-s")

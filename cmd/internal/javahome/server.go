@@ -105,7 +105,8 @@ func checkDirectory(dir string) error {
 	// Such a directory has a valid identity and no seal, so Apache's controller would start on it.
 	if migrate.BelongsToYakt(dir) {
 		return fmt.Errorf("%s is a data directory for `yakt server`, and Kafka's scripts could start Apache's controller on it "+
-			"by mistake; start it with `yakt server`. To use Kafka's scripts instead, move its files elsewhere, "+
+			"by mistake; start it with `yakt server`. To use Kafka's scripts instead, as after `yakt restore`, "+
+			"move its files elsewhere, "+
 			"run `kafka-storage.sh format` with this JAVA_HOME and the same cluster id, and move the files into a new folder %s",
 			dir, filepath.Join(dir, migrate.InnerFolder))
 	}
