@@ -85,10 +85,10 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 	badInput := tooLarge || errors.Is(err, records.ErrInvalidString)
 
 	if badInput && op.fromCaller() {
-		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err, "advice", "report this as a bug")
+		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err)
 	} else {
 		w.cfg.Logger.Error("metadata records cannot be written; operation refused",
-			"operation", op, "records", numRecords, "err", err)
+			"operation", op, "records", numRecords, "err", err, "advice", "report this as a bug")
 	}
 
 	switch {
