@@ -12,6 +12,8 @@ type Recoveries struct {
 	Total int `json:"total,omitzero"`
 	// Partitions has the first of those.
 	Partitions []Recovery `json:"partitions,omitempty"`
+	// Required counts for each broker the partitions that have it in Recovery.Required, also those that are not listed.
+	Required map[int32]int `json:"required,omitempty"`
 	// Unaskable has the brokers that do not describe their logs, with the reasons.
 	Unaskable map[int32]string `json:"unaskable,omitempty"`
 }
@@ -22,9 +24,12 @@ type Recovery struct {
 	Partition int32        `json:"partition"`
 	// Awaited has the brokers for which it waits. Without any, an operator has to decide.
 	Awaited []int32 `json:"awaited,omitempty"`
-	// Until is when it goes on without them. It is zero if it never does.
+	// Required has those of them that may have the only copy of acknowledged records, and cannot lead now. The ordinary
+	// timeout does not run until they are back.
+	Required []int32 `json:"required,omitempty"`
+	// Until is when it goes on without the awaited brokers. It is zero if it never does.
 	Until time.Time `json:"until,omitzero"`
-	// ForStartup says that Until is the longer limit for brokers that recover their logs.
+	// ForStartup says that Until is the limit that an operator has set with yakt.unclean.recovery.startup.timeout.ms.
 	ForStartup bool `json:"forStartup,omitempty"`
 	// Skipped has the brokers whose logs are unknown, and for which it does not wait.
 	Skipped []int32 `json:"skipped,omitempty"`
