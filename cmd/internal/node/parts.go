@@ -76,6 +76,7 @@ func (n *Node) controllerConfig(
 	}
 	if settings.UncleanRecovery {
 		cfg.RecoveryTimeout = settings.RecoveryTimeout
+		cfg.RecoveryStartupTimeout = settings.RecoveryStartupTimeout
 	}
 	persistWaitingBrokers(&cfg, settings.DataDir, n.logger)
 	return cfg
