@@ -122,10 +122,11 @@ type Config struct {
 	// applies only to a controller that is driven through Attach. With nil, a question ends before its caller goes on.
 	StartQuestion func(ask func())
 
-	// RecoveryTimeout is how long an election waits for a broker that is down, if no replica is known to have all acknowledged
-	// records. One that runs gets twice as long. With 0, or without AskOffsets, such elections go by the metadata alone.
+	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged
+	// records. It does not run while a replica that may have the only copy of some is down or starting. With 0, or without
+	// AskOffsets, such elections go by the metadata alone.
 	RecoveryTimeout time.Duration
-	// RecoveryStartupTimeout is how long such an election waits for a broker that is recovering its logs, if that is longer.
+	// RecoveryStartupTimeout limits the wait for such a replica, at the risk of its records. With 0 there is no limit.
 	RecoveryStartupTimeout time.Duration
 }
 

@@ -117,7 +117,7 @@ func (c *Controller) activated() {
 		lagTime = defaultLagTime
 	}
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
-	c.beginRecovery(w.Head(), now)
+	c.beginRecovery(now)
 	c.tasks = c.periodicTasks(now)
 	c.hostDummies()
 

@@ -52,18 +52,19 @@ func (c *Controller) configureRecovery(cfg *Config) {
 		canAsk = func(*image.Broker) error { return nil }
 	}
 	c.recovering.cfg = &recovery.Config{
-		Limits:    recovery.Limits{Timeout: cfg.RecoveryTimeout, Startup: cfg.RecoveryStartupTimeout, Session: cfg.Settings.SessionTimeout},
+		Timeout:   cfg.RecoveryTimeout,
+		Limit:     cfg.RecoveryStartupTimeout,
 		Collector: &c.balancing.collector,
 		Condition: func(b *image.Broker, now time.Time) query.Condition { return c.brokers.Condition(b, now) },
 		CanAsk:    canAsk,
 	}
 }
 
-// beginRecovery takes up the waits of earlier terms.
-func (c *Controller) beginRecovery(head *image.Image, now time.Time) {
+// beginRecovery creates the state of a term.
+func (c *Controller) beginRecovery(now time.Time) {
 	r := &c.recovering
 	if r.cfg != nil {
-		r.term.Store(recovery.New(*r.cfg, head, now))
+		r.term.Store(recovery.New(*r.cfg, now))
 	}
 }
 
@@ -130,23 +131,23 @@ func (c *Controller) inquiry(now time.Time) *bestlog.Inquiry {
 		return nil
 	}
 
-	cache := map[*image.Broker]bestlog.Standing{}
-	return &bestlog.Inquiry{Standing: func(b *image.Broker) bestlog.Standing {
-		standing, cached := cache[b]
+	cache := map[*image.Broker]bestlog.BrokerStatus{}
+	return &bestlog.Inquiry{Status: func(b *image.Broker) bestlog.BrokerStatus {
+		status, cached := cache[b]
 		if !cached {
-			standing = c.recovering.standing(b, now)
-			cache[b] = standing
+			status = c.recovering.status(b, now)
+			cache[b] = status
 		}
-		return standing
+		return status
 	}}
 }
 
-// standing says what an election may expect of a broker.
-func (r *recovering) standing(b *image.Broker, now time.Time) bestlog.Standing {
+// status says what an election may expect of a broker.
+func (r *recovering) status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 	if term := r.term.Load(); term != nil {
-		return term.Standing(b, now)
+		return term.Status(b, now)
 	}
-	return r.cfg.Standing(b, now)
+	return r.cfg.Status(b, now)
 }
 
 // admitElections is admitClient for ElectLeaders. An unclean election first waits for the logs of the running replicas.

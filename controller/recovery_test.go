@@ -16,7 +16,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -45,7 +44,6 @@ func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
 	configure := func(cfg *Config) {
 		cfg.Settings.MinISR = 2
 		cfg.RecoveryTimeout = time.Minute
-		cfg.RecoveryStartupTimeout = 10 * time.Minute
 		cfg.AskOffsets = o.listOffsets
 		if change != nil {
 			change(cfg)
@@ -231,38 +229,32 @@ func TestLastLeaderLeadsAtOnceWithoutRecovery(t *testing.T) {
 	})
 }
 
-func TestFailoversNeitherProlongNorShortenTheWait(t *testing.T) {
+func TestFailoverRestartsTheTimeout(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.beginWait()
-		deadline := time.Now().Add(time.Minute)
-		for range 5 {
-			o.wantLeaderAfter(11, records.NoLeader)
+		for range 3 {
+			o.failOver()
+			deadline := time.Now().Add(time.Minute)
+			o.wantLeaderAfter(55, records.NoLeader)
 			shown := o.c.Recoveries().Partitions[0]
-			if !slices.Equal(shown.Awaited, []int32{13}) || shown.Until.Sub(deadline).Abs() > time.Second {
+			if !slices.Equal(shown.Awaited, []int32{13}) || shown.Required != nil || shown.Until.Sub(deadline).Abs() > time.Second {
 				t.Errorf("the report is %+v, expected a wait for broker 13 until %v", shown, deadline)
 			}
-			o.failOver()
 		}
-		o.wantLeaderAfter(4, records.NoLeader)
-		o.wantLeaderAfter(2, 12)
-
-		o.wait(3)
-		for key := range o.c.Image().Configs(image.ConfigBroker, goals.Resource) {
-			t.Errorf("%s is still stored", key)
-		}
+		o.wantLeaderAfter(6, 12)
 	})
 }
 
-func TestCrashLoopDoesNotProlongTheWait(t *testing.T) {
+func TestCrashLoopOfAReplicaThatIsNotRequiredDoesNotProlongTheWait(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
+		o.fail(syscall.ECONNREFUSED, 13)
 		o.beginWait()
 		for range 5 {
-			o.wantLeaderAfter(3, records.NoLeader)
-			o.kill(11)
-			o.failOver()
-			o.boot(11, 80)
+			o.boot(13, 100)
+			o.wantLeaderAfter(1, records.NoLeader)
+			o.kill(13)
 		}
-		o.wantLeaderAfter(1, 12) // The wait has ended meanwhile, and yet the running replicas were asked.
+		o.wantLeaderAfter(6, 12)
 	})
 }
 
@@ -312,16 +304,13 @@ func TestOneRefusalDoesNotEndTheWait(t *testing.T) {
 }
 
 func TestChangeAtTheEndOfTheWaitMakesNoElectionBlind(t *testing.T) {
-	lower := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("1")}},
-	}}}
 	inBlackout(t, nil, func(o *blackout) {
 		o.beginWait()
 		o.wait(59)
 		o.pass(time.Until(o.c.Recoveries().Partitions[0].Until) - time.Millisecond)
-		handle[*kmsg.IncrementalAlterConfigsResponse](o.t, o.c, lower)
-		o.wantLeaderAfter(1, 12)
+		o.setTopicConfig("min.insync.replicas", "3")
+		o.wantLeaderAfter(1, records.NoLeader)
+		o.wantLeaderAfter(61, 12)
 	})
 }
 
@@ -347,15 +336,6 @@ func TestRequestWithShortTimeoutOutlastsTheFirstQuestions(t *testing.T) {
 	})
 }
 
-func TestWaitOutlastsTheFirstQuestionToABroker(t *testing.T) {
-	inBlackout(t, answerSlowly, func(o *blackout) {
-		o.beginWait()
-		o.wait(59)
-		o.boot(13, 100)
-		o.wantLeaderAfter(10, 13)
-	})
-}
-
 func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 	var interrupted atomic.Bool
 	failsAfterItsEnd := func(cfg *Config) {
@@ -377,7 +357,7 @@ func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 		o.kill(13, 12, 11)
 		o.boot(12, 90)
 		o.boot(11, 0)
-		o.wantLeaderAfter(121, 12)
+		o.wantLeaderAfter(61, 12)
 	})
 }
 
@@ -387,23 +367,8 @@ func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 		o.fail(context.DeadlineExceeded, 11)
 		o.beginWait()
 		o.boot(13, 100)
-		o.wantLeaderAfter(119, records.NoLeader)
+		o.wantLeaderAfter(59, records.NoLeader)
 		o.wantLeaderAfter(2, 11)
-	})
-}
-
-func TestOnlyABrokerThatWasGoneLongBeforeIsNotAwaited(t *testing.T) {
-	inBlackout(t, nil, func(o *blackout) {
-		o.kill(13)
-		o.wait(601)
-		o.beginWait()
-		o.wantLeaderAfter(1, 12)
-	})
-	inBlackout(t, nil, func(o *blackout) {
-		o.kill(13, 12, 11)
-		o.wait(700)
-		o.beginWait()
-		o.wantLeaderAfter(50, records.NoLeader)
 	})
 }
 
@@ -451,14 +416,19 @@ func TestKafkasToolElectsByTheLogs(t *testing.T) {
 	}
 }
 
+// electUncleanly does what `yakt elect orders --unclean` does.
+func (o *blackout) electUncleanly() {
+	req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	if _, err := o.c.HoldElections(o.t.Context(), access.Caller{Internal: true}, req, nil, false); err != nil {
+		o.t.Fatal(err)
+	}
+	synctest.Wait()
+}
+
 func TestOperatorMayEndTheWait(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.beginWait()
-		req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-		if _, err := o.c.HoldElections(o.t.Context(), access.Caller{Internal: true}, req, nil, false); err != nil {
-			o.t.Fatal(err)
-		}
-		synctest.Wait()
+		o.electUncleanly()
 		o.wantLeader(12)
 	})
 }
@@ -477,11 +447,22 @@ func TestMovedReplicaLeadsOnlyOnceNoOtherHasMore(t *testing.T) {
 }
 
 func TestNoTimeoutElectsAMovedReplica(t *testing.T) {
-	inBlackout(t, nil, func(o *blackout) {
+	inBlackout(t, withMinISR1, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.bootOnNewDisk(12, 90)
 		o.boot(11, 80)
 		o.wantLeaderAfter(61, 11)
+	})
+}
+
+func TestNoTimeoutTruncatesARequiredReplicaThatHasMoved(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.bootOnNewDisk(12, 90)
+		o.boot(11, 80)
+		o.wantLeaderAfter(longOutage, records.NoLeader)
+		o.boot(13, 50)
+		o.wantLeaderAfter(2, 12)
 	})
 }
 

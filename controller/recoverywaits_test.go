@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -22,26 +21,6 @@ type failedLogin struct{}
 
 func (failedLogin) Error() string { return "wrong password" }
 func (failedLogin) Refused() bool { return true }
-
-// beginRecovering registers a broker after a crash. It then sends heartbeats, and stays fenced.
-func (o *blackout) beginRecovering(id int32) {
-	b := o.brokers[id]
-	b.registration.IncarnationID[0]++
-	if err := b.register(); err != nil {
-		o.t.Fatal(err)
-	}
-	b.beats, b.endBeats = context.WithCancel(o.t.Context())
-	o.recovering = append(o.recovering, b)
-}
-
-// endRecovering lets such a broker be unfenced, with a log of some length.
-func (o *blackout) endRecovering(id int32, end int64) {
-	o.change(func() { o.ends[id] = end })
-	o.recovering = nil
-	o.brokers[id].listen(nil)
-	o.brokers[id].connect()
-	o.running = append(o.running, o.brokers[id])
-}
 
 // wantObstacle checks that the report gives a reason why each broker cannot be asked.
 func (o *blackout) wantObstacle(reason string) {
@@ -56,10 +35,7 @@ func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
 		inBlackout(t, nil, func(o *blackout) {
 			o.fail(context.DeadlineExceeded, 11, 12, 13)
 			for _, id := range []int32{13, 12, 11} {
-				b := o.brokers[id]
-				b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.WantShutdown = true })
-				b.registration.PreviousBrokerEpoch = b.epoch
-				o.kill(id)
+				o.stop(id)
 			}
 			o.failOver()
 			o.boot(first, 100)
@@ -116,7 +92,7 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 				o.boot(12, 90)
 				o.wait(90) // Silence in an outage is no evidence, however long it lasts.
 				o.boot(11, 80)
-				o.wantLeaderAfter(110, records.NoLeader)
+				o.wantLeaderAfter(50, records.NoLeader)
 				o.fail(nil, 11, 12, 13)
 				o.wantLeaderAfter(3, 13)
 			})
@@ -156,42 +132,28 @@ func TestRefusalsWithBreaksDoNotEndTheWait(t *testing.T) {
 	})
 }
 
-func TestSilentBrokerGetsTwoTimeoutsWhateverTheFailovers(t *testing.T) {
-	for _, term := range []time.Duration{3, 17} {
-		inBlackout(t, nil, func(o *blackout) {
-			o.beginWait()
-			o.fail(context.DeadlineExceeded, 13)
-			o.boot(13, 100)
-			for range 119 / term {
-				o.wantLeaderAfter(term, records.NoLeader)
-				o.failOver()
-			}
-
-			// Terms that are shorter than a last call use up all of those.
-			for range 5 {
-				o.wait(term)
-				o.failOver()
-			}
-			if p := o.partition(); !p.HasLeader() {
-				t.Errorf("with terms of %d s the partition is still offline", term)
-			}
-		})
-	}
+func TestSilentBrokerGetsOneTimeout(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.fail(context.DeadlineExceeded, 13)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(2, 12)
+	})
 }
 
-func TestNewControllerAsksRunningBrokersAfterTheLimit(t *testing.T) {
-	inBlackout(t, nil, func(o *blackout) {
+func TestTimeWithoutTheLastLeaderDoesNotCount(t *testing.T) {
+	inBlackout(t, withMinISR1, func(o *blackout) {
 		o.beginWait()
 		o.wait(2)
 		o.kill(11)
 		o.wait(130)
 		o.fail(syscall.ECONNREFUSED, 11)
 		o.boot(11, 80)
-		o.wantLeaderAfter(3, records.NoLeader)
-		o.failOver()
-		o.wantLeaderAfter(3, records.NoLeader)
+		o.boot(13, 70)
+		o.wantLeaderAfter(50, records.NoLeader)
 		o.fail(nil, 11)
-		o.wantLeaderAfter(1, 12)
+		o.wantLeaderAfter(3, 12)
 	})
 }
 
@@ -215,71 +177,13 @@ func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
 	})
 }
 
-func TestBrokerThatRecoversItsLogsIsAwaitedAcrossFailovers(t *testing.T) {
-	inBlackout(t, nil, func(o *blackout) {
-		o.beginWait()
-		deadline := time.Now().Add(10 * time.Minute)
-		o.beginRecovering(13)
-		for range 10 {
-			o.wantLeaderAfter(30, records.NoLeader)
-			if shown := o.c.Recoveries().Partitions[0]; !shown.ForStartup || shown.Until.Sub(deadline).Abs() > time.Second {
-				t.Errorf("the report is %+v, expected a wait for a start until %v", shown, deadline)
-			}
-			o.failOver()
-			o.run(6*time.Second, o.running...) // Broker 13 is slow to find the new controller.
-		}
-
-		o.wait(2)
-		o.fail(syscall.ECONNREFUSED, 13) // It opens its port only later.
-		o.endRecovering(13, 100)
-		o.wait(2)
-		o.failOver()
-		o.wantLeaderAfter(30, records.NoLeader)
-		o.fail(nil, 13)
-		o.wantLeaderAfter(3, 13)
-
-		o.wait(3)
-		for key := range o.c.Image().Configs(image.ConfigBroker, goals.Resource) {
-			t.Errorf("%s is still stored", key)
-		}
-	})
-}
-
-func TestEachWaitForARecoveringBrokerEnds(t *testing.T) {
-	for name, test := range map[string]struct {
-		afterThreeMinutes func(*blackout)
-		secondsLeft       time.Duration
-	}{
-		"it never finishes": {func(*blackout) {}, 420},
-		"it dies":           {func(o *blackout) { o.recovering = nil; o.brokers[13].endBeats() }, 14},
-		"it never answers, and a failover follows": {func(o *blackout) {
-			o.fail(syscall.ECONNREFUSED, 13)
-			o.endRecovering(13, 100)
-			o.wait(30)
-			o.failOver()
-		}, 30},
-		"it never answers": {func(o *blackout) { o.fail(syscall.ECONNREFUSED, 13); o.endRecovering(13, 100) }, 60},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inBlackout(t, nil, func(o *blackout) {
-				o.beginWait()
-				o.beginRecovering(13)
-				o.wait(180)
-				test.afterThreeMinutes(o)
-				o.wantLeaderAfter(test.secondsLeft-7, records.NoLeader)
-				o.wantLeaderAfter(8, 12)
-			})
-		})
-	}
-}
-
 func TestUncleanElectionGivesARecoveringBrokerNoExtraTime(t *testing.T) {
 	inBlackout(t, allowUnclean, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.beginRecovering(13)
 		o.wait(2)
 		o.boot(12, 90)
-		o.wantLeaderAfter(119, records.NoLeader)
+		o.wantLeaderAfter(59, records.NoLeader)
 		o.wantLeaderAfter(2, 12)
 	})
 }

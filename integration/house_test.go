@@ -154,6 +154,7 @@ var mayImport = map[string][]string{
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
+		"controller/internal/lastknown",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
@@ -168,7 +169,7 @@ var mayImport = map[string][]string{
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
 		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
 		"controller/internal/clients", "controller/internal/dummies", "controller/internal/deferred",
-		"controller/internal/bestlog", "controller/internal/recovery",
+		"controller/internal/bestlog", "controller/internal/recovery", "controller/internal/lastknown",
 	},
 	"controller/internal/recovery": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/bestlog",
@@ -204,6 +205,7 @@ var mayImport = map[string][]string{
 	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image", "controller/internal/printed"},
 	"controller/internal/deferred":  {"records", "controller/image", "controller/internal/goals"},
+	"controller/internal/lastknown": {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/observers": {
 		"records", "controller/access", "controller/image", "controller/internal/dummies", "controller/internal/shared",
 		"controller/query",
@@ -437,6 +439,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 		"controller/internal/planner", "controller/internal/workplan", "controller/internal/minisr", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog", "httpapi/internal/lint",
+		"controller/internal/lastknown",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

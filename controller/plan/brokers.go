@@ -136,7 +136,7 @@ func stoppedCleanly(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool
 }
 
 // removeIncarnation returns the records that take the previous process of a broker out of the ISRs. Unless that process
-// has stopped cleanly, it may have lost records, and so it leaves the ELRs too.
+// has stopped cleanly, it may have lost records, and so it leaves the ELRs too (lastknownelr.go).
 //
 // The search for partitions begins at from. next is the place where another step has to continue. It is nil if the
 // work is complete, and the operation still has room for the registration.
@@ -151,7 +151,7 @@ func (v *View) removeIncarnation(
 	}
 
 	recs, next = v.appendTransition(nil, v.stepRecords(), transition, v.partitionsFrom(from, broker, filter))
-	if next == nil && len(recs) == maxRecords {
+	if next == nil && len(recs) >= maxRecords {
 		next = &from // There is no room for the registration, so it takes one more step.
 	}
 	return recs, next

@@ -16,8 +16,8 @@ package plan
 //   - If ISR and ELR are empty, the last known leader may lead.
 //   - In topics with unclean elections any replica may lead, but not while the session of a replica that seems to have
 //     crashed lasts (crashes.go). A new replica comes last.
-//   - The last two rules can lose records, so they only name a favorite. A replica with a provably better log displaces it
-//     (contests.go). The ISR then shrinks to the new leader, and the partition counts as recovering (KIP-704).
+//   - The last two rules can lose records, so they only name a default candidate. A replica with a provably better log
+//     displaces it (uncleanrecovery.go). The ISR then shrinks to the new leader, and the partition counts as recovering (KIP-704).
 //   - Without ELR, the last member never leaves the ISR, because only that replica may lead again. With ELR, the ISR
 //     may become empty. Replicas that leave it below min.insync.replicas stay eligible.
 
@@ -105,13 +105,13 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return leader, false
 	}
 
-	leader = c.favorite()
-	c.contest = c.newContest(leader)
-	if c.contest != nil {
-		leader = c.contest.Decide().Leader
+	leader = c.defaultCandidate()
+	c.logElection = c.newLogElection(leader)
+	if c.logElection != nil {
+		leader = c.logElection.Decide().Leader
 	}
 
-	// An operator who has seen the logs may put any replica in the favorite's place.
+	// An operator who has seen the logs may put any replica in the default candidate's place.
 	chosenCanLead := c.canLead(c.chosenLeader) || c.canLeadAsNew(c.chosenLeader)
 	if c.operatorDecides && chosenCanLead && leader != records.NoLeader {
 		leader = c.chosenLeader
@@ -119,8 +119,8 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	return leader, leader != records.NoLeader
 }
 
-// favorite returns the broker that the metadata alone would elect if there is no clean leader, or NoLeader.
-func (c *partitionChange) favorite() int32 {
+// defaultCandidate returns the broker that the metadata alone would elect if there is no clean leader, or NoLeader.
+func (c *partitionChange) defaultCandidate() int32 {
 	// The last known leader needs no permission and does not wait for a crashed broker, because no replica could return
 	// with a better claim (decision 28). Nor could one if all are new.
 	for _, id := range c.claimants() {
@@ -174,8 +174,8 @@ func (c *partitionChange) claimants() []int32 {
 	return nil
 }
 
-// uncleanLeader returns the favorite of an unclean election, or NoLeader. A new replica is probably empty, so it comes
-// after all others that are online.
+// uncleanLeader returns the default candidate of an unclean election, or NoLeader. A new replica is probably empty, so it
+// comes after all others that are online.
 func (c *partitionChange) uncleanLeader() int32 {
 	if slices.ContainsFunc(c.replicas, c.canLead) {
 		return c.view.bestLeader(c.uncleanCandidates(), c.canLead)

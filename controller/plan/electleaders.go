@@ -277,9 +277,9 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	if e.tooMany() {
 		return nil
 	}
-	if c.contest != nil {
-		e.compared.Add(len(e.recs), c.contest, r.Leader)
-		e.marks.Add(len(e.recs), c.contest.KnowsAllLogs())
+	if c.logElection != nil {
+		e.compared.Add(len(e.recs), c.logElection, r.Leader)
+		e.marks.Add(len(e.recs), c.logElection.ProvesBest(r.Leader))
 	} else if e.unclean {
 		e.marks.Add(len(e.recs), choice.AllCompared)
 	}
@@ -317,7 +317,7 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 		if awaited != records.NoLeader {
 			return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, awaited)
 		}
-		if c.contest != nil {
+		if c.logElection != nil {
 			return errLogsUnknown
 		}
 		return errNotEligible

@@ -12,7 +12,7 @@ package plan
 // replicas (ISR), in the eligible leader replicas (ELR, KIP-966), or as the last known leader.
 //
 // The wait ends when the partition gets a leader. That may be the new replica itself: if the logs show that its files were
-// moved (contests.go), if all replicas are new, or in an unclean election.
+// moved (uncleanrecovery.go), if all replicas are new, or in an unclean election.
 
 import (
 	"slices"

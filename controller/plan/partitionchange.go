@@ -58,10 +58,10 @@ type partitionChange struct {
 
 	// elr is the present ELR until buildRecord computes the new one.
 	elr []int32
-	// contest is set by buildRecord if the election depends on the replicas' logs.
-	contest *bestlog.Contest
-	// contestBuffer is where newContest writes. It outlasts reset, so that a million contests need one allocation.
-	contestBuffer *bestlog.Contest
+	// logElection is set by buildRecord if the election depends on the replicas' logs.
+	logElection *bestlog.Election
+	// logElectionBuffer is where newLogElection writes. It outlasts reset, so that a million elections need one allocation.
+	logElectionBuffer *bestlog.Election
 }
 
 // newPartitionChange returns a change that so far wants the present state of a partition. Its election is unclean if
@@ -85,7 +85,7 @@ func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partit
 		elrEnabled: c.elrEnabled,
 		level:      c.level,
 
-		contestBuffer: c.contestBuffer,
+		logElectionBuffer: c.logElectionBuffer,
 
 		transition:   noTransition,
 		chosenLeader: records.NoLeader,

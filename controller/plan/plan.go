@@ -96,7 +96,7 @@ type View struct {
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.
 	Awaited func(broker int32) bool
 
-	// Inquiry lets the elections without a clean claim go by the replicas' logs (contests.go). Only the controller sets it.
+	// Inquiry lets the elections without a clean claim go by the replicas' logs (uncleanrecovery.go). Only the controller sets it.
 	// With nil, they go by the metadata alone.
 	Inquiry *bestlog.Inquiry
 
@@ -125,6 +125,8 @@ type View struct {
 	goals goalsCache
 	// deferred remembers the deferred assignments of each broker that a plan has asked about.
 	deferred deferredCache
+	// marks remembers the brokers that may be in a last known ELR, once a plan has asked.
+	marks marksCache
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 	// topicDefaults remembers the configs of a new topic that sets none.

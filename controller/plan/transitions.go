@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/lastknown"
 	"yakt/records"
 )
 
@@ -135,9 +136,13 @@ const minRecordsGrowth = 64
 // It stops when recs has limit records. next is then the place of the first remaining partition, and otherwise nil.
 // Any iteration over an image with these records finds the remaining partitions again. One that starts at next finds
 // them soonest.
+//
+// If a lost broker enters a last known ELR, its mark follows as one more record. It belongs to the same operation, because
+// after a failover nothing else would show that the broker had a claim.
 func (v *View) appendTransition(
 	recs []records.Record, limit int, transition transition, partitions partitionIterator,
 ) (_ []records.Record, next *image.Place) {
+	needsMark := false
 	v.eachChange(transition, partitions, func(t *image.Topic, c *partitionChange) bool {
 		r := c.buildRecord()
 		if r == nil {
@@ -154,8 +159,13 @@ func (v *View) appendTransition(
 			recs = slices.Grow(recs, max(len(recs), minRecordsGrowth))
 		}
 		recs = append(recs, r)
+		needsMark = needsMark || c.needsMark()
 		return true
 	})
+
+	if needsMark && !v.isMarked(transition.lost) {
+		recs = append(recs, lastknown.Mark(transition.lost))
+	}
 	return recs, next
 }
 

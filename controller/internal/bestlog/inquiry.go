@@ -11,8 +11,8 @@ import (
 
 // Inquiry is what the controller has found out for the elections without a clean claim.
 type Inquiry struct {
-	// Standing says what an election may expect of a broker.
-	Standing func(*image.Broker) Standing
+	// Status says what an election may expect of a broker.
+	Status func(*image.Broker) BrokerStatus
 	// Evidence returns what is known about the logs of a partition in some state. Most plans have no such function, so their
 	// elections have yet to begin their wait.
 	Evidence func(goals.Partition, *image.Partition) Evidence
@@ -30,30 +30,26 @@ func (q *Inquiry) EvidenceFor(at goals.Partition, p *image.Partition) Evidence {
 type Contested struct {
 	At    goals.Partition
 	Topic *image.Topic
-	// State and Contest are reused for the next partition of an iteration.
-	State   *image.Partition
-	Contest *Contest
+	// State and Election are reused for the next partition of an iteration.
+	State    *image.Partition
+	Election *Election
 }
 
-// Standing is what an election may expect of a broker.
-type Standing struct {
+// BrokerStatus is what an election may expect of a broker.
+type BrokerStatus struct {
 	// Askable says that nothing is known to keep the controller from asking the broker, once that serves.
 	Askable bool
 	// Runs says that the broker sends heartbeats, and is not about to stop.
 	Runs bool
-	// Starting says that the broker has registered and is recovering its logs, or has only just finished that.
-	Starting bool
 }
 
 // Evidence is what is known about the logs of one partition.
 type Evidence struct {
-	// Patience is the stage of the wait, as it was in PartitionEpoch.
-	Patience       Patience
-	PartitionEpoch int32
-	// FirstFavorite is the broker that the metadata alone would have elected without the wait. It may be nil.
-	FirstFavorite *int32
-	// LongGone has the brokers that had been fenced for long when the partition lost its leader.
-	LongGone []int32
+	// Stage is how far the wait has come, as long as the election has these Epochs.
+	Stage  WaitStage
+	Epochs Epochs
+	// FirstCandidate is the broker that the metadata alone would have elected without the wait. It may be nil.
+	FirstCandidate *int32
 	// Answers has at most one answer for each broker.
 	Answers []Answer
 }
@@ -69,7 +65,7 @@ type Answer struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
-	// Refused says that the broker has kept refusing the question, so that no better answer is to be expected.
+	// Refused says that the broker has kept refusing the request, so that no better answer is to be expected.
 	Refused bool
 	// NoLog says that the broker has no such log, or that its disk has failed.
 	NoLog bool
@@ -95,13 +91,13 @@ func (a *Answer) Holds(b *image.Broker, partitionEpoch int32) bool {
 	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == partitionEpoch
 }
 
-// PatienceIn returns the stage of the wait for a state of the partition. A change voids all answers, so the running brokers
-// must be asked again. Otherwise a change just before the end of the wait would make the election a blind one.
-func (e *Evidence) PatienceIn(p *image.Partition) Patience {
-	if e.PartitionEpoch != p.PartitionEpoch {
-		return min(e.Patience, ForRunning)
+// StageFor returns the stage of the wait for an election with some epochs. A change voids answers, so the brokers must be
+// asked again. Otherwise a change just before the end of the wait would make the election a blind one.
+func (e *Evidence) StageFor(epochs Epochs) WaitStage {
+	if e.Epochs != epochs {
+		return Waiting
 	}
-	return e.Patience
+	return e.Stage
 }
 
 // silence stands for an answer that is missing.
@@ -139,12 +135,6 @@ func (all *Marks) Add(record int, complete bool) {
 	}
 }
 
-// KnowsAllLogs reports whether each replica has described its log exactly.
-func (c *Contest) KnowsAllLogs() bool {
-	isInDoubt := func(r Replica) bool { return r.Log == nil || r.Unfinished || r.Log.InDoubt() }
-	return !slices.ContainsFunc(c.Replicas, isInDoubt)
-}
-
 // Comparisons describes the logs on which the elections of one operation rest, by the index of their records.
 type Comparisons map[int]string
 
@@ -155,13 +145,13 @@ const (
 	maxComparisons   = 1000
 )
 
-// Add describes the contest behind a record that elects a leader, if any log is known and there is room.
-func (all *Comparisons) Add(record int, c *Contest, leader int32) {
+// Add describes the election behind a record that elects a leader, if any log is known and there is room.
+func (all *Comparisons) Add(record int, e *Election, leader int32) {
 	limit := maxComparisons
-	if leader == c.Favorite {
+	if leader == e.DefaultCandidate {
 		limit = maxConfirmations
 	}
-	someKnown := slices.ContainsFunc(c.Replicas, func(r Replica) bool { return r.Log != nil })
+	someKnown := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.Log != nil })
 	if len(*all) >= limit || !someKnown {
 		return
 	}
@@ -169,5 +159,5 @@ func (all *Comparisons) Add(record int, c *Contest, leader int32) {
 	if *all == nil {
 		*all = Comparisons{}
 	}
-	(*all)[record] = c.DescribeLogs()
+	(*all)[record] = e.DescribeLogs()
 }

@@ -23,7 +23,7 @@ const (
 	// DeferredPrefix begins the keys of package deferred, which are no state of the balancer. They stand among the policies,
 	// because older releases ignore an unknown key only there. Any other would wake their balancer, or show as a config.
 	DeferredPrefix = prefix + policyPrefix + "deferred."
-	// RecoveryPrefix begins the keys of package recovery, which stand there for the same reason.
+	// RecoveryPrefix begins the keys of unclean recovery (package lastknown), which stand there for the same reason.
 	RecoveryPrefix = prefix + policyPrefix + "recovery."
 )
 

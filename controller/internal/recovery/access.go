@@ -14,7 +14,7 @@ import (
 const (
 	// unreachableAfter is how long a broker must serve, while all attempts to reach it fail, before elections do without it.
 	unreachableAfter = time.Minute
-	// reportAfter is how long the questions to a broker must fail before an operator is told.
+	// reportAfter is how long the requests to a broker must fail before an operator is told.
 	reportAfter = 10 * time.Second
 
 	// These are the times between two checks of a broker: while the result is open, after a bad one, and after a good one.
@@ -24,7 +24,7 @@ const (
 	workingCheckInterval = 5 * time.Minute
 )
 
-// access is what the questions of this term have shown about the way to one broker.
+// access is what the requests of this term have shown about the way to one broker.
 type access struct {
 	// reached says that some process of the broker has answered, or has explicitly refused.
 	reached bool
@@ -41,6 +41,8 @@ type access struct {
 	triedSince time.Time
 	// failingSince is when the present run of failures began, or zero.
 	failingSince time.Time
+	// describedAt is when the process last finished describing a log, or 0.
+	describedAt uptime
 	// checkedAt is the time of the last check, and pause is the time until the next.
 	checkedAt time.Time
 	pause     time.Duration
@@ -76,7 +78,7 @@ func (a *access) failingFor(now time.Time) time.Duration {
 	return now.Sub(a.failingSince)
 }
 
-// isCheckDue reports whether the pause since the last question has passed.
+// isCheckDue reports whether the pause since the last request has passed.
 func (a *access) isCheckDue(now time.Time) bool { return now.Sub(a.checkedAt).Abs() >= a.pause }
 
 // noteCheck notes that the broker is checked now.
@@ -107,7 +109,7 @@ func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
 	}
 }
 
-// noteFailure notes that a check or a question has failed.
+// noteFailure notes that a check or another request has failed.
 func (a *access) noteFailure(err error, now time.Time) {
 	refused := brokerinfo.IsRefusal(err)
 	if refused {

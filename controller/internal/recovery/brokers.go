@@ -4,8 +4,7 @@ package recovery
 // evidence, and nothing that an earlier term has believed counts:
 //   - The broker is a dummy, or the controller has no credentials for it.
 //   - The controller has never reached it, although it has served for a minute (access.go).
-//   - It keeps refusing the questions of this outage (questions.go).
-//   - It was fenced long before the outage (absences.go).
+//   - It keeps refusing the requests of this outage (logrequests.go).
 
 import (
 	"maps"
@@ -17,34 +16,30 @@ import (
 	"yakt/controller/query"
 )
 
-// Standing says what an election may expect of a broker, without the evidence that a term gathers.
-func (cfg *Config) Standing(b *image.Broker, now time.Time) bestlog.Standing {
-	condition := cfg.Condition(b, now)
-	standing := bestlog.Standing{Askable: !b.Manual() && cfg.CanAsk(b) == nil, Starting: query.IsRecoveringLogs(b, condition)}
-	switch condition {
+// Status says what an election may expect of a broker, without the evidence that a term gathers.
+func (cfg *Config) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
+	status := bestlog.BrokerStatus{Askable: !b.Manual() && cfg.CanAsk(b) == nil}
+	switch cfg.Condition(b, now) {
 	case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
-		standing.Runs = true
+		status.Runs = true
 	}
-	return standing
+	return status
 }
 
-// Standing says what an election may expect of a broker.
-func (r *Recovery) Standing(b *image.Broker, now time.Time) bestlog.Standing {
-	standing := r.cfg.Standing(b, now)
+// Status says what an election may expect of a broker.
+func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
+	status := r.cfg.Status(b, now)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.access[b.ID]; a != nil && a.unreachable {
-		standing.Askable = false
+		status.Askable = false
 	}
-	standing.Starting = standing.Starting || r.startups.has(b)
-	return standing
+	return status
 }
 
 // observeBrokers updates what the term knows about the brokers of an image.
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
-	r.absences.update(img, now)
-
 	for b := range img.Brokers() {
 		condition := r.cfg.Condition(b, now)
 
@@ -53,18 +48,15 @@ func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 			r.access[b.ID] = new(access)
 		}
 		r.access[b.ID].observe(img, b, condition, now)
-		r.startups.observe(b, condition, r.cfg.Limits, now)
 		r.mu.Unlock()
 	}
 
-	isUnregistered := func(id int32) bool {
-		_, registered := img.Broker(id)
-		return !registered
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.access, func(id int32, _ *access) bool { return isUnregistered(id) })
-	maps.DeleteFunc(r.startups, func(id int32, _ startup) bool { return isUnregistered(id) })
+	maps.DeleteFunc(r.access, func(id int32, _ *access) bool {
+		_, registered := img.Broker(id)
+		return !registered
+	})
 }
 
 // obstacles says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter

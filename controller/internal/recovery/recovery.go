@@ -4,12 +4,13 @@
 //
 // All that happens in rounds beside the writer, on the published image. No round waits for a broker.
 //
-//	recovery.go   the rounds
-//	brokers.go    whether an election waits for a broker; access.go, absences.go and startups.go gather the evidence
-//	limits.go     how long it waits
-//	cohorts.go    stores when each wait began, so that a failover does not prolong it
-//	questions.go  asks the brokers, and asks again
-//	requests.go   holds an unclean ElectLeaders request until the replicas have answered
+//	recovery.go      the rounds
+//	brokers.go       whether an election waits for a broker; access.go gathers the evidence
+//	timeout.go       how long it waits
+//	logrequests.go   asks the brokers, and asks again
+//	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered
+//	report.go        tells operators what the elections wait for
+//	obsolete.go      deletes what older releases have stored
 package recovery
 
 import (
@@ -26,16 +27,17 @@ import (
 	"yakt/records"
 )
 
-// maxListed limits the partitions in a Report, which travels between controllers.
-const maxListed = 500
-
 // Config has what a Recovery needs of the controller. Any goroutine may call its functions.
 type Config struct {
-	Limits
+	// Timeout is how long an election waits for a silent broker, and for a replica that is not required.
+	Timeout time.Duration
+	// Limit is how long it waits for a required replica that is down or starting. With 0 there is no limit.
+	Limit time.Duration
+
 	Collector *brokerinfo.Collector
 	// Condition says whether a broker serves.
 	Condition func(*image.Broker, time.Time) query.Condition
-	// CanAsk returns an error if the settings allow no question to a broker.
+	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
 }
 
@@ -48,28 +50,38 @@ type Recovery struct {
 
 	// Only Round uses the next fields.
 
-	// waits has the partitions that have had a contest since they lost their leader.
-	waits    map[goals.Partition]*wait
-	cohorts  cohorts
-	absences absences
+	// waits has the partitions that have had an election since they lost their leader.
+	waits map[goals.Partition]*wait
 	// asking has the processes whose last reply is outstanding.
 	asking map[process]bool
-	// rounds counts the calls of Round.
-	rounds int
+	// rounds counts the calls of Round, and lastRound is the time of the latest.
+	rounds    int
+	lastRound time.Time
+	uptime    uptime
 
-	// mu guards the fields below. Only Round changes access and startups, so it may read them without mu.
-	mu       sync.Mutex
-	access   map[int32]*access
-	startups startups
+	// mu guards the fields below. Only Round changes access, so it may read that without mu.
+	mu     sync.Mutex
+	access map[int32]*access
 	// replies has those that no round has read yet.
 	replies []reply
-	// requests has the ElectLeaders requests that are held.
-	requests []*request
+	// held has the ElectLeaders requests that wait for the brokers' answers.
+	held []*heldRequest
 	// closed says that the term has ended.
 	closed bool
-	// undecided has the first contests that the latest round has left without a leader, and numUndecided counts all.
-	undecided    []undecided
-	numUndecided int
+	// undecided has the elections that the latest round has left without a leader.
+	undecided undecidedElections
+}
+
+// outage is one time for which a partition has no leader.
+type outage struct {
+	goals.Partition
+	leaderEpoch int32
+}
+
+// lasts reports whether an image shows the outage.
+func (o outage) lasts(img *image.Image) bool {
+	_, p := o.Lookup(img)
+	return p != nil && !p.HasLeader() && p.LeaderEpoch == o.leaderEpoch
 }
 
 // wait is the state of one partition's election.
@@ -78,44 +90,20 @@ type wait struct {
 	// seenInRound is the latest round that has found the outage to last.
 	seenInRound int
 	evidence    bestlog.Evidence
-	questions   []question
-	clock
+	logRequests []logRequest
+	timers
 }
 
-// undecided is a contest without a winner, for a Report.
-type undecided struct {
-	at       goals.Partition
-	contest  *bestlog.Contest
-	outcome  bestlog.Outcome
-	deadline time.Time
-}
-
-// New returns the state of a term that begins with an image. It goes on with the waits that are stored there.
-func New(cfg Config, img *image.Image, now time.Time) *Recovery {
-	r := &Recovery{
-		cfg:      cfg,
-		turns:    make(chan struct{}, maxTurns),
-		waits:    map[goals.Partition]*wait{},
-		cohorts:  readCohorts(img),
-		absences: absences{},
-		asking:   map[process]bool{},
-		access:   map[int32]*access{},
-		startups: readStartups(img, now),
+// New returns the state of a term that begins now.
+func New(cfg Config, now time.Time) *Recovery {
+	return &Recovery{
+		cfg:       cfg,
+		turns:     make(chan struct{}, maxTurns),
+		waits:     map[goals.Partition]*wait{},
+		asking:    map[process]bool{},
+		lastRound: now,
+		access:    map[int32]*access{},
 	}
-	for _, c := range r.cohorts {
-		for _, m := range c.members {
-			if !m.lasts(img) {
-				continue
-			}
-			// The earliest cohort of an outage has the start of its wait. Each later one stands for a last call.
-			if w := r.waitOf(m); w.began.IsZero() {
-				w.began = c.began
-			} else {
-				w.lastCalls++
-			}
-		}
-	}
-	return r
 }
 
 // waitOf returns the wait of an outage. Each outage of a partition gets a new one, and so has its whole time.
@@ -129,44 +117,48 @@ func (r *Recovery) waitOf(o outage) *wait {
 	return w
 }
 
-// eachContest is plan.EachContest with the evidence of the waits. Each partition with a contest has a wait from now on.
-func (r *Recovery) eachContest(v *plan.View, requested func(image.Place) bool, yield func(*wait, bestlog.Contested)) {
-	var current *wait // The plan asks for the evidence of a partition just before it yields its contest.
+// eachElection is plan.EachContest with the evidence of the waits. Each partition with an election has a wait from now on.
+func (r *Recovery) eachElection(v *plan.View, requested func(image.Place) bool, yield func(*wait, bestlog.Contested)) {
+	var current *wait // The plan asks for the evidence of a partition just before it yields its election.
 	evidenceOf := func(at goals.Partition, p *image.Partition) bestlog.Evidence {
 		current = r.waitOf(outage{at, p.LeaderEpoch})
-		current.evidence.LongGone = r.absences.before(current.outage, p.Replicas)
 		return current.evidence
 	}
 	plan.EachContest(withEvidence(v, evidenceOf), requested, func(p bestlog.Contested) { yield(current, p) })
 }
 
-// Round reads the brokers' replies and sends the questions that are due. It returns the plan that elects the winners and
-// stores the new waits, or nil if there is nothing to write. The next round must see the outcome of that plan.
+// Round reads the brokers' replies and sends the requests that are due. It returns the plan that elects the winners and
+// deletes what is no longer needed, or nil if there is nothing to write. The next round must see the outcome of that plan.
 func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
-	r.rounds++
+	r.advanceClock(v.Now)
 	r.observeBrokers(v.Image, v.Now)
 	r.readReplies(v.Now)
 
-	due := dueQuestions{}
+	due := dueRequests{}
 	winners, evidence := r.judge(v, due)
-	r.judgeRequests(v, due)
+	r.judgeHeld(v, due)
 	r.ask(v, due)
 	r.forgetEndedWaits(v.Image)
 
-	stored := r.cohorts.records(v.Image, v.Now)
-	if record := r.startups.record(v.Image, r.cohorts.anyToStore(v.Now)); record != nil {
-		stored = append(stored, record)
-	}
-	if len(winners) == 0 && len(stored) == 0 {
+	needsCleanUp := len(cleanUp(v)) > 0
+	if len(winners) == 0 && !needsCleanUp {
 		return nil
 	}
 
 	elections := func(head *plan.View) plan.Result {
 		result := plan.ElectByLogs(head, winners)
-		result.Records = append(result.Records, stored...)
+		if needsCleanUp {
+			// A partition may have fallen below its minimum since this round, so only the head shows which marks can go.
+			result.Records = append(result.Records, cleanUp(head)...)
+		}
 		return result
 	}
 	return informed(elections, evidence)
+}
+
+// cleanUp returns the records that delete the stored state which no election needs any more.
+func cleanUp(v *plan.View) []records.Record {
+	return append(plan.PruneLastKnownELR(v).Records, deleteObsolete(v.Image)...)
 }
 
 // forgetEndedWaits drops the waits whose outage is over.
@@ -176,20 +168,19 @@ func (r *Recovery) forgetEndedWaits(img *image.Image) {
 	})
 }
 
-// judge returns the partitions whose contests have a winner, with their evidence. It collects the questions for the others.
-func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place, evidence evidenceCopy) {
+// judge returns the partitions whose elections have a winner, with their evidence. It collects the requests for the others.
+func (r *Recovery) judge(v *plan.View, due dueRequests) (winners []image.Place, evidence evidenceCopy) {
 	evidence = evidenceCopy{}
-	var listed []undecided
-	total := 0
-	r.eachContest(v, nil, func(w *wait, p bestlog.Contested) {
+	var undecided undecidedElections
+	r.eachElection(v, nil, func(w *wait, p bestlog.Contested) {
 		var outcome bestlog.Outcome
-		var deadline time.Time
-		if p.Contest.Favorite == records.NoLeader {
-			outcome = p.Contest.Decide()
+		var left time.Duration
+		if p.Election.DefaultCandidate == records.NoLeader {
+			outcome = p.Election.Decide()
 		} else {
-			outcome, deadline = r.decideInTime(w, p, v.Now)
-			if w.evidence.FirstFavorite == nil {
-				w.evidence.FirstFavorite = new(p.Contest.Favorite)
+			outcome, left = r.decideInTime(w, p.Election)
+			if w.evidence.FirstCandidate == nil {
+				w.evidence.FirstCandidate = new(p.Election.DefaultCandidate)
 			}
 		}
 
@@ -199,22 +190,19 @@ func (r *Recovery) judge(v *plan.View, due dueQuestions) (winners []image.Place,
 			return
 		}
 
-		longestPause := maxRetryPause
-		if outcome.Indefinite {
-			deadline = time.Time{}
-			longestPause = maxIdleRetryPause
+		var deadline time.Time
+		maxBackoff := maxIdleBackoff
+		if left > 0 {
+			deadline = v.Now.Add(left)
+			maxBackoff = maxTimedBackoff
 		}
-		r.collectQuestions(v, w, p, longestPause, due)
-		total++
-		if len(listed) < maxListed {
-			listed = append(listed, undecided{at: p.At, contest: p.Contest.Clone(), outcome: outcome, deadline: deadline})
-		}
+		r.collectRequests(v, w, p, maxBackoff, due)
+		undecided.add(p, outcome, deadline)
 	})
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.undecided = listed
-	r.numUndecided = total
+	r.undecided = undecided
 	return winners, evidence
 }
 
@@ -240,34 +228,6 @@ func informed(step func(*plan.View) plan.Result, evidence evidenceCopy) func(*pl
 // withEvidence returns a copy of a view, with evidence about the logs.
 func withEvidence(v *plan.View, evidence func(goals.Partition, *image.Partition) bestlog.Evidence) *plan.View {
 	copied := *v
-	copied.Inquiry = &bestlog.Inquiry{Standing: v.Inquiry.Standing, Evidence: evidence}
+	copied.Inquiry = &bestlog.Inquiry{Status: v.Inquiry.Status, Evidence: evidence}
 	return &copied
-}
-
-// Report returns what the elections wait for, and which brokers of an image cannot be asked.
-// The caller must not change the lists of awaited brokers.
-func (r *Recovery) Report(img *image.Image) *query.Recoveries {
-	r.mu.Lock()
-	report := &query.Recoveries{Total: r.numUndecided, Unaskable: r.obstacles(img)}
-	listed := r.undecided
-	r.mu.Unlock()
-
-	for _, u := range listed {
-		report.Partitions = append(report.Partitions, u.describe())
-	}
-	return report
-}
-
-// describe says what an election waits for.
-func (u undecided) describe() query.Recovery {
-	described := query.Recovery{
-		TopicID: u.at.Topic, Partition: u.at.ID, Awaited: u.outcome.Awaited, Until: u.deadline, Logs: u.contest.DescribeLogs(),
-	}
-	described.ForStartup = u.outcome.LastStage == bestlog.ForStarting
-	for _, replica := range u.contest.Replicas {
-		if replica.Log == nil && !replica.Expected {
-			described.Skipped = append(described.Skipped, replica.Broker)
-		}
-	}
-	return described
 }

@@ -1,8 +1,11 @@
 package recovery
 
-// The tests of package controller cover whole outages. This one changes the metadata between a round and its plan.
+// The tests of package controller cover whole outages. These control the clock, and what happens between a round and its plan.
 
 import (
+	"errors"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,14 +13,15 @@ import (
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/lastknown"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
 )
 
-// withoutQuestions is the config of a controller that sends no checks, since it has no collector.
-var withoutQuestions = Config{
-	Limits:    Limits{Timeout: time.Minute},
+// withoutRequests is the config of a controller that sends no checks, since it has no collector.
+var withoutRequests = Config{
+	Timeout:   time.Minute,
 	Condition: func(*image.Broker, time.Time) query.Condition { return query.Serving },
 	CanAsk:    func(*image.Broker) error { return brokerinfo.ErrNotAsked },
 }
@@ -37,7 +41,7 @@ func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			edit := new(image.Image).Edit()
 			published := viewAfter(edit, append(offlineTopic(topic), registration(1, 1), registration(2, 2)))
-			r := New(withoutQuestions, published.Image, published.Now)
+			r := New(withoutRequests, published.Now)
 			answerWithBrokerIDs(r, published.Image, goals.Partition{Topic: topic})
 
 			elections := r.Round(published)
@@ -69,12 +73,12 @@ func viewAfter(edit *image.Edit, recs []records.Record) *plan.View {
 	for _, record := range recs {
 		edit.Replay(record, edit.View().EndOffset())
 	}
-	runs := func(*image.Broker) bestlog.Standing { return bestlog.Standing{Askable: true, Runs: true} }
+	runs := func(*image.Broker) bestlog.BrokerStatus { return bestlog.BrokerStatus{Askable: true, Runs: true} }
 	return &plan.View{
 		Image:    edit.Image(),
 		Now:      time.Now(),
 		Settings: &plan.Settings{UncleanElection: true},
-		Inquiry:  &bestlog.Inquiry{Standing: runs},
+		Inquiry:  &bestlog.Inquiry{Status: runs},
 	}
 }
 
@@ -88,26 +92,162 @@ func answerWithBrokerIDs(r *Recovery, img *image.Image, at goals.Partition) {
 	}
 }
 
-// These keys and values are as 826f6e6c has stored them. It lists an outage twice only after its clock was wrong.
-func TestStoredWaitsOfEarlierReleasesGoOn(t *testing.T) {
+// These keys and values are as 826f6e6c and 80a4d7ec have stored them: the start of a wait, a last call, and a starting broker.
+// All their times are long past.
+func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 	topic := records.UUID{1}
 	stored := func(key, value string) records.Record {
 		return &records.Config{ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: key, Value: &value}
 	}
-	v := viewAfter(new(image.Image).Edit(), append(offlineTopic(topic), registration(1, 1), registration(2, 2),
+	const ofLaterRelease = "yakt.balance.policy.recovery.unknown"
+	edit := new(image.Image).Edit()
+	v := viewAfter(edit, append(offlineTopic(topic), registration(1, 1), registration(2, 2),
 		stored("yakt.balance.policy.recovery.1700000000000.0", topic.String()+":0/1,1/1"),
 		stored("yakt.balance.policy.recovery.1700000900000.1", topic.String()+":0/1"),
+		stored("yakt.balance.policy.recovery.starting", "3/7/0 2/2/1700000010000"),
+		stored(ofLaterRelease, "true"),
 	))
-	v.Now = time.UnixMilli(1700000030000)
 
-	r := New(withoutQuestions, v.Image, v.Now)
-	for id := range int32(3) {
-		r.asking[process{id, int64(id)}] = true // Both brokers have yet to answer.
+	r := newWithSilentBrokers(v)
+	after := viewAfter(edit, r.Round(v)(v).Records).Image
+
+	if listed := r.Report(after).Partitions; len(listed) != 1 || !listed[0].Until.Equal(v.Now.Add(time.Minute)) {
+		t.Errorf("the report has %+v, expected a wait of one timeout", listed)
 	}
+	left := maps.Collect(after.Configs(image.ConfigBroker, goals.Resource))
+	if len(left) != 1 || left[ofLaterRelease] == "" {
+		t.Errorf("the configs are %v, expected only %s", left, ofLaterRelease)
+	}
+}
+
+// newWithSilentBrokers returns a Recovery in which the brokers of a view have yet to answer.
+func newWithSilentBrokers(v *plan.View) *Recovery {
+	r := New(withoutRequests, v.Now)
+	for b := range v.Image.Brokers() {
+		r.asking[processOf(b)] = true
+	}
+	return r
+}
+
+// runUntilPlan runs a round each second, and returns the first plan, or nil. It advances the time of the view.
+func runUntilPlan(r *Recovery, v *plan.View, seconds int) func(*plan.View) plan.Result {
+	for range seconds {
+		v.Now = v.Now.Add(time.Second)
+		if elections := r.Round(v); elections != nil {
+			return elections
+		}
+	}
+	return nil
+}
+
+func TestTimeWithoutRoundsDoesNotCount(t *testing.T) {
+	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
+		v := viewAfter(new(image.Image).Edit(), append(offlineTopic(records.UUID{1}), registration(1, 1), registration(2, 2)))
+		r := newWithSilentBrokers(v)
+		r.Round(v)
+
+		v.Now = v.Now.Add(jump)
+		if runUntilPlan(r, v, 50) != nil {
+			t.Errorf("a jump of %v has ended the wait", jump)
+		}
+		if runUntilPlan(r, v, 12) == nil {
+			t.Errorf("a jump of %v has prolonged the wait", jump)
+		}
+	}
+}
+
+// crashedTopic returns a view in which the brokers 1 and 2 have restarted uncleanly, and broker 1 was the last leader.
+func crashedTopic(edit *image.Edit, topic records.UUID, partitions int32) *plan.View {
+	recs := []records.Record{
+		&records.FeatureLevel{Name: "eligible.leader.replicas.version", Level: 1},
+		&records.Topic{Name: "orders", TopicID: topic},
+		registration(1, 1), registration(2, 2), lastknown.Mark(1), lastknown.Mark(2),
+	}
+	for id := range partitions {
+		recs = append(recs, &records.Partition{
+			TopicID: topic, PartitionID: id, Replicas: []int32{1, 2}, Leader: records.NoLeader, LeaderEpoch: 1, LastKnownELR: []int32{1},
+		})
+	}
+	return withCleanElections(viewAfter(edit, recs))
+}
+
+func withCleanElections(v *plan.View) *plan.View {
+	v.Settings = &plan.Settings{MinISR: 2}
+	return v
+}
+
+// A broker can restart and be unfenced without any round seeing it fenced.
+func TestEachProcessOfARequiredBrokerGetsTheWholeTimeout(t *testing.T) {
+	edit := new(image.Image).Edit()
+	v := crashedTopic(edit, records.UUID{1}, 1)
+	r := newWithSilentBrokers(v)
+	elections := runUntilPlan(r, v, 62)
+	if elections == nil || len(elections(v).Records) != 1 {
+		t.Fatal("the timeout has elected nobody")
+	}
+
+	restarted := withCleanElections(viewAfter(edit, []records.Record{registration(2, 99)}))
+	restarted.Now = v.Now
+	r.asking[process{2, 99}] = true
+	if recs := elections(restarted).Records; len(recs) > 0 {
+		t.Errorf("the plan from before the restart writes %+v, expected nothing", recs[0])
+	}
+	if runUntilPlan(r, restarted, 58) != nil {
+		t.Error("the timeout has not started again")
+	}
+}
+
+func TestBrokerThatKeepsDescribingLogsIsNotSilent(t *testing.T) {
+	topic := records.UUID{1}
+	v := crashedTopic(new(image.Image).Edit(), topic, 2)
+	r := newWithSilentBrokers(v)
 	r.Round(v)
 
-	want := time.UnixMilli(1700000120000)
-	if listed := r.Report(v.Image).Partitions; len(listed) != 1 || !listed[0].Until.Equal(want) {
-		t.Errorf("the report has %+v, expected a wait until %v", listed, want)
+	slow, _ := v.Image.Broker(2)
+	reply := func(partition int32, answer brokerinfo.LogAnswer) {
+		w := r.waits[goals.Partition{Topic: topic, ID: partition}]
+		w.requestTo(slow, v.Now)
+		r.queryFor(v.Image, slow, []subject{{wait: w}}).Progress([]int{0}, []brokerinfo.LogAnswer{answer})
+	}
+	timesOut := func(seconds int) bool {
+		for range seconds {
+			runUntilPlan(r, v, 1)
+		}
+		waitsForSlow := func(e query.Recovery) bool { return slices.Contains(e.Awaited, slow.ID) }
+		return !slices.ContainsFunc(r.Report(v.Image).Partitions, waitsForSlow)
+	}
+
+	if timesOut(40) {
+		t.Fatal("the wait has ended within the timeout")
+	}
+	reply(0, brokerinfo.LogAnswer{Log: bestlog.Log{End: 5}})
+	for range 2 {
+		if timesOut(25) {
+			t.Fatal("the wait has ended, although the broker makes progress")
+		}
+		reply(1, brokerinfo.LogAnswer{Err: errors.New("not yet")})
+	}
+	if !timesOut(15) {
+		t.Error("errors have prolonged the wait")
+	}
+}
+
+func TestMarkStaysIfItsPartitionShrinksBeforeThePlan(t *testing.T) {
+	topic := records.UUID{1}
+	withISR := func(isr ...int32) []records.Record {
+		change := records.NewPartitionChange(topic, 0)
+		change.Leader, change.ISR = 1, isr
+		return []records.Record{change}
+	}
+	edit := new(image.Image).Edit()
+	crashedTopic(edit, topic, 1)
+	healthy := withCleanElections(viewAfter(edit, withISR(1, 2)))
+	prune := New(withoutRequests, healthy.Now).Round(healthy)
+
+	if recs := prune(healthy).Records; len(recs) != 2 {
+		t.Errorf("the plan has %d records, expected that both marks are cleared", len(recs))
+	}
+	if recs := prune(withCleanElections(viewAfter(edit, withISR(1)))).Records; len(recs) != 0 {
+		t.Errorf("the plan has %d records, expected that both marks stay", len(recs))
 	}
 }

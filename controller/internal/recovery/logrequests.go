@@ -1,7 +1,7 @@
 package recovery
 
 // This file asks the brokers for their logs. Each process has one goroutine at most, so a silent one hardly delays another.
-// A broker opens its listeners only some time after it is unfenced, so the first questions often fail.
+// A broker opens its listeners only some time after it is unfenced, so the first requests often fail.
 
 import (
 	"maps"
@@ -21,22 +21,22 @@ const (
 	maxPartitionsPerRequest = 2000
 
 	// maxTurns is the number of brokers that are asked at once. The requests and responses of hundreds would take the
-	// processors from the quorum. A turn lasts at most twice what its questions cost the controller, even if its broker has
-	// yet to answer. A fixed time would let slow brokers with a few questions each delay all elections by seconds.
+	// processors from the quorum. A turn lasts at most twice what its requests cost the controller, even if its broker has
+	// yet to answer. A fixed time would let slow brokers with a few requests each delay all elections by seconds.
 	maxTurns         = 2
 	turnPerPartition = 10 * time.Microsecond
 
-	// The pause before a question is repeated is a tenth of the time for which it has been in vain, within these limits.
+	// The backoff before a request is repeated is a tenth of the time for which it has been failing, within these limits.
 	// The longer one is for the waits without a deadline, which can last for days.
-	retryDivisor      = 10
-	minRetryPause     = 200 * time.Millisecond
-	maxRetryPause     = 2 * time.Second
-	maxIdleRetryPause = 30 * time.Second
+	backoffDivisor  = 10
+	minBackoff      = 200 * time.Millisecond
+	maxTimedBackoff = 2 * time.Second
+	maxIdleBackoff  = 30 * time.Second
 
 	// maxRequestTimeout is the longest time that a request gets.
 	maxRequestTimeout = 20 * time.Second
 
-	// refusalPeriod is how long a broker must keep refusing a question before the election does without its answer.
+	// refusalPeriod is how long a broker must keep refusing a request before the election does without its answer.
 	// A single login can fail while the broker loads its credentials.
 	refusalPeriod = 10 * time.Second
 )
@@ -49,8 +49,8 @@ type process struct {
 
 func processOf(b *image.Broker) process { return process{b.ID, b.Epoch} }
 
-// question says when a process was asked about a partition, and has not described its log.
-type question struct {
+// logRequest says when a process was asked about a partition, and has not described its log.
+type logRequest struct {
 	process
 	first, last time.Time
 	// refusedSince is the time of the first refusal since which there was nothing else, or zero.
@@ -64,19 +64,19 @@ type subject struct {
 	wait *wait
 	// partitionEpoch is the state for which the answer counts.
 	partitionEpoch int32
-	// inVain is how long ago the process was first asked about it.
-	inVain time.Duration
+	// failingFor is how long ago the process was first asked about it.
+	failingFor time.Duration
 }
 
-// dueQuestions has the partitions about which a round asks each broker.
-type dueQuestions map[int32][]subject
+// dueRequests has the partitions about which a round asks each broker.
+type dueRequests map[int32][]subject
 
 // reply is a part of what a broker has answered. The next round calls it.
 type reply func(now time.Time)
 
-// collectQuestions adds a partition to the questions for each unfenced broker whose log is not fully known.
-func (r *Recovery) collectQuestions(v *plan.View, w *wait, p bestlog.Contested, longestPause time.Duration, due dueQuestions) {
-	for _, replica := range p.Contest.Replicas {
+// collectRequests adds a partition to the requests for each unfenced broker whose log is not fully known.
+func (r *Recovery) collectRequests(v *plan.View, w *wait, p bestlog.Contested, maxBackoff time.Duration, due dueRequests) {
+	for _, replica := range p.Election.Replicas {
 		if replica.Log != nil && !replica.Unfinished {
 			continue
 		}
@@ -85,45 +85,45 @@ func (r *Recovery) collectQuestions(v *plan.View, w *wait, p bestlog.Contested, 
 			continue
 		}
 
-		q := w.questionTo(b, v.Now)
-		pause := min(max(q.last.Sub(q.first)/retryDivisor, minRetryPause), longestPause)
-		sinceLast := v.Now.Sub(q.last).Abs()
-		if sinceLast < pause {
+		req := w.requestTo(b, v.Now)
+		backoff := min(max(req.last.Sub(req.first)/backoffDivisor, minBackoff), maxBackoff)
+		sinceLast := v.Now.Sub(req.last).Abs()
+		if sinceLast < backoff {
 			continue
 		}
-		if sinceLast > pause+refusalPeriod/2 {
-			q.refusedSince = time.Time{} // A time in which nobody has asked does not show that the broker keeps refusing.
+		if sinceLast > backoff+refusalPeriod/2 {
+			req.refusedSince = time.Time{} // A time in which nobody has asked does not show that the broker keeps refusing.
 		}
 
-		q.last = v.Now
-		s := subject{brokerinfo.NewSubject(p.Topic, p.At.ID, p.State), w, p.State.PartitionEpoch, v.Now.Sub(q.first)}
+		req.last = v.Now
+		s := subject{brokerinfo.NewSubject(p.Topic, p.At.ID, p.State), w, p.State.PartitionEpoch, v.Now.Sub(req.first)}
 		due[b.ID] = append(due[b.ID], s)
 	}
 }
 
-// mayAsk reports whether a broker has a process that may be listening, and has replied to all earlier questions.
+// mayAsk reports whether a broker has a process that may be listening, and has replied to all earlier requests.
 func (r *Recovery) mayAsk(b *image.Broker) bool {
 	return !b.Fenced && !b.Manual() && !r.asking[processOf(b)]
 }
 
-// questionTo returns the open question to a process of a broker. If there is none, it opens one.
-func (w *wait) questionTo(b *image.Broker, now time.Time) *question {
-	for i := range w.questions {
-		if w.questions[i].process == processOf(b) {
-			return &w.questions[i]
+// requestTo returns the open request to a process of a broker. If there is none, it opens one.
+func (w *wait) requestTo(b *image.Broker, now time.Time) *logRequest {
+	for i := range w.logRequests {
+		if w.logRequests[i].process == processOf(b) {
+			return &w.logRequests[i]
 		}
 	}
-	w.forgetQuestion(b.ID)
-	w.questions = append(w.questions, question{process: processOf(b), first: now})
-	return &w.questions[len(w.questions)-1]
+	w.forgetRequest(b.ID)
+	w.logRequests = append(w.logRequests, logRequest{process: processOf(b), first: now})
+	return &w.logRequests[len(w.logRequests)-1]
 }
 
-func (w *wait) forgetQuestion(broker int32) {
-	w.questions = slices.DeleteFunc(w.questions, func(q question) bool { return q.broker == broker })
+func (w *wait) forgetRequest(broker int32) {
+	w.logRequests = slices.DeleteFunc(w.logRequests, func(req logRequest) bool { return req.broker == broker })
 }
 
-// ask sends the questions of a round, and then the checks of access that are due.
-func (r *Recovery) ask(v *plan.View, due dueQuestions) {
+// ask sends the requests of a round, and then the checks of access that are due.
+func (r *Recovery) ask(v *plan.View, due dueRequests) {
 	img := v.Image
 	for _, id := range slices.Sorted(maps.Keys(due)) { // A simulation must be repeatable.
 		b, _ := img.Broker(id)
@@ -179,24 +179,29 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 	query.Subjects = make([]brokerinfo.Subject, len(subjects))
 	for i, s := range subjects {
 		query.Subjects[i] = s.Subject
-		query.Timeout = max(query.Timeout, requestTimeout(s.inVain))
+		query.Timeout = max(query.Timeout, requestTimeout(s.failingFor))
 	}
 
 	query.Progress = func(indexes []int, answers []brokerinfo.LogAnswer) {
 		r.deliver(func(now time.Time) {
 			r.updateAccess(b, (*access).noteAnswer)
+			describesLog := false
 			for _, i := range indexes {
 				subjects[i].read(b, &answers[i], now)
+				describesLog = describesLog || answers[i].Err == nil
+			}
+			if describesLog {
+				r.updateAccess(b, func(a *access) { a.describedAt = r.uptime })
 			}
 		})
 	}
 	return query
 }
 
-// requestTimeout returns the limit of a request whose earlier attempts have been in vain for some time. It grows, so that
+// requestTimeout returns the limit of a request whose earlier attempts have been failing for some time. It grows, so that
 // a slow broker is heard in the end.
-func requestTimeout(inVain time.Duration) time.Duration {
-	return min(max(inVain.Truncate(time.Second), brokerinfo.LogsTimeout), maxRequestTimeout)
+func requestTimeout(failingFor time.Duration) time.Duration {
+	return min(max(failingFor.Truncate(time.Second), brokerinfo.LogsTimeout), maxRequestTimeout)
 }
 
 // readFailure notes that a broker has not answered about some partitions at all.
@@ -248,25 +253,25 @@ func (r *Recovery) readReplies(now time.Time) {
 	}
 }
 
-// read turns what a process has told about the partition into evidence.
-func (s *subject) read(b *image.Broker, told *brokerinfo.LogAnswer, now time.Time) {
+// read turns what a process has said about the partition into evidence.
+func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time.Time) {
 	w := s.wait
-	i := slices.IndexFunc(w.questions, func(q question) bool { return q.process == processOf(b) })
+	i := slices.IndexFunc(w.logRequests, func(req logRequest) bool { return req.process == processOf(b) })
 	if i < 0 {
 		return // A later process of the broker has been asked meanwhile.
 	}
-	keepsRefusing := w.questions[i].noteRefusal(told.Refused, now)
-	if told.Err == nil {
-		w.forgetQuestion(b.ID)
+	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
+	if response.Err == nil {
+		w.forgetRequest(b.ID)
 	}
 
-	answer := bestlog.Answer{NoLog: told.NoLog}
+	answer := bestlog.Answer{NoLog: response.NoLog}
 	switch {
-	case told.Err == nil || told.Unfinished:
-		answer.SetLog(told.Log)
-		answer.TailStart = told.TailStart
-		answer.Unfinished = told.Unfinished
-	case !told.NoLog:
+	case response.Err == nil || response.Unfinished:
+		answer.SetLog(response.Log)
+		answer.TailStart = response.TailStart
+		answer.Unfinished = response.Unfinished
+	case !response.NoLog:
 		// A failed attempt must not cost an unfinished answer, which an election at the end of the wait would use.
 		answer = *w.evidence.AnswerOf(b, s.partitionEpoch)
 		if answer.Refused == keepsRefusing {
@@ -281,14 +286,14 @@ func (s *subject) read(b *image.Broker, told *brokerinfo.LogAnswer, now time.Tim
 }
 
 // noteRefusal notes whether the latest attempt was refused, and reports whether that has lasted for the refusalPeriod.
-func (q *question) noteRefusal(refused bool, now time.Time) (keepsRefusing bool) {
+func (req *logRequest) noteRefusal(refused bool, now time.Time) (keepsRefusing bool) {
 	switch {
 	case !refused:
-		q.refusedSince = time.Time{}
-	case q.refusedSince.IsZero():
-		q.refusedSince = now
+		req.refusedSince = time.Time{}
+	case req.refusedSince.IsZero():
+		req.refusedSince = now
 	}
-	return refused && now.Sub(q.refusedSince) >= refusalPeriod
+	return refused && now.Sub(req.refusedSince) >= refusalPeriod
 }
 
 // setAnswer replaces the answer of a broker, in a new list. The writer or a Report may be reading the old one.

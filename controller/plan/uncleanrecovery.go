@@ -14,70 +14,73 @@ import (
 	"yakt/records"
 )
 
-// newContest describes the election of a partition that has no clean leader. favorite is the winner by the metadata
+// newLogElection describes the election of a partition that has no clean leader. candidate is the winner by the metadata
 // alone, or NoLeader. It returns nil if the logs have no say. The next call overwrites the result.
-func (c *partitionChange) newContest(favorite int32) *bestlog.Contest {
+func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 	inquiry := c.view.Inquiry
 	if inquiry == nil || c.operatorDecides || len(c.replicas) == 1 {
 		return nil
 	}
 	claimants := c.claimants()
-	if favorite == records.NoLeader && !slices.ContainsFunc(claimants, c.canLeadAsNew) {
+	if candidate == records.NoLeader && !slices.ContainsFunc(claimants, c.canLeadAsNew) {
 		return nil
 	}
 
 	evidence := inquiry.EvidenceFor(goals.Partition{Topic: c.topic, ID: c.partition}, c.old)
 
 	// Among replicas without a claim, one that has returned during the wait must not get the benefit of the doubt.
-	first := evidence.FirstFavorite
-	if first != nil && c.canLead(*first) && favorite != records.NoLeader && !slices.Contains(claimants, favorite) {
-		favorite = *first
+	first := evidence.FirstCandidate
+	if first != nil && c.canLead(*first) && candidate != records.NoLeader && !slices.Contains(claimants, candidate) {
+		candidate = *first
 	}
 
-	if c.contestBuffer == nil {
-		c.contestBuffer = new(bestlog.Contest)
+	if c.logElectionBuffer == nil {
+		c.logElectionBuffer = new(bestlog.Election)
 	}
-	contest := c.contestBuffer
-	*contest = bestlog.Contest{
-		Replicas:     contest.Replicas[:0],
-		Favorite:     favorite,
-		Unclean:      c.election == electUnclean,
-		Patience:     evidence.PatienceIn(c.old),
-		LastLedEpoch: bestlog.LastLedEpoch(c.old),
+	e := c.logElectionBuffer
+	*e = bestlog.Election{
+		Replicas:         e.Replicas[:0],
+		DefaultCandidate: candidate,
+		LastLedEpoch:     bestlog.LastLedEpoch(c.old),
+		Unclean:          c.election == electUnclean,
+		Epochs:           bestlog.Epochs{Partition: c.old.PartitionEpoch},
 	}
 
-	candidates := c.uncleanCandidates()
+	mayWin := c.uncleanCandidates()
+	awaitsLastKnownELR := !e.Unclean && c.rules.hasLastKnownELR(c.isr)
 	for _, id := range c.replicas {
-		r := c.contestant(id, &evidence)
-		r.Copying = !slices.Contains(candidates, id)
+		// An unregistered broker has no listener at which it could be asked, unless this change is part of its return.
+		r := bestlog.Replica{Broker: id, Expected: id == c.transition.lost}
+		if b, registered := c.view.Image.Broker(id); registered {
+			r = c.describeReplica(b, &evidence)
+			r.Required = awaitsLastKnownELR && c.view.isMarked(id)
+			if r.Required {
+				e.Epochs.Broker = max(e.Epochs.Broker, b.Epoch)
+			}
+		}
+		r.Copying = !slices.Contains(mayWin, id)
 		r.HasClaim = slices.Contains(claimants, id)
-		contest.Replicas = append(contest.Replicas, r)
+		e.Replicas = append(e.Replicas, r)
 	}
-	return contest
+	e.Stage = evidence.StageFor(e.Epochs)
+	return e
 }
 
-// contestant describes a replica by its broker's state and answer.
-func (c *partitionChange) contestant(broker int32, evidence *bestlog.Evidence) bestlog.Replica {
-	b, registered := c.view.Image.Broker(broker)
-	if !registered {
-		return bestlog.Replica{Broker: broker}
-	}
-
-	standing := c.view.Inquiry.Standing(b)
+// describeReplica describes a replica by its broker's state and answer.
+func (c *partitionChange) describeReplica(b *image.Broker, evidence *bestlog.Evidence) bestlog.Replica {
+	status := c.view.Inquiry.Status(b)
 	answer := evidence.AnswerOf(b, c.old.PartitionEpoch)
-	moved := c.lostDirectory(broker)
-	canLeadAsNew := moved && c.canLeadAsNew(broker) // Only a moved replica can be new, so this check just saves lookups.
+	moved := c.lostDirectory(b.ID)
+	canLeadAsNew := moved && c.canLeadAsNew(b.ID) // Only a moved replica can be new, so this check just saves lookups.
 	diskFailed := moved && answer.NoLog
-	longGone := slices.Contains(evidence.LongGone, broker)
 	return bestlog.Replica{
-		Broker:     broker,
+		Broker:     b.ID,
 		Log:        answer.Log(),
 		TailStart:  answer.TailStart,
 		Unfinished: answer.Unfinished,
-		CanLead:    c.canLead(broker) || canLeadAsNew,
-		Runs:       standing.Runs && broker != c.transition.leaving,
-		Starting:   standing.Starting,
-		Expected:   standing.Askable && !answer.Refused && !diskFailed && !longGone,
+		CanLead:    c.canLead(b.ID) || canLeadAsNew,
+		Runs:       status.Runs && b.ID != c.transition.leaving,
+		Expected:   status.Askable && !answer.Refused && !diskFailed,
 		Moved:      moved,
 	}
 }
@@ -90,7 +93,7 @@ func (c *partitionChange) canCompareLogs() bool {
 
 	askable := 0
 	for _, id := range c.replicas {
-		if b, registered := c.view.Image.Broker(id); registered && c.view.Inquiry.Standing(b).Askable {
+		if b, registered := c.view.Image.Broker(id); registered && c.view.Inquiry.Status(b).Askable {
 			askable++
 		}
 	}
@@ -99,7 +102,7 @@ func (c *partitionChange) canCompareLogs() bool {
 
 // EachContest calls yield for each partition without a leader whose election depends on the logs. With requested, it
 // covers only the partitions that this function accepts, and takes each for an operator's unclean election.
-// yield must not keep the contest. Only the controller calls it.
+// yield must not keep the election. Only the controller calls it.
 func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.Contested)) {
 	v.eachChange(noTransition, v.eachLeaderlessWithActiveReplica, func(t *image.Topic, c *partitionChange) bool {
 		if requested != nil {
@@ -114,9 +117,9 @@ func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.C
 		if c.cleanLeader() != records.NoLeader {
 			return true
 		}
-		if contest := c.newContest(c.favorite()); contest != nil {
+		if e := c.newLogElection(c.defaultCandidate()); e != nil {
 			at := goals.Partition{Topic: t.ID, ID: c.partition}
-			yield(bestlog.Contested{At: at, Topic: t, State: c.old, Contest: contest})
+			yield(bestlog.Contested{At: at, Topic: t, State: c.old, Election: e})
 		}
 		return true
 	})
@@ -165,9 +168,9 @@ func ElectByLogs(v *View, partitions []image.Place) Result {
 	var result Result
 	v.eachChange(noTransition, step, func(_ *image.Topic, c *partitionChange) bool {
 		r := c.buildRecord()
-		if r != nil && r.Leader >= 0 && c.contest != nil {
-			result.Compared.Add(len(result.Records), c.contest, r.Leader)
-			result.Marks.Add(len(result.Records), c.contest.KnowsAllLogs())
+		if r != nil && r.Leader >= 0 && c.logElection != nil {
+			result.Compared.Add(len(result.Records), c.logElection, r.Leader)
+			result.Marks.Add(len(result.Records), c.logElection.ProvesBest(r.Leader))
 			result.Records = append(result.Records, r)
 		}
 		return true

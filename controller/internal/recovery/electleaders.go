@@ -11,7 +11,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 )
 
@@ -21,12 +20,12 @@ const (
 	// maxHold is well below the 30 s after which a broker gives up a request that it has forwarded. The request's own timeout
 	// does not shorten it, since a short one would make the election a blind one.
 	maxHold = 15 * time.Second
-	// maxRequests limits the requests that are held, since each round looks at the partitions of each.
-	maxRequests = 32
+	// maxHeld limits the requests that are held, since each round looks at the partitions of each.
+	maxHeld = 32
 )
 
-// request is an ElectLeaders request that is held.
-type request struct {
+// heldRequest is an ElectLeaders request that is held.
+type heldRequest struct {
 	*kmsg.ElectLeadersRequest
 	// covers reports whether the request is for a partition.
 	covers  func(image.Place) bool
@@ -42,18 +41,18 @@ func (r *Recovery) Hold(published *plan.View, req *kmsg.ElectLeadersRequest, rel
 		return false
 	}
 
-	held := &request{ElectLeadersRequest: req, covers: coverageOf(req), arrived: published.Now, release: release}
+	held := &heldRequest{ElectLeadersRequest: req, covers: coverageOf(req), arrived: published.Now, release: release}
 	waits := false
 	plan.EachContest(published, held.covers, func(p bestlog.Contested) {
-		waits = waits || awaitsAnswer(p.Contest)
+		waits = waits || awaitsAnswer(p.Election)
 	})
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !waits || r.closed || len(r.requests) == maxRequests {
+	if !waits || r.closed || len(r.held) == maxHeld {
 		return false
 	}
-	r.requests = append(r.requests, held)
+	r.held = append(r.held, held)
 	return true
 }
 
@@ -73,70 +72,68 @@ func coverageOf(req *kmsg.ElectLeadersRequest) func(image.Place) bool {
 	}
 }
 
-// awaitsAnswer reports whether a request has a reason to wait with a contest.
-func awaitsAnswer(contest *bestlog.Contest) bool {
-	contest.Patience = bestlog.ForRunning // The request has its own time, whatever is left of the partition's wait.
-	outcome := contest.Decide()
-	return len(outcome.Awaited) > 0 && !outcome.Indefinite
+// awaitsAnswer reports whether a request has a reason to wait with an election.
+func awaitsAnswer(election *bestlog.Election) bool {
+	election.Stage = bestlog.Waiting // The request has its own time, whatever is left of the partition's wait.
+	outcome := election.Decide()
+	return len(outcome.Awaited) > 0 && outcome.EndsAt != bestlog.Never
 }
 
-// judgeRequests releases the requests that have their answers or have run out of time, and collects the questions for
+// judgeHeld releases the requests that have their answers or have run out of time, and collects the log requests for
 // the others.
-func (r *Recovery) judgeRequests(v *plan.View, due dueQuestions) {
+func (r *Recovery) judgeHeld(v *plan.View, due dueRequests) {
 	r.mu.Lock()
-	requests := slices.Clone(r.requests)
+	requests := slices.Clone(r.held)
 	r.mu.Unlock()
 
 	for _, held := range requests {
-		var contested []goals.Partition
+		evidence := evidenceCopy{}
 		waits := false
-		r.eachContest(v, held.covers, func(w *wait, p bestlog.Contested) {
-			contested = append(contested, p.At)
-			if awaitsAnswer(p.Contest) {
+		r.eachElection(v, held.covers, func(w *wait, p bestlog.Contested) {
+			known := w.evidence
+			known.Epochs = p.Election.Epochs
+			evidence[p.At] = known
+			if awaitsAnswer(p.Election) {
 				waits = true
-				r.collectQuestions(v, w, p, maxRetryPause, due)
+				r.collectRequests(v, w, p, maxTimedBackoff, due)
 			}
 		})
 
 		switch {
 		case !waits:
-			r.release(v.Image, held, contested, bestlog.ForRunning)
+			r.release(held, evidence, bestlog.Waiting)
 		case v.Now.Sub(held.arrived).Abs() >= min(maxHold, r.cfg.Timeout):
-			r.release(v.Image, held, contested, bestlog.ForNone)
+			r.release(held, evidence, bestlog.TimedOut)
 		}
 	}
 }
 
-// release passes a request on with the evidence about its partitions, unless Close has done so.
-func (r *Recovery) release(img *image.Image, held *request, contested []goals.Partition, patience bestlog.Patience) {
+// release passes a request on with the evidence about its partitions, at a stage of the wait, unless Close has done so.
+func (r *Recovery) release(held *heldRequest, evidence evidenceCopy, stage bestlog.WaitStage) {
 	r.mu.Lock()
 	closed := r.closed
-	r.requests = slices.DeleteFunc(r.requests, func(other *request) bool { return other == held })
+	r.held = slices.DeleteFunc(r.held, func(other *heldRequest) bool { return other == held })
 	r.mu.Unlock()
 	if closed {
 		return
 	}
 
-	evidence := make(evidenceCopy, len(contested))
-	for _, at := range contested {
-		_, p := at.Lookup(img)
-		e := r.waits[at].evidence
-		e.PartitionEpoch = p.PartitionEpoch
-		e.Patience = patience
-		evidence[at] = e
+	for at, known := range evidence {
+		known.Stage = stage
+		evidence[at] = known
 	}
 	held.release(informed(held.plan, evidence))
 }
 
-func (held *request) plan(v *plan.View) plan.Result {
+func (held *heldRequest) plan(v *plan.View) plan.Result {
 	return plan.ElectLeaders(v, held.ElectLeadersRequest)
 }
 
 // Close ends the term, and releases the requests that are held.
 func (r *Recovery) Close() {
 	r.mu.Lock()
-	requests := r.requests
-	r.requests = nil
+	requests := r.held
+	r.held = nil
 	r.closed = true
 	r.mu.Unlock()
 

@@ -1,0 +1,25 @@
+package recovery
+
+// This file deletes the timers that the releases 826f6e6c and 80a4d7ec have stored in the metadata. Their keys are
+// yakt.balance.policy.recovery.MILLISECONDS.NUMBER, for the starts of waits and for last calls, and
+// yakt.balance.policy.recovery.starting. If such a release becomes active again, it starts its waits anew.
+
+import (
+	"regexp"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(goals.RecoveryPrefix) + `(-?\d+\.\d+|starting)$`)
+
+// deleteObsolete returns the records that delete those keys from an image.
+func deleteObsolete(img *image.Image) (recs []records.Record) {
+	for key := range img.Configs(image.ConfigBroker, goals.Resource) {
+		if obsoleteKey.MatchString(key) {
+			recs = append(recs, &records.Config{ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: key})
+		}
+	}
+	return recs
+}

@@ -1,0 +1,76 @@
+package recovery
+
+// This file tells operators what the elections wait for.
+
+import (
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+// maxListed limits the partitions in a Report, which travels between controllers.
+const maxListed = 500
+
+// undecidedElections has the elections that one round has left without a leader. It does not change after that round.
+type undecidedElections struct {
+	total int
+	// listed has the first of them.
+	listed []undecidedElection
+	// required counts for each broker the elections that wait for its return.
+	required map[int32]int
+}
+
+type undecidedElection struct {
+	at       goals.Partition
+	election *bestlog.Election
+	outcome  bestlog.Outcome
+	// deadline is zero if no timer ends the wait.
+	deadline time.Time
+}
+
+func (all *undecidedElections) add(p bestlog.Contested, outcome bestlog.Outcome, deadline time.Time) {
+	all.total++
+	for _, broker := range p.Election.MissingRequired(outcome.Awaited) {
+		goals.Put(&all.required, broker, all.required[broker]+1)
+	}
+	if len(all.listed) < maxListed {
+		all.listed = append(all.listed, undecidedElection{at: p.At, election: p.Election.Clone(), outcome: outcome, deadline: deadline})
+	}
+}
+
+// Report returns what the elections wait for, and which brokers of an image cannot be asked.
+// The caller must not change the lists of awaited brokers, nor the counts of the required ones.
+func (r *Recovery) Report(img *image.Image) *query.Recoveries {
+	r.mu.Lock()
+	undecided := r.undecided
+	unaskable := r.obstacles(img)
+	r.mu.Unlock()
+
+	report := &query.Recoveries{Total: undecided.total, Required: undecided.required, Unaskable: unaskable}
+	for _, u := range undecided.listed {
+		report.Partitions = append(report.Partitions, u.describe())
+	}
+	return report
+}
+
+// describe says what an election waits for.
+func (u undecidedElection) describe() query.Recovery {
+	described := query.Recovery{
+		TopicID:    u.at.Topic,
+		Partition:  u.at.ID,
+		Awaited:    u.outcome.Awaited,
+		Required:   u.election.MissingRequired(u.outcome.Awaited),
+		Until:      u.deadline,
+		ForStartup: u.outcome.EndsAt == bestlog.LimitReached && !u.deadline.IsZero(),
+		Logs:       u.election.DescribeLogs(),
+	}
+	for _, replica := range u.election.Replicas {
+		if replica.Log == nil && !replica.Expected {
+			described.Skipped = append(described.Skipped, replica.Broker)
+		}
+	}
+	return described
+}
