@@ -21,7 +21,7 @@ func acceptsCommands(t *testing.T, commit string) {
 	old, current := programOf(t, commit), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
 	want := map[string]int{
-		released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37, withJavaHome: 40, withRecovery: 42,
+		released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37, withJavaHome: 40, withRecovery: 42, withIncidents: 47,
 	}[commit]
 	if len(commands) != want {
 		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)

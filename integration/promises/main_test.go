@@ -43,10 +43,12 @@ const (
 	withJavaHome = "039352a4"
 	// withRecovery adds the waits of unclean recovery, deferred assignments, the record of a node's files, and the shadow.
 	withRecovery = "826f6e6c"
+	// withIncidents adds the shadow's incidents, and the last calls and starting brokers of unclean recovery.
+	withIncidents = "80a4d7ec"
 )
 
 // releases are the commits whose interfaces are promised, from the oldest.
-var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery}
+var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery, withIncidents}
 
 // isSince reports whether a commit is a certain release, or a later one.
 func isSince(commit, release string) bool {

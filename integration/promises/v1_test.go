@@ -30,11 +30,12 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
 	for commit, rehearsal := range map[string]string{
-		withHistory:  "cmd/internal/rehearsal",
-		withBalancer: "cmd/internal/migration",
-		withPolicies: "cmd/internal/migration",
-		withJavaHome: "cmd/internal/migration",
-		withRecovery: "cmd/internal/migration",
+		withHistory:   "cmd/internal/rehearsal",
+		withBalancer:  "cmd/internal/migration",
+		withPolicies:  "cmd/internal/migration",
+		withJavaHome:  "cmd/internal/migration",
+		withRecovery:  "cmd/internal/migration",
+		withIncidents: "cmd/internal/migration",
 	} {
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).

@@ -13,14 +13,25 @@ import (
 	"yakt/records"
 )
 
+// These are the released commits that have added to a shadow's directory.
+const (
+	firstWithShadow    = "826f6e6c"
+	firstWithIncidents = "80a4d7ec"
+)
+
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 // TestDirectoryOfTheReleaseOpensWhole upgrades a shadow. A checkpoint has replaced the log by then, so only the directory
 // can supply the earlier counts and events.
 func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	harness.Long(t)
-	const firstWithShadow = "826f6e6c"
-	program := harness.BinaryOf(t, firstWithShadow)
+	for _, commit := range []string{firstWithShadow, firstWithIncidents} {
+		t.Run(commit, func(t *testing.T) { directoryOpensWhole(t, commit) })
+	}
+}
+
+func directoryOpensWhole(t *testing.T, commit string) {
+	program := harness.BinaryOf(t, commit)
 	q := startFakeQuorum(t, 101, 1)
 	dir, server := t.TempDir(), "--server="+peers.Addr(loopback, q.ports[1])
 	q.locked(func() {
@@ -49,6 +60,40 @@ func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	}
 }
 
+// TestIncidentOfTheReleaseIsKept upgrades a shadow that has seen a leader fail. A checkpoint has replaced those records.
+func TestIncidentOfTheReleaseIsKept(t *testing.T) {
+	harness.Long(t)
+	q := startFakeQuorum(t, 101, 1)
+	dir, server := t.TempDir(), "--server="+peers.Addr(loopback, q.ports[1])
+	topic, replicas := records.UUID{7}, []int32{101, 102}
+	q.locked(func() {
+		q.commit(bootstrap)
+		for _, id := range replicas {
+			q.commit(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{byte(id)}, LogDirs: []records.UUID{{byte(id)}}})
+		}
+		q.commit(&records.Topic{Name: "orders", TopicID: topic},
+			&records.Partition{TopicID: topic, Replicas: replicas, ISR: replicas, Leader: 101, Directories: []records.UUID{{101}, {102}}})
+
+		election := records.NewPartitionChange(topic, 0)
+		election.Leader, election.ISR = 102, []int32{102}
+		q.commit(election, &records.BrokerRegistrationChange{BrokerID: 101, Fenced: 1})
+		q.commit(configRecord("log.retention.ms", "1000"))
+	})
+
+	released := harness.StartShadowOf(t, harness.BinaryOf(t, firstWithIncidents), dir, server)
+	before := awaitHistoryAndCounts(t, released, 1).tally
+	released.Stop(t)
+	if len(before.Incidents) != 1 || before.Incidents[0].Kind != judge.BrokerFailed {
+		t.Fatalf("want one incident of the kind %s from the released shadow, got %+v", judge.BrokerFailed, before.Incidents)
+	}
+	q.locked(q.compact)
+
+	after := awaitHistoryAndCounts(t, harness.StartShadow(t, dir, server), 1).tally
+	if got, want := fmt.Sprint(after.TotalIncidents, after.Incidents), fmt.Sprint(1, before.Incidents); got != want {
+		t.Errorf("after the upgrade the shadow has the incidents\n%s\nwant\n%s", got, want)
+	}
+}
+
 // storedState has what a shadow keeps in its directory.
 type storedState struct {
 	tally  judge.Tally
@@ -72,5 +117,8 @@ func awaitHistoryAndCounts(t *testing.T, shadow *harness.Yakt, changes int) (s s
 		}
 		return nil
 	})
+	for i := range s.tally.Incidents {
+		s.tally.Incidents[i].Description = judge.Description{} // It is not stored, and its wording may change.
+	}
 	return s
 }

@@ -37,6 +37,7 @@ var operations = []*kind{
 	upgradeFrom("4171c717"),
 	upgradeFrom("039352a4"),
 	upgradeFrom("826f6e6c"),
+	upgradeFrom("80a4d7ec"),
 }
 
 // insist repeats a command until it succeeds.
