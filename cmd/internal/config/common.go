@@ -6,6 +6,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,7 +17,8 @@ import (
 	"yakt/controller/image"
 )
 
-// Common returns the values in effect that should be the same on all controllers, by key. An empty one is not set.
+// Common returns the values in effect that should be the same on all controllers, by key (see comparedName). An empty
+// one is not set.
 //
 // The result leaves the node, so it has nothing that `yakt config` would hide. Even a hash would let its reader test
 // guesses of a secret.
@@ -62,9 +64,18 @@ func (s *Settings) commonRows() map[string]string {
 		if s.SecretProperties[key] || slices.Contains(s.Ignored, key) {
 			continue
 		}
-		values[row.Key] = cmp.Or(s.Properties[key], row.Default, row.DefaultNote)
+		values[row.comparedName()] = cmp.Or(s.Properties[key], row.Default, row.DefaultNote)
 	}
 	return values
+}
+
+// comparedName returns the key of a row, followed by a space and its revision if it has one. Every release compares only
+// the values with equal names.
+func (r row) comparedName() string {
+	if r.Revision == 0 {
+		return r.Key
+	}
+	return fmt.Sprintf("%s (revision %d)", r.Key, r.Revision)
 }
 
 // keyInEffect returns the form of a key that decides for the first listener, which is the one that brokers use. Of the

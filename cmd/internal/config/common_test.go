@@ -11,6 +11,8 @@ import (
 	"yakt/records"
 )
 
+const startupTimeout = "yakt.unclean.recovery.startup.timeout.ms"
+
 // startedWith returns the image of a cluster of node 1 that stores some dynamic configs, each as "resource key value".
 func startedWith(dynamic ...string) *image.Image {
 	img := cmdtest.ImageWithConfigs(dynamic...)
@@ -32,6 +34,7 @@ func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
 		{"", "log.retention.hours=1", "log.retention.ms"},
 		{"", "group.consumer.max.session.timeout.ms=90000", "group.consumer.max.session.timeout.ms"},
 		{"", "delegation.token.secret.key=a", "delegation.token.secret.key"},
+		{"", startupTimeout + "=600000", startupTimeout + " (revision 1)"},
 		{"", acls, "authorizer.class.name super.users"},
 		{acls + "super.users=User:a", acls + "super.users=User:A", "super.users"},
 		{oauth + prefix + issuer + "=a", oauth + prefix + issuer + "=b", issuer},
@@ -111,19 +114,26 @@ func TestNoCommandMakesRecordsLessSafe(t *testing.T) {
 	}
 }
 
-// TestDescribedDefaultsKeepTheirReleasedText protects a rolling upgrade from a false SETTINGS_DIFFER. Controllers compare
-// the description of a default like a value.
-func TestDescribedDefaultsKeepTheirReleasedText(t *testing.T) {
+// TestDefaultsCompareAsInEarlierReleases protects a rolling upgrade from a false SETTINGS_DIFFER. Controllers compare the
+// description of a default like a value.
+func TestDefaultsCompareAsInEarlierReleases(t *testing.T) {
+	settings := cmdtest.Settings(t, "")
+	compared := settings.Common(startedWith())
+
 	released := map[string]string{
 		"controller.quorum.fetch.timeout.ms": "1000 if it is silent, 2000 in the other cases",
 		"yakt.broker.client.listener.name":   "any with PLAINTEXT",
 		"yakt.client.listener.names":         "usually the brokers' inter-broker listener",
+		"yakt.unclean.recovery.timeout.ms":   "60000",
+		startupTimeout + " (revision 1)":     "no limit",
 	}
-	settings := cmdtest.Settings(t, "")
-	compared := settings.Common(startedWith())
-	for key, want := range released {
-		if !strings.EqualFold(compared[key], want) {
-			t.Errorf("%s is compared as %q, but earlier releases send %q", key, compared[key], want)
+	for name, want := range released {
+		if !strings.EqualFold(compared[name], want) {
+			t.Errorf("%s is compared as %q, but earlier releases send %q; raise the row's Revision", name, compared[name], want)
 		}
+	}
+
+	if got, isCompared := compared[startupTimeout]; isCompared {
+		t.Errorf("%s is compared as %q with the 600000 that 80a4d7ec sends by default", startupTimeout, got)
 	}
 }

@@ -81,10 +81,10 @@ type Settings struct {
 	EarlyFencing bool
 	// UncleanRecovery lets an election go by the replicas' logs if none is known to have all acknowledged records.
 	UncleanRecovery bool
-	// RecoveryTimeout is how long such an election waits for a broker that is down. One that runs gets twice as long.
+	// RecoveryTimeout is how long such an election waits for an unresponsive broker, and for replicas that are not required.
 	RecoveryTimeout time.Duration
-	// RecoveryStartupTimeout is how long it waits for a broker that is recovering its logs.
-	RecoveryStartupTimeout time.Duration
+	// RecoveryStartupTimeout limits its wait for a required replica whose broker is down or starting. Nil means no limit.
+	RecoveryStartupTimeout *time.Duration
 
 	LogLevel  string
 	LogFormat string

@@ -33,12 +33,15 @@ type row struct {
 	// Default is the text that applies unless the key or the flag is set. It is parsed like any other.
 	Default string
 	// DefaultNote describes a default that depends on other settings, or that the package which reads the key applies.
-	// In a Common row its text must never change, because controllers of different releases compare it.
+	// In a Common row its text may only change with Revision, because controllers of different releases compare it.
 	// It is only shown, and never parsed.
 	DefaultNote string
 	// Common says that all controllers should have the same value, because it changes what the active one decides or whom
 	// it admits. The health checks compare these, and the defaults of topics and groups; see common.go.
 	Common bool
+	// Revision counts the releases that have changed the default of a Common row. Controllers compare only values of the
+	// same revision, because equal files would otherwise seem to differ during a rolling upgrade.
+	Revision int
 	// Meaning explains the setting in Markdown, for the reference page and the help.
 	Meaning string
 }
@@ -241,10 +244,12 @@ func brokerSection(s *Settings) section {
 		{Key: "yakt.unclean.recovery.enable", Common: true, Value: boolean(&s.UncleanRecovery), Default: "true",
 			Meaning: "Run an [unclean recovery](failures.md#unclean-recovery) if no replica is known to have all records."},
 		{Key: "yakt.unclean.recovery.timeout.ms", Common: true, Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
-			Meaning: "How long an unclean recovery waits for a broker that is down. A running broker gets twice as long to respond."},
-		{Key: "yakt.unclean.recovery.startup.timeout.ms", Common: true, Value: duration(&s.RecoveryStartupTimeout, ms, 0, maxInt),
-			Default: "600000", Meaning: "How long an unclean recovery waits for a broker that has registered but is still recovering its " +
-				"logs."},
+			Meaning: "How long an unclean recovery [waits](failures.md#how-long-an-election-waits) for an unfenced broker that " +
+				"does not respond, and for replicas that are not required."},
+		{Key: "yakt.unclean.recovery.startup.timeout.ms", Common: true, Revision: 1,
+			Value: optionalDuration(&s.RecoveryStartupTimeout, ms, 0, maxInt), DefaultNote: "no limit",
+			Meaning: "Limits the wait for a required replica, which may have the only copy of acknowledged messages, while its broker is " +
+				"down or starting. **A limit can lose those messages.** A value below `yakt.unclean.recovery.timeout.ms` counts as that timeout."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
 			Meaning: "For tests: register this many dummy brokers, which this node simulates."},
 		{Flag: "--dummy-catch-up=DURATION", Value: parsed(&s.DummyCatchUp, "duration", parseCatchUp), DefaultNote: "never",

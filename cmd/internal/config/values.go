@@ -167,6 +167,15 @@ func duration(field *time.Duration, unit time.Duration, low, high int64) value {
 	})
 }
 
+// optionalDuration is like duration, but its field stays nil unless the key has a value. That tells 0 from unset.
+func optionalDuration(field **time.Duration, unit time.Duration, low, high int64) value {
+	given := new(time.Duration)
+	asDuration := duration(given, unit, low, high)
+	return optional(parsed(field, asDuration.kind, func(text string) (*time.Duration, error) {
+		return given, asDuration.set(text)
+	}))
+}
+
 // numberKind describes a range of numbers for the reference page. It leaves out a bound that only comes from the type.
 func numberKind(low, high int64) string {
 	if low == math.MinInt64 {

@@ -76,7 +76,10 @@ func (n *Node) controllerConfig(
 	}
 	if settings.UncleanRecovery {
 		cfg.RecoveryTimeout = settings.RecoveryTimeout
-		cfg.RecoveryStartupTimeout = settings.RecoveryStartupTimeout
+		if limit := settings.RecoveryStartupTimeout; limit != nil {
+			// A required replica gets at least the time of any other. That also keeps a limit of 0 from meaning "no limit".
+			cfg.RecoveryStartupTimeout = max(*limit, settings.RecoveryTimeout)
+		}
 	}
 	persistWaitingBrokers(&cfg, settings.DataDir, n.logger)
 	return cfg

@@ -58,9 +58,10 @@ func (c *cluster) checkSettingsDiffer(checks *checkList) {
 	}
 
 	var found finding
-	for _, key := range slices.Sorted(maps.Keys(valuesOf)) {
-		if len(valuesOf[key].keys) > 1 {
-			found.add(kindSetting, key, c.ifValuesVisible(describeValues(valuesOf[key])))
+	for _, name := range slices.Sorted(maps.Keys(valuesOf)) {
+		if len(valuesOf[name].keys) > 1 {
+			key, _, _ := strings.Cut(name, " ") // A revision follows the key if a release has changed its default.
+			found.add(kindSetting, key, c.ifValuesVisible(describeValues(valuesOf[name])))
 		}
 	}
 

@@ -41,6 +41,21 @@ func TestDisagreeingSettingsAreNamedAndBlockNoRestart(t *testing.T) {
 	}
 }
 
+func TestOnlyEqualRevisionsOfASettingAreCompared(t *testing.T) {
+	w := newWorld(true)
+	w.Members[0].Node.Settings = map[string]string{"a.key": "600000"}
+	w.Members[1].Node.Settings = map[string]string{"a.key (revision 1)": "no limit"}
+	if checks := w.Status(w.img).Checks; len(checks) > 0 {
+		t.Errorf("want no check during an upgrade, got %+v", checks)
+	}
+
+	w.Members[0].Node.Settings = map[string]string{"a.key (revision 1)": "600000"}
+	checks := w.Status(w.img).Checks
+	if codes(checks) != "SETTINGS_DIFFER" || checks[0].Objects[0].Name != "a.key" {
+		t.Errorf("want SETTINGS_DIFFER for a.key, got %+v", checks)
+	}
+}
+
 func TestBrokerThatOnlyFetchesLeadsToTheAdvertisedAddress(t *testing.T) {
 	const controller, serving, fenced, unregistered = 3, 101, 102, 200
 	for id, wanted := range map[int32]bool{controller: false, serving: false, fenced: true, unregistered: true} {
