@@ -1,7 +1,10 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"log/slog"
+	"net"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
@@ -30,4 +33,40 @@ func (n *Node) MustRegister() (bool, error) {
 
 func Missing(s config.Settings, secure *security.Node, expected datadir.Protection) []string {
 	return (&Node{settings: s, security: secure}).missingProtection(expected)
+}
+
+// Configs takes the steps of Start before the log opens, and returns by name what the node hands to other packages. port
+// replaces the socket of the first listener. Without a log, the node connects to nobody.
+func Configs(ctx context.Context, settings config.Settings, port net.Listener) (map[string]any, error) {
+	n := newNode(settings, Options{Port: port})
+	if err := n.prepare(); err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	registration, err := registrationOf(&n.settings)
+	if err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	onOlderCluster := n.olderClusterCallback()
+	n.createController(registration, onOlderCluster)
+	wait := new(waiting)
+	n.enter(wait)
+	n.openServers()
+
+	controllerConfig := n.controllerConfig(registration, onOlderCluster)
+	configs := map[string]any{
+		"controller.Config": controllerConfig,
+		"plan.Settings":     controllerConfig.Settings,
+		"raftlog.Config":    n.withHistory(n.logConfig(ctx, func(error) {}, wait.setReason, onOlderCluster)),
+		"history.Config":    n.historyConfig(),
+		"httpapi.Config":    n.httpConfig(),
+		"wire.Config":       kafkaConfig(n.settings, Handler(n), n.logger),
+		"wire.MuxConfig":    muxConfig(&n.settings, n.security, maxUnidentified, n.logger, n.refusals.LoginFailed),
+		"wire.Limits":       dynamicLimits(ctx, config.Dynamic{}, n.settings.Properties, n.logger),
+
+		// These parts read the settings themselves.
+		"security.Node":       n.security,
+		"client.BrokerClient": n.brokerClient,
+		"ports.health":        n.ports.health != nil,
+	}
+	return configs, n.closeWithoutLog()
 }

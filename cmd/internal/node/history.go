@@ -16,14 +16,19 @@ func (n *Node) createHistory() {
 	if n.settings.HistoryBytes <= 0 {
 		return
 	}
-	n.history = history.New(history.Config{
+	n.history = history.New(n.historyConfig())
+}
+
+// historyConfig returns the config of the history.
+func (n *Node) historyConfig() history.Config {
+	return history.Config{
 		DataDir:  n.settings.DataDir,
 		Fresh:    n.newDir,
 		MaxAge:   n.settings.HistoryAge,
 		MaxBytes: n.settings.HistoryBytes,
 		Image:    n.controller.Image,
 		Logger:   n.logger,
-	})
+	}
 }
 
 // History returns the node's events, or nil if it keeps none.

@@ -31,13 +31,7 @@ func (n *Node) openServers() {
 	n.refusals = refusals.New(n.controller.Image, n.logger)
 	n.mux = newMux(n.ports.first, settings, n.security, n.logger, n.refusals.LoginFailed)
 	for i, listener := range n.security.Others {
-		n.mux.Add(n.ports.others[i], wire.MuxConfig{
-			Name:           listener.ListenerName,
-			TLS:            listener.TLS,
-			SASL:           listener.SASL,
-			Cleartext:      settings.CleartextPasswords,
-			CleartextPlain: settings.CleartextPlain(),
-		})
+		n.mux.Add(n.ports.others[i], listenerConfig(settings, listener))
 	}
 
 	n.kafkaServer = newKafkaServer(*settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
@@ -60,43 +54,60 @@ func newMux(
 		}
 	}
 	unidentifiedLimit := limitConnections(settings, openFileLimit(), logger)
+	return wire.NewMux(port, muxConfig(settings, secure, unidentifiedLimit, logger, onFailedLogin))
+}
 
-	return wire.NewMux(port, wire.MuxConfig{
-		Name:       settings.ListenerName,
-		TLS:        secure.TLS,
-		SASL:       secure.SASL,
-		Cleartext:  settings.CleartextPasswords,
-		Controller: secure.IsController,
-		Deadline:   firstBytesTimeout,
-		MaxWaiting: unidentifiedLimit,
-		Logger:     logger,
+// listenerConfig returns what each listener has of its own. It gets the rest from the mux of the first one.
+func listenerConfig(settings *config.Settings, listener *security.Listener) wire.MuxConfig {
+	return wire.MuxConfig{
+		Name:           listener.ListenerName,
+		TLS:            listener.TLS,
+		SASL:           listener.SASL,
+		Cleartext:      settings.CleartextPasswords,
+		CleartextPlain: settings.CleartextPlain(),
+	}
+}
 
-		AcceptPlaintext: settings.AcceptPlaintext,
-		CleartextPlain:  settings.CleartextPlain(),
-		User:            secure.User(),
-		OnFailedLogin:   onFailedLogin,
-	})
+// muxConfig returns the config of the first listener, at which controllers reach each other.
+func muxConfig(
+	settings *config.Settings, secure *security.Node, unidentifiedLimit int, logger *slog.Logger,
+	onFailedLogin func(wire.FailedLogin),
+) wire.MuxConfig {
+	cfg := listenerConfig(settings, secure.Listener)
+	cfg.Controller = secure.IsController
+	cfg.User = secure.User()
+	cfg.AcceptPlaintext = settings.AcceptPlaintext
+	cfg.Deadline = firstBytesTimeout
+	cfg.MaxWaiting = unidentifiedLimit
+	cfg.Logger = logger
+	cfg.OnFailedLogin = onFailedLogin
+	return cfg
 }
 
 // newKafkaServer returns a server for Kafka's protocol that does not serve yet.
 func newKafkaServer(
 	settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder,
 ) *wire.Server {
-	server := wire.NewServer(wire.Config{
+	server := wire.NewServer(kafkaConfig(settings, handler, logger))
+	server.CatchPanics(panics.record)
+	return server
+}
+
+// kafkaConfig returns the config of the server for Kafka's protocol.
+func kafkaConfig(settings config.Settings, handler wire.Handler, logger *slog.Logger) wire.Config {
+	return wire.Config{
 		Handler:        handler,
 		Logger:         logger,
 		MaxConnections: settings.MaxConnections,
 		MaxFrameBytes:  min(int(settings.MaxFrameBytes), config.MaxRequestBytes),
 		IdleTimeout:    settings.IdleTimeout,
-	})
-	server.CatchPanics(panics.record)
-	return server
+	}
 }
 
-// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
-func (n *Node) serveHTTP() {
+// httpConfig returns the config of the server for HTTP.
+func (n *Node) httpConfig() httpapi.Config {
 	settings := n.settings
-	n.httpServer = httpapi.New(httpapi.Config{
+	return httpapi.Config{
 		NodeID:     settings.NodeID,
 		Controller: n.controller,
 		History:    n.History(),
@@ -113,7 +124,13 @@ func (n *Node) serveHTTP() {
 		Metrics:    metrics.Handler(n.Metrics),
 		Logger:     n.logger,
 		OnPanic:    n.panics.record,
-	})
+	}
+}
+
+// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
+func (n *Node) serveHTTP() {
+	settings := n.settings
+	n.httpServer = httpapi.New(n.httpConfig())
 
 	if n.ports.health != nil {
 		go func() { n.failed <- n.httpServer.ServeHealth(n.ports.health) }()
