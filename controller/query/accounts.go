@@ -14,6 +14,9 @@ import (
 // exchange it as JSON.
 type Account struct {
 	Condition Condition `json:"condition"`
+	// Fetching is set if the broker is fenced and keeps fetching metadata. It is then starting, even if it sends no heartbeats.
+	// Condition ignores this, because automatic decisions go by heartbeats.
+	Fetching bool `json:"fetching,omitzero"`
 	// FailedDirs is the number of log directories that the broker's heartbeats report as failed.
 	FailedDirs int `json:"failedDirs,omitzero"`
 	// Unreachable is set if no listener of the broker accepts a connection of the controller, which therefore would not
@@ -45,7 +48,7 @@ const (
 
 	// Fenced means that the broker is registered, but may neither lead nor join an ISR.
 	Fenced Condition = "fenced"
-	// Starting means that the broker is fenced, but sends heartbeats.
+	// Starting means that the broker is fenced, but sends heartbeats. The health checks also use it for Account.Fetching.
 	Starting Condition = "starting"
 	// Stopping means that the broker is in a controlled shutdown, or has asked for one.
 	Stopping Condition = "stopping"

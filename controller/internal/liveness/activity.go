@@ -176,12 +176,11 @@ func (a *activity) hasFetched() bool { return !a.fetch.at.IsZero() }
 
 // stoppedFetching reports whether a broker has fetched in this session, and its latest Fetch is too long ago.
 func (t *Tracker) stoppedFetching(a *activity, now time.Time) bool {
-	if !a.hasFetched() {
-		return false
-	}
-	limit := max(t.silenceLimit(), longestFetch)
-	return now.Sub(a.fetch.at) > limit
+	return a.hasFetched() && now.Sub(a.fetch.at) > t.fetchTimeout()
 }
+
+// fetchTimeout returns the longest gap between two Fetches of a broker that follows the log.
+func (t *Tracker) fetchTimeout() time.Duration { return max(t.silenceLimit(), longestFetch) }
 
 // silent reports whether a heartbeat is overdue.
 func (t *Tracker) silent(s *session, now time.Time) bool {

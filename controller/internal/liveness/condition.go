@@ -68,7 +68,7 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 
 // Describe returns the condition of a broker with the other facts that operators see.
 func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
-	account := query.Account{Condition: t.Condition(b, now)}
+	account := query.Account{Condition: t.Condition(b, now), Fetching: t.keepsFetching(b, now)}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -88,6 +88,7 @@ func (t *Tracker) noteEpochRequest(
 // process that was taken for crashed stays so.
 func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Context, answered func()) {
 	b := t.watchedBroker(id)
+	registration, registered := t.writer.Image().Broker(id)
 	now := t.cfg.Clock()
 
 	t.mu.Lock()
@@ -96,6 +97,9 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 	record := t.brokers[id]
 	if record != nil && record.session != nil {
 		record.session.activity.noteFetch(ctx.Done(), now)
+	}
+	if registered {
+		t.noteFencedFetch(registration, lastFetch{at: now, conn: ctx.Done()})
 	}
 
 	if b == nil {

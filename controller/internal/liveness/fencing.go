@@ -114,6 +114,7 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 		}
 		if _, registered := t.writer.Image().Broker(id); !registered {
 			record.endedSession = nil
+			record.fencedFetch = fencedFetch{}
 		}
 
 		// A broker whose heartbeat is in the writer has returned in the last moment. That heartbeat comes first,
@@ -162,6 +163,7 @@ func (t *Tracker) updateSessions(head *image.Image, now time.Time) (expired []ex
 
 		if !b.Fenced {
 			s := t.ensureSession(b.ID, b.Epoch)
+			s.wasUnfenced = true
 			if !s.begun() {
 				s.lastContact = now
 			}

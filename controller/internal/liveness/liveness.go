@@ -9,6 +9,7 @@
 //	starting.go      slows the heartbeats of many brokers that start at once
 //	condition.go     whether a broker serves, long before its session ends
 //	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
+//	fetching.go      whether a fenced broker follows the log, with or without heartbeats
 //	crashes.go       whether its process has ended, with connections.go and listeners.go
 //	proofs.go        which other brokers were alive after that crash
 //	fencing.go       fences a broker after its session
@@ -134,6 +135,8 @@ type brokerRecord struct {
 	expiry *fencing
 	// fencedEarlyEpoch is the broker epoch of the latest early fencing. It is nil if there was none.
 	fencedEarlyEpoch *int64
+	// fencedFetch is the latest sign that the broker follows the log although it is fenced.
+	fencedFetch fencedFetch
 }
 
 // takenForCrashed reports whether the broker was taken for crashed within a session that has not ended yet.

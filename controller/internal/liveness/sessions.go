@@ -31,6 +31,8 @@ type session struct {
 	lastContact time.Time
 	// expired says that a tick has found the session run out, since the latest heartbeat.
 	expired bool
+	// wasUnfenced says that a tick has found the broker unfenced.
+	wasUnfenced bool
 	// host is the IP address that sent the latest heartbeat.
 	host string
 	// unanswered counts the heartbeats that wait in the writer, and that the broker has sent while it was fenced.
