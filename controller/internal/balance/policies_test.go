@@ -90,6 +90,17 @@ func TestDeadBrokerIsDrainedAfterItsTime(t *testing.T) {
 	}
 }
 
+func TestFetchesDoNotDelayARepair(t *testing.T) {
+	w := repairable(t)
+	w.kill(1)
+	w.fetching = 1
+	w.wantRest(4*time.Minute, "")
+	w.pass(65 * time.Second)
+	if p := w.progress(); len(p.Running) == 0 {
+		t.Fatalf("expected moves after repair.after, but the progress is %+v", p)
+	}
+}
+
 func TestReturnOfTheBrokerEndsItsRepair(t *testing.T) {
 	w := repairable(t)
 	w.kill(1)

@@ -187,10 +187,11 @@ func newCandidate(
 		return candidate{}, false
 	}
 
-	condition := c.Accounts[broker].Condition
-	sendsHeartbeats := condition == query.Starting || condition == query.Lagging
+	// A broker in log recovery answers no request, and may send no heartbeats. It must not pass for gone: it may have the
+	// only copy of acknowledged records.
+	account := c.Accounts[broker]
 	switch {
-	case b.Fenced && sendsHeartbeats:
+	case query.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
 		one.obstacle = brokerStarting
 	case b.Fenced && end.Responded:
 		one.obstacle = brokerFenced
@@ -261,13 +262,33 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	case !chosen.canLead():
 		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)
 		return choice, ""
-	case choice.Leader != goals.None && choice.Leader != named:
+	case choice.Leader == goals.None:
+		why = p.describeBetterLog(chosen)
+	case choice.Leader != named:
 		why = fmt.Sprintf("Without --broker, broker %d would lead.", choice.Leader)
+
+		// If a better log loses, the history must not report a complete comparison: that says that no surviving record was lost.
+		best, _ := p.candidateOn(choice.Leader)
+		choice.AllCompared = choice.AllCompared && bestlog.Compare(best.answer.Log, chosen.answer.Log) == 0
 	}
 
 	choice.Leader = named
 	choice.Objection = ""
 	return choice, why
+}
+
+// describeBetterLog returns a sentence on the best of the known logs that can lead, if it beats that of a candidate, or "".
+func (p offlinePartition) describeBetterLog(chosen candidate) string {
+	rivals := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() || !c.canLead() })
+	if !chosen.known() {
+		return ""
+	}
+
+	leader, _ := bestLog(p.Partition, rivals)
+	if best, found := p.candidateOn(leader); found && bestlog.Compare(best.answer.Log, chosen.answer.Log) != 0 {
+		return fmt.Sprintf("Broker %d has a more complete log, so prefer --broker %d.", leader, leader)
+	}
+	return ""
 }
 
 // candidateOn returns the running replica on a broker.

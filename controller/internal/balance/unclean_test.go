@@ -91,6 +91,12 @@ func fenceAs(condition query.Condition) func(*world) {
 	}
 }
 
+// onlyFetch fences broker 2, which then fetches metadata without any heartbeat.
+func onlyFetch(w *world) {
+	w.kill(2)
+	w.fetching = 2
+}
+
 func (c uncleanCase) answer(began time.Time, broker int32, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	if broker > 3 || time.Since(began) < c.logs[broker-1].closedFor {
 		return nil, errors.New("connection refused")
@@ -112,7 +118,8 @@ func (c uncleanCase) answer(began time.Time, broker int32, req *kmsg.ListOffsets
 	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
 }
 
-func (c uncleanCase) run(t *testing.T) {
+// setUp returns the cluster before the election.
+func (c uncleanCase) setUp(t *testing.T) *world {
 	w := newWorld(t, brokers(5)...)
 	w.write(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
 	w.kill(4)
@@ -127,7 +134,11 @@ func (c uncleanCase) run(t *testing.T) {
 	w.client.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		return c.answer(began, b.ID, req)
 	}
+	return w
+}
 
+func (c uncleanCase) run(t *testing.T) {
+	w := c.setUp(t)
 	var named *int32
 	if c.named != 0 {
 		named = &c.named
@@ -238,10 +249,16 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 		"a broker that is starting": {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
 		},
-		"that, and nobody answers": {
+		"a broker whose only sign of life is its fetches": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: onlyFetch, want: -1, says: "Broker 2 is starting",
+		},
+		"the operator gives up that broker, and overlooks a better log": {
+			logs: logs{staleLog, silentLog, completeLog}, prepare: onlyFetch, named: 1, want: 1, says: "prefer --broker 3",
+		},
+		"a broker is starting, and nobody answers": {
 			logs: logs{silentLog, silentLog, silentLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
 		},
-		"the operator names that broker": {
+		"the operator names a starting broker": {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), named: 2, want: -1, says: "cannot lead now",
 		},
 		"a fenced broker with old metadata": {
@@ -276,4 +293,22 @@ func TestUncleanElectionWaitsForNothingThatCannotHelp(t *testing.T) {
 			logs: logs{silentLog, silentLog, silentLog}, prepare: loseDirectory, want: 1, says: "order",
 		},
 	})
+}
+
+func TestComparisonIsCompleteOnlyIfNoBetterLogLoses(t *testing.T) {
+	withoutDeadReplica := func(w *world) {
+		change := records.NewPartitionChange(offlineTopic, 0)
+		change.Replicas, change.Directories = []int32{1, 2, 3}, make([]records.UUID, 3)
+		w.write(change)
+	}
+	for named, want := range map[int32]bool{1: false, 2: true, 3: true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := uncleanCase{logs: [3]scriptedLog{staleLog, completeLog, completeLog}, prepare: withoutDeadReplica}.setUp(t)
+			req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+			choice := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, &named).Leaders[goals.Partition{Topic: offlineTopic}]
+			if choice.Leader != named || choice.AllCompared != want {
+				t.Errorf("with --broker %d, expected AllCompared to be %t: %+v", named, want, choice)
+			}
+		})
+	}
 }

@@ -39,6 +39,7 @@ type world struct {
 	settings  plan.Settings
 
 	conditions map[int32]query.Condition // of the brokers that do not serve
+	fetching   int32                     // a fenced broker that keeps fetching metadata, or 0
 	disks      map[int32][]int64         // capacities; new replicas go to the first
 	otherFiles map[int32]int64           // on the last disk
 	size       map[string]int64          // bytes ever written to each partition of a topic
@@ -232,7 +233,7 @@ func (w *world) cluster() Cluster {
 	for b := range w.img.Brokers() {
 		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
-			c.Accounts[b.ID] = query.Account{Condition: condition}
+			c.Accounts[b.ID] = query.Account{Condition: condition, Fetching: w.fetching == b.ID}
 		}
 	}
 	return c

@@ -58,6 +58,6 @@ type Choice struct {
 	Change
 	// Objection says why there must be no election now. It is empty if there may be one.
 	Objection string
-	// AllCompared says that the logs of all replicas are known, for an unclean election.
+	// AllCompared says that the logs of all replicas are known, and that no provably better one loses, for an unclean election.
 	AllCompared bool
 }
