@@ -67,6 +67,8 @@ type brokerProcess struct {
 	loops sync.WaitGroup
 	// frozen stops all requests, and leaves the sockets open.
 	frozen atomic.Bool
+	// logsRecovered is closed when the process may send heartbeats.
+	logsRecovered chan struct{}
 
 	// serving is closed when the broker is first unfenced.
 	serving chan struct{}
@@ -119,7 +121,25 @@ func NewFakeBroker(t testing.TB, log *Follower) *FakeBroker {
 // stays fenced until StartFetching.
 func (b *FakeBroker) Start(t testing.TB) {
 	t.Helper()
-	p := &brokerProcess{serving: make(chan struct{}), stopping: make(chan struct{})}
+	b.start(t)
+	b.FinishLogRecovery()
+}
+
+// StartLogRecovery begins a new process that registers and follows the log, but sends no heartbeat until
+// FinishLogRecovery. A real broker can be like that while it recovers its logs.
+func (b *FakeBroker) StartLogRecovery(t testing.TB) {
+	t.Helper()
+	b.start(t)
+	b.StartFetching(t)
+}
+
+// FinishLogRecovery lets the process from StartLogRecovery send heartbeats, so that it is unfenced.
+func (b *FakeBroker) FinishLogRecovery() { close(b.process.Load().logsRecovered) }
+
+// start begins a new process that registers.
+func (b *FakeBroker) start(t testing.TB) {
+	t.Helper()
+	p := &brokerProcess{logsRecovered: make(chan struct{}), serving: make(chan struct{}), stopping: make(chan struct{})}
 	rand.Read(p.incarnation[:])
 	p.epoch.Store(-1)
 	p.ctx, p.kill = context.WithCancel(context.Background())

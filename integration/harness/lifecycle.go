@@ -80,6 +80,12 @@ func (l *lifecycle) register(conn *Conn) (time.Duration, error) {
 
 // beat sends a heartbeat, and returns the pause before the next one. That is negative if the broker may stop.
 func (l *lifecycle) beat(conn *Conn) (time.Duration, error) {
+	select {
+	case <-l.process.logsRecovered:
+	case <-l.process.ctx.Done():
+		return -1, nil
+	}
+
 	req := Heartbeat(l.broker.ID, l.process.epoch.Load())
 	req.CurrentMetadataOffset = l.broker.Known() - 1
 	req.WantFence = !l.caughtUp
