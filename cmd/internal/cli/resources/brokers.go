@@ -6,11 +6,14 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/controller/query"
+	"yakt/httpapi"
 )
 
 // Brokers lists the registered brokers.
@@ -21,7 +24,8 @@ type Brokers struct {
 
 // Help implements kong.HelpProvider.
 func (*Brokers) Help() string {
-	return "STATE shows the registration, such as fenced. `yakt status` shows whether the broker is healthy."
+	return "STATE shows the registration, such as fenced, or that a fenced broker is starting. " +
+		"`yakt status` shows whether the broker is healthy."
 }
 
 // Run implements cli.Command.
@@ -30,7 +34,31 @@ func (c *Brokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return brokerList{Brokers: all.Brokers, servers: all.servers}, nil
+
+	list := brokerList{Brokers: all.Brokers, servers: all.servers}
+	if slices.ContainsFunc(all.Brokers, func(b object[broker]) bool { return b.fields.State == "fenced" }) {
+		list.starting = c.startingBrokers(ctx)
+	}
+	return list, nil
+}
+
+// startingBrokers returns the brokers that the cluster's health calls starting, which no registration shows. The list of
+// brokers is useful without that, so the result is empty after an error.
+func (c *Brokers) startingBrokers(ctx context.Context) map[int32]bool {
+	cluster, err := c.Flags.ReadOnly().HTTPClient()
+	if err != nil {
+		return nil
+	}
+	var health httpapi.Health
+	if err := cluster.ChangeOnce(ctx, "GET", "/v1/health", nil, &health); err != nil {
+		return nil
+	}
+
+	starting := map[int32]bool{}
+	for _, b := range health.Brokers {
+		starting[b.ID] = b.Reason == query.Starting
+	}
+	return starting
 }
 
 // broker is an entry of GET /v1/brokers.
@@ -51,6 +79,8 @@ type broker struct {
 type brokerList struct {
 	Brokers []object[broker] `json:"brokers"`
 	servers []string
+	// starting has the brokers that the table shows as starting. The JSON keeps the state of their registration.
+	starting map[int32]bool
 }
 
 func (l brokerList) Text(w io.Writer) {
@@ -63,6 +93,9 @@ func (l brokerList) Text(w io.Writer) {
 	cli.Line(table, "ID\tSTATE\tRACK\tREPLICAS\tLEADERS\tLISTENERS")
 	for _, entry := range l.Brokers {
 		b := entry.fields
+		if l.starting[b.BrokerID] {
+			b.State = "starting"
+		}
 		cli.Line(table, "%d\t%s\t%s\t%d\t%d\t%s", b.BrokerID, b.State, orDash(b.Rack), b.NumReplicas, b.NumLeaders, b.listeners())
 	}
 	table.Flush()
