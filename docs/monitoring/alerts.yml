@@ -103,7 +103,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader"
-          description: Clients cannot read or write these partitions. Start the brokers that host them.
+          description: Clients cannot read or write these partitions. Run yakt status, which names the brokers to start or to wait for.
           runbook: docs/health.md#partitions_offline
       - alert: KafkaControllerCutOff
         expr: max by (job, instance) (kafka_controller_kafkacontroller_lastappliedrecordlagms) > 10000

@@ -131,9 +131,12 @@ func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 		}
 
 		// The active controller may know that the process runs, and why it is still fenced.
-		reported := c.active.Brokers[b.ID].Condition
-		if reported == query.Starting || reported == query.Lagging {
-			return reported
+		account := c.active.Brokers[b.ID]
+		if account.Fetching {
+			return query.Starting
+		}
+		if query.IsRecoveringLogs(b, account.Condition) {
+			return account.Condition
 		}
 		return query.Fenced
 	}
@@ -229,6 +232,12 @@ func normalizeAddress(address string) string {
 // isRegistered reports whether the image has a broker with this id. A partition may name one that it has not.
 func (c *cluster) isRegistered(broker int32) bool {
 	return c.hosts.at(broker).registration != nil
+}
+
+// isStarting reports whether a broker is fenced, but shows signs of life.
+func (c *cluster) isStarting(broker int32) bool {
+	b := c.hosts.at(broker).registration
+	return b != nil && query.IsRecoveringLogs(b, c.brokerConditions[broker])
 }
 
 // notKnownToServe reports whether a broker does not serve, or there is no evidence that it does.
@@ -363,9 +372,11 @@ func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
 		return
 	}
 
-	// Neither a start nor a repair of the network helps a broker that cannot log in.
+	// Neither a start, a repair of the network nor time helps a broker that cannot log in. It can look like one that is
+	// starting, because it may still fetch on an old connection.
 	_, lockedOut := c.logins.lockedOut[broker]
-	if lockedOut && (action == Start || action == Reconnect) {
+	waitsForStart := action == Wait && c.isStarting(broker)
+	if lockedOut && (action == Start || action == Reconnect || waitsForStart) {
 		action = FixLogin
 	}
 	if c.endangersLastCopy(action, broker) {

@@ -22,7 +22,7 @@ type cluster struct {
 	// active is the leader's report on itself and on the brokers. It is the zero value if there is none.
 	active Node
 	// recoveries has the elections in that report that go by the replicas' logs.
-	recoveries map[partitionKey]query.Recovery
+	recoveries recoveryIndex
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
 	// list is only valid until the next call.
 	marginOf func(*image.Topic, *image.Partition) query.Margin

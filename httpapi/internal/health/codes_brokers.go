@@ -5,8 +5,10 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_FENCED", severity: Warning,
 		meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
-			or is still starting. {yakt events --broker ID} shows which.`,
-		action: `Start it with its data, or [decommission it](balancing.md#decommission-a-broker). If it is running, check its log and its
+			or is still starting. {yakt events --broker ID} shows which. The check calls a broker starting while it sends
+			heartbeats or keeps fetching metadata.`,
+		action: `If it is starting, wait: log recovery after a crash can take long. Otherwise start it with its data, or
+			[decommission it](balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
 			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
 			{BROKER_LOGIN_FAILED}, follow that check instead.`,
 	},
@@ -79,7 +81,8 @@ var brokerCodes = []codeEntry{
 		code: "BROKER_ONLY_FETCHES", severity: Warning,
 		meaning: `A broker has fetched metadata for 15 seconds without a registration or heartbeat. Brokers fetch from the address in
 			their static config, but send other requests to the active controller's advertised address. That address is often
-			{localhost}, from Kafka's sample file.`,
+			{localhost}, from Kafka's sample file. After a controller failover, the check can also list a broker that is
+			recovering its logs, if no other broker is healthy. That broker only needs time.`,
 		action: `Put a reachable address into the controller's {advertised.listeners} and its entry in {controller.quorum.voters}.
 			Restart the controller, then any brokers that still try the old address. If the address is correct, check DNS and firewalls
 			on the broker's machine.`,

@@ -5,9 +5,11 @@ var partitionCodes = []codeEntry{
 	{
 		code: "PARTITIONS_OFFLINE", severity: Failure,
 		meaning: `Partitions have no leader, so clients cannot read or write them. The replicas with all acknowledged messages are
-			down, and electing another replica could lose messages.`,
+			down or starting, and electing another replica could lose messages. After a crash of all replicas,
+			[unclean recovery](reference/failures.md#unclean-recovery) waits for them, by default with no time limit.`,
 		action: `Start **all** brokers in the remedy, with their data. One may not be enough, because the controller learns whether a
-			shutdown was clean only when the broker registers. If that does not help, see [Recover an offline partition](offline-partitions.md).`,
+			shutdown was clean only when the broker registers. Wait for a broker that is starting.
+			If a broker will not return, see [Recover an offline partition](offline-partitions.md).`,
 	},
 	{
 		code: "PARTITIONS_BELOW_MIN_ISR", severity: Failure,

@@ -55,7 +55,7 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 	// A partition is a cohort by itself if the report lists it, or if the facts say something about its election.
 	var numVisible [len(AllStates)]int
 	standsAlone := func(topic *image.Topic, id int32, rank int) bool {
-		_, hasRecovery := c.recoveries[partitionKey{topic.ID, id}]
+		_, hasRecovery := c.recoveries.listed[partitionKey{topic.ID, id}]
 		return hasRecovery || (numVisible[rank] < MaxListed && c.visible(topic))
 	}
 

@@ -6,6 +6,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	"yakt/controller/query"
 )
@@ -37,6 +38,11 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 			continue
 		}
 
+		// So does one in log recovery. The address is not to blame if it works for another broker.
+		if c.isStarting(fetcher.ID) && !cannotReach && c.anyRealBrokerServes() {
+			continue
+		}
+
 		detail := fmt.Sprintf("it is running at %s, and controller %d advertises %s:%d",
 			fetcher.Host, c.active.ID, fetcher.AdvertisedHost, fetcher.AdvertisedPort)
 		if cannotReach {
@@ -50,5 +56,18 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 	fix := newRemedy(FixAdvertised, kindController, c.active.ID)
 	fix.add(ForgetAddress, kindBroker, found.ids...)
 	fix.hint = "If the address is right, check DNS, firewalls and the log on the broker's machine."
+	if slices.ContainsFunc(found.ids, c.isStarting) {
+		fix.caution = "Read the broker's log first: if it is recovering its logs, it only needs time."
+	}
 	checks.add("BROKER_ONLY_FETCHES", Warning, found, summary, fix)
+}
+
+// anyRealBrokerServes reports whether the heartbeats of some healthy broker reach the active controller.
+func (c *cluster) anyRealBrokerServes() bool {
+	for b := range c.img.Brokers() {
+		if !b.Manual() && c.hosts.at(b.ID).serves {
+			return true
+		}
+	}
+	return false
 }

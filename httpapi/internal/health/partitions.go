@@ -4,6 +4,7 @@ package health
 // remedies, so the checks here mostly put its result into words.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ var partitionStateChecks = []struct {
 	code     string
 	state    State
 	severity Severity
-	// hint ends the remedy. If it is empty, the remedy keeps the hint that the scan has given it.
+	// hint ends the remedy, unless the scan has given it a more precise one.
 	hint string
 }{
 	{"PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` shows what an unclean election would risk."},
@@ -41,9 +42,7 @@ func (c *cluster) checkPartitionStates(checks *checkList, groups *stateGroups) {
 		}
 
 		fix := group.remedy
-		if check.hint != "" {
-			fix.hint = check.hint
-		}
+		fix.hint = cmp.Or(fix.hint, check.hint)
 		checks.add(check.code, check.severity, found, c.describeGroup(group, check.state), fix)
 	}
 }

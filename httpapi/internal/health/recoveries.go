@@ -18,47 +18,118 @@ type partitionKey struct {
 	partition int32
 }
 
-// indexRecoveries returns the elections in a report of the active controller, which may be nil.
-func indexRecoveries(report *query.Recoveries) map[partitionKey]query.Recovery {
+// startupTimeoutKey is the controller's setting that limits the wait for required replicas.
+const startupTimeoutKey = "yakt.unclean.recovery.startup.timeout.ms"
+
+// recoveryIndex is the active controller's report on the elections, arranged for lookups. The zero value has none.
+type recoveryIndex struct {
+	listed map[partitionKey]query.Recovery
+	// awaited has the brokers for which any election is known to wait. It is nil if the report lists all elections.
+	awaited map[int32]bool
+	// hasStartupLimit says that the wait of some listed election is limited by startupTimeoutKey.
+	hasStartupLimit bool
+}
+
+// indexRecoveries arranges a report of the active controller, which may be nil.
+func indexRecoveries(report *query.Recoveries) recoveryIndex {
 	if report == nil {
-		return nil
+		return recoveryIndex{}
 	}
-	index := map[partitionKey]query.Recovery{}
+
+	index := recoveryIndex{listed: map[partitionKey]query.Recovery{}}
+	awaited := map[int32]bool{}
+	for broker := range report.Required {
+		awaited[broker] = true
+	}
 	for _, r := range report.Partitions {
-		index[partitionKey{r.TopicID, r.Partition}] = r
+		index.listed[partitionKey{r.TopicID, r.Partition}] = r
+		index.hasStartupLimit = index.hasStartupLimit || r.ForStartup
+		for _, broker := range r.Awaited {
+			awaited[broker] = true
+		}
+	}
+	if report.Total > len(report.Partitions) {
+		index.awaited = awaited
 	}
 	return index
 }
 
-// recoveryOf returns the state of an offline partition's election, or the zero value if the active controller lists none.
-func (c *cluster) recoveryOf(p *partition) query.Recovery {
-	return c.recoveries[partitionKey{p.topic.ID, p.id}]
+// recovery is the state of an offline partition's election.
+type recovery struct {
+	query.Recovery
+	// hasUnknownDeadline says that the wait has a limit, although Until is zero.
+	hasUnknownDeadline bool
+}
+
+// isLimited reports whether a timeout ends the wait.
+func (r recovery) isLimited() bool { return !r.Until.IsZero() || r.hasUnknownDeadline }
+
+// recoveryOf returns the state of an offline partition's election, or the zero value if none is known to wait.
+func (c *cluster) recoveryOf(p *partition) recovery {
+	if r, listed := c.recoveries.listed[partitionKey{p.topic.ID, p.id}]; listed {
+		return recovery{Recovery: r}
+	}
+
+	// The report lists only the first elections. Another one is under way if the last leader runs and has not been elected.
+	runs := func(broker int32) bool { return c.canServe(p, broker) }
+	if c.recoveries.awaited == nil || !slices.ContainsFunc(p.leaderCandidates(), runs) {
+		return recovery{}
+	}
+
+	var r recovery
+	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && !runs(broker) })
+	if p.replicasNeeded() > 1 {
+		r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
+	}
+	r.ForStartup = len(r.Required) > 0 && c.hasStartupLimit()
+	r.hasUnknownDeadline = len(r.Required) == 0 || r.ForStartup
+	return r
+}
+
+// hasStartupLimit reports whether an operator has limited the wait for required replicas. Not every caller may see the setting.
+func (c *cluster) hasStartupLimit() bool {
+	setting := c.active.Settings[startupTimeoutKey]
+	return c.recoveries.hasStartupLimit || (setting != "" && setting != "0")
+}
+
+// describeWait says for whom an election waits and for how long, as in "is waiting for broker 1 with no time limit".
+func describeWait(r recovery) string {
+	limit := "with no time limit"
+	switch {
+	case r.hasUnknownDeadline:
+		limit = "until a timeout expires"
+	case !r.Until.IsZero():
+		limit = "until " + timeText(r.Until)
+	}
+
+	// The other awaited brokers only get the ordinary timeout, after these are back.
+	brokers := r.Required
+	if len(brokers) == 0 {
+		brokers = r.Awaited
+	}
+	return "is waiting for " + nameAll(kindBroker, brokers) + " " + limit
 }
 
 // explainRecovery says what an election waits for, and until when.
-func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
+func (c *cluster) explainRecovery(p *partition, r recovery) string {
 	var clauses []string
 	for _, broker := range atMost(maxNamed, r.Awaited) {
 		state := "is being queried"
-		if r.ForStartup && c.isRecoveringLogs(broker) {
-			state = "has registered and is still recovering its logs"
+		if c.isStarting(broker) {
+			state = "is starting"
 		} else if !c.brokerConditions[broker].Serves() {
 			state = c.describeReplica(p, broker)
 		}
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
 	}
 
-	limit := "until " + timeText(r.Until)
-	if r.Until.IsZero() {
-		limit = "with no time limit"
+	text := fmt.Sprintf("No replica is known to have all acknowledged records. Unclean recovery %s, to compare the logs: %s.",
+		describeWait(r), joined(clauses, "and"))
+	if len(r.Required) > 0 {
+		text += " " + capitalized(nameAny(kindBroker, r.Required)) + " may have the only copy of some records."
 	}
-	text := fmt.Sprintf("No replica is known to have all acknowledged records. "+
-		"Unclean recovery is waiting for %s %s, to compare the logs: %s.",
-		nameAll(kindBroker, r.Awaited), limit, joined(clauses, "and"))
-
 	if r.ForStartup {
-		text += " The wait for a starting broker is limited by yakt.unclean.recovery.startup.timeout.ms. " +
-			"A manual unclean election ends the wait sooner."
+		text += " The wait is limited by " + startupTimeoutKey + "."
 	}
 	if len(r.Skipped) > 0 {
 		text += " Not all logs will be compared, because the recovery does not wait for " + nameAll(kindBroker, r.Skipped) + "."
@@ -66,20 +137,25 @@ func (c *cluster) explainRecovery(p *partition, r query.Recovery) string {
 	return text
 }
 
-// isRecoveringLogs is query.IsRecoveringLogs for a broker that may not be registered.
-func (c *cluster) isRecoveringLogs(broker int32) bool {
-	b, registered := c.img.Broker(broker)
-	return registered && query.IsRecoveringLogs(b, c.brokerConditions[broker])
-}
-
 // describeEarlyElection says what an operator risks by ending the wait of an election.
-func describeEarlyElection(p *partition, r query.Recovery) string {
-	text := "The running replica with the most complete log would lead. Acknowledged records that exist only on other replicas " +
+func (c *cluster) describeEarlyElection(p *partition, r recovery) string {
+	text := "It ends the wait, and a running replica would lead. Acknowledged records that exist only on other replicas " +
 		"would be lost permanently. "
-	if !r.Until.IsZero() {
+	if r.isLimited() {
 		text += "The automatic election after the recovery's timeout has the same risk. "
 	}
-	return text + howToElectUncleanly(p)
+	return text + c.howToElectUncleanly(p)
+}
+
+// earlyElectionHint ends the remedy for offline partitions with a way out of the wait of one of them, or returns "".
+func (c *cluster) earlyElectionHint(p *partition) string {
+	r := c.recoveryOf(p)
+	if len(r.Awaited) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Unclean recovery of %s %s. If you cannot wait, an unclean election ends that, but may lose "+
+		"acknowledged records. %s `yakt why TOPIC` has the commands for other partitions.",
+		p.name(), describeWait(r), c.howToElectUncleanly(p))
 }
 
 // mayCompareLogs reports whether the return of the replicas that may lead can begin an election by the logs. The controller
@@ -146,17 +222,16 @@ func (c *cluster) describeLogs(p *partition) string {
 func (c *cluster) explainDueElection() string {
 	report := c.active.Recoveries
 	if report != nil && report.Total > len(report.Partitions) {
-		return fmt.Sprintf("An eligible leader is running. "+
-			"Unclean recovery is waiting to compare the replicas' logs of %s (too many to list). "+
-			"The wait is limited by yakt.unclean.recovery.timeout.ms and yakt.unclean.recovery.startup.timeout.ms.", counted(report.Total, "partition"))
+		return "An eligible leader is running. Unclean recovery is comparing the replicas' logs of " +
+			counted(report.Total, "partition") + " (too many to list)."
 	}
 	return "An eligible leader is running, but has not been elected yet."
 }
 
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.
-func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r query.Recovery) {
+func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 	for _, broker := range r.Awaited {
-		if c.brokerConditions[broker].Serves() || c.isRecoveringLogs(broker) {
+		if c.brokerConditions[broker].Serves() || c.isStarting(broker) {
 			fix.add(Wait, kindBroker, broker)
 		} else {
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)

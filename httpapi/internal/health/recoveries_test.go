@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
@@ -96,7 +97,7 @@ func TestWhySaysHowToEndTheWaitForAStartingBroker(t *testing.T) {
 	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
 
 	why := w.why()
-	for _, want := range []string{"recovering its logs", "startup.timeout.ms", "not wait for broker 102", "--unclean --yes"} {
+	for _, want := range []string{"broker 101 is starting", "startup.timeout.ms", "not wait for broker 102", "--unclean"} {
 		if text := why.Reason + why.UncleanElection; !strings.Contains(text, want) {
 			t.Errorf("expected %q in: %s", want, text)
 		}
@@ -114,6 +115,122 @@ func TestNoteOfALossSaysWhetherAllLogsWereCompared(t *testing.T) {
 		w.History = past{election}
 		if summary := w.Status(w.img).Checks[0].Summary; !strings.Contains(summary, want) {
 			t.Errorf("expected %q in: %s", want, summary)
+		}
+	}
+}
+
+// waitingWorld has partitions whose replicas have all crashed. Their last leader, broker 103, and broker 102 are back.
+func waitingWorld(partitions int) *world {
+	w := newWorld(true)
+	for id := range partitions {
+		w.add(allThree, allThree)
+		change := records.NewPartitionChange(topicID, int32(id))
+		change.Leader, change.ISR, change.LastKnownELR = records.NoLeader, []int32{}, []int32{103}
+		w.replay(change)
+	}
+	w.replay(&records.BrokerRegistrationChange{BrokerID: 101, Fenced: 1})
+	return w
+}
+
+func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
+	const (
+		start, wait = "[{start broker [101]}]", "[{wait broker [101]}]"
+		plain       = "--unclean --yes"
+		named       = "--unclean --broker 102 --yes"
+	)
+	required := query.Recovery{Required: []int32{101}}
+	limited := query.Recovery{Required: []int32{101}, Until: now, ForStartup: true}
+	ofOlderRelease := query.Recovery{Until: now, ForStartup: true}
+	down := query.Account{Condition: query.Fenced}
+
+	for name, test := range map[string]struct {
+		query.Recovery
+		account query.Account
+		// limits has the words for the listed partition, and for the one that the report leaves out.
+		limits       [2]string
+		steps, flags string
+	}{
+		"down":             {required, down, [2]string{"with no time limit", "with no time limit"}, start, plain},
+		"sends heartbeats": {required, query.Account{Condition: query.Starting}, [2]string{"with no", "with no"}, wait, named},
+		"only fetches":     {required, query.Account{Condition: query.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
+		"optional limit":   {limited, down, [2]string{"until 2026", "until a timeout"}, start, plain},
+		"older release":    {ofOlderRelease, query.Account{Condition: query.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := waitingWorld(2)
+			test.TopicID, test.Awaited = topicID, []int32{101}
+			report := &query.Recoveries{Total: 2, Partitions: []query.Recovery{test.Recovery}}
+			if test.Required != nil {
+				report.Required = map[int32]int{101: 2}
+			}
+			w.Members[0].Node.Recoveries = report
+			w.Members[0].Node.Brokers[101] = test.account
+
+			for id, limit := range test.limits {
+				why := Explain(w.img, w.Facts, seesAll, w.topic(), int32(id))
+				p := why.Partitions[0]
+				if why.Verdict != Failure || fmt.Sprint(p.Steps) != test.steps || !strings.Contains(p.Reason, "for broker 101 "+limit) {
+					t.Errorf("expected a failure, %s and %q: %+v", test.steps, limit, p)
+				}
+				if command := fmt.Sprintf("`yakt elect t %d %s`", id, test.flags); !strings.Contains(p.UncleanElection, command) {
+					t.Errorf("expected %s in: %s", command, p.UncleanElection)
+				}
+			}
+
+			status := w.Status(w.img)
+			offline := status.Checks[0]
+			if status.Verdict != Failure || offline.Code != "PARTITIONS_OFFLINE" || fmt.Sprint(offline.Steps) != test.steps {
+				t.Errorf("expected offline partitions and %s: %+v", test.steps, offline)
+			}
+			for _, want := range []string{"for broker 101 " + test.limits[0], "`yakt elect t 0 " + test.flags + "`"} {
+				if !strings.Contains(offline.Remedy, want) {
+					t.Errorf("expected %q in: %s", want, offline.Remedy)
+				}
+			}
+		})
+	}
+}
+
+func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
+	for setting, limit := range map[string]string{"": "with no time limit", "0": "with no time limit", "5000": "until a timeout"} {
+		w := waitingWorld(1)
+		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Required: map[int32]int{101: 1}}
+		w.Members[0].Node.Settings = map[string]string{startupTimeoutKey: setting}
+		if reason := w.why().Reason; !strings.Contains(reason, "for broker 101 "+limit) {
+			t.Errorf("with the limit %q, expected %q in: %s", setting, limit, reason)
+		}
+	}
+}
+
+func TestElectionNamesABrokerIfARunningOneDoesNotAnswer(t *testing.T) {
+	w := waitingWorld(1)
+	wait := query.Recovery{TopicID: topicID, Awaited: []int32{102}, Until: now}
+	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+	if text := w.why().UncleanElection; !strings.Contains(text, "--broker 103 --yes") {
+		t.Errorf("expected the broker that has answered in: %s", text)
+	}
+}
+
+func TestBrokerThatKeepsFetchingIsNotDown(t *testing.T) {
+	for _, condition := range []query.Condition{query.Fenced, query.Lagging} {
+		w := newWorld(true)
+		w.add(allThree, allThree)
+		w.fence(true, 101)
+		w.Members[0].Node.Brokers[101] = query.Account{Condition: condition, Fetching: true}
+		w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 101, Host: "192.0.2.2", AdvertisedHost: "192.0.2.1"}} // as after a failover
+
+		status := w.Status(w.img)
+		if status.Brokers[0].Reason != query.Starting || len(status.Overview.DownBrokers) > 0 {
+			t.Errorf("expected a starting broker: %+v, %+v", status.Brokers[0], status.Overview)
+		}
+		stop, _ := CanStop(w.img, w.Facts, seesAll, []int32{102})
+		for _, check := range append(status.Checks, stop.Checks...) {
+			if got := fmt.Sprint(check.Steps); got != "[{wait broker [101]}]" {
+				t.Errorf("%s should only advise to wait, but has %s", check.Code, got)
+			}
+		}
+		if stop.Answer != No {
+			t.Errorf("a starting broker is no spare replica, but the answer is %s", stop.Answer)
 		}
 	}
 }

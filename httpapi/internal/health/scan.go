@@ -92,6 +92,10 @@ func (c *cluster) addToGroup(group *stateGroup, p *partition, count int) {
 		group.remedy.hint = c.cancelHint(p)
 	}
 
+	if p.state == Offline && group.remedy.hint == "" && c.visible(p.topic) {
+		group.remedy.hint = c.earlyElectionHint(p)
+	}
+
 	if len(group.first) < MaxListed && c.visible(p.topic) {
 		group.first = append(group.first, image.Place{Topic: p.topic.Name, Partition: p.id})
 	}

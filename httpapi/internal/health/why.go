@@ -272,7 +272,7 @@ func (c *cluster) describeDoubts(p *partition) string {
 func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncleanElection string) {
 	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
 		reason = c.explainRecovery(p, recovery) + c.describeNewReplicas(p) + c.describeLogs(p)
-		return reason, describeEarlyElection(p, recovery)
+		return reason, c.describeEarlyElection(p, recovery)
 	}
 
 	if len(p.unelected) > 0 {
@@ -328,7 +328,7 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 		return "It would not help, because no replica is running."
 	}
 
-	how := howToElectUncleanly(p)
+	how := c.howToElectUncleanly(p)
 	if c.facts.Shadow {
 		how = howToElectWithKafka(p)
 	}
@@ -337,11 +337,45 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 }
 
 // howToElectUncleanly returns the sentence with the commands for an unclean election.
-func howToElectUncleanly(p *partition) string {
+func (c *cluster) howToElectUncleanly(p *partition) string {
+	flags := []string{"--unclean"}
+	choice := ""
+	if ready, unready := c.runningReplicas(p); len(ready) > 0 && len(unready) > 0 {
+		flags = append(flags, "--broker", fmt.Sprint(ready[0]))
+		if len(ready) > 1 {
+			choice = fmt.Sprintf(", and change --broker if broker %s has a more complete one", listIDs(ready[1:], "or"))
+		}
+	}
+
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
-	previewCommand := query.Command("elect", args, "--unclean")
-	electCommand := query.Command("elect", args, "--unclean", "--yes")
-	return fmt.Sprintf("Run `%s` to compare the logs. To accept the loss, run `%s`.", previewCommand, electCommand)
+	previewCommand := query.Command("elect", args, flags...)
+	electCommand := query.Command("elect", args, append(flags, "--yes")...)
+	return fmt.Sprintf("Run `%s` to compare the logs%s. To accept the loss, run `%s`.", previewCommand, choice, electCommand)
+}
+
+// runningReplicas splits the replicas that a manual election does not take for gone. The ready ones could lead. An unready
+// one is starting, stopping or does not describe its log, so the election refuses to discard that log without --broker.
+func (c *cluster) runningReplicas(p *partition) (ready, unready []int32) {
+	r := c.recoveryOf(p)
+	var silent []int32
+	for _, broker := range p.Replicas {
+		b := c.hosts.at(broker).registration
+		switch {
+		case b == nil, b.Fenced && !c.isStarting(broker), c.onFailedDisk(p, broker):
+		case !c.hosts.at(broker).usable:
+			unready = append(unready, broker)
+		case slices.Contains(r.Awaited, broker), slices.Contains(r.Skipped, broker):
+			silent = append(silent, broker)
+		default:
+			ready = append(ready, broker)
+		}
+	}
+
+	// A replica that does not describe its log can still lead, but only as the last resort.
+	if len(ready) == 0 {
+		ready = silent
+	}
+	return ready, append(unready, silent...)
 }
 
 // describeReplicas says what is wrong with each of some replicas, as in "broker 1 is fenced and broker 2 has crashed".

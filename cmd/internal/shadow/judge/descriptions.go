@@ -44,7 +44,7 @@ var descriptions = map[IncidentKind]Description{
 		Scope:  "election",
 		Apache: "Elected {apache}, the last known leader, because no replica was known to have all acknowledged records.",
 		YAKt: "Would first have compared the replicas' logs, and elected another replica if it had newer records. By default, " +
-			"YAKt waits up to a minute for a broker that is down, and up to ten minutes for a broker that is starting.",
+			"YAKt waits with no time limit for a replica that may have the only copy of records, and up to a minute for any other.",
 		Consequence: "If the leader lost records in a crash, the other replicas delete those records too, and YAKt could have kept them. " +
 			"If it lost none, YAKt's wait would only have made the outage longer.",
 	},
