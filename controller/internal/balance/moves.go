@@ -115,6 +115,10 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 
 	unwanted := !workplan.IsWanted(r.state, p.topic, m)
 	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
+	if failure != "" && !unwanted && r.mayHaveSecondCopy(p) {
+		return block(fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
+			"that they lack; to remove it anyway, run `yakt drain %d`.", failure, m.Add))
+	}
 	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
 		if !unwanted {
 			r.noteFailure(p, m, failure)
@@ -135,6 +139,12 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 		return block(problem)
 	}
 	return waitAs(proceeding)
+}
+
+// mayHaveSecondCopy reports whether the new replica of a move has been in the ISR, and that is below min.insync.replicas now.
+// If the balancer removed the replica by itself, one loss of power at the leader could cost acknowledged records.
+func (r *round) mayHaveSecondCopy(p partition) bool {
+	return !p.Reassigning() && len(p.ISR) < r.cluster.MinISROf(p.topic, r.sizes, p.Leader).Needed
 }
 
 // whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has
