@@ -19,7 +19,7 @@ import (
 )
 
 // longOutage is far more seconds than any timeout of these tests.
-const longOutage = 900
+const longOutage = 200
 
 // register registers a new process of a broker, which stays fenced and sends nothing else.
 func (o *blackout) register(id int32) {
@@ -236,6 +236,7 @@ func TestOnlyTheLossOfAClaimBelowTheMinimumMarksABroker(t *testing.T) {
 		"an eligible replica": {nil, func(o *blackout) { o.kill(13); restartQuickly(o, 12) }, []int32{12}},
 		"a full ISR remains":  {nil, func(o *blackout) { restartQuickly(o, 12) }, nil},
 		"a clean restart":     {nil, func(o *blackout) { o.kill(13); o.stop(12); o.register(12) }, nil},
+		"an unclean election": {allowUnclean, func(o *blackout) { o.kill(13, 12, 11); o.boot(13, 50) }, nil},
 		"a minimum of 1":      {withMinISR1, func(o *blackout) { o.kill(13, 12); restartQuickly(o, 11) }, nil},
 		"recovery is off": {
 			func(cfg *Config) { cfg.RecoveryTimeout = 0 }, func(o *blackout) { o.kill(13); restartQuickly(o, 12) }, nil,

@@ -34,27 +34,66 @@ func (v *View) clearELR(configRecs []records.Record) []records.Record {
 	return recs
 }
 
+// clearedTopics has the names in some ClearELR records. The empty name stands for all topics.
+type clearedTopics map[string]bool
+
+func topicsClearedBy(recs []records.Record) clearedTopics {
+	cleared := clearedTopics{}
+	for _, rec := range recs {
+		if r, ok := rec.(*records.ClearELR); ok {
+			cleared[r.TopicName] = true
+		}
+	}
+	return cleared
+}
+
+func (cleared clearedTopics) has(t *image.Topic) bool { return cleared[t.Name] || cleared[""] }
+
+// clearedClaims returns the brokers that the ClearELR records in recs take out of the ELRs of partitions with a leader. Such
+// a request need not even change the effective minimum. If the leader then loses power, they may have the only copy.
+func (v *View) clearedClaims(recs []records.Record) (lost lostClaims) {
+	cleared := topicsClearedBy(recs)
+	if len(cleared) == 0 {
+		return nil
+	}
+
+	collect := func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if p.HasLeader() {
+			for _, id := range p.ELR {
+				lost.add(id)
+			}
+		}
+		return true
+	}
+	if cleared[""] {
+		v.Image.EachPartition(collect)
+		return lost
+	}
+
+	// A request for one topic must not cost a scan of the whole cluster.
+	for name := range cleared {
+		v.Image.EachPartitionFrom(image.Place{Topic: name}, func(t *image.Topic, id int32, p *image.Partition) bool {
+			return t.Name == name && collect(t, id, p)
+		})
+	}
+	return lost
+}
+
 // keepOfflineClaims appends the records that undo the ClearELR records in recs for the partitions without a leader.
 //
 // Nobody acknowledges records in such a partition, so its ELR and its last known leader hold under any minimum. Without
 // them it would stay offline after all its brokers have returned. All records belong to one operation, because nothing
 // could tell the claims after a failover in between.
 func (v *View) keepOfflineClaims(recs []records.Record) ([]records.Record, *Refusal) {
-	cleared := map[string]bool{}
-	for _, rec := range recs {
-		if r, ok := rec.(*records.ClearELR); ok {
-			cleared[r.TopicName] = true
-		}
-	}
+	cleared := topicsClearedBy(recs)
 	if len(cleared) == 0 {
 		return recs, nil
 	}
 
-	const allTopics = ""
 	limit := v.atomicLimit()
 	v.Image.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
 		hasClaims := len(p.ELR) > 0 || len(p.LastKnownELR) > 0
-		if hasClaims && (cleared[t.Name] || cleared[allTopics]) {
+		if hasClaims && cleared.has(t) {
 			r := records.NewPartitionChange(t.ID, id)
 			r.EligibleLeaderReplicas = orEmpty(p.ELR)
 			r.LastKnownELR = orEmpty(p.LastKnownELR)

@@ -140,7 +140,7 @@ func (v *View) alterConfigs(
 	if tooManyOffline != nil {
 		return refuseConfigResources(resources, tooManyOffline), nil
 	}
-	return answers, recs
+	return answers, v.appendMarks(recs, v.clearedClaims(recs))
 }
 
 // refuseConfigResources answers all resources with one refusal. Equal entries that follow each other share an answer.

@@ -8,6 +8,8 @@ package plan
 // assignment is deferred while the partition has no leader. newdirectories.go has the rest of that rule.
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -125,6 +127,8 @@ type dirAssignment struct {
 
 	// changes has a record for each replica that gets another directory.
 	changes *orderedChanges
+	// lost has the brokers that those changes take out of an ELR.
+	lost lostClaims
 	// failed has the partitions whose replicas the request has assigned to failed directories.
 	failed []topicPartition
 	// deferred has the broker's assignments that wait for their partitions to get a leader, with those of earlier requests.
@@ -204,6 +208,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	}
 
 	a.changes.add(c)
+	a.lost.addChange(c)
 	a.deferred.Delete(at)
 	if !dirWorks {
 		a.failed = append(a.failed, topicPartition{t.ID, partition})
@@ -233,7 +238,7 @@ func (a *dirAssignment) postpone(partition goals.Partition, assignment deferred.
 // partitionRecords returns the request's changes of partitions: first the assignments, then the changes that take the
 // replicas in failed directories out of the ISRs.
 func (a *dirAssignment) partitionRecords() []records.Record {
-	recs := a.changes.records
+	recs := a.view.appendMarks(a.changes.records, a.lost)
 	if len(a.failed) == 0 {
 		return recs
 	}
@@ -241,7 +246,7 @@ func (a *dirAssignment) partitionRecords() []records.Record {
 	after := a.view.afterRecords(recs)
 	failed := after.distinctPartitions(a.failed)
 	// All of them fit into the operation, because of maxAssignments.
-	recs, _ = after.appendTransition(recs, maxRecords, brokerLeaving(a.broker.ID), failed)
+	recs, _ = after.appendTransition(recs, math.MaxInt, brokerLeaving(a.broker.ID), failed)
 	return recs
 }
 

@@ -1,7 +1,7 @@
 package plan
 
-// This file keeps the marks of package lastknown. A broker is marked when an unclean restart ends its claim to have all
-// records of a partition that has too few other replicas in sync. It keeps the mark until none of its partitions is like that.
+// This file keeps the marks of package lastknown. A broker is marked when it loses its claim to have all records of a partition
+// that has too few replicas in sync. It keeps the mark until none of its partitions is like that.
 
 import (
 	"maps"
@@ -9,19 +9,53 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/lastknown"
+	"yakt/records"
 )
 
-// hasLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has
+// needsLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has
 // enough copies without them. With a minimum of 1, a single loss of power is beyond the guarantee anyway.
-func (rules topicRules) hasLastKnownELR(isr []int32) bool {
+func (rules topicRules) needsLastKnownELR(isr []int32) bool {
 	return rules.minISR > 1 && len(isr) < rules.minISR
 }
 
-// needsMark reports whether the change puts a broker into the last known ELR. It must follow buildRecord.
-func (c *partitionChange) needsMark() bool {
-	isUncleanRestart := c.transition.lost != noTransition.lost
-	recoveryIsOn := c.view.Inquiry != nil
-	return isUncleanRestart && recoveryIsOn && c.rules.hasLastKnownELR(c.isr)
+// lostClaims has the brokers that a plan takes out of both the ISR and the ELR of such a partition. The usual cause is an
+// unclean restart. A new log directory and a request that sets min.insync.replicas have the same effect.
+type lostClaims map[int32]bool
+
+func (lost *lostClaims) add(broker int32) {
+	if *lost == nil {
+		*lost = lostClaims{}
+	}
+	(*lost)[broker] = true
+}
+
+// addChange adds the brokers of a change whose record is built.
+func (lost *lostClaims) addChange(c *partitionChange) {
+	// An unclean election gives up the records of the other replicas on purpose.
+	if !c.elrEnabled || c.electedUnclean || !c.rules.needsLastKnownELR(c.isr) {
+		return
+	}
+	for _, id := range c.replicas {
+		hadClaim := c.old.InISR(id) || slices.Contains(c.old.ELR, id)
+		hasClaim := slices.Contains(c.isr, id) || slices.Contains(c.elr, id)
+		if hadClaim && !hasClaim {
+			lost.add(id)
+		}
+	}
+}
+
+// appendMarks appends the records that mark some brokers. They belong to the operation that ends their claims, because after
+// a failover nothing else would show those. Without unclean recovery nobody would read or clear the marks.
+func (v *View) appendMarks(recs []records.Record, lost lostClaims) []records.Record {
+	if len(lost) == 0 || v.Inquiry == nil {
+		return recs
+	}
+	for _, id := range slices.Sorted(maps.Keys(lost)) {
+		if !v.isMarked(id) {
+			recs = append(recs, lastknown.Mark(id))
+		}
+	}
+	return recs
 }
 
 // marksCache has the marked brokers of one image.
@@ -63,7 +97,7 @@ func PruneLastKnownELR(v *View) Result {
 			currentTopic = t
 			rules = v.topicRules(t)
 		}
-		if rules.hasLastKnownELR(p.ISR) {
+		if rules.needsLastKnownELR(p.ISR) {
 			for _, id := range p.Replicas {
 				delete(unneeded, id)
 			}

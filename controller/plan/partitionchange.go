@@ -58,6 +58,8 @@ type partitionChange struct {
 
 	// elr is the present ELR until buildRecord computes the new one.
 	elr []int32
+	// electedUnclean is set by buildRecord if the new leader may lack acknowledged records.
+	electedUnclean bool
 	// logElection is set by buildRecord if the election depends on the replicas' logs.
 	logElection *bestlog.Election
 	// logElectionBuffer is where newLogElection writes. It outlasts reset, so that a million elections need one allocation.
@@ -123,8 +125,8 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 
 	// An unclean election discards the log that made replicas eligible. Any election may also bring the ISR to its minimum,
 	// and the new leader then acknowledges records that the rest of the ELR lacks.
-	electedUnclean := unclean && leaderChanges
-	if electedUnclean || len(c.isr) >= c.rules.minISR || !c.elrEnabled {
+	c.electedUnclean = unclean && leaderChanges
+	if c.electedUnclean || len(c.isr) >= c.rules.minISR || !c.elrEnabled {
 		c.elr = nil
 	}
 
@@ -132,7 +134,7 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 	c.raiseLeaderEpoch(r)
 	c.recordLastKnownLeader(r)
 	c.recordReplicas(r)
-	c.recordRecoveryState(r, electedUnclean)
+	c.recordRecoveryState(r)
 	if changesNothing(r) {
 		return nil
 	}
@@ -350,9 +352,9 @@ func (v *View) defaultDirectory(broker int32) records.UUID {
 
 // recordRecoveryState sets the leader's recovery state in the record, if it changes. After an unclean election the
 // partition is recovering, whatever the plan has asked for (KIP-704).
-func (c *partitionChange) recordRecoveryState(r *records.PartitionChange, electedUnclean bool) {
+func (c *partitionChange) recordRecoveryState(r *records.PartitionChange) {
 	wanted := c.recovery
-	if electedUnclean {
+	if c.electedUnclean {
 		wanted = image.Recovering
 	}
 	if wanted != c.old.RecoveryState {

@@ -13,7 +13,6 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
 	"yakt/records"
 )
 
@@ -137,12 +136,11 @@ const minRecordsGrowth = 64
 // Any iteration over an image with these records finds the remaining partitions again. One that starts at next finds
 // them soonest.
 //
-// If a lost broker enters a last known ELR, its mark follows as one more record. It belongs to the same operation, because
-// after a failover nothing else would show that the broker had a claim.
+// The marks of the brokers that enter a last known ELR follow those records, beyond the limit.
 func (v *View) appendTransition(
 	recs []records.Record, limit int, transition transition, partitions partitionIterator,
 ) (_ []records.Record, next *image.Place) {
-	needsMark := false
+	var lost lostClaims
 	v.eachChange(transition, partitions, func(t *image.Topic, c *partitionChange) bool {
 		r := c.buildRecord()
 		if r == nil {
@@ -159,14 +157,10 @@ func (v *View) appendTransition(
 			recs = slices.Grow(recs, max(len(recs), minRecordsGrowth))
 		}
 		recs = append(recs, r)
-		needsMark = needsMark || c.needsMark()
+		lost.addChange(c)
 		return true
 	})
-
-	if needsMark && !v.isMarked(transition.lost) {
-		recs = append(recs, lastknown.Mark(transition.lost))
-	}
-	return recs, next
+	return v.appendMarks(recs, lost), next
 }
 
 // reportLeaving calls OnLeave if a broker leaves in the transition.

@@ -47,18 +47,23 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 	}
 
 	mayWin := c.uncleanCandidates()
-	awaitsLastKnownELR := !e.Unclean && c.rules.hasLastKnownELR(c.isr)
+	awaitsLastKnownELR := !e.Unclean && c.rules.needsLastKnownELR(c.isr)
 	for _, id := range c.replicas {
-		// An unregistered broker has no listener at which it could be asked, unless this change is part of its return.
-		r := bestlog.Replica{Broker: id, Expected: id == c.transition.lost}
+		// The image lacks the mark of a broker whose unclean restart this change is about.
+		required := awaitsLastKnownELR && (c.view.isMarked(id) || id == c.transition.lost)
+
+		// An unregistered broker may return with its logs, so it stays required, just as it would stay in the ELR.
+		r := bestlog.Replica{Broker: id, Expected: required}
 		if b, registered := c.view.Image.Broker(id); registered {
 			r = c.describeReplica(b, &evidence)
-			r.Required = awaitsLastKnownELR && c.view.isMarked(id)
-			if r.Required {
+			if required {
 				e.Epochs.Broker = max(e.Epochs.Broker, b.Epoch)
 			}
 		}
-		r.Copying = !slices.Contains(mayWin, id)
+		r.Required = required
+
+		// A new replica that has once joined the ISR may have acknowledged records, even if its move is not over.
+		r.Copying = !slices.Contains(mayWin, id) && slices.Contains(c.old.Adding, id)
 		r.HasClaim = slices.Contains(claimants, id)
 		e.Replicas = append(e.Replicas, r)
 	}
@@ -79,6 +84,7 @@ func (c *partitionChange) describeReplica(b *image.Broker, evidence *bestlog.Evi
 		TailStart:  answer.TailStart,
 		Unfinished: answer.Unfinished,
 		CanLead:    c.canLead(b.ID) || canLeadAsNew,
+		Unfenced:   !b.Fenced,
 		Runs:       status.Runs && b.ID != c.transition.leaving,
 		Expected:   status.Askable && !answer.Refused && !diskFailed,
 		Moved:      moved,

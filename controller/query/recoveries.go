@@ -24,8 +24,8 @@ type Recovery struct {
 	Partition int32        `json:"partition"`
 	// Awaited has the brokers for which it waits. Without any, an operator has to decide.
 	Awaited []int32 `json:"awaited,omitempty"`
-	// Required has those of them that may have the only copy of acknowledged records, and cannot lead now. The ordinary
-	// timeout does not run until they are back.
+	// Required has those of them without which an election could lose acknowledged records. The ordinary timeout does not
+	// run until they are back.
 	Required []int32 `json:"required,omitempty"`
 	// Until is when it goes on without the awaited brokers. It is zero if it never does.
 	Until time.Time `json:"until,omitzero"`

@@ -60,11 +60,14 @@ type Replica struct {
 	Unfinished bool
 	// CanLead says that the replica could be elected now.
 	CanLead bool
-	// Runs says that its broker sends heartbeats, and is not about to stop.
+	// Unfenced says that its broker has finished its start, and has not been fenced since.
+	Unfenced bool
+	// Runs says that its broker sends heartbeats, and is not about to stop. It may still be starting.
 	Runs bool
 	// Expected says that it may yet describe its log, or become able to lead. There is no point in waiting for any other.
 	Expected bool
-	// Required says that it may have the only copy of acknowledged records, as a member of the last known ELR.
+	// Required says that it may have the only copy of acknowledged records, as a member of the last known ELR. That has
+	// no effect unless it is Expected.
 	Required bool
 	// Copying says that the balancer is still filling the replica, so it displaces nobody.
 	Copying bool
@@ -86,7 +89,9 @@ func (r Replica) beats(other Replica) bool {
 // waitEndsAt returns the first stage in which an election goes ahead without the replica. A required one that is down or
 // starting cannot answer, so a timeout would say nothing about its log, and could cost acknowledged records.
 func (r Replica) waitEndsAt() WaitStage {
-	if r.Required && !r.isAvailable() {
+	// This includes a replica on a failed disk whose broker the controller cannot query.
+	isOnlySilent := r.Unfenced && r.Runs && r.Log == nil
+	if r.Required && !r.isAvailable() && !isOnlySilent {
 		return LimitReached
 	}
 	return TimedOut
@@ -178,18 +183,13 @@ func (e *Election) challenge(candidate Replica) Outcome {
 	threats := appendThreats(make([]Replica, 0, usualReplicas), winner, rivals)
 
 	// A moved replica may be a partial copy. Unless unclean elections are on, no timeout may let it truncate a log that is
-	// unseen or better. The best of the others takes its place, but must not truncate a required replica either.
+	// unseen or better. The election waits for those as before, but then takes another winner.
 	if winner.Moved && len(threats) > 0 && !e.Unclean {
-		if candidate.Moved {
-			return waitFor(threats, Never)
+		var allowedAt WaitStage
+		winner, allowedAt = substitute(candidate, rivals)
+		if allowedAt > max(e.Stage, TimedOut) {
+			return waitFor(threats, allowedAt)
 		}
-		unmoved := slices.DeleteFunc(slices.Clone(rivals), func(r Replica) bool { return r.Moved })
-		substitute := best(candidate, unmoved)
-		losesRequired := slices.ContainsFunc(rivals, func(r Replica) bool { return r.Required && r.beats(substitute) })
-		if losesRequired && e.Stage < LimitReached {
-			return waitFor(threats, LimitReached)
-		}
-		winner = substitute
 	}
 
 	threats = slices.DeleteFunc(threats, func(r Replica) bool { return !e.waitsFor(r) })
@@ -197,6 +197,21 @@ func (e *Election) challenge(candidate Replica) Outcome {
 		return waitFor(threats, TimedOut)
 	}
 	return Outcome{Leader: winner.Broker}
+}
+
+// substitute returns the best replica that has not moved, and the stage from which it may win in the place of a moved one.
+func substitute(candidate Replica, rivals []Replica) (_ Replica, allowedAt WaitStage) {
+	if candidate.Moved {
+		return candidate, Never
+	}
+
+	unmoved := slices.DeleteFunc(slices.Clone(rivals), func(r Replica) bool { return r.Moved })
+	winner := best(candidate, unmoved)
+	truncatesRequired := slices.ContainsFunc(rivals, func(r Replica) bool { return r.Required && r.beats(winner) })
+	if truncatesRequired {
+		return winner, LimitReached
+	}
+	return winner, TimedOut
 }
 
 // hasForked reports whether the default candidate has the last leader's log, and a rival is known to have forked from it.
@@ -221,7 +236,10 @@ func best(candidate Replica, rivals []Replica) Replica {
 func appendThreats(threats []Replica, winner Replica, rivals []Replica) []Replica {
 	for _, r := range rivals {
 		// The second best log does not win just because the best one cannot lead yet.
-		if r.Log == nil || r.beats(winner) {
+		mayBeBetter := r.Log == nil || r.beats(winner)
+		// A required replica must also be there to win, in case the winner's own log turns out to be worse.
+		isMissed := winner.Log == nil && r.waitEndsAt() == LimitReached
+		if mayBeBetter || isMissed {
 			threats = append(threats, r)
 		}
 	}
@@ -273,12 +291,18 @@ func (e *Election) outdone(r Replica) bool {
 	})
 }
 
-// MissingRequired returns those of some awaited brokers whose replicas are required, and cannot lead now.
-func (e *Election) MissingRequired(awaited []int32) (brokers []int32) {
+// Indispensable returns those of the brokers that an outcome awaits for which the timeout does not run.
+func (e *Election) Indispensable(outcome Outcome) (brokers []int32) {
+	if outcome.EndsAt != LimitReached {
+		return nil
+	}
 	for _, r := range e.Replicas {
-		if r.waitEndsAt() == LimitReached && slices.Contains(awaited, r.Broker) {
+		if r.waitEndsAt() == LimitReached && slices.Contains(outcome.Awaited, r.Broker) {
 			brokers = append(brokers, r.Broker)
 		}
+	}
+	if brokers == nil {
+		return outcome.Awaited // A required replica has moved, and can win only once all of these have answered.
 	}
 	return brokers
 }

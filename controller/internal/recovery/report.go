@@ -33,7 +33,7 @@ type undecidedElection struct {
 
 func (all *undecidedElections) add(p bestlog.Contested, outcome bestlog.Outcome, deadline time.Time) {
 	all.total++
-	for _, broker := range p.Election.MissingRequired(outcome.Awaited) {
+	for _, broker := range p.Election.Indispensable(outcome) {
 		goals.Put(&all.required, broker, all.required[broker]+1)
 	}
 	if len(all.listed) < maxListed {
@@ -62,7 +62,7 @@ func (u undecidedElection) describe() query.Recovery {
 		TopicID:    u.at.Topic,
 		Partition:  u.at.ID,
 		Awaited:    u.outcome.Awaited,
-		Required:   u.election.MissingRequired(u.outcome.Awaited),
+		Required:   u.election.Indispensable(u.outcome),
 		Until:      u.deadline,
 		ForStartup: u.outcome.EndsAt == bestlog.LimitReached && !u.deadline.IsZero(),
 		Logs:       u.election.DescribeLogs(),

@@ -28,8 +28,8 @@ func (r *Recovery) advanceClock(now time.Time) {
 
 // timers has the times of one wait.
 type timers struct {
-	// lastRound is the latest round in which the election had a default candidate.
-	lastRound int
+	// timedInRound is the latest round in which the election had a default candidate.
+	timedInRound int
 	// limitStart is since when it has had one without a break, for the same state of the partition.
 	limitStart uptime
 	// timeoutStart is since when all required replicas have been available as well, or were not needed.
@@ -53,7 +53,7 @@ func (r *Recovery) decideInTime(w *wait, e *bestlog.Election) (_ bestlog.Outcome
 	case outcome.EndsAt == bestlog.TimedOut:
 		end = w.timeoutStart + r.cfg.Timeout
 	case outcome.EndsAt == bestlog.LimitReached && r.cfg.Limit > 0:
-		end = w.limitStart + r.cfg.Limit
+		end = w.limitStart + max(r.cfg.Limit, r.cfg.Timeout) // The limit also ends the wait for the running brokers.
 	default:
 		return outcome, 0
 	}
@@ -72,16 +72,16 @@ func (r *Recovery) decideInTime(w *wait, e *bestlog.Election) (_ bestlog.Outcome
 }
 
 // restartTimers starts the timers again if the answers so far may be void. A timer that went on could end before the brokers
-// have been asked again, and elect a log that nobody has compared.
+// have been asked again, and elect a log that nobody has compared. The evidence still has the epochs of the last round.
 func (r *Recovery) restartTimers(w *wait, epochs bestlog.Epochs) {
-	hadBreak := w.lastRound == 0 || w.lastRound != r.rounds-1
+	hadBreak := w.timedInRound == 0 || w.timedInRound != r.rounds-1
 	if hadBreak || epochs.Partition != w.evidence.Epochs.Partition {
 		w.limitStart = r.uptime
 	}
 	if hadBreak || epochs != w.evidence.Epochs {
 		w.timeoutStart = r.uptime
 	}
-	w.lastRound = r.rounds
+	w.timedInRound = r.rounds
 }
 
 // decideAt decides an election at a stage, and notes that stage for the writer, which repeats the decision.
