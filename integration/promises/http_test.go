@@ -39,8 +39,12 @@ func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) { eachRelease(t, 
 func servesRoutes(t *testing.T, commit string) {
 	source := harness.KeptSourceOf(t, commit)
 	curl := regexp.MustCompile(`curl (?:-X (\w+) )?"?http://127.0.0.1:5010([^\s"]+)"?(?:[\s\\]+-d '([^']*)')?`)
+	manual := commit
+	if isSince(commit, withIncidents) {
+		manual = withRecovery // Later manuals leave most examples to /openapi.json.
+	}
 	var requests []request
-	for _, match := range curl.FindAllStringSubmatch(referencePage(t, commit, "http.md"), -1) {
+	for _, match := range curl.FindAllStringSubmatch(referencePage(t, manual, "http.md"), -1) {
 		requests = append(requests, request{cmp.Or(match[1], "GET"), match[2], match[3]})
 	}
 	requests = append(requests, undocumented...)

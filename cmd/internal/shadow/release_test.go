@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -60,7 +61,8 @@ func directoryOpensWhole(t *testing.T, commit string) {
 	}
 }
 
-// TestIncidentOfTheReleaseIsKept upgrades a shadow that has seen a leader fail. A checkpoint has replaced those records.
+// TestIncidentOfTheReleaseIsKept upgrades a shadow that has seen a leader fail, and registrations without features, which
+// YAKt would refuse. A checkpoint has replaced those records.
 func TestIncidentOfTheReleaseIsKept(t *testing.T) {
 	harness.Long(t)
 	q := startFakeQuorum(t, 101, 1)
@@ -83,13 +85,13 @@ func TestIncidentOfTheReleaseIsKept(t *testing.T) {
 	released := harness.StartShadowOf(t, harness.BinaryOf(t, firstWithIncidents), dir, server)
 	before := awaitHistoryAndCounts(t, released, 1).tally
 	released.Stop(t)
-	if len(before.Incidents) != 1 || before.Incidents[0].Kind != judge.BrokerFailed {
-		t.Fatalf("want one incident of the kind %s from the released shadow, got %+v", judge.BrokerFailed, before.Incidents)
+	if !slices.ContainsFunc(before.Incidents, func(i judge.Incident) bool { return i.Kind == judge.BrokerFailed }) {
+		t.Fatalf("want an incident of the kind %s from the released shadow, got %+v", judge.BrokerFailed, before.Incidents)
 	}
 	q.locked(q.compact)
 
 	after := awaitHistoryAndCounts(t, harness.StartShadow(t, dir, server), 1).tally
-	if got, want := fmt.Sprint(after.TotalIncidents, after.Incidents), fmt.Sprint(1, before.Incidents); got != want {
+	if got, want := fmt.Sprint(after.TotalIncidents, after.Incidents), fmt.Sprint(len(before.Incidents), before.Incidents); got != want {
 		t.Errorf("after the upgrade the shadow has the incidents\n%s\nwant\n%s", got, want)
 	}
 }
