@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,8 +13,8 @@ import (
 
 // Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
 // request returns the epoch of the last record, and a broker forgets the epochs of records that retention has deleted.
-// Several goroutines may ask while the simulation waits, so an answer changes nothing and draws nothing. questions.go has
-// the way of a request to its broker.
+// Several goroutines may ask while the simulation waits, so an answer draws nothing, and changes only answerTimes.
+// questions.go has the way of a request to its broker.
 
 // listenDelay is the time from the first unfencing of a process until it opens its listener.
 const listenDelay = 300 * time.Millisecond
@@ -23,6 +24,36 @@ const (
 	earliestTimestamp = -2
 	maxTimestamp      = -3
 )
+
+// answerTimes has the time of a broker's latest response about each log. Responses with an error do not count.
+type answerTimes struct {
+	mu    sync.Mutex
+	times map[partitionKey]time.Duration
+}
+
+func (a *answerTimes) note(key partitionKey, now time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.times == nil {
+		a.times = map[partitionKey]time.Duration{}
+	}
+	a.times[key] = now
+}
+
+func (a *answerTimes) latestAbout(key partitionKey) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.times[key]
+}
+
+func (a *answerTimes) latest() (latest time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, at := range a.times {
+		latest = max(latest, at)
+	}
+	return latest
+}
 
 // opened reports whether the process has opened its listener.
 func (b *broker) opened() bool { return b.listensFrom > 0 && b.w.now >= b.listensFrom }
@@ -169,6 +200,7 @@ func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, in
 	case r.state.LeaderEpoch > leaderEpoch:
 		return nil, kerr.FencedLeaderEpoch.Code
 	}
+	b.answers.note(key, b.w.now)
 	return r, 0
 }
 

@@ -43,8 +43,9 @@ func (c *changeCheck) checkNoWorseLog(now *image.Image) {
 	if !hasClaim && (w.moves != nil || w.now < displaced.troubledUntil) {
 		return // Any unclean election may pass over a broker that is impaired or demoted.
 	}
-	if !hasClaim && displaced.listensFrom > max(winner.listensFrom, w.pastOf(c.key()).wait.offlineSince+listenDelay) {
-		return // By the metadata alone, the winner would have led before the other one was back.
+	returnedLater := displaced.listensFrom > max(winner.listensFrom, w.pastOf(c.key()).wait.offlineSince+listenDelay)
+	if !hasClaim && returnedLater && c.api == recoveryAPI {
+		return // By the metadata alone, the winner would have led before the other one was back. No operator elects that early.
 	}
 	if c.client == electCommand && (displaced.hidesLastEpoch(c.key()) || winner.hidesLastEpoch(c.key())) {
 		return // That command then takes the likeliest log, and tells the operator so.

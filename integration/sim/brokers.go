@@ -28,8 +28,14 @@ type broker struct {
 	emptyCopy     bool  // the operator deletes the copy of the log before the next start
 	storage       storage
 	nextDisks     diskChange
+	// nextLogRecovery is the least time that the next process needs to recover the logs.
+	nextLogRecovery time.Duration
 
-	restarted bool // by the log, see events.RiskOf
+	// By the committed metadata.
+	restarted       bool          // see events.RiskOf
+	unfencedAt      time.Duration // 0: it is fenced
+	markJustifiedAt time.Duration // the latest round in which it had no mark, or a reason for one
+
 	// cannotLoadLogs keeps each process from asking to be unfenced. It still registers and sends heartbeats.
 	cannotLoadLogs bool
 
@@ -43,7 +49,9 @@ type broker struct {
 	onlyOutboundCut bool
 	// troubledUntil is the time until which a fault may make the running broker look like a bad leader.
 	troubledUntil time.Duration
-	last          availability
+	// lastUnavailable is the latest round in which the broker could not have told a controller about its logs.
+	lastUnavailable time.Duration
+	answers         answerTimes
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -64,8 +72,7 @@ type broker struct {
 	busy        bool        // a request on changes has no response yet
 	node        int32
 
-	registeredAt time.Duration
-	handicaps    handicaps
+	handicaps handicaps
 	// recoversUntil is the end of a slow recovery of its logs, or 0. Until then it applies no metadata beyond recoversAtOffset.
 	recoversUntil    time.Duration
 	recoversAtOffset int64
@@ -112,11 +119,15 @@ func (b *broker) ifRunning(f func(kmsg.Response)) func(kmsg.Response) {
 
 func (b *broker) start() {
 	w := b.w
+	if b.hasBreakdown(staysDown) {
+		return
+	}
 	b.incarnation++
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
 	b.powerless, b.downtime = false, 0
 	b.listensFrom = 0
 	b.handicaps, b.recoversUntil = b.drawHandicaps(), 0
+	b.nextLogRecovery = 0
 	b.changeDisks()
 	b.dirs.mount(w)
 	b.storage.reopen()
@@ -148,6 +159,7 @@ func (b *broker) start() {
 // stop ends the process and starts another one after some time.
 func (b *broker) stop(clean bool, down time.Duration) {
 	b.w.tracef("broker %d: stops, clean shutdown %v", b.id, clean)
+	b.countRestartDuringWait(clean)
 	b.previousEpoch = -1
 	if clean {
 		b.previousEpoch = b.epoch
@@ -208,7 +220,6 @@ func (b *broker) register() {
 	c.done = b.ifRunning(func(resp kmsg.Response) {
 		if r, ok := resp.(*kmsg.BrokerRegistrationResponse); ok && r.ErrorCode == 0 {
 			b.epoch, b.state = r.BrokerEpoch, brokerRunning
-			b.registeredAt = w.now
 			b.heartbeat()
 			return
 		}

@@ -248,9 +248,13 @@ func (o *oracle) awaits(b *image.Broker) bool {
 }
 
 // checkAwaited checks an election that may lose records. The last known leader need not wait,
-// because no replica is known to have more. Neither need a replica with a better log than that one.
+// because no replica is known to have more. Neither need a replica with a better log than that one, nor
+// one that has kept its claim in a new directory, since all replicas have answered by then.
 func (c *changeCheck) checkAwaited(now *image.Image) {
 	if slices.Equal(c.before.LastKnownELR, []int32{c.record.Leader}) || c.displacesLastKnownLeader(now) {
+		return
+	}
+	if c.electsMovedReplica(now) && !c.rules.unclean {
 		return
 	}
 	for _, id := range c.before.Replicas {

@@ -231,22 +231,46 @@ var defects = []struct {
 	}, "unheard-brokers-inherit-nothing"},
 	{harness.Defect{
 		Name: "ask-only-running-replicas", // an election does not wait for a broker that has yet to start
-		File: "controller/internal/bestlog/contest.go",
-		Old:  "return c.Patience <= c.lastStageFor(r) && ",
-		New:  "return r.Runs && c.Patience <= c.lastStageFor(r) && ",
+		File: "controller/internal/bestlog/election.go",
+		Old:  "return e.Stage < r.waitEndsAt() && ",
+		New:  "return r.Runs && e.Stage < r.waitEndsAt() && ",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
+		Name: "write-no-mark", // a replica that has restarted uncleanly gets only the timeout
+		File: "controller/plan/lastknownelr.go",
+		Old:  "if !v.isMarked(id) {",
+		New:  "if false {",
+	}, "surviving-records-are-found"},
+	{harness.Defect{
+		Name: "clear-mark-early", // a mark goes once its broker is unfenced, so it does not cover the next restart
+		File: "controller/plan/lastknownelr.go",
+		Old:  "delete(unneeded, id)",
+		New:  "if b, ok := v.Image.Broker(id); ok && b.Fenced { delete(unneeded, id) }",
+	}, "surviving-records-are-found"},
+	{harness.Defect{
+		Name: "keep-marks", // a mark stays although the cluster has healed
+		File: "controller/plan/lastknownelr.go",
+		Old:  "if len(unneeded) == 0 {",
+		New:  "if true {",
+	}, "marks-are-cleared"},
+	{harness.Defect{
 		Name: "prefer-earlier-epochs", // the log of a deposed leader beats that of its successor
-		File: "controller/internal/recovery/questions.go",
-		Old:  "answer.SetLog(told.Log)\n",
-		New:  "e := 99 - told.Log.MinEpoch; answer.SetLog(bestlog.Log{End: told.Log.End, MinEpoch: e, MaxEpoch: e})\n",
+		File: "controller/internal/recovery/logrequests.go",
+		Old:  "answer.SetLog(response.Log)\n",
+		New:  "e := 99 - response.Log.MinEpoch; answer.SetLog(bestlog.Log{End: response.Log.End, MinEpoch: e, MaxEpoch: e})\n",
 	}, "no-worse-log-wins"},
 	{harness.Defect{
-		Name: "restart-waits", // each new active controller waits for the whole timeout again
-		File: "controller/internal/recovery/recovery.go",
-		Old:  "readCohorts(img),",
-		New:  "nil,",
+		Name: "never-time-out", // the timeout starts again in each round
+		File: "controller/internal/recovery/timeout.go",
+		Old:  "if outcome.EndsAt > bestlog.TimedOut {",
+		New:  "if true {",
 	}, "waits-for-logs-end"},
+	{harness.Defect{
+		Name: "ignore-fetches", // a broker that starts without heartbeats counts as down
+		File: "httpapi/internal/health/accounts.go",
+		Old:  "if account.Fetching {",
+		New:  "if false {",
+	}, "fetching-brokers-are-not-down"},
 	{harness.Defect{
 		Name: "interleave-fencings", // a fencing begins after the first step of the one before it
 		File: "controller/internal/writer/departures.go",
@@ -267,7 +291,8 @@ var testOf = map[string]string{
 	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
-	"steps-keep-the-order-of-deaths": tests[Outages],
+	"steps-keep-the-order-of-deaths": tests[Outages], "marks-are-cleared": tests[Outages],
+	"fetching-brokers-are-not-down": tests[Outages],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

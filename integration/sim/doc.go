@@ -42,10 +42,11 @@
 //	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
 //	disks.go       the scenario Disks: brokers that return with empty disks
 //	elections.go   the scenario Elections: all replicas go down, and return in any order
-//	hardships.go   slow starts, late routes, slow answers and crashing controllers, for Outages and Elections
+//	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
 //	bestlogs.go    elections by the logs are no worse than those by the metadata
 //	waits.go       they wait long enough, and no longer
+//	marks.go       the marks of restarted brokers go when the cluster has healed
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -78,7 +79,7 @@
 //   - -step-records N sets the partitions in one step of a mass change. By default, even seeds have steps of one to three.
 //   - -ignore-logs turns unclean recovery off, so that elections use only the metadata.
 //   - -compare enables TestEarlyFencingAgainstSessions.
-//   - -v counts the losses by cause, and the time offline in rounds of 250 ms.
+//   - -v counts the losses by cause, the seeds that need an operator, and the time offline in rounds of 250 ms.
 //
 // # Invariants of all scenarios
 //
@@ -128,19 +129,24 @@
 // # Invariants of the guarantee
 //
 // The first two apply with ELR and without unclean elections, including an operator's. A replica counts as crashed until it
-// is back in an ISR that accepts writes. If min.insync.replicas changes, its lowest value counts.
+// is back in an ISR that accepts writes. If min.insync.replicas changes, its lowest value counts. Neither applies after a
+// cancelled reassignment has taken the ISR below that value. They ignore the controller's marks.
 //
 //   - few-crashes-lose-nothing: No record is lost while fewer than min.insync.replicas replicas have stopped uncleanly or
 //     lost their disks. Setting that config empties the ELR of a partition with a leader, and then only the next invariant
 //     applies.
-//   - surviving-records-are-found: No record is lost while fewer than that many have lost power or their disks. The
-//     exceptions are brokers that refuse to answer or miss the wait, and unordered timestamps when the controller may not
-//     read the topic.
+//   - surviving-records-are-found: No record is lost while fewer than that many have lost power or their disks, however
+//     long a broker is down or starting. The exceptions are listed below.
 //   - no-worse-log-wins: By its last epoch and its length, the winner's log is at least as good as that of the replica which
 //     the metadata alone would elect. A log without records is worse than any log that ends later. Only yakt elect may guess
 //     if an epoch is hidden.
-//   - waits-for-logs-end: A partition gets a leader within the limit for its replicas, despite failovers and further
-//     crashes.
+//   - waits-for-logs-end: Once the default candidate and the marked brokers are back, a partition gets a leader within one
+//     timeout. A failover, a change of the partition, an unfencing and an answer may each start that time again.
+//   - marks-are-cleared: The mark of a broker goes within seconds once none of its partitions is below min.insync.replicas.
+//   - fetching-brokers-are-not-down: The status never tells the operator to start a broker that recovers its logs without
+//     heartbeats, as long as its fetches arrive.
+//   - operators-end-any-wait: A request for unclean elections gives each partition a leader, although a broker stays down or
+//     never finishes its start.
 //   - returning-brokers-end-the-outage: Once all brokers are back, a partition needs the operator only if the replica that
 //     is eligible to lead is in a new directory, and another log may be better.
 //   - unheard-brokers-inherit-nothing: A shutdown leaves no ISR to brokers that answer pings, but have sent no heartbeat for
@@ -151,34 +157,38 @@
 // seeds, and the controller cannot send Fetch in a quarter. In half of the seeds of TestSeeds, unclean recovery uses logs
 // that the brokers make up.
 //
-// The limit of a wait counts from when the metadata first allowed an election. Half of the seeds of TestElections use the
-// shorter limit in parentheses:
+// The timeout is one minute, or 15 seconds in half of the seeds of TestElections. These are the exceptions to
+// surviving-records-are-found:
 //
-//   - The broker is down: one minute (15 seconds).
-//   - The broker is running, or has died and is not fenced yet: two minutes (30 seconds).
-//   - The broker is recovering its logs or finished less than one timeout ago, and unclean elections are off: ten minutes
-//     (one minute).
+//   - A broker was unfenced for the whole timeout, and sent no response about the log.
+//   - The seed sets the optional startup timeout, as one in ten does, and that has expired. It is twice the timeout.
+//   - The brokers refuse to answer, or no answer shows the last epoch of a log.
 //
-// A controller gets one session to notice that a broker has died, and 25 seconds to notice that it can answer again. Last
-// calls may add seven seconds under one controller, and 35 seconds in total. Even at the limit, a loss is a failure if the
-// broker has been able to answer for long enough.
+// The first two do not apply if the broker has been able to answer for long enough.
 //
 // # Hardships
 //
 // TestOutages and TestElections draw each of these faults independently:
 //
 //   - blackout (1 in 4 seeds): All brokers crash at the same moment, and one of them loses power. The active controller, or
-//     all three, crash with them.
+//     all three, crash with them. In two of three blackouts, one broker is up to three minutes late. Another restarts
+//     meanwhile, cleanly or not, and stays down for up to three minutes.
+//   - breakdown (1 in 10 seeds): Once a certain broker has stopped, it stays down or never finishes its start. An operator
+//     repairs it when the others are back. If partitions are still offline three minutes after that, the seed counts as one
+//     that needs an operator, and half of those operators first elect leaders.
 //   - controller crash loop (1 in 6 seeds): The active controller crashes every 6 to 30 seconds, for up to four minutes.
 //   - late connectivity (1 in 5 seeds): A restarted broker sends heartbeats, but the controllers cannot reach it for up to
 //     90 seconds. Requests time out, or fail at once.
 //   - late logins (1 in 10 seeds): A restarted broker rejects the controller's credentials for up to 8 seconds.
-//   - slow log recovery (1 in 8 seeds): After a crash, a broker registers but stays fenced for up to 150 seconds. The
-//     metadata offset in its heartbeats stands still.
+//   - slow log recovery (1 in 6 seeds): After a crash, a broker registers but stays fenced for up to five minutes. It keeps
+//     fetching metadata. In three of four such starts it sends no heartbeats, and otherwise their metadata offset stands still.
 //   - overload (1 in 5 seeds): A restarted broker needs up to 8 seconds for each request.
 //   - cold disk (1 in 5 seeds): A restarted broker needs up to 12 seconds to find the highest timestamp of a log.
 //   - short retention (1 in 6 seeds): Retention or DeleteRecords removes all acknowledged records twice a minute, so a power
 //     failure leaves an empty log. A record that any replica has deleted in this way does not count as lost.
+//
+// In a quarter of the seeds of TestElections, only one broker still has the latest records, and it restarts while the
+// election waits for others.
 //
 // The controller's own code sends the requests and sets their timeouts. The simulator runs that code in coroutines, and
 // suspends them until a response or a timeout is due in simulated time.

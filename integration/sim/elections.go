@@ -28,9 +28,12 @@ func (w *world) runElections() {
 		w.runFor(w.upToOneOf(3 * w.pace.session))
 	}
 	w.beginHardTimes()
-	if w.obstacles.blackout {
+	switch {
+	case w.obstacles.blackout:
 		w.blackOut()
-	} else {
+	case w.plot.IntN(3) == 0:
+		w.restartBestReplica()
+	default:
 		w.takeBrokersDown()
 	}
 	for range w.plot.IntN(4) {
@@ -44,6 +47,7 @@ func (w *world) runElections() {
 	w.await("brokers are unfenced", w.missingBroker)
 	if w.within(2*w.pace.session, w.missingLeader) != "" {
 		w.checkLeftToOperator()
+		w.needOperator("disks have changed")
 		w.bringBackLeaders()
 	}
 	w.awaitRecovery()
@@ -65,6 +69,26 @@ func (w *world) takeBrokersDown() {
 		w.beginOutage(kind, o)
 		w.pauseBetweenOutages()
 	}
+}
+
+// restartBestReplica leaves the latest records on one broker alone, and restarts it while the election waits for others.
+func (w *world) restartBestReplica() {
+	order := w.plot.Perm(len(w.brokers))
+	lastLeader, best := w.brokers[order[0]], w.brokers[order[1]]
+	for _, i := range order[2:] {
+		w.tell("broker %d crashes first", w.brokers[i].id)
+		w.brokers[i].kill(longestAbsence/2 + w.upToOneOf(longestAbsence))
+	}
+	w.runFor(w.pace.session + w.upToOneOf(w.pace.session))
+
+	w.tell("broker %d crashes, and broker %d loses power", best.id, lastLeader.id)
+	best.kill(w.pace.session + w.upToOneOf(w.pace.session))
+	w.runFor(w.upToOneOf(w.pace.heartbeat))
+	lastLeader.losePower(w.upToOneOf(2 * w.pace.session))
+
+	w.within(longestAbsence, func() string { return w.missingAmong([]*broker{lastLeader, best}) })
+	w.runFor(w.upToOneOf(w.pace.session))
+	best.restartSlowly()
 }
 
 // disturbElections causes one more event while partitions may be waiting for their replicas.

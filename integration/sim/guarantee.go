@@ -30,7 +30,9 @@ const (
 	tooManyLostData    lossCause = "min.insync.replicas replicas lost data"
 	logsNotAsked       lossCause = "the logs were not asked for"
 	operatorElected    lossCause = "the operator elected"
-	answeredTooLate    lossCause = "a replica did not answer within the wait"
+	moveCancelled      lossCause = "a cancelled reassignment took the ISR below the minimum"
+	startupTimedOut    lossCause = "the optional startup timeout expired"
+	stayedSilent       lossCause = "an unfenced broker was silent for the whole timeout"
 	answersUndecided   lossCause = "the answers did not show the best log"
 )
 
@@ -39,7 +41,9 @@ type exposure struct {
 	damage map[int32]damage
 	// minISR is the lowest min.insync.replicas that the partition has had. It is 0 until its first change.
 	minISR int
-	// doubt says why an election could not find the log with all records. It lasts until a leader has replicated.
+	// lastInSync has the members of the ISR since it last had minISR of them. One that has lost no data has all records.
+	lastInSync []int32
+	// doubt says why a leader may lack records that a surviving replica had. It lasts until a leader has replicated.
 	doubt lossCause
 	// elrCleared says that a change of min.insync.replicas has emptied the ELR under a leader. It lasts as long. Only
 	// their logs then show that those replicas have all records.
@@ -71,12 +75,18 @@ func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
 	w, key := c.o.w, c.key()
 	past := w.pastOf(key)
 	past.minISR = min(cmp.Or(past.minISR, c.rules.minISR), c.rules.minISR, len(c.replicas))
+	if len(c.before.ISR) >= past.minISR {
+		past.lastInSync = c.before.ISR
+	}
+	past.lastInSync = slices.Concat(without(past.lastInSync, c.before.ISR), c.before.ISR)
 
 	switch {
 	case !clean && c.uncleanRequested():
 		past.doubt = operatorElected
 	case !clean:
 		past.doubt = cmp.Or(past.doubt, c.doubtAboutLogs())
+	case c.cancelsReassignment() && len(c.isr) < min(len(c.before.ISR), past.minISR):
+		past.doubt = moveCancelled
 	case c.api == "AlterPartition" && len(c.isr) >= past.minISR:
 		past.doubt = ""
 		past.elrCleared = false
@@ -86,6 +96,20 @@ func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
 			}
 		}
 	}
+}
+
+// noteMinISR follows all partitions through a change of configs.
+func (w *world) noteMinISR(img *image.Image) {
+	img.EachPartition(func(t *image.Topic, id int32, _ *image.Partition) bool {
+		past := w.pastOf(partitionKey{t.ID, id})
+		past.minISR = min(past.minISR, w.oracle.rulesOf(img, t.Name).minISR)
+		return true
+	})
+}
+
+// cancelsReassignment reports whether the change removes a replica that a reassignment was adding.
+func (c *changeCheck) cancelsReassignment() bool {
+	return len(without(c.before.Adding, c.replicas)) > 0
 }
 
 // runsAsRegistered reports whether the process that an image names is still running.
@@ -103,22 +127,48 @@ func (c *changeCheck) doubtAboutLogs() (doubt lossCause) {
 		return ""
 	}
 
-	wait := &w.pastOf(key).wait
 	own := winner.storage.replica(key)
 	hasRecords := own != nil && own.retainsRecords() // If not, the ends show the better log without any epoch.
 
 	for _, id := range c.before.Replicas {
-		switch other := w.broker(id); {
-		case len(other.unexplainedLosses(key, c.before.LeaderEpoch)) > 0:
-		case winner.missedTheWait(wait) || other.missedTheWait(wait):
-			doubt = answeredTooLate
+		other := w.broker(id)
+		if len(other.unexplainedLosses(key, c.before.LeaderEpoch)) > 0 {
+			continue
+		}
+		switch unknown := cmp.Or(other.whyLogIsUnknown(key), winner.whyLogIsUnknown(key)); {
+		case unknown != "":
+			doubt = unknown
 		case hasRecords && (winner.hidesLastEpoch(key) || other.hidesLastEpoch(key)):
 			doubt = answersUndecided
+		case other.hasRecordsByChance(key):
+			// It explains no loss, but does not refute the cause that another replica gives either.
 		default:
 			return ""
 		}
 	}
 	return doubt
+}
+
+// whyLogIsUnknown returns the reason why an election may go ahead now without the broker's log, or "". That a broker is
+// down, starting or late is no such reason.
+func (b *broker) whyLogIsUnknown(key partitionKey) lossCause {
+	w := b.w
+	switch {
+	case b.couldHaveAnswered(key):
+		return ""
+	case b.stayedSilent(key):
+		return stayedSilent
+	case w.startupTimeout > 0 && w.hasWaited(key, w.startupTimeout):
+		return startupTimedOut
+	}
+	return ""
+}
+
+// hasRecordsByChance reports whether the guarantee does not rely on the broker's log, and it has missed the timeout.
+func (b *broker) hasRecordsByChance(key partitionKey) bool {
+	w := b.w
+	wasInSync := slices.Contains(w.pastOf(key).lastInSync, b.id)
+	return !wasInSync && w.hasWaited(key, w.recoveryTimeout) && !b.couldHaveAnswered(key)
 }
 
 // unexplainedLosses returns the acknowledged records up to a leader epoch that the broker lacks, apart from those whose
@@ -153,7 +203,7 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 		cause = elrOff
 	case past.damaged(lostData) >= past.minISR:
 		cause = tooManyLostData
-	case cause == operatorElected:
+	case cause == operatorElected || cause == moveCancelled:
 	case past.damaged(stoppedUncleanly) < past.minISR && !past.elrCleared:
 		fail("few-crashes-lose-nothing")
 	case w.recoveryTimeout == 0 || w.refusesQuestions():

@@ -66,7 +66,7 @@ func (n *node) boot() {
 		StartQuestion:          n.questionStarter(),
 		PingRegistered:         n.pinger(),
 		RecoveryTimeout:        w.recoveryTimeout,
-		RecoveryStartupTimeout: w.logRecoveryTimeout,
+		RecoveryStartupTimeout: w.startupTimeout,
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))

@@ -67,10 +67,22 @@ func (w *world) pastOf(key partitionKey) *partitionPast {
 func (w *world) noteBrokerChange(r records.Record, by author) {
 	switch r := r.(type) {
 	case *records.RegisterBroker:
-		w.broker(r.BrokerID).restarted = by.Unclean
+		b := w.broker(r.BrokerID)
+		b.restarted = b.restarted || by.Unclean
+		if r.Fenced {
+			b.unfencedAt = 0
+		}
 	case *records.BrokerRegistrationChange:
-		if r.Fenced > 0 || r.InControlledShutdown > 0 {
-			w.broker(r.BrokerID).restarted = false
+		b := w.broker(r.BrokerID)
+		fences := r.Fenced > 0 && b.unfencedAt > 0 // The end of a session writes that record for a fenced broker too.
+		if fences || r.InControlledShutdown > 0 {
+			b.restarted = false
+		}
+		if fences {
+			b.unfencedAt = 0
+		}
+		if r.Fenced < 0 {
+			b.unfencedAt = w.now
 		}
 		if r.Fenced != 0 {
 			w.tell("%s: broker %d is fenced: %v", by.API, r.BrokerID, r.Fenced > 0)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -240,6 +241,9 @@ func (o *oracle) violateOperations(e *entry, count int) {
 func (o *oracle) endOperation(op *operation) {
 	o.states = append(o.states, state{Image: o.head, api: op.api, removed: op.removed})
 	o.w.count("operation " + op.api)
+	if o.w.ledger != nil && strings.HasSuffix(op.api, "AlterConfigs") {
+		o.w.noteMinISR(o.head)
+	}
 	for _, t := range op.created {
 		o.checkNewTopic(t.TopicID, fmt.Sprintf("%s at %d", op.api, op.start))
 	}

@@ -212,6 +212,7 @@ func (w *world) runOutages() {
 // awaitRecovery waits until all brokers run and all partitions take records.
 func (w *world) awaitRecovery() {
 	w.await("all is well again", func() string { return cmp.Or(w.missingBroker(), w.missingRecord(w.now-3*round)) })
+	w.await("the marks are cleared", w.missingUnmarking)
 }
 
 func (w *world) missingRecord(since time.Duration) string {

@@ -30,6 +30,7 @@ var recoveryStages = []struct {
 	{"brokers are unfenced", (*world).missingBroker},
 	{"a dead broker is fenced on nearly full disks", (*world).missingFencing},
 	{"the waits for logs end", (*world).missingElection},
+	{"the marks of healed brokers are cleared", (*world).missingUnmarking},
 	{"the goals are reached", (*world).missingGoal},
 	{"a topic is created", func(w *world) string { return w.requestUntil(createLastTopic, w.lastTopicExists) }},
 	{"the topic is deleted", func(w *world) string {
@@ -108,8 +109,10 @@ func (w *world) missingResponse() string {
 	return ""
 }
 
-func (w *world) missingBroker() string {
-	for _, b := range w.brokers {
+func (w *world) missingBroker() string { return w.missingAmong(w.brokers) }
+
+func (w *world) missingAmong(brokers []*broker) string {
+	for _, b := range brokers {
 		registered, ok := w.oracle.head.Stable().Broker(b.id)
 		switch {
 		case b.state != brokerRunning || b.stopping:

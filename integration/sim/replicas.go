@@ -156,6 +156,7 @@ func (w *world) replicateRecords() {
 			}
 		}
 		b.noteAvailability()
+		b.checkMark()
 	}
 	w.watchOfflinePartitions()
 	each((*broker).follow)

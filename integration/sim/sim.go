@@ -119,12 +119,12 @@ type world struct {
 	lateFencing bool
 	scenario    Scenario
 
-	recoveryTimeout    time.Duration // see controller.Config
-	logRecoveryTimeout time.Duration // the same
-	obstacles          obstacles
-	hardTimes          bool          // brokers that start get handicaps
-	questioners        []*questioner // those that have not ended
-	asking             *questioner   // the one that runs, or nil
+	recoveryTimeout time.Duration // see controller.Config
+	startupTimeout  time.Duration // its RecoveryStartupTimeout; 0: no limit
+	obstacles       obstacles
+	hardTimes       bool          // brokers that start get handicaps
+	questioners     []*questioner // those that have not ended
+	asking          *questioner   // the one that runs, or nil
 
 	// Only where brokers store records.
 	ledger        ledger
@@ -305,11 +305,14 @@ func (w *world) chooseElections(o Options) {
 	case o.IgnoreLogs || o.Goals: // The balancer would believe the logs that brokers invent in Chaos.
 	case o.Scenario == Disks && choices.IntN(3) == 0: // Its promise holds without the logs too.
 	case o.Scenario == Elections && choices.IntN(2) == 0: // The hardships often outlast these.
-		w.recoveryTimeout, w.logRecoveryTimeout = 15*time.Second, time.Minute
+		w.recoveryTimeout = 15 * time.Second
 	case o.Scenario != Chaos:
-		w.recoveryTimeout, w.logRecoveryTimeout = time.Minute, 10*time.Minute
+		w.recoveryTimeout = time.Minute
 	case choices.IntN(2) == 0:
-		w.recoveryTimeout, w.logRecoveryTimeout = w.pace.session, 2*w.pace.session
+		w.recoveryTimeout = w.pace.session
+	}
+	if choices.IntN(10) == 0 {
+		w.startupTimeout = 2 * w.recoveryTimeout
 	}
 }
 

@@ -240,6 +240,8 @@ var mustHappen = map[Scenario][]string{
 		"elections by the logs", "leaders displaced by better logs", "waits that ran out", "starts with moved files",
 		"changes of min.insync.replicas", "deferred assignments acknowledged", "pings answered",
 		"blackouts", "slow log recoveries", "slow answers", "questions timed out", "logins rejected",
+		"log recoveries without heartbeats", "clean restarts during a wait", "unclean restarts during a wait",
+		"waits of over two timeouts", "statuses during a start without heartbeats",
 	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
