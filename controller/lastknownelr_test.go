@@ -222,10 +222,8 @@ func TestMarkOfAStoppedBrokerEndsWithAFullISR(t *testing.T) {
 }
 
 func TestOnlyTheLossOfAClaimBelowTheMinimumMarksABroker(t *testing.T) {
-	restartQuickly := func(o *blackout, id int32) {
-		o.running = slices.DeleteFunc(o.running, func(b *brokerProcess) bool { return b.id == id })
-		o.brokers[id].crash()
-		o.wait(10)
+	restart := func(o *blackout, id int32) {
+		o.kill(id)
 		o.register(id)
 	}
 	for name, test := range map[string]struct {
@@ -233,13 +231,14 @@ func TestOnlyTheLossOfAClaimBelowTheMinimumMarksABroker(t *testing.T) {
 		story     func(*blackout)
 		marked    []int32
 	}{
-		"an eligible replica": {nil, func(o *blackout) { o.kill(13); restartQuickly(o, 12) }, []int32{12}},
-		"a full ISR remains":  {nil, func(o *blackout) { restartQuickly(o, 12) }, nil},
+		"an eligible replica": {nil, func(o *blackout) { o.kill(13); restart(o, 12) }, []int32{12}},
+		"a full ISR remains":  {nil, func(o *blackout) { restart(o, 12) }, nil},
 		"a clean restart":     {nil, func(o *blackout) { o.kill(13); o.stop(12); o.register(12) }, nil},
+		"ELR is off":          {withoutELR, func(o *blackout) { o.kill(13); restart(o, 12) }, nil},
 		"an unclean election": {allowUnclean, func(o *blackout) { o.kill(13, 12, 11); o.boot(13, 50) }, nil},
-		"a minimum of 1":      {withMinISR1, func(o *blackout) { o.kill(13, 12); restartQuickly(o, 11) }, nil},
+		"a minimum of 1":      {withMinISR1, func(o *blackout) { o.kill(13, 12); restart(o, 11) }, nil},
 		"recovery is off": {
-			func(cfg *Config) { cfg.RecoveryTimeout = 0 }, func(o *blackout) { o.kill(13); restartQuickly(o, 12) }, nil,
+			func(cfg *Config) { cfg.RecoveryTimeout = 0 }, func(o *blackout) { o.kill(13); restart(o, 12) }, nil,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -250,6 +249,9 @@ func TestOnlyTheLossOfAClaimBelowTheMinimumMarksABroker(t *testing.T) {
 		})
 	}
 }
+
+// withoutELR chooses metadata.version 4.0-IV3, at which a new cluster has no ELR.
+func withoutELR(cfg *Config) { cfg.Settings.MetadataVersion = 25 }
 
 func withMinISR1(cfg *Config) { cfg.Settings.MinISR = 1 }
 

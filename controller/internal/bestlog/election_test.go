@@ -3,6 +3,8 @@ package bestlog
 import (
 	"slices"
 	"testing"
+
+	"yakt/records"
 )
 
 // replicaWith returns a running replica whose log has one record for each of some leader epochs.
@@ -70,6 +72,50 @@ func TestComparisonIsCompleteOnlyIfNoBetterLogLost(t *testing.T) {
 		leader := election.Decide().Leader
 		if complete := election.ProvesBest(leader); leader != 1 || complete != c.complete {
 			t.Errorf("%s: broker %d leads and complete is %v, expected 1 and %v", name, leader, complete, c.complete)
+		}
+	}
+}
+
+// Broker 1 is the default candidate, with three records, and broker 2 is required.
+func TestOnlyASilentRequiredReplicaIsTimedOut(t *testing.T) {
+	better := replicaWith(2, 3, 3, 3, 3).Log
+	for name, c := range map[string]struct {
+		rival Replica
+		waits bool
+	}{
+		"silent":                       {Replica{Unfenced: true, Runs: true, CanLead: true}, false},
+		"silent, with a failed disk":   {Replica{Unfenced: true, Runs: true, Moved: true}, false},
+		"starting":                     {Replica{Runs: true}, true},
+		"crashed, but not fenced yet":  {Replica{Unfenced: true, CanLead: true}, true},
+		"better, but its disk is gone": {Replica{Unfenced: true, Runs: true, Moved: true, Log: better}, true},
+	} {
+		c.rival.Broker, c.rival.Expected, c.rival.Required = 2, true, true
+		election := Election{Replicas: []Replica{c.rival, replicaWith(1, 3, 3, 3)}, DefaultCandidate: 1, LastLedEpoch: 5, Stage: TimedOut}
+		if outcome := election.Decide(); (outcome.Leader != 1) != c.waits {
+			t.Errorf("%s: the outcome is %+v", name, outcome)
+		}
+	}
+}
+
+// Broker 1 is the default candidate, with three records. Broker 2 has moved with four, and broker 3 is down.
+func TestMovedReplicaIsPassedOverUnlessItIsRequired(t *testing.T) {
+	for name, c := range map[string]struct {
+		movedIsRequired bool
+		stage           WaitStage
+		leader          int32
+	}{
+		"only a worse replica is required": {false, TimedOut, 1},
+		"it is required":                   {true, TimedOut, records.NoLeader},
+		"the operator's limit has passed":  {true, LimitReached, 1},
+	} {
+		moved, worse := replicaWith(2, 3, 3, 3, 3), replicaWith(4, 3)
+		moved.Moved, moved.Required = true, c.movedIsRequired
+		worse.Required = true
+		replicas := []Replica{replicaWith(1, 3, 3, 3), moved, {Broker: 3, Expected: true}, worse}
+
+		election := Election{Replicas: replicas, DefaultCandidate: 1, LastLedEpoch: 5, Stage: c.stage}
+		if got := election.Decide().Leader; got != c.leader {
+			t.Errorf("%s: broker %d leads, expected %d", name, got, c.leader)
 		}
 	}
 }

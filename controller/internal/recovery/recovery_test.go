@@ -197,6 +197,38 @@ func TestEachProcessOfARequiredBrokerGetsTheWholeTimeout(t *testing.T) {
 	}
 }
 
+// The limit ends the wait for all brokers, so it must not pass while nobody can be asked, or just after their answers are void.
+func TestLimitStartsAgainAfterABreak(t *testing.T) {
+	topic := records.UUID{1}
+	fence := func(broker int32, fenced int8) records.Record {
+		return &records.BrokerRegistrationChange{BrokerID: broker, BrokerEpoch: int64(broker), Fenced: fenced}
+	}
+	for name, interruptions := range map[string][]records.Record{
+		"the default candidate is fenced": {fence(1, 1), fence(1, -1)},
+		"the partition changes":           {records.NewPartitionChange(topic, 0)},
+	} {
+		edit := new(image.Image).Edit()
+		v := crashedTopic(edit, topic, 1)
+		r := newWithSilentBrokers(v)
+		r.cfg.Limit = 2 * time.Minute
+		runAfter := func(record records.Record, seconds int) (elects bool) {
+			v.Image = viewAfter(edit, []records.Record{record}).Image
+			return runUntilPlan(r, v, seconds) != nil
+		}
+
+		elects := runAfter(fence(2, 1), 100)
+		for _, record := range interruptions {
+			elects = elects || runAfter(record, 1)
+		}
+		if elects || runUntilPlan(r, v, 110) != nil {
+			t.Errorf("%s: the limit has not started again", name)
+		}
+		if runUntilPlan(r, v, 20) == nil {
+			t.Errorf("%s: the limit does not end the wait", name)
+		}
+	}
+}
+
 func TestBrokerThatKeepsDescribingLogsIsNotSilent(t *testing.T) {
 	topic := records.UUID{1}
 	v := crashedTopic(new(image.Image).Edit(), topic, 2)
