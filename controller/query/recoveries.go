@@ -31,6 +31,8 @@ type Recovery struct {
 	Until time.Time `json:"until,omitzero"`
 	// ForStartup says that Until is the limit that an operator has set with yakt.unclean.recovery.startup.timeout.ms.
 	ForStartup bool `json:"forStartup,omitempty"`
+	// Best is the running replica with the best known log, which would lead if the wait ended now. It may be nil.
+	Best *int32 `json:"best,omitempty"`
 	// Skipped has the brokers whose logs are unknown, and for which it does not wait.
 	Skipped []int32 `json:"skipped,omitempty"`
 	// Logs describes the log of each replica, as a part of a sentence.

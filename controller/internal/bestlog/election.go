@@ -291,6 +291,13 @@ func (e *Election) outdone(r Replica) bool {
 	})
 }
 
+// LeaderWithoutWait returns the broker that would win if all timers had expired, or records.NoLeader.
+func (e *Election) LeaderWithoutWait() int32 {
+	ended := *e
+	ended.Stage = LimitReached
+	return ended.Decide().Leader
+}
+
 // Indispensable returns those of the brokers that an outcome awaits for which the timeout does not run.
 func (e *Election) Indispensable(outcome Outcome) (brokers []int32) {
 	if outcome.EndsAt != LimitReached {

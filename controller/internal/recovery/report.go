@@ -9,6 +9,7 @@ import (
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // maxListed limits the partitions in a Report, which travels between controllers.
@@ -66,6 +67,9 @@ func (u undecidedElection) describe() query.Recovery {
 		Until:      u.deadline,
 		ForStartup: u.outcome.EndsAt == bestlog.LimitReached && !u.deadline.IsZero(),
 		Logs:       u.election.DescribeLogs(),
+	}
+	if best := u.election.LeaderWithoutWait(); best != records.NoLeader {
+		described.Best = &best
 	}
 	for _, replica := range u.election.Replicas {
 		if replica.Log == nil && !replica.Expected {

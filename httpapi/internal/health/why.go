@@ -341,6 +341,9 @@ func (c *cluster) howToElectUncleanly(p *partition) string {
 	flags := []string{"--unclean"}
 	choice := ""
 	if ready, unready := c.runningReplicas(p); len(ready) > 0 && len(unready) > 0 {
+		if best := c.recoveryOf(p).Best; best != nil && slices.Contains(ready, *best) {
+			ready = []int32{*best}
+		}
 		flags = append(flags, "--broker", fmt.Sprint(ready[0]))
 		if len(ready) > 1 {
 			choice = fmt.Sprintf(", and change --broker if broker %s has a more complete one", listIDs(ready[1:], "or"))
