@@ -44,6 +44,8 @@
 //   - YAKT_DISKS=all (ReimagedBroker): a broker on a new disk, with and without ELR. A number selects one.
 //   - YAKT_RETURNS=all (BestLogLeads): three crashed brokers that return in each order, and the loss without unclean recovery
 //     and with Apache's controller. A number selects one order.
+//   - YAKT_LOG_RECOVERY=150s (SlowLogRecovery): three crashed brokers, of which the one with all records needs that long to
+//     recover its logs. It needs Linux.
 //
 // The balancer and the policies:
 //

@@ -3,7 +3,9 @@ package apache
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -20,7 +22,7 @@ func TestBestLogLeadsAfterAllBrokersCrash(t *testing.T) {
 	orders := [][]int32{{101, 102, 103}, {101, 103, 102}, {102, 101, 103}, {102, 103, 101}, {103, 101, 102}, {103, 102, 101}}
 	for _, order := range byNumber(t, "YAKT_RETURNS", orders) {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
-			// A busy machine may need more than the default to start a broker.
+			// Broker 103 is not in the ELR, so it only gets the timeout. A busy machine may need more than the default to start it.
 			crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.timeout.ms=300000"), order, 300)
 		})
 	}
@@ -77,6 +79,12 @@ func crashAllBrokers(t *testing.T, c *Controllers, order []int32, want int64) {
 	}
 
 	waitISRSize(t, brokers[101], topics, 3)
+	waitRecords(t, slices.Collect(maps.Values(brokers)), topics, want)
+}
+
+// waitRecords waits until each broker has so many records in the only partition of each topic.
+func waitRecords(t *testing.T, brokers []*Broker, topics []string, want int64) {
+	t.Helper()
 	harness.Eventually(t, runningTimeout, fmt.Sprintf("each replica has %d records", want), func() (err error) {
 		for _, b := range brokers {
 			for _, topic := range topics {
