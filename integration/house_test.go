@@ -346,6 +346,7 @@ var mayImport = map[string][]string{
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 
 	"integration/harness/allocations": {},
+	"integration/harness/fakelogs":    {"wire"},
 	"integration/harness/replication": {},
 	"integration/oddrequests":         {"records", "integration/harness", "integration/harness/replay"},
 	"integration/harness/generator":   {"records", "controller/configs", "controller/image"},

@@ -10,6 +10,7 @@
 //	reassignments_test.go  reassignments and leader elections
 //	transactions_test.go   topics that need a metadata transaction
 //	settings_test.go       the effect of each key of the properties file
+//	recovery_test.go       the wait of an unclean recovery, and the advice that ends it
 //	unread_test.go         clients that request much and read nothing
 //	program_test.go        the command: start, stop, refusals, cluster id
 package clients

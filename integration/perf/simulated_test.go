@@ -12,6 +12,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/fakelogs"
 )
 
 // heartbeatInterval is the default of broker.heartbeat.interval.ms.
@@ -41,7 +42,7 @@ func (c *cluster) newBrokers(b *testing.B, first int32, count int) []*harness.Fa
 		s := harness.NewFakeBroker(b, c.newFollower(first+int32(i)))
 		s.HeartbeatInterval = heartbeatInterval
 		s.Strict = true
-		s.Serve = serveLogs(s.ID)
+		s.Serve = fakelogs.Serve(int64(s.ID))
 		brokers[i] = s
 	}
 
