@@ -173,7 +173,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/recovery": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/bestlog",
-		"controller/internal/brokerinfo", "controller/internal/goals",
+		"controller/internal/brokerinfo", "controller/internal/goals", "controller/internal/lastknown",
 	},
 	"controller/internal/brokerapis": {"records", "controller/image", "controller/query", "controller/internal/dummies"},
 	"controller/internal/clients":    {"controller/access", "controller/image", "controller/query"},
