@@ -16,9 +16,9 @@ import (
 const (
 	// pruneInterval is how long a deferred assignment stays stored once it no longer applies.
 	pruneInterval = 5 * time.Second
-	// locateInterval is the time between two searches for lost log directories. Only other controllers leave those, so
-	// the first search of a term finds all. The later ones make up for a batch that the log has lost.
-	locateInterval = 5 * time.Minute
+	// repairInterval is the time between two searches for lost log directories and missing last known leaders. Only other
+	// controllers leave those, so the first search of a term finds all. The later ones make up for a batch that the log has lost.
+	repairInterval = 5 * time.Minute
 )
 
 // maintain does the periodic work of the active controller. On a standby it only tells the writer, the cache of
@@ -122,13 +122,20 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	// This one waits for the brokers' heartbeats, since only they show that no disk has failed.
 	locateReplicas := &periodicTask{
 		name:     "LocateReplicas",
-		interval: locateInterval,
+		interval: repairInterval,
 		plan:     plan.LocateReplicas,
 		ready:    func(time.Time) bool { return c.brokers.AllHeard(c.writer.Head()) },
 		needed:   func(time.Time) bool { return c.writer.Head().NumPartitions() > 0 },
 	}
 
-	tasks := []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas}
+	restoreLastLeaders := &periodicTask{
+		name:     "RestoreLastKnownLeaders",
+		interval: repairInterval,
+		plan:     plan.RestoreLastKnownLeaders,
+		needed:   func(time.Time) bool { return c.writer.Head().NumLeaderless() > 0 },
+	}
+
+	tasks := []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas, restoreLastLeaders}
 	if c.dummyCatchUp != nil {
 		tasks = append(tasks, c.catchUpTask(*c.dummyCatchUp))
 	}

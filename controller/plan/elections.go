@@ -13,7 +13,7 @@ package plan
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR have them too.
 //     Among these the current leader comes first, then the order of the replicas counts. A demoted broker comes after
 //     the others, and one that may be dead or out of date comes last (bestLeader).
-//   - If ISR and ELR are empty, the last known leader may lead.
+//   - If ISR and ELR are empty, the last known leader may lead. No change empties both without leaving one.
 //   - In topics with unclean elections any replica may lead, but not while the session of a replica that seems to have
 //     crashed lasts (crashes.go). A new replica comes last.
 //   - The last two rules can lose records, so they only name a default candidate. A replica with a provably better log

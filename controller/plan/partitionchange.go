@@ -284,6 +284,16 @@ func (c *partitionChange) recordLastKnownLeader(r *records.PartitionChange) {
 	case slices.ContainsFunc(c.old.LastKnownELR, c.adds):
 		r.LastKnownELR = []int32{} // The broker has deleted the log with which it led.
 	}
+
+	// A partition that went offline while ELR was off has its last leader in the ISR, and no last known leader. If that broker
+	// left the ISR and the ELR without a trace, no replica could ever be elected, even after all have returned intact.
+	noCandidateRemains := len(c.isr) == 0 && len(c.elr) == 0
+	if noCandidateRemains && r.LastKnownELR == nil && !slices.ContainsFunc(c.old.LastKnownELR, c.old.HasReplica) {
+		candidates := slices.Concat(c.old.ISR, c.old.ELR)
+		if i := slices.IndexFunc(candidates, c.old.HasReplica); i >= 0 {
+			r.LastKnownELR = []int32{candidates[i]}
+		}
+	}
 }
 
 // recordReplicas sets the replicas, their directories and the lists of a reassignment in the record, where they change.

@@ -88,6 +88,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	clean := c.checkLeader(now)
 	c.checkPreferredLeader(now, clean)
 	c.checkISR()
+	c.checkCandidateRemains()
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
 		c.checkOrderOfExpiries(now)
@@ -213,6 +214,22 @@ func (c *changeCheck) checkISR() {
 		if id != c.record.Leader && !slices.Contains(c.before.ISR, id) {
 			c.fail("isr-grows-by-its-leader", fmt.Sprintf("no replica %d, because the leader did not add it", id))
 		}
+	}
+}
+
+// checkCandidateRemains checks that some replica may still lead without an unclean election, once its broker is back.
+func (c *changeCheck) checkCandidateRemains() {
+	lastKnown := c.before.LastKnownELR
+	if c.record.LastKnownELR != nil {
+		lastKnown = c.record.LastKnownELR
+	}
+	if len(lastKnown) > 1 {
+		c.fail("a-candidate-remains", "at most one last known leader")
+	}
+
+	isReplica := func(id int32) bool { return slices.Contains(c.replicas, id) }
+	if !slices.ContainsFunc(slices.Concat(c.isr, c.elr, lastKnown), isReplica) {
+		c.fail("a-candidate-remains", "a replica in the ISR, in the ELR or as the last known leader")
 	}
 }
 

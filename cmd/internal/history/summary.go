@@ -42,6 +42,7 @@ var otherCauses = map[string]events.Cause{
 	"ChangeGoals":               events.ForGoal,
 	"ElectLeaders":              events.Election,
 	"ElectLeaderless":           events.Election,
+	"RestoreLastKnownLeaders":   events.Election,
 }
 
 // group identifies the changes of partitions that may share an event.

@@ -55,6 +55,7 @@ var partitionRules = []partitionRule{
 	{"an election that reaches `min.insync.replicas`", (*partitionCase).emptyELRAtMinimum},
 	{ruleELROff, (*partitionCase).clearClaims},
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},
+	{"the last member of the ISR and the ELR", (*partitionCase).rememberLastCandidate},
 }
 
 // explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not. The rules change a copy of
@@ -317,10 +318,25 @@ func (p *partitionCase) clearClaims() {
 	}
 }
 
-// keepLastKnownLeader: YAKt records one only when a partition loses its leader, and ignores an entry that names no replica.
+// keepLastKnownLeader: in a partition that is offline already, YAKt ignores an entry that names no replica.
 func (p *partitionCase) keepLastKnownLeader() {
 	if !p.old.HasLeader() && len(Without(p.want.LastKnownELR, p.old.Replicas...)) > 0 {
 		p.want.LastKnownELR = p.old.LastKnownELR
+	}
+}
+
+// rememberLastCandidate: when the ISR and the ELR become empty, and no replica is the last known leader, YAKt records the
+// replica that has left them last.
+func (p *partitionCase) rememberLastCandidate() {
+	hasCandidate := len(p.want.ISR)+len(p.want.ELR) > 0 || slices.ContainsFunc(p.want.LastKnownELR, p.old.HasReplica)
+	if hasCandidate || !p.Before.ELREnabled() {
+		return
+	}
+	for _, id := range slices.Concat(p.old.ISR, p.old.ELR) {
+		if p.old.HasReplica(id) {
+			p.want.LastKnownELR = []int32{id}
+			return
+		}
 	}
 }
 

@@ -72,6 +72,7 @@ func (p partitionCase) leavesISR() bool {
 	p.want.ISR = p.requestedISR()
 	p.deriveELR()
 	p.deriveLeader()
+	p.rememberLastCandidate()
 	return p.same(p.want, p.got)
 }
 

@@ -189,6 +189,9 @@ var examples = []example{
 	{"the last known leader",
 		scene{old: offline, apache: "last=5"},
 		[]scene{{apache: "last=1"}}},
+	{"the last member of the ISR and the ELR",
+		scene{request: register(4, -1), old: offline + "replicas=45 elr=4", apache: "elr=", yakt: "elr= last=4"},
+		[]scene{{old: "last=5"}, {old: "elr=45", apache: "elr=5", yakt: "elr=5"}, {yakt: "last=5"}}},
 }
 
 // with returns the scene with some changes.
