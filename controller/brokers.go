@@ -190,6 +190,17 @@ func (c *Controller) BrokerAccounts() map[int32]query.Account {
 	return accounts
 }
 
+// brokersWithFailedDirs returns the brokers whose heartbeats report a failed log directory.
+func (c *Controller) brokersWithFailedDirs() map[int32]bool {
+	failed := map[int32]bool{}
+	for broker := range c.Image().Brokers() {
+		if c.brokers.AnyDirectoryFailed(broker.ID, broker.Epoch) {
+			failed[broker.ID] = true
+		}
+	}
+	return failed
+}
+
 // SilentBrokers maps each registered broker to whether it is silent. A silent broker is neither fenced nor
 // shutting down, and yet is not known to serve. BrokerAccounts has the reasons.
 func (c *Controller) SilentBrokers() map[int32]bool {

@@ -19,6 +19,9 @@ const (
 	// repairInterval is the time between two searches for lost log directories and missing last known leaders. Only other
 	// controllers leave those, so the first search of a term finds all. The later ones make up for a batch that the log has lost.
 	repairInterval = 5 * time.Minute
+	// failedDiskInterval is the time between two searches for unassigned replicas while a broker has a failed log directory.
+	// A healthy replica must get its assignment well within the minute after which the balancer cancels its move.
+	failedDiskInterval = 15 * time.Second
 )
 
 // maintain does the periodic work of the active controller. On a standby it only tells the writer, the cache of
@@ -128,6 +131,16 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().NumPartitions() > 0 },
 	}
 
+	// After the failure of a disk, only an assignment shows that an unassigned replica is on another one.
+	locateAfterFailure := &periodicTask{
+		name:     locateReplicas.name,
+		interval: failedDiskInterval,
+		last:     now,
+		plan:     locateReplicas.plan,
+		ready:    locateReplicas.ready,
+		needed:   func(time.Time) bool { return len(c.brokersWithFailedDirs()) > 0 },
+	}
+
 	restoreLastLeaders := &periodicTask{
 		name:     "RestoreLastKnownLeaders",
 		interval: repairInterval,
@@ -135,7 +148,9 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().NumLeaderless() > 0 },
 	}
 
-	tasks := []*periodicTask{balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas, restoreLastLeaders}
+	tasks := []*periodicTask{
+		balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders,
+	}
 	if c.dummyCatchUp != nil {
 		tasks = append(tasks, c.catchUpTask(*c.dummyCatchUp))
 	}

@@ -51,7 +51,8 @@ func describeQuorum(
 		return a, nil
 	}
 
-	risks := query.StopRisks(c.Image(), c.SilentBrokers())
+	faults := query.BrokerFaults{Gone: c.SilentBrokers(), FailedDirectory: c.brokersWithFailedDirs()}
+	risks := faults.StopRisks(c.Image())
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(query.StopRisksTag, encoded)
 	return a, err

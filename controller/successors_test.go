@@ -87,6 +87,7 @@ func TestEligibleReplicaOnAFailedDiskDelaysNoFencing(t *testing.T) {
 func TestOnePartitionWithoutASuccessorDelaysTheWholeFencing(t *testing.T) {
 	inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 2 }, func(s *site) {
 		a, _, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		s.pass(time.Second) // The first search for unassigned replicas of the term must not find these.
 		createOn(s.t, s.c, "orders", 11, 12)
 		createOn(s.t, s.c, "payments", 11, 13)
 		c.freeze()

@@ -73,6 +73,13 @@ func (p *Partition) Directory(broker int32) (records.UUID, bool) {
 	return p.Directories[i], true
 }
 
+// DirectoryUnknown reports whether the broker has a replica whose directory it has not reported. The metadata then does
+// not show whether that replica has survived the failure of one of the broker's directories.
+func (p *Partition) DirectoryUnknown(broker int32) bool {
+	dir, _ := p.Directory(broker)
+	return dir == records.DirectoryUnassigned || dir == records.DirectoryMigrating
+}
+
 // Reassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 

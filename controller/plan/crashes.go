@@ -95,7 +95,7 @@ func (c *partitionChange) awaitedSuccessors() []int32 {
 // isProvenSuccessor reports whether a broker has outlived the crash, and its replica of the partition works.
 func (c *partitionChange) isProvenSuccessor(broker int32) bool {
 	v := c.view
-	if !v.survived(broker) || !c.canLead(broker) {
+	if !v.survived(broker) || !c.canLead(broker) || v.mayBeOnFailedDisk(c.old, broker) {
 		return false
 	}
 

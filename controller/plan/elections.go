@@ -12,7 +12,8 @@ package plan
 //     replica", which its broker has started again in another directory, is not online yet (newdirectories.go).
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR have them too.
 //     Among these the current leader comes first, then the order of the replicas counts. A demoted broker comes after
-//     the others, and one that may be dead or out of date comes last (bestLeader).
+//     the others, and one that may be dead or out of date after that (bestLeader). A replica that may be on a failed disk
+//     comes last (bestReplica).
 //   - If ISR and ELR are empty, the last known leader may lead. No change empties both without leaving one.
 //   - In topics with unclean elections any replica may lead, but not while the session of a replica that seems to have
 //     crashed lasts (crashes.go). A new replica comes last.
@@ -148,13 +149,13 @@ func (c *partitionChange) cleanLeader() int32 {
 		return c.chosenLeader
 	}
 	if !c.eligible(c.old.Leader) {
-		return c.view.bestLeader(c.replicas, c.eligible)
+		return c.bestReplica(c.replicas, c.eligible)
 	}
 
 	// The current leader can stay. Only a preferred election challenges it, and only with the first replica.
 	if c.election == electPreferred && len(c.replicas) > 0 {
 		preferred := c.replicas[0]
-		return c.view.bestLeader([]int32{preferred, c.old.Leader}, c.eligible)
+		return c.bestReplica([]int32{preferred, c.old.Leader}, c.eligible)
 	}
 	return c.old.Leader
 }
@@ -178,9 +179,9 @@ func (c *partitionChange) claimants() []int32 {
 // comes after all others that are online.
 func (c *partitionChange) uncleanLeader() int32 {
 	if slices.ContainsFunc(c.replicas, c.canLead) {
-		return c.view.bestLeader(c.uncleanCandidates(), c.canLead)
+		return c.bestReplica(c.uncleanCandidates(), c.canLead)
 	}
-	return c.view.bestLeader(c.uncleanCandidates(), c.canLeadAsNew)
+	return c.bestReplica(c.uncleanCandidates(), c.canLeadAsNew)
 }
 
 // uncleanCandidates returns the replicas that may win an unclean election.
@@ -236,6 +237,21 @@ func (c *partitionChange) onlineBroker(id int32) *image.Broker {
 		return b
 	}
 	return nil
+}
+
+// bestReplica is [View.bestLeader] for the replicas of the partition. One that may be on a failed disk wins only if no
+// other can: its broker would stay the leader without serving the partition.
+func (c *partitionChange) bestReplica(brokers []int32, mayWin func(int32) bool) int32 {
+	best := c.view.bestLeader(brokers, mayWin)
+	if !c.view.mayBeOnFailedDisk(c.old, best) {
+		return best
+	}
+
+	isSafe := func(id int32) bool { return mayWin(id) && !c.view.mayBeOnFailedDisk(c.old, id) }
+	if safe := c.view.bestLeader(brokers, isSafe); safe != records.NoLeader {
+		return safe
+	}
+	return best
 }
 
 // These weights rank the brokers that may lead. The lowest sum wins, and each weight exceeds all smaller ones together.

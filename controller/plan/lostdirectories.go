@@ -60,7 +60,10 @@ func (c *partitionChange) workingDirectory(broker int32) (records.UUID, bool) {
 }
 
 // LocateReplicas replaces the lost directories that other controllers have left in partitions with a leader. It applies
-// their deferred assignments, and lets their in-sync replicas lead. The plan passes over all partitions once, in steps.
+// their deferred assignments, and lets their in-sync replicas lead. It also prompts brokers to report the directories of
+// unassigned replicas, and replaces a leader that may be on a failed disk (unassigned.go).
+//
+// The plan passes over all partitions once, in steps.
 func LocateReplicas(v *View) Result { return locateReplicasFrom(v, image.Place{}) }
 
 // locateReplicasFrom plans the step of LocateReplicas that begins at a place.
@@ -76,7 +79,9 @@ func locateReplicasFrom(v *View, from image.Place) Result {
 		room--
 
 		isLost := func(broker int32) bool { return v.lostDirectory(p, broker) }
-		if !p.HasLeader() || !slices.ContainsFunc(p.Replicas, isLost) {
+		isUnassigned := func(broker int32) bool { return v.owesAssignment(p, broker) }
+		hasUnassigned := slices.ContainsFunc(p.Replicas, isUnassigned)
+		if !p.HasLeader() || !(hasUnassigned || slices.ContainsFunc(p.Replicas, isLost)) {
 			return true
 		}
 
@@ -84,7 +89,9 @@ func locateReplicasFrom(v *View, from image.Place) Result {
 		c.election = electOnline // The topic's permission for unclean elections does not apply to an assignment.
 		c.acceptNewReplicas()
 		c.locateInSyncReplicas()
-		if len(c.directories) > 0 {
+		c.repeatDirectories = hasUnassigned
+		c.replaceLeaderOnFailedDisk()
+		if len(c.directories) > 0 || hasUnassigned {
 			result.Records = append(result.Records, c.buildRecord())
 		}
 		return true

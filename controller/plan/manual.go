@@ -153,7 +153,6 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 	for b := range v.Image.Brokers() {
 		serving[b.ID] = b.ID != broker && b.Active() && v.doubtWeight(b.ID) == 0
 	}
-	isOtherCopy := func(id int32) bool { return serving[id] }
 
 	// The message names one endangered partition, if the caller may know of any. Otherwise its commands have a
 	// placeholder for the topic.
@@ -161,6 +160,7 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 	example := ""
 	exampleTopic := "TOPIC"
 	v.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		isOtherCopy := func(other int32) bool { return serving[other] && !v.mayBeOnFailedDisk(p, other) }
 		if !slices.Contains(p.Replicas, broker) || slices.ContainsFunc(p.ISR, isOtherCopy) {
 			return true
 		}

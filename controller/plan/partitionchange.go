@@ -55,6 +55,8 @@ type partitionChange struct {
 	directories map[int32]records.UUID
 	// located has the in-sync replicas whose lost directory this change replaces. They may win its election.
 	located []int32
+	// repeatDirectories puts the directories into the record even if they do not change (unassigned.go).
+	repeatDirectories bool
 
 	// elr is the present ELR until buildRecord computes the new one.
 	elr []int32
@@ -320,7 +322,7 @@ func (c *partitionChange) recordReplicas(r *records.PartitionChange) {
 func (c *partitionChange) recordDirectories(r *records.PartitionChange, replicasChange bool) {
 	// Most changes leave the directories alone, and need not build the list.
 	eachReplicaHasOne := len(c.replicas) == len(c.old.Directories)
-	if len(c.directories) == 0 && !replicasChange && eachReplicaHasOne {
+	if len(c.directories) == 0 && !replicasChange && eachReplicaHasOne && !c.repeatDirectories {
 		return
 	}
 
@@ -328,7 +330,7 @@ func (c *partitionChange) recordDirectories(r *records.PartitionChange, replicas
 	for i, broker := range c.replicas {
 		dirs[i] = c.directory(broker)
 	}
-	if !slices.Equal(dirs, c.old.Directories) {
+	if c.repeatDirectories || !slices.Equal(dirs, c.old.Directories) {
 		r.Directories = dirs
 	}
 }

@@ -155,6 +155,7 @@ func (a *alteration) alterPartition(
 	if joinersCanLead := c.locateInSyncReplicas(); !joinersCanLead {
 		return partitionError(kerr.IneligibleReplica), nil
 	}
+	c.repeatDirectories = slices.ContainsFunc(c.isr, c.joinsUnassigned)
 	r := c.buildRecord()
 
 	// The end of a reassignment may remove the sender from the replicas. The change is valid,

@@ -72,6 +72,10 @@ type View struct {
 	// failed. Nil means that this is known of no broker.
 	DirectoriesWork func(broker int32, epoch int64) bool
 
+	// AnyDirectoryFailed reports whether a broker's heartbeats in this epoch have named any log directory as failed. Elections
+	// then avoid its replicas whose directories are unknown (unassigned.go). Nil means that no broker's have.
+	AnyDirectoryFailed func(broker int32, epoch int64) bool
+
 	// Deferred returns a deferred assignment that a broker has made in this epoch, and that the image lacks.
 	//
 	// Deprecated: Leave it nil. Plans store these assignments in the metadata.

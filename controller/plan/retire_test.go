@@ -76,3 +76,22 @@ func TestRefusalToRetireNamesOnlyVisibleTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaThatMayBeOnAFailedDiskIsNoGoodCopy(t *testing.T) {
+	topic := records.UUID{1}
+	v := newStory(t).view().afterRecords([]records.Record{
+		&records.RegisterBroker{BrokerID: 1, Fenced: true},
+		&records.RegisterBroker{BrokerID: 2, IncarnationID: records.UUID{1}, LogDirs: []records.UUID{dirID("a")}},
+		&records.Topic{Name: "orders", TopicID: topic},
+		&records.Partition{
+			TopicID: topic, Replicas: []int32{1, 2}, ISR: []int32{2}, Leader: 2,
+			Directories: []records.UUID{dirID("d1"), records.DirectoryUnassigned},
+		},
+	})
+	for _, disksWork := range []bool{true, false} {
+		v.AnyDirectoryFailed = func(int32, int64) bool { return !disksWork }
+		if resp, _ := RetireBroker(v, 1); (resp.Refusal == nil) != disksWork {
+			t.Errorf("the other broker's disks work: %v; the refusal is %v", disksWork, resp.Refusal)
+		}
+	}
+}

@@ -58,6 +58,10 @@ func (s *storySessions) directoriesWork(id int32, epoch int64) bool {
 	return s.is(id, epoch) && len(s.failed[id]) == 0
 }
 
+func (s *storySessions) anyDirectoryFailed(id int32, epoch int64) bool {
+	return s.is(id, epoch) && len(s.failed[id]) > 0
+}
+
 func (s *storySessions) is(id int32, epoch int64) bool {
 	e, ok := s.alive[id]
 	return ok && e == epoch
@@ -143,7 +147,8 @@ func (s *story) view() *View {
 		Image: s.image, Now: s.now, NextOffset: s.image.EndOffset(), Sessions: s.sessions,
 		Rand: rand.New(rand.NewPCG(s.seed, 1)), Settings: &s.settings,
 		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image), DirectoryFailed: s.sessions.directoryFailed,
-		DirectoriesWork: s.sessions.directoriesWork,
+		DirectoriesWork:    s.sessions.directoriesWork,
+		AnyDirectoryFailed: s.sessions.anyDirectoryFailed,
 	}
 }
 

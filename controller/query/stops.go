@@ -34,9 +34,21 @@ type StopRisk struct {
 	Unknown int `json:"unknownMinIsr"`
 }
 
-// StopRisks returns the risk of stopping each registered broker, in the order of their ids. The
-// brokers in gone count as stopped already, although they may still be in an ISR.
+// BrokerFaults has the faults of brokers that the metadata does not show.
+type BrokerFaults struct {
+	// Gone has the brokers that count as stopped already, although they may still be in an ISR.
+	Gone map[int32]bool
+	// FailedDirectory has the brokers with a failed log directory. Their replicas count only if their directories are known.
+	FailedDirectory map[int32]bool
+}
+
+// StopRisks is [BrokerFaults.StopRisks] for a cluster whose only faults are the brokers in gone.
 func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
+	return BrokerFaults{Gone: gone}.StopRisks(img)
+}
+
+// StopRisks returns the risk of stopping each registered broker, in the order of their ids.
+func (faults BrokerFaults) StopRisks(img *image.Image) []StopRisk {
 	risks := make([]StopRisk, 0, img.NumBrokers())
 	indexOf := map[int32]int{} // the position of each broker in risks
 	for b := range img.Brokers() {
@@ -45,7 +57,7 @@ func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
 			StopRisk{Broker: b.ID, Fenced: b.Fenced, Stopping: b.InControlledShutdown, Manual: b.Manual()})
 	}
 
-	marginOf := Margins(img, gone)
+	marginOf := faults.Margins(img)
 	img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
 		margin := marginOf(t, p)
 		for _, id := range p.Replicas {
@@ -100,13 +112,22 @@ type Margin struct {
 	Known bool
 }
 
-// Margins returns a function that finds the margin of a partition, for one goroutine. It is
-// quickest topic by topic. The brokers in gone count as stopped.
+// Margins is [BrokerFaults.Margins] for a cluster whose only faults are the brokers in gone.
 func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
+	return BrokerFaults{Gone: gone}.Margins(img)
+}
+
+// Margins returns a function that finds the margin of a partition, for one goroutine. It is quickest topic by topic.
+func (faults BrokerFaults) Margins(img *image.Image) func(*image.Topic, *image.Partition) Margin {
 	finder := &marginFinder{img: img, brokers: map[int32]marginBroker{}}
 	for b := range img.Brokers() {
-		serves := b.Active() && !gone[b.ID]
-		finder.brokers[b.ID] = marginBroker{id: b.ID, registration: b, serves: serves, minISR: minisr.OfBroker(img, b.ID)}
+		finder.brokers[b.ID] = marginBroker{
+			id:              b.ID,
+			registration:    b,
+			serves:          b.Active() && !faults.Gone[b.ID],
+			failedDirectory: faults.FailedDirectory[b.ID],
+			minISR:          minisr.OfBroker(img, b.ID),
+		}
 	}
 	return finder.margin
 }
@@ -134,6 +155,8 @@ type marginBroker struct {
 	registration *image.Broker
 	// serves is set if the broker is neither fenced nor shutting down, and does not count as stopped.
 	serves bool
+	// failedDirectory is set if one of the broker's log directories has failed.
+	failedDirectory bool
 	// minISR is the min.insync.replicas that is set for the broker, or else for all brokers, or 0.
 	minISR int
 }
@@ -150,7 +173,13 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 		// No election takes a replica in a directory that its broker lacks, even if it is in sync.
 		b := f.broker(id)
 		dir, _ := p.Directory(id)
-		if b.serves && p.InISR(id) && b.registration.HasOnlineDir(dir) {
+		if !b.serves || !p.InISR(id) || !b.registration.HasOnlineDir(dir) {
+			continue
+		}
+
+		// A replica on a failed disk stays in the ISR until its leader misses it, which an idle leader may never do.
+		mayBeOnFailedDisk := b.failedDirectory && p.DirectoryUnknown(id)
+		if !mayBeOnFailedDisk {
 			f.serving = append(f.serving, id)
 		}
 	}

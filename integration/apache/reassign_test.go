@@ -20,14 +20,15 @@ const (
 	electionTool = "org.apache.kafka.tools.LeaderElectionCommand"
 )
 
-// TestPartitionMovesToAnotherBroker moves a partition and its records with Kafka's own tools. The
-// source broker has two log directories.
+// TestPartitionMovesToAnotherBroker moves a partition and its records with Kafka's own tools. Both
+// brokers have two log directories, and must report the one that they choose.
 func TestPartitionMovesToAnotherBroker(t *testing.T) {
 	y := harness.StartYakt(t)
 	dir := harness.TempDir(t)
 	dirA, dirB := filepath.Join(dir, "a"), filepath.Join(dir, "b")
 	from := StartBroker(t, Current, 101, y, ByBootstrapServers(y), "log.dirs="+dirA+","+dirB)
-	to := StartBroker(t, Current, 102, y, ByBootstrapServers(y))
+	dirC, dirD := filepath.Join(dir, "c"), filepath.Join(dir, "d")
+	to := StartBroker(t, Current, 102, y, ByBootstrapServers(y), "log.dirs="+dirC+","+dirD)
 	from.WaitRunning(t)
 	to.WaitRunning(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -66,20 +67,25 @@ func TestPartitionMovesToAnotherBroker(t *testing.T) {
 		}
 	}
 	// A broker with two directories reports the directory of a replica with AssignReplicasToDirs.
-	dirs := []string{directoryID(t, dirA), directoryID(t, dirB)}
-	harness.Eventually(t, time.Minute, "the replica is in one of the directories", func() error {
-		m, err := y.Metadata()
-		if err != nil {
-			return err
-		}
-		topic, _ := m.Topic("moved")
-		if got := topic.Partitions[0].Directories; len(got) != 1 || !slices.Contains(dirs, got[0]) {
-			return fmt.Errorf("the replica is in %v, want one of %v", got, dirs)
-		}
-		return nil
-	})
+	awaitFirstReplicaIn := func(one, other string) {
+		t.Helper()
+		dirs := []string{directoryID(t, one), directoryID(t, other)}
+		harness.Eventually(t, time.Minute, "the replica is in one of the directories", func() error {
+			m, err := y.Metadata()
+			if err != nil {
+				return err
+			}
+			topic, _ := m.Topic("moved")
+			if got := topic.Partitions[0].Directories; len(got) == 0 || !slices.Contains(dirs, got[0]) {
+				return fmt.Errorf("the replicas are in %v, want the first in one of %v", got, dirs)
+			}
+			return nil
+		})
+	}
+	awaitFirstReplicaIn(dirA, dirB)
 	reassign("102,101")
 	await("the partition has a second replica", 101, 102, 101)
+	awaitFirstReplicaIn(dirC, dirD) // For an added replica, it does so only once the controller repeats the directories.
 	Tool(t, Current, electionTool, "--bootstrap-server", to.Addr,
 		"--election-type", "preferred", "--topic", "moved", "--partition", "0")
 	await("the first replica leads", 102, 102, 101)

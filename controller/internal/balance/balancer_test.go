@@ -114,6 +114,33 @@ func TestDeadTargetIsReplacedButMayRestart(t *testing.T) {
 	}
 }
 
+// The broker of the new replica loses one of its directories. Only an assignment shows that the replica is in another.
+func TestMoveOntoAFailedDiskIsCancelled(t *testing.T) {
+	for _, dir := range []records.UUID{{5}, records.DirectoryUnassigned} {
+		w := newWorld(t, brokers(4)...)
+		w.topic("orders", 100*mib, []int32{1, 2})
+		w.slow[3], w.slow[4] = mib/2, mib/2
+		w.store(add(drain(2)))
+		w.untilMoving(1)
+		target := w.progress().Running[0].To
+
+		topic, _ := w.img.TopicByName("orders")
+		change := records.NewPartitionChange(topic.ID, 0)
+		change.Directories = []records.UUID{dir, dir, dir}
+		w.write(change)
+		w.failedDisk = []int32{target}
+
+		cancelled := false
+		for range 90 * time.Second / tick {
+			w.pass(tick)
+			cancelled = cancelled || !slices.Contains(w.partition("orders", 0).Replicas, target)
+		}
+		if cancelled != (dir == records.DirectoryUnassigned) {
+			t.Errorf("the replica is in %v; its move is cancelled: %v", dir, cancelled)
+		}
+	}
+}
+
 func TestNoMoveIsCancelledWithoutALeader(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.settings.UncleanElection = true

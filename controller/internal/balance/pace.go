@@ -98,8 +98,7 @@ func (r *round) measureMoves() {
 
 // measure notes whether the target of a move serves, and what it gains.
 func (r *round) measure(p partition, m goals.Move, progress *moveProgress) {
-	dir, _ := p.Directory(m.Add)
-	targetServes := r.cluster.Serves(m.Add) && r.cluster.DirectoryOnline(m.Add, dir)
+	targetServes := r.cluster.Serves(m.Add) && r.cluster.DirectoryOnline(p.Partition, m.Add)
 	if targetServes {
 		progress.targetServedAt = r.cluster.Now
 	}

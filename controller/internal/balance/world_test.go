@@ -55,6 +55,7 @@ type world struct {
 	autoReturn bool                      // preferred leaders are elected after each step
 	outdated   []int32                   // voters
 	arrivals   map[goals.Partition]int   // replicas that have been copied whole
+	failedDisk []int32                   // brokers that report a failed log directory
 	mute       []int32                   // brokers that do not tell their sizes
 
 	watches      bool // the disks are watched, and policies act
@@ -234,6 +235,8 @@ func (w *world) cluster() Cluster {
 		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
 			c.Accounts[b.ID] = query.Account{Condition: condition, Fetching: w.fetching == b.ID}
+		} else if slices.Contains(w.failedDisk, b.ID) {
+			c.Accounts[b.ID] = query.Account{Condition: query.Serving, FailedDirs: 1}
 		}
 	}
 	return c

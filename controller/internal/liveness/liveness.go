@@ -217,12 +217,13 @@ func (t *Tracker) Tick(now time.Time, sendsAway bool) {
 // View returns what plans may know about the brokers. The head is the image that they plan on.
 func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 	view := plan.View{
-		Sessions:        t,
-		DirectoryFailed: t.directoryFailed,
-		DirectoriesWork: t.directoriesWork,
-		Awaited:         t.isAwaited,
-		Impaired:        t.cachedImpaired(head, now),
-		ShutdownsWait:   func() bool { return t.anyFencingOwed(head, now) },
+		Sessions:           t,
+		DirectoryFailed:    t.directoryFailed,
+		DirectoriesWork:    t.directoriesWork,
+		AnyDirectoryFailed: t.AnyDirectoryFailed,
+		Awaited:            t.isAwaited,
+		Impaired:           t.cachedImpaired(head, now),
+		ShutdownsWait:      func() bool { return t.anyFencingOwed(head, now) },
 	}
 	if t.earlyFencingEnabled() {
 		view.Crashed = t.crashed

@@ -343,6 +343,15 @@ func (t *Tracker) directoryFailed(id int32, epoch int64, dir records.UUID) bool 
 	return s != nil && slices.Contains(s.failedDirs, [16]byte(dir))
 }
 
+// AnyDirectoryFailed reports whether a broker's heartbeats in this epoch name any log directory as failed.
+func (t *Tracker) AnyDirectoryFailed(id int32, epoch int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := t.sessionOf(id, epoch)
+	return s != nil && len(s.failedDirs) > 0
+}
+
 // directoriesWork reports whether a broker has sent heartbeats in this epoch, and none has named a log directory as
 // failed. Each heartbeat names all that have failed, so the first of a term is enough. Plans call it as
 // plan.View.DirectoriesWork.

@@ -25,7 +25,6 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
 	"yakt/controller/query"
-	"yakt/records"
 )
 
 // Cluster is what the active controller knows at one time.
@@ -65,9 +64,14 @@ func (c *Cluster) HasProcess(broker int32) bool {
 	return registered && !b.Manual()
 }
 
-// DirectoryOnline reports whether a log directory of a broker works.
-func (c *Cluster) DirectoryOnline(broker int32, dir records.UUID) bool {
+// DirectoryOnline reports whether the log directory of a broker's replica is known to work. An unknown one may be any
+// that has failed.
+func (c *Cluster) DirectoryOnline(p *image.Partition, broker int32) bool {
+	if p.DirectoryUnknown(broker) && c.Accounts[broker].FailedDirs > 0 {
+		return false
+	}
 	b, registered := c.Image.Broker(broker)
+	dir, _ := p.Directory(broker)
 	return registered && b.HasOnlineDir(dir)
 }
 
@@ -96,8 +100,7 @@ func (c *Cluster) IsLiveCopy(p *image.Partition, broker int32) bool {
 // alone does not show that, since a dead broker stays in it until it is fenced, and a replica whose directory is lost
 // cannot lead.
 func (c *Cluster) IsServingCopy(p *image.Partition, broker int32) bool {
-	dir, _ := p.Directory(broker)
-	return p.InISR(broker) && c.Serves(broker) && c.DirectoryOnline(broker, dir)
+	return p.InISR(broker) && c.Serves(broker) && c.DirectoryOnline(p, broker)
 }
 
 // liveCopies returns the number of a partition's replicas that are in sync and live.

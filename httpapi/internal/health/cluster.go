@@ -26,6 +26,9 @@ type cluster struct {
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
 	// list is only valid until the next call.
 	marginOf func(*image.Topic, *image.Partition) query.Margin
+	// stopMarginOf is marginOf without the replicas that may be on a failed disk. Such a doubt raises no alarm, but no stop
+	// may rely on those replicas.
+	stopMarginOf func(*image.Topic, *image.Partition) query.Margin
 
 	// classifyBrokers fills the following fields before any check runs.
 
@@ -119,6 +122,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	c.classifyBrokers()
 	c.classifyLogins()
 	c.marginOf = query.Margins(img, c.unusableBrokers)
+	c.stopMarginOf = c.brokerFaults().Margins(img)
 	return c
 }
 

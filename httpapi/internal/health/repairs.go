@@ -119,6 +119,11 @@ func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
 	case len(remaining) >= needed:
 		// The other replicas are enough, once they are in sync.
 		c.addStepsToHeal(fix, p, remaining)
+		for _, broker := range remaining {
+			if c.active.Brokers[broker].FailedDirs > 0 && p.DirectoryUnknown(broker) {
+				c.addBrokerStep(fix, RepairDisk, broker)
+			}
+		}
 	case len(p.Replicas) > needed:
 		// The partition can spare a replica, but not that many.
 		fix.add(StopFewer, noNode)

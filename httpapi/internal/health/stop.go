@@ -117,6 +117,17 @@ type stopHarm struct {
 	remedy remedy
 }
 
+// brokerFaults returns the faults of the brokers that a stop has to allow for.
+func (c *cluster) brokerFaults() query.BrokerFaults {
+	faults := query.BrokerFaults{Gone: c.unusableBrokers, FailedDirectory: map[int32]bool{}}
+	for broker, account := range c.active.Brokers {
+		if account.FailedDirs > 0 {
+			faults.FailedDirectory[broker] = true
+		}
+	}
+	return faults
+}
+
 // findHarm passes over all partitions, and collects those that would suffer if some brokers stopped together.
 func (c *cluster) findHarm(stopping []int32) stopHarm {
 	var result stopHarm
@@ -127,11 +138,13 @@ func (c *cluster) findHarm(stopping []int32) stopHarm {
 	}
 
 	c.img.EachPartition(func(topic *image.Topic, id int32, stored *image.Partition) bool {
-		harm := c.marginOf(topic, stored).Harm(stored, stopping...)
+		margin := c.stopMarginOf(topic, stored)
+		harm := margin.Harm(stored, stopping...)
 		if harm == query.Harmless {
 			return true
 		}
 		p := c.classify(topic, id, stored)
+		p.margin = margin
 
 		// A partition that is not listed still counts, so the answer does not depend on the caller's permissions.
 		found := findingFor[harm]
@@ -187,7 +200,7 @@ func (f Facts) Stops(img *image.Image) map[int32]NodeStop {
 		}
 	}
 
-	for _, risk := range query.StopRisks(img, c.unusableBrokers) {
+	for _, risk := range c.brokerFaults().StopRisks(img) {
 		harm := stopHarm{
 			offline:       finding{total: risk.Offline},
 			belowMinISR:   finding{total: risk.BelowMinISR},

@@ -165,7 +165,7 @@ func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
 			if p.Leader != oldLeader {
 				return true
 			}
-			for _, pair := range riskySuccessions(c.marginOf(topic, p), stopping, outOfSync) {
+			for _, pair := range riskySuccessions(c.stopMarginOf(topic, p), stopping, outOfSync) {
 				if listed[pair] {
 					continue
 				}
@@ -258,7 +258,7 @@ func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) boo
 	}
 
 	// Other checks report a partition that would suffer even now.
-	if c.marginOf(topic, &before).Harm(&before, stopping...) != query.Harmless {
+	if c.stopMarginOf(topic, &before).Harm(&before, stopping...) != query.Harmless {
 		return false
 	}
 
@@ -271,5 +271,5 @@ func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) boo
 		dir, _ := before.Directory(broker)
 		after.Directories = append(after.Directories, dir)
 	}
-	return c.marginOf(topic, &after).Harm(&after, stopping...) != query.Harmless
+	return c.stopMarginOf(topic, &after).Harm(&after, stopping...) != query.Harmless
 }
