@@ -271,7 +271,11 @@ func (c *changeCheck) checkELR(now *image.Image) {
 	if len(c.isr) >= least || c.api == "BrokerRegistration" {
 		return
 	}
-	for _, id := range slices.Concat(c.before.ISR, c.before.ELR) {
+	eligible := slices.Concat(c.before.ISR, c.before.ELR)
+	if len(c.before.ISR) >= least {
+		eligible = c.before.ISR // A reassignment of partition 0 has lowered the minimum, and so outdated the ELR.
+	}
+	for _, id := range eligible {
 		if c.record.Directories != nil && lacksDirectory(now, &c.before, id) {
 			continue // it may start again in another directory
 		}
