@@ -291,7 +291,7 @@ var testOf = map[string]string{
 	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
-	"steps-keep-the-order-of-deaths": tests[Outages], "marks-are-cleared": tests[Outages],
+	"steps-keep-the-order-of-deaths": tests[Elections], "marks-are-cleared": tests[Outages],
 	"fetching-brokers-are-not-down": tests[Outages],
 }
 
