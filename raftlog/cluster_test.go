@@ -98,12 +98,18 @@ func (c *cluster) at(addr string) func(*Config) {
 // start starts node i with the cluster's first voters.
 func (c *cluster) start(i int) *node {
 	c.t.Helper()
+	return c.restart(i, func(*Config) {})
+}
+
+// restart is start with a change of the config.
+func (c *cluster) restart(i int, change func(*Config)) *node {
+	c.t.Helper()
 	if _, err := c.disks[i].Stat("d/" + store.MetaFile); err != nil && c.ids != nil {
 		bootstrap(c.t, c.disks[i], initialIdentity(i), c.ids)
 	}
 	n := openNode(c.t, c.disks[i], "d", c.at(address(i)), func(config *Config) {
 		config.NodeID, config.ClusterID = int32(i+1), records.UUID{9}.String()
-	})
+	}, change)
 	c.nodes[i] = n
 	c.compare(n)
 	return n

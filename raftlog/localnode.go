@@ -234,7 +234,7 @@ func (n localNode) Change(change quorum.Change, version uint64) (uint64, error) 
 // Progress implements quorum.Log. It returns how far a member is, or false if that has not answered in this epoch.
 func (n localNode) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
 	progress, ok := n.log.transport.Progress(serverID(member))
-	return quorum.Progress{Match: progress.Match, Answered: progress.Answered}, ok
+	return quorum.Progress{Match: progress.Match, Answered: progress.Answered, Followed: progress.Followed}, ok
 }
 
 // Transfer implements quorum.Log. It makes another voter stand for election, and returns when this node no longer

@@ -109,6 +109,8 @@ type Log struct {
 	confirmedAt atomic.Pointer[time.Time]
 	// diskHangs is set while a write has blocked for too long, so that this is logged once.
 	diskHangs atomic.Bool
+	// loadedBytes counts the bytes of snapshots that the state machine has read.
+	loadedBytes atomic.Int64
 	// resigned is set if this node was the leader when it last resigned, as it does when it stops.
 	resigned atomic.Bool
 	// handBack says how far the quorum is in handing its log back to Apache's controllers.

@@ -38,6 +38,8 @@ type machine struct {
 	hold          chan struct{} // if not nil, Apply waits until it is closed
 	checkpointErr error         // if not nil, Checkpoint returns it
 	checkpointed  chan struct{} // gets a token, if there is room, after each Checkpoint
+
+	beforeRestoreRead func() // if not nil, Restore calls it before each read of up to 16 KiB
 }
 
 func newMachine() *machine {
@@ -106,7 +108,21 @@ func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer) error, error
 	}, nil
 }
 
+// hookedReader reads in small pieces, and calls a function before each.
+type hookedReader struct {
+	io.Reader
+	before func()
+}
+
+func (r hookedReader) Read(p []byte) (int, error) {
+	r.before()
+	return r.Reader.Read(p[:min(len(p), 16<<10)])
+}
+
 func (m *machine) Restore(id records.SnapshotID, checkpoint io.Reader) error {
+	if m.beforeRestoreRead != nil {
+		checkpoint = hookedReader{checkpoint, m.beforeRestoreRead}
+	}
 	r, err := records.ReadCheckpoint(checkpoint)
 	if err != nil {
 		return err

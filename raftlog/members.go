@@ -142,6 +142,24 @@ func (l *Log) Progress(f func(node int32, directory records.UUID, voter bool, en
 	}
 }
 
+// A SnapshotTransfer is a snapshot that the leader is sending to a member. Once all bytes are sent, the member loads it.
+type SnapshotTransfer struct {
+	Sent int64 `json:"sentBytes"`
+	Size int64 `json:"sizeBytes"`
+}
+
+// SnapshotTransfers returns the transfers of this leader that are under way, by node id.
+func (l *Log) SnapshotTransfers() map[int32]SnapshotTransfer {
+	transfers := map[int32]SnapshotTransfer{}
+	for _, member := range (localNode{l}).Latest() {
+		progress, _ := l.transport.Progress(serverID(member.ReplicaKey))
+		if progress.SnapshotSize > 0 {
+			transfers[member.ID] = SnapshotTransfer{Sent: progress.SnapshotSent, Size: progress.SnapshotSize}
+		}
+	}
+	return transfers
+}
+
 // AddVoter adds a running node as a non-voter and returns when that is committed. The node votes
 // once it has caught up. A node that is a member already gets this address instead, unless it lacks entries that it
 // has acknowledged. The error is os.ErrInvalid if a retry cannot succeed.

@@ -19,12 +19,15 @@ type network struct {
 	conns     map[*pipeConn]bool
 	small     map[string]bool // these nodes lose what they write beyond one packet
 	budget    map[string]int  // bytes that a node may still send; absent: no limit
+	rate      map[string]int  // bytes a second that each connection to a node carries; 0: no limit
+	received  map[string]int  // bytes that were sent to a node on connections that others have opened
 }
 
 func newNetwork() *network {
 	return &network{
 		listeners: map[string]*pipeListener{}, cut: map[[2]string]bool{}, paused: map[string]chan struct{}{},
 		frozen: map[string]chan struct{}{}, conns: map[*pipeConn]bool{}, budget: map[string]int{}, small: map[string]bool{},
+		rate: map[string]int{}, received: map[string]int{},
 	}
 }
 
@@ -102,7 +105,10 @@ func (c *pipeConn) Write(p []byte) (int, error) {
 	if !c.wait(gate) {
 		return 0, net.ErrClosed
 	}
-	return c.Conn.Write(p)
+	if c.accepted {
+		return c.Conn.Write(p)
+	}
+	return c.writeAtRate(p)
 }
 
 // wait blocks until the gate opens. It returns false if the connection is closed first.

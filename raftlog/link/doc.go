@@ -8,12 +8,14 @@
 //	dial.go         opens connections, also to older releases
 //	handshake.go    proves on each connection which server is at the other end
 //	addresses.go    knows where each server runs now
+//	minrate.go      gives a large request the time that its bytes need
 //	metrics.go      counts connections and bytes
 //
 // raft's messages:
 //
 //	transport.go    raft's transport, and the requests that it sends
 //	pipeline.go     sends entries to a follower without waiting for its responses
+//	snapshot*.go    send and receive snapshots
 //	notices.go      tells the followers of a commit
 //	inbound.go      checks the requests of other nodes, and passes them to raft
 //	progress.go     knows how far each follower is, from the responses to raft's entries
@@ -28,7 +30,7 @@
 //	silence.go      starts an election when a majority no longer hears the leader
 //	undelivered.go  lets a leader fall silent if its entries do not get through
 //
-// The files votes.go, installed.go, reach.go, stale.go and stalled.go work around hashicorp/raft 1.8.0.
+// The files votes.go, installed.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.
 //
 // Goroutines: one accepts connections, one passes requests to raft, one is the detector, and one
 // measures the leader's silence. Each new connection has one for its handshake.

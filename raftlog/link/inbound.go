@@ -5,6 +5,7 @@ package link
 // raft's response who leads.
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -19,15 +20,26 @@ func (t *Transport) receiveLoop() {
 	}
 
 	for {
-		select {
-		case rpc := <-t.inner.Consumer():
-			open := t.handleRPC(rpc)
-			if !open {
-				return
-			}
-		case <-t.done:
+		rpc, open := t.nextRPC()
+		if !open || !t.handleRPC(rpc) {
 			return
 		}
+	}
+}
+
+// nextRPC waits for the next request. Those that a snapshot has postponed come first. open is false after Close.
+func (t *Transport) nextRPC() (rpc raft.RPC, open bool) {
+	if len(t.postponed) > 0 {
+		rpc = t.postponed[0]
+		t.postponed = slices.Delete(t.postponed, 0, 1)
+		return rpc, true
+	}
+
+	select {
+	case rpc = <-t.inner.Consumer():
+		return rpc, true
+	case <-t.done:
+		return raft.RPC{}, false
 	}
 }
 
@@ -48,6 +60,9 @@ func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
 		rpc.Respond(nil, err)
 		return true
 	}
+	if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+		return t.installSnapshot(rpc, req)
+	}
 	return t.passToRaft(rpc)
 }
 
@@ -55,25 +70,26 @@ func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
 // transport was closed meanwhile.
 func (t *Transport) passToRaft(rpc raft.RPC) (open bool) {
 	responses := make(chan raft.RPCResponse, 1)
-	forwarded := raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: responses}
-	endWatch := t.watchSnapshotTransfer(&forwarded)
-	defer endWatch()
-
 	select {
-	case t.toRaft <- forwarded:
+	case t.toRaft <- raft.RPC{Command: rpc.Command, RespChan: responses}:
 	case <-t.done:
 		return false
 	}
 
 	select {
 	case resp := <-responses:
-		t.noteLeader(rpc.Command, resp.Response)
-		t.installed.noteResponse(rpc.Command, resp.Response)
-		rpc.RespChan <- resp // The channel has room for one response, so this does not block.
+		t.relayResponse(rpc, resp)
 		return true
 	case <-t.done:
 		return false
 	}
+}
+
+// relayResponse learns from a response who leads, and sends it.
+func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
+	t.noteLeader(rpc.Command, resp.Response)
+	t.installed.noteResponse(rpc.Command, resp.Response)
+	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 
 // prepareRequest adjusts an incoming request for raft. It returns an error if raft must not see the request: its term

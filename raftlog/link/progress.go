@@ -15,12 +15,16 @@ import (
 type Progress struct {
 	// Match is the index of the last entry that the follower is known to have. It is 0 if none is known.
 	Match uint64
-	// Answered is when the follower's last response has arrived.
+	// Answered is when the follower's last response has arrived, except those during the installation of a snapshot.
 	Answered time.Time
-	// CaughtUp is when the leader sent the last request whose response showed that the follower had the whole log.
+	// CaughtUp is when the leader sent the last request whose response showed that the follower had the whole log. It
+	// is zero during the installation of a snapshot.
 	CaughtUp time.Time
 	// Followed is when the leader sent the last request whose response showed that the follower accepted its term.
 	Followed time.Time
+	// SnapshotSize is the size of the snapshot that the follower is receiving or loading, or 0. SnapshotSent is how much of
+	// that the leader has sent.
+	SnapshotSize, SnapshotSent int64
 }
 
 // A progressTracker keeps the Progress of each follower.
@@ -33,6 +37,8 @@ type progressTracker struct {
 	term uint64
 	// known has the followers that have answered in that term.
 	known map[raft.ServerID]Progress
+	// snapshots has the transfers of that term that are under way.
+	snapshots map[raft.ServerID]*outgoingSnapshot
 }
 
 // noteResponse takes a follower's response to a request that was sent at a time.
@@ -47,7 +53,12 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	p.enterTerm(req.Term)
 
 	progress := p.known[id]
-	progress.Answered = now
+
+	// A follower that installs a snapshot counts for the lease, because it grants no vote meanwhile. But it can neither store
+	// entries nor elect a leader, so nothing else may rely on it.
+	if p.snapshots[id] == nil {
+		progress.Answered = now
+	}
 
 	// The time of the request counts, since the follower may have voted for another node right after its response.
 	// Heartbeats and entries travel apart, so responses can arrive out of order.
@@ -67,12 +78,31 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	p.known[id] = progress
 }
 
+// beginSnapshot notes that the leader of a term sends a follower a snapshot, until end is called.
+func (p *progressTracker) beginSnapshot(id raft.ServerID, term uint64, snapshot *outgoingSnapshot) (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.enterTerm(term)
+	if term == p.term {
+		p.snapshots[id] = snapshot
+	}
+
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.snapshots[id] == snapshot { // A later term may be sending its own by now.
+			delete(p.snapshots, id)
+		}
+	}
+}
+
 // enterTerm forgets the responses to earlier terms. Entries that matched then may have been replaced
 // since. The caller holds the lock.
 func (p *progressTracker) enterTerm(term uint64) {
 	if term > p.term {
 		p.term = term
 		clear(p.known)
+		clear(p.snapshots)
 	}
 }
 
@@ -81,6 +111,11 @@ func (t *Transport) Progress(id raft.ServerID) (p Progress, ok bool) {
 	t.progress.mu.Lock()
 	defer t.progress.mu.Unlock()
 	p, ok = t.progress.known[id]
+	if snapshot := t.progress.snapshots[id]; snapshot != nil {
+		p.CaughtUp = time.Time{} // However recent that was, it must not let an operator stop another voter now.
+		p.SnapshotSize = snapshot.size
+		p.SnapshotSent = snapshot.stream.bytesRead.Load()
+	}
 	return p, ok
 }
 

@@ -47,8 +47,11 @@ func (t *Transport) sendWithRetries(to raft.ServerID, send func() error) error {
 
 		cause := causeOf(err)
 		if errors.Is(cause, os.ErrDeadlineExceeded) {
-			// Each other connection in the pool would hang for as long.
-			t.conns.closeDialed(to)
+			// Each other connection in the pool would hang for as long. But a server that installs a snapshot answers nothing
+			// except heartbeats, and must keep the snapshot's connection.
+			if !t.isBusyWithSnapshot(to) {
+				t.conns.closeDialed(to)
+			}
 			return err
 		}
 		if !isBrokenConnection(cause) {

@@ -6,7 +6,6 @@ package link
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -16,7 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// rpcTimeout is how long raft's network transport waits for a response. It allows more for a large snapshot.
+// rpcTimeout is how long raft's network transport waits for the response to a small request. minrate.go adds the time for
+// the bytes of a large one.
 const rpcTimeout = 10 * time.Second
 
 // Node is the local node as this package needs it. All methods may be called from any goroutine.
@@ -76,6 +76,7 @@ type logGuard interface {
 //   - A deposed leader sends nothing. raft may wait ten seconds before its replication to an
 //     unreachable follower ends. It would then send the next leader's entries in the old term.
 //   - A stale connection in raft's pool loses no request, see stale.go.
+//   - No transfer is cut off while it keeps a minimum rate, see minrate.go and snapshotreceiver.go.
 //   - It forwards RequestPreVote. For a transport without that method raft silently disables
 //     pre-vote.
 //
@@ -117,6 +118,8 @@ type Transport struct {
 	// proposedElection passes the argument of ProposeElection to the detector.
 	proposedElection chan uint64
 
+	// postponed has the requests that have arrived during the installation of a snapshot. Only receiveLoop uses it.
+	postponed []raft.RPC
 	// toRaft passes the checked requests of other nodes to raft.
 	toRaft chan raft.RPC
 	// started is closed by Start. Until then incoming requests wait, and outgoing ones fail.
@@ -155,7 +158,6 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		leaderTimeout: leaderTimeout,
 		logger:        logger,
 		addresses:     addressTable{known: map[raft.ServerID]string{}},
-		progress:      progressTracker{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
 		unreachable:   unreachableFollowers{recovered: map[raft.ServerID]chan struct{}{}},
 		notices:       commitNotices{pending: map[*pipeline]*raft.AppendEntriesRequest{}},
 		silence:       leaderSilence{ownTurn: make(chan struct{}, 1)},
@@ -164,6 +166,11 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		done:          make(chan struct{}),
 
 		proposedElection: make(chan uint64),
+		progress: progressTracker{
+			lastIndex: node.LastIndex,
+			known:     map[raft.ServerID]Progress{},
+			snapshots: map[raft.ServerID]*outgoingSnapshot{},
+		},
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  streamLayer{Connections: conns, transport: t},
@@ -235,7 +242,7 @@ func (l streamLayer) Dial(idAsAddress raft.ServerAddress, timeout time.Duration)
 	if err != nil {
 		return nil, dialError{err}
 	}
-	return c, nil
+	return &minRateConn{Conn: c}, nil
 }
 
 // Consumer implements raft.Transport.
@@ -325,8 +332,12 @@ func (t *Transport) sendHeartbeat(id raft.ServerID, address raft.ServerAddress, 
 		return err
 	}
 
-	followerAccepted := resp.Term == req.Term
-	if announced != nil && followerAccepted {
+	if announced == nil {
+		return nil
+	}
+	progress, _ := t.Progress(id)
+	canVoteForSuccessor := resp.Term == req.Term && progress.SnapshotSize == 0
+	if canVoteForSuccessor {
 		announced.noteAnswer(id)
 	}
 	return nil
@@ -382,15 +393,6 @@ func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
-}
-
-// InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, req *raft.InstallSnapshotRequest,
-	resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
-		return err
-	}
-	return t.inner.InstallSnapshot(id, address, req, resp, data)
 }
 
 // TimeoutNow implements raft.Transport.

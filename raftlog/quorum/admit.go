@@ -198,7 +198,7 @@ func (q *Quorum) awaitResponse(ctx context.Context, server records.ReplicaKey) (
 	began := time.Now()
 	for time.Since(began) < livenessTimeout {
 		progress, ok := q.log.Progress(server)
-		if ok && progress.Answered.After(began) {
+		if ok && (progress.Answered.After(began) || progress.Followed.After(began)) {
 			return true, true
 		}
 		if ctx.Err() != nil || !q.sleep(progressPollInterval) {

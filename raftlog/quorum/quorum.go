@@ -54,6 +54,9 @@ type Progress struct {
 	Match uint64
 	// Answered is when its last response has arrived.
 	Answered time.Time
+	// Followed is when the leader sent the last request that it has accepted. Unlike Answered, that includes the heartbeats
+	// during the installation of a snapshot.
+	Followed time.Time
 }
 
 // Log is the replicated log whose members this package manages. An epoch is the term of a leader.

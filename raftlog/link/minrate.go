@@ -1,0 +1,105 @@
+package link
+
+// raft gives each request a fixed time, whatever its size. On a slow link, a follower that lacks many entries would then
+// never get them. So the deadline of a connection that this node has dialed grows with the bytes that it sends.
+
+import (
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	// minBytesPerSecond is the rate that entries and snapshots must keep between two controllers. A slower peer loses its
+	// connection, so that it cannot hold up raft for ever.
+	minBytesPerSecond = 32 << 10
+	// maxTimeAhead limits how far a deadline can move into the future, so that a stall after a quick start is noticed. It also
+	// is the time that the bytes in the network's buffers have to arrive.
+	maxTimeAhead = 4 * rpcTimeout
+	// maxWriteBytes is the most that one write passes on, so that a large request shows its progress.
+	maxWriteBytes = 256 << 10
+)
+
+// timeToSend returns how long some bytes take at the minimum rate.
+func timeToSend(bytes int64) time.Duration {
+	return time.Duration(bytes) * time.Second / minBytesPerSecond
+}
+
+// A minRateConn is a connection on which raft sends requests. Each request gets rpcTimeout, plus the time for its bytes.
+type minRateConn struct {
+	net.Conn
+
+	// mu guards the deadlines. In a pipeline, one goroutine writes while another reads.
+	mu sync.Mutex
+	// sendDeadline is when the bytes so far must have been sent, and answered.
+	sendDeadline time.Time
+	// readDeadline is raft's own limit for the response. It is the later one for a snapshot, which the follower has to load.
+	readDeadline time.Time
+}
+
+// SetDeadline implements net.Conn. raft calls it before a single request, when all earlier ones have been answered.
+func (c *minRateConn) SetDeadline(deadline time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sendDeadline = time.Now().Add(rpcTimeout)
+	c.readDeadline = deadline
+	return c.applyDeadlines()
+}
+
+// SetWriteDeadline implements net.Conn. raft calls it before a request in a pipeline. The request before it may still be on
+// its way, and keeps its time.
+func (c *minRateConn) SetWriteDeadline(deadline time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sendDeadline = later(c.sendDeadline, deadline)
+	return c.applyDeadlines()
+}
+
+// SetReadDeadline implements net.Conn. raft calls it before it reads a response in a pipeline.
+func (c *minRateConn) SetReadDeadline(deadline time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readDeadline = deadline
+	return c.applyDeadlines()
+}
+
+// Write implements net.Conn.
+func (c *minRateConn) Write(p []byte) (written int, err error) {
+	for written < len(p) {
+		piece := p[written:min(written+maxWriteBytes, len(p))]
+		if err := c.allow(timeToSend(int64(len(piece)))); err != nil {
+			return written, err
+		}
+
+		n, err := c.Conn.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// allow moves the deadlines by some time.
+func (c *minRateConn) allow(more time.Duration) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	left := time.Until(c.sendDeadline)
+	c.sendDeadline = time.Now().Add(min(left+more, maxTimeAhead))
+	return c.applyDeadlines()
+}
+
+// applyDeadlines passes the deadlines on to the connection. The caller holds mu.
+func (c *minRateConn) applyDeadlines() error {
+	if err := c.Conn.SetWriteDeadline(c.sendDeadline); err != nil {
+		return err
+	}
+	return c.Conn.SetReadDeadline(later(c.readDeadline, c.sendDeadline))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

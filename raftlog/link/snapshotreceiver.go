@@ -1,0 +1,181 @@
+package link
+
+// This file works around hashicorp/raft 1.8.0 (raft.go, installSnapshot). Delete it when raft installs a snapshot beside its
+// main goroutine, and reads it with a deadline.
+//
+// raft handles no other request while it receives and loads a snapshot, which can take minutes. That causes two failures:
+//
+//   - The leader gets no response to its heartbeats, and ends the transfer. So the transport answers them, for as long as the
+//     snapshot makes progress.
+//   - If the leader is paused or cut off in the middle, the follower does not vote until TCP gives up. A quorum of three could
+//     then elect no leader. So the transport closes the leader's connections if the data stops, or only trickles.
+//
+// All times here are sums of ticks, because after a pause of this process all others seem silent.
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// stallTicks is the number of ticks in the timeout for a silent leader. So many in a row without progress are a stall.
+const stallTicks = 8
+
+// snapshotLoader is the optional method of a Node that shows how the loading of a received snapshot goes on.
+type snapshotLoader interface {
+	// LoadedBytes counts the bytes of all snapshots that the state machine has read.
+	LoadedBytes() int64
+}
+
+// A watchedReader is a reader whose progress another goroutine can see.
+type watchedReader struct {
+	io.Reader
+	bytesRead atomic.Int64
+	// isReading is set during a call of Read.
+	isReading atomic.Bool
+}
+
+// Read implements io.Reader.
+func (r *watchedReader) Read(p []byte) (int, error) {
+	r.isReading.Store(true)
+	defer r.isReading.Store(false)
+	n, err := r.Reader.Read(p)
+	r.bytesRead.Add(int64(n))
+	return n, err
+}
+
+// An installation is a snapshot that raft is receiving or loading.
+type installation struct {
+	req    *raft.InstallSnapshotRequest
+	stream *watchedReader
+
+	// received and loaded are the counts of bytes at the last tick.
+	received, loaded int64
+	// idleTicks counts the ticks since either has grown.
+	idleTicks int
+	// blockedTicks counts the ticks since the last byte that have found raft waiting for the leader, and not for its disk.
+	blockedTicks int
+	// behind is how far the transfer has fallen behind the minimum rate.
+	behind time.Duration
+
+	// lastHeartbeat is the latest one that the transport has answered in raft's place, or nil.
+	lastHeartbeat *raft.AppendEntriesRequest
+}
+
+// measure adds a tick of some length. loaded is the count of snapshotLoader.
+func (s *installation) measure(tick time.Duration, loaded int64) {
+	received := s.stream.bytesRead.Load()
+	waitsForLeader := s.stream.isReading.Load()
+
+	s.idleTicks++
+	if received != s.received || loaded != s.loaded {
+		s.idleTicks = 0
+	}
+
+	s.blockedTicks++
+	if received != s.received || !waitsForLeader {
+		s.blockedTicks = 0
+	}
+
+	if waitsForLeader {
+		s.behind += tick
+	}
+	s.behind = max(s.behind-timeToSend(received-s.received), 0)
+
+	s.received, s.loaded = received, loaded
+}
+
+// makesProgress reports whether the snapshot has lately grown or been loaded further.
+func (s *installation) makesProgress() bool { return s.idleTicks < stallTicks }
+
+// leaderFails reports whether the leader has stopped sending, or sends too slowly. timeout is that for a silent leader.
+func (s *installation) leaderFails(timeout time.Duration) bool {
+	return s.blockedTicks >= stallTicks || s.behind > max(rpcTimeout, timeout)
+}
+
+// installSnapshot is passToRaft for a snapshot. Requests that arrive meanwhile are answered or postponed.
+func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) (open bool) {
+	s := &installation{req: req, stream: &watchedReader{Reader: rpc.Reader}, loaded: t.loadedBytes()}
+	responses := make(chan raft.RPCResponse, 1)
+	select {
+	case t.toRaft <- raft.RPC{Command: req, Reader: s.stream, RespChan: responses}:
+	case <-t.done:
+		return false
+	}
+
+	tick := t.leaderTimeout / stallTicks
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	hasHungUp := false
+	for {
+		select {
+		case resp := <-responses:
+			if s.lastHeartbeat != nil {
+				// The leader's lease rests on that response. After a failed transfer, raft would otherwise take the leader for
+				// long silent, and vote at once.
+				t.passOwnRequest(s.lastHeartbeat)
+			}
+			t.relayResponse(rpc, resp)
+			return true
+
+		case other := <-t.inner.Consumer():
+			t.postponed = append(t.postponed, other)
+
+		case <-ticker.C:
+			s.measure(tick, t.loadedBytes())
+			if s.leaderFails(t.leaderTimeout) && !hasHungUp {
+				hasHungUp = true
+				t.hangUpOnSender(s)
+			}
+
+		case <-t.done:
+			return false
+		}
+
+		// A node whose disk hangs must not keep a leader in office that cannot commit without it.
+		if s.makesProgress() {
+			t.answerHeartbeats(s)
+		}
+	}
+}
+
+// loadedBytes returns the count of snapshotLoader, or 0 if the node has none.
+func (t *Transport) loadedBytes() int64 {
+	if loader, ok := t.node.(snapshotLoader); ok {
+		return loader.LoadedBytes()
+	}
+	return 0
+}
+
+// hangUpOnSender closes the connections of a snapshot's leader, which ends raft's read.
+func (t *Transport) hangUpOnSender(s *installation) {
+	leader := raft.ServerID(s.req.ID)
+	t.logger.Warn("raftlog: snapshot stalled or too slow; closing the leader's connections, so that the leader sends the snapshot again",
+		"leader", string(leader), "received", s.received, "size", s.req.Size, "minBytesPerSecond", minBytesPerSecond)
+	t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
+}
+
+// answerHeartbeats answers the postponed heartbeats of a snapshot's leader, in the snapshot's term. raft would give the same
+// response, because it can neither vote nor enter another term during the installation.
+func (t *Transport) answerHeartbeats(s *installation) {
+	// raft also reads the snapshot of a deposed leader to its end, which must not prolong that leader's lease.
+	if s.req.Term != t.node.Term() {
+		return
+	}
+
+	t.postponed = slices.DeleteFunc(t.postponed, func(rpc raft.RPC) bool {
+		req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+		if !ok || !isHeartbeat(req) || req.Term != s.req.Term || !bytes.Equal(req.ID, s.req.ID) {
+			return false
+		}
+
+		s.lastHeartbeat = req
+		resp := &raft.AppendEntriesResponse{RPCHeader: t.rpcHeader(), Term: req.Term, Success: true}
+		t.relayResponse(rpc, raft.RPCResponse{Response: resp})
+		return true
+	})
+}

@@ -1,0 +1,68 @@
+package link
+
+// This file sends a snapshot to a follower, and keeps track of the transfer. snapshotreceiver.go has the other end.
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// An outgoingSnapshot is one that a follower is receiving or loading.
+type outgoingSnapshot struct {
+	stream *watchedReader
+	size   int64
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
+		return err
+	}
+
+	snapshot := &outgoingSnapshot{stream: &watchedReader{Reader: data}, size: req.Size}
+	endTransfer := t.progress.beginSnapshot(id, req.Term, snapshot)
+	defer endTransfer()
+
+	began := time.Now()
+	t.logger.Info("raftlog: sending a snapshot", "node", string(id), "size", req.Size)
+	err := t.inner.InstallSnapshot(id, address, req, resp, snapshot.stream)
+	took := time.Since(began).Round(time.Millisecond)
+
+	stillLeads := t.checkMaySend(req.Term) == nil
+	switch {
+	case err == nil && resp.Success:
+		t.logger.Info("raftlog: the follower has installed the snapshot", "node", string(id), "size", req.Size, "took", took)
+	case err != nil && stillLeads:
+		t.logger.Warn("raftlog: snapshot transfer failed; the leader tries again automatically", "node", string(id),
+			"sent", snapshot.stream.bytesRead.Load(), "size", req.Size, "took", took, "cause", whyTransferFailed(err), "err", err)
+	}
+	return err
+}
+
+// isBusyWithSnapshot reports whether a follower is installing a snapshot, and still answers heartbeats.
+func (t *Transport) isBusyWithSnapshot(id raft.ServerID) bool {
+	progress, _ := t.Progress(id)
+	return progress.SnapshotSize > 0 && time.Since(progress.Followed) < rpcTimeout
+}
+
+// whyTransferFailed explains the error of a transfer to an operator.
+func whyTransferFailed(err error) string {
+	cause := causeOf(err)
+	switch {
+	case errors.As(err, new(dialError)):
+		return "the follower is unreachable"
+	case errors.Is(cause, os.ErrDeadlineExceeded):
+		return "the link or the follower is slower than the minimum rate"
+	case errors.Is(cause, net.ErrClosed):
+		return "this node closed the connection, usually because the follower stopped answering heartbeats"
+	case isBrokenConnection(cause):
+		return "the connection ended; see the follower's log"
+	}
+	return "the follower could not install it, or this node could not read it"
+}
