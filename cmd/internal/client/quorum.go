@@ -85,6 +85,8 @@ type Member struct {
 	State string `json:"state"`
 	// Broker is the member's entry in Quorum.Brokers. It is nil if that is unknown, or if the member is no broker.
 	Broker *query.StopRisk `json:"broker"`
+	// Snapshot is the one that the member is receiving or loading, or nil.
+	Snapshot *Snapshot `json:"snapshot,omitempty"`
 
 	// AgesUnknown says that the leader has not reported its own time, so HeardAgo and CaughtAgo do not mean never.
 	AgesUnknown bool `json:"-"`
@@ -120,9 +122,12 @@ func (m Member) state() string {
 			words = append(words, "stopping")
 		}
 	}
-	if m.AgesUnknown {
+	switch {
+	case m.Snapshot != nil: // Its responses to heartbeats do not count meanwhile, so it would look silent.
+		words = append(words, "snapshot")
+	case m.AgesUnknown:
 		words = append(words, "unknown")
-	} else if m.silent() {
+	case m.silent():
 		words = append(words, "silent")
 	}
 

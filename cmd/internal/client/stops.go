@@ -42,7 +42,7 @@ const (
 
 // DescribeStops is like Describe, and also says in each member whether it is safe to stop.
 func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
-	q, err := c.Describe(ctx, query.StopRisksTag, StopsTag)
+	q, err := c.Describe(ctx, query.StopRisksTag, StopsTag, SnapshotsTag)
 	if err != nil {
 		return nil, err
 	}

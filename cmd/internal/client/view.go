@@ -115,7 +115,9 @@ func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
 	q.fillListenerName(resp.Nodes)
 	q.fillMembers(partition, endpointsByNode(resp.Nodes))
 
-	q.stops = Field[nodeStops](View{tags: resp.UnknownTags}, StopsTag)
+	view := View{tags: resp.UnknownTags}
+	q.fillSnapshots(view)
+	q.stops = Field[nodeStops](view, StopsTag)
 	if risks := taggedField(&resp.UnknownTags, query.StopRisksTag); risks != nil {
 		if err := json.Unmarshal(risks, &q.Brokers); err != nil {
 			return fmt.Errorf("the response to DescribeQuorum has an invalid list of brokers: %w", err)

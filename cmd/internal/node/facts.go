@@ -29,7 +29,7 @@ import (
 const factsTag = 0x59414c
 
 // describeQuorum lets the controller answer DescribeQuorum, and adds what the request asks for in YAKt's own
-// tagged fields: the facts of this node, and whether each node is safe to stop.
+// tagged fields: the facts of this node, the snapshots that it sends, and whether each node is safe to stop.
 func (n *Node) describeQuorum(
 	ctx context.Context, from access.Caller, req *kmsg.DescribeQuorumRequest,
 ) (finish func() (kmsg.Response, error), ready bool) {
@@ -49,6 +49,10 @@ func (n *Node) describeQuorum(
 		if wantsFacts {
 			text, _ := json.Marshal(n.visibleFacts(from)) // Plain data cannot fail to encode.
 			described.UnknownTags.Set(factsTag, text)
+		}
+		if hasTag(&req.UnknownTags, client.SnapshotsTag) {
+			text, _ := json.Marshal(n.log.SnapshotTransfers())
+			described.UnknownTags.Set(client.SnapshotsTag, text)
 		}
 		if wantsStops {
 			n.addStops(ctx, described)

@@ -94,6 +94,10 @@ func (q quorumState) remarks() []string {
 			remarks = append(remarks, fmt.Sprintf("possibly not safe to stop node %d: %s", m.ID, m.StopReason))
 		}
 
+		if m.Snapshot != nil {
+			remarks = append(remarks, fmt.Sprintf("node %d %s", m.ID, m.Snapshot.Progress()))
+		}
+
 		// This broker knows committed changes that the controllers lack, as after the restore of a backup.
 		if m.Lost {
 			remarks = append(remarks, fmt.Sprintf("broker %d gets no metadata, because its metadata log is ahead of the quorum's; before "+

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/query"
 	"yakt/integration/harness"
+	"yakt/raftlog"
 )
 
 // matchesAll returns an error unless a text matches each pattern.
@@ -82,10 +84,18 @@ func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
 	}
 }
 
-// statusOf returns the status for a leader's observers, given as id, end and time since the last
-// fetch. Without brokers, the leader is one that does not report them.
+// statusOf returns the status for a leader's observers. Without brokers, the leader is one that does not report them.
 func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quorum, string) {
 	t.Helper()
+	resp := leaderResponse(observers...)
+	if brokers != "" {
+		resp.UnknownTags.Set(query.StopRisksTag, []byte(brokers))
+	}
+	return statusFrom(t, resp)
+}
+
+// leaderResponse returns the response of a leader with some observers, given as id, end and time since the last fetch.
+func leaderResponse(observers ...[3]int64) *kmsg.DescribeQuorumResponse {
 	const now = 1_000_000
 	p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: 1, HighWatermark: 100}
 	for _, o := range append([][3]int64{{1, 100, 0}}, observers...) {
@@ -96,9 +106,12 @@ func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quor
 	p.CurrentVoters, p.Observers = p.Observers[:1], p.Observers[1:]
 	resp := &kmsg.DescribeQuorumResponse{Topics: make([]kmsg.DescribeQuorumResponseTopic, 1)}
 	resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, p)
-	if brokers != "" {
-		resp.UnknownTags.Set(query.StopRisksTag, []byte(brokers))
-	}
+	return resp
+}
+
+// statusFrom returns the status for a leader's response, and its text.
+func statusFrom(t *testing.T, resp *kmsg.DescribeQuorumResponse) (*client.Quorum, string) {
+	t.Helper()
 	q := new(client.Quorum)
 	var out strings.Builder
 	if err := q.Fill(resp); err != nil {
@@ -126,6 +139,18 @@ func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
 		if q.Members[1].SafeToStop || q.Members[len(q.Members)-1].ID > 102 {
 			t.Errorf("%s: %+v", reason, q.Members)
 		}
+	}
+}
+
+func TestStatusShowsTheProgressOfASnapshot(t *testing.T) {
+	t.Parallel()
+	transfers, _ := json.Marshal(map[int32]raftlog.SnapshotTransfer{2: {Sent: 1 << 20, Size: 4 << 20}, 3: {Sent: 4 << 20, Size: 4 << 20}})
+	resp := leaderResponse([3]int64{2, 0, 60_000}, [3]int64{3, 0, 60_000}, [3]int64{4, 0, 60_000})
+	resp.UnknownTags.Set(client.SnapshotsTag, transfers)
+
+	_, out := statusFrom(t, resp)
+	if err := matchesAll(out, `^2 .* snapshot$`, `^4 .* silent$`, `^node 2 .*receiving.* 25% of 4.0 MiB$`, `^node 3 .*loading`); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -1,0 +1,34 @@
+package client
+
+// This file has the progress of the snapshots that the leader sends to other controllers, for `yakt quorum status`.
+
+import "fmt"
+
+// SnapshotsTag is YAKt's own tagged field of DescribeQuorum. If a request has it, the leader adds to its response the
+// snapshots that it is sending, by node id, as JSON.
+const SnapshotsTag = 0x59414e
+
+// Snapshot is one that a member is receiving or loading.
+type Snapshot struct {
+	// Sent is how much of it the leader has sent.
+	Sent int64 `json:"sentBytes"`
+	Size int64 `json:"sizeBytes"`
+}
+
+// Progress says how far the member is, as the end of a sentence about it.
+func (s Snapshot) Progress() string {
+	const bytesPerMiB = 1 << 20
+	size := float64(s.Size) / bytesPerMiB
+	if s.Sent >= s.Size {
+		return fmt.Sprintf("is loading a snapshot of %.1f MiB", size)
+	}
+	return fmt.Sprintf("is receiving a snapshot: %d%% of %.1f MiB", 100*s.Sent/s.Size, size)
+}
+
+// fillSnapshots sets Snapshot in each member that gets one.
+func (q *Quorum) fillSnapshots(view View) {
+	snapshots := Field[map[int32]*Snapshot](view, SnapshotsTag)
+	for i := range q.Members {
+		q.Members[i].Snapshot = snapshots[q.Members[i].ID]
+	}
+}
