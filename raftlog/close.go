@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/records"
 )
 
 const (
@@ -110,6 +112,12 @@ func (l *Log) awaitAckToNextLeader() {
 // abandonWithoutMajority ends the waits of a leader whose majority is silent, so that it can stop. A slow disk does
 // not count as silence.
 func (l *Log) abandonWithoutMajority() {
+	// Such a voter keeps this leader in office, but stores no entry, perhaps for minutes.
+	if l.majorityNeedsSnapshot() {
+		l.abortWaits()
+		return
+	}
+
 	// With such a timeout raft steps down in time, and answers all futures.
 	if l.config.LeaderTimeout <= stopTimeout {
 		return
@@ -119,6 +127,21 @@ func (l *Log) abandonWithoutMajority() {
 	if leads && !l.Confirmed(majoritySilentAfter) {
 		l.abortWaits()
 	}
+}
+
+// majorityNeedsSnapshot reports whether this leader sends a snapshot, and too few voters answer to commit before that ends.
+func (l *Log) majorityNeedsSnapshot() bool {
+	voters, working := 0, 0
+	l.Progress(func(_ int32, _ records.UUID, voter bool, _ int64, answered, _ time.Time) {
+		if !voter {
+			return
+		}
+		voters++
+		if time.Since(answered) < majoritySilentAfter {
+			working++
+		}
+	})
+	return len(l.SnapshotTransfers()) > 0 && working <= voters/2
 }
 
 // fail stops the log for good, and calls Config.Fatal unless files are lost. It is called for the first failed write,
@@ -158,7 +181,10 @@ func (l *Log) stopped() bool {
 func (l *Log) closeRaft() error {
 	var err error
 	if l.raft != nil {
-		err = l.shutdown().Error()
+		stopped := l.shutdown()
+		// raft waits for a snapshot that it sends or receives, which can take minutes. Only the end of the connection stops that.
+		l.transport.Close()
+		err = stopped.Error()
 	}
 
 	// The transport closes the connections, and those close the listener. So only the outermost one is closed here.
