@@ -12,6 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// errSnapshotMayBeStale makes raft try again, with the snapshot that is the newest by then.
+var errSnapshotMayBeStale = errors.New("raftlog: the follower is back, and gets the newest snapshot instead")
+
 // An outgoingSnapshot is one that a follower is receiving or loading.
 type outgoingSnapshot struct {
 	stream *watchedReader
@@ -21,8 +24,13 @@ type outgoingSnapshot struct {
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	wasUnreachable := t.unreachable.recovery(id) != nil
 	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
 		return err
+	}
+	// raft has opened the snapshot before that wait. If the log no longer continues it, the follower would need a second one.
+	if wasUnreachable {
+		return errSnapshotMayBeStale
 	}
 
 	snapshot := &outgoingSnapshot{stream: &watchedReader{Reader: data}, size: req.Size}
