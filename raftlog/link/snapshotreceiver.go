@@ -14,6 +14,7 @@ package link
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -24,6 +25,13 @@ import (
 
 // stallTicks is the number of ticks in the timeout for a silent leader. So many in a row without progress are a stall.
 const stallTicks = 8
+
+// maxPostponed limits the requests that wait for an installation. Each holds a connection and its buffer, even after its sender
+// has given up, and a voter without a leader sends several a second.
+const maxPostponed = 16
+
+// errInstalling tells another node why its request was refused.
+var errInstalling = errors.New("raftlog: this node is installing a snapshot")
 
 // snapshotLoader is the optional method of a Node that shows how the loading of a received snapshot goes on.
 type snapshotLoader interface {
@@ -123,7 +131,7 @@ func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotReque
 			return true
 
 		case other := <-t.inner.Consumer():
-			t.postponed = append(t.postponed, other)
+			t.postpone(other)
 
 		case <-ticker.C:
 			s.measure(tick, t.loadedBytes())
@@ -141,6 +149,15 @@ func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotReque
 			t.answerHeartbeats(s)
 		}
 	}
+}
+
+// postpone keeps a request until the installation has ended. Beyond maxPostponed, it refuses the oldest one.
+func (t *Transport) postpone(rpc raft.RPC) {
+	if len(t.postponed) == maxPostponed {
+		t.postponed[0].Respond(nil, errInstalling)
+		t.postponed = slices.Delete(t.postponed, 0, 1)
+	}
+	t.postponed = append(t.postponed, rpc)
 }
 
 // loadedBytes returns the count of snapshotLoader, or 0 if the node has none.
