@@ -89,3 +89,18 @@ func TestSnapshotIsSentOnceDespiteANewLeader(t *testing.T) {
 		}
 	})
 }
+
+func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, lagging, _ := withSlowSnapshot(t)
+		time.Sleep(30 * time.Second)
+		resume := c.net.pause(address(lagging))
+		time.Sleep(5 * time.Second)
+		resume()
+
+		c.nodes[lagging].mustCatchUpWith(l, 5*time.Minute)
+		if sent := c.net.bytesTo(address(lagging)); sent > 4_600_000 {
+			t.Errorf("the leader has sent %d bytes, expected one snapshot", sent)
+		}
+	})
+}

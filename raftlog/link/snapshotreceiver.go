@@ -100,9 +100,17 @@ func (s *installation) measure(tick time.Duration, loaded int64) {
 // makesProgress reports whether the snapshot has lately grown or been loaded further.
 func (s *installation) makesProgress() bool { return s.idleTicks < stallTicks }
 
-// leaderFails reports whether the leader has stopped sending, or sends too slowly. timeout is that for a silent leader.
-func (s *installation) leaderFails(timeout time.Duration) bool {
-	return s.blockedTicks >= stallTicks || s.behind > max(rpcTimeout, timeout)
+// senderFails reports whether the leader sends a snapshot too slowly, or has stopped.
+//
+// A new transfer starts from the beginning, so a short pause of the network must not end this one. It ends after the timeout for
+// a silent leader only if another node waits for this one, as for its vote.
+func (t *Transport) senderFails(s *installation) bool {
+	isOfAnotherNode := func(rpc raft.RPC) bool {
+		req, hasHeader := rpc.Command.(raft.WithRPCHeader)
+		return hasHeader && !bytes.Equal(req.GetRPCHeader().ID, s.req.ID)
+	}
+	holdsUpOthers := s.blockedTicks >= stallTicks && slices.ContainsFunc(t.postponed, isOfAnotherNode)
+	return holdsUpOthers || s.behind > max(rpcTimeout, t.leaderTimeout)
 }
 
 // installSnapshot is passToRaft for a snapshot. Requests that arrive meanwhile are answered or postponed.
@@ -135,7 +143,7 @@ func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotReque
 
 		case <-ticker.C:
 			s.measure(tick, t.loadedBytes())
-			if s.leaderFails(t.leaderTimeout) && !hasHungUp {
+			if t.senderFails(s) && !hasHungUp {
 				hasHungUp = true
 				t.hangUpOnSender(s)
 			}
