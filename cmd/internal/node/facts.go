@@ -102,6 +102,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Certificates:   n.security.Expiries(),
 		OldControllers: n.oldControllers.Found(),
 		Panics:         n.panics.recent(),
+		Snapshots:      n.describeSnapshots(),
 	}
 	n.addImpairments(&facts)
 	n.addRefusals(&facts)
@@ -112,6 +113,15 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		n.addActiveControllerFacts(&facts)
 	}
 	return facts
+}
+
+// describeSnapshots says how far each controller is to which this node sends a snapshot.
+func (n *Node) describeSnapshots() map[int32]string {
+	progress := map[int32]string{}
+	for id, transfer := range n.log.SnapshotTransfers() {
+		progress[id] = client.Snapshot(transfer).Progress()
+	}
+	return progress
 }
 
 // addImpairments adds the evidence that this node works only in part.

@@ -65,6 +65,8 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		switch {
 		case c.isActivating(m):
 			found.addNode(kindController, m.ID, "it has won the election, but is not active yet")
+		case c.getsSnapshot(m):
+			found.addNode(kindController, m.ID, "it "+c.snapshotProgress(m.ID))
 		case !m.CaughtUp && m.Lag > 0:
 			found.addNode(kindController, m.ID, "it is "+counted(int(m.Lag), "record")+" behind")
 		case !m.CaughtUp:
@@ -78,11 +80,28 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 	checks.add("CONTROLLER_BEHIND", Warning, found, summary, fix)
 }
 
+// snapshotProgress says how far a controller is with a snapshot, as the end of a sentence about it, or returns "".
+func (c *cluster) snapshotProgress(id int32) string {
+	for _, sender := range c.facts.Members {
+		if sender.Node != nil && sender.Node.Snapshots[id] != "" {
+			return sender.Node.Snapshots[id]
+		}
+	}
+	return ""
+}
+
+// getsSnapshot reports whether a member is receiving or loading a snapshot.
+func (c *cluster) getsSnapshot(m Member) bool { return c.snapshotProgress(m.ID) != "" }
+
 // checkControllersJoining warns of new members that do not vote yet, because they are still copying the log.
 func (c *cluster) checkControllersJoining(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
-		if !m.votes() {
+		switch {
+		case m.votes():
+		case c.getsSnapshot(m):
+			found.addNode(kindController, m.ID, m.Address+": it "+c.snapshotProgress(m.ID))
+		default:
 			found.addNode(kindController, m.ID, m.Address)
 		}
 	}

@@ -135,6 +135,9 @@ type Node struct {
 	RefusedTopics []RefusedTopic `json:"refusedTopics"`
 	// UnplacedTopics has the other topics that the node keeps refusing, because too few brokers can take their replicas.
 	UnplacedTopics []RefusedTopic `json:"unplacedTopics"`
+	// Snapshots says how far each controller is to which the node sends a snapshot, as the end of a sentence about it. The
+	// node need not be active: a new leader is not, while its majority needs such a controller.
+	Snapshots map[int32]string `json:"snapshots,omitempty"`
 	// Version names the node's build.
 	Version string `json:"version"`
 	// Settings has the values in effect that all controllers should have in common, by key. An empty one is not set.

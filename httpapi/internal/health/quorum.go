@@ -86,6 +86,12 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 			reason = "Too many voters have empty or wrong data directories for the rest to elect a leader"
 		}
 		fix = newRemedy(c.recoveryAction(), noNode)
+	case answering >= majority(voters) && c.countVoters(c.getsSnapshot) > 0:
+		// An election that seems to be stuck would invite a restart, after which the transfer begins again.
+		receiver := c.facts.Members[slices.IndexFunc(c.facts.Members, c.getsSnapshot)].ID
+		reason = fmt.Sprintf("The elected leader needs controller %d, which %s", receiver, c.snapshotProgress(receiver))
+		fix.add(Wait, kindController, receiver)
+		fix.hint = "Do not restart a running controller, because the transfer would start again."
 	case answering >= majority(voters):
 		reason = "The voters have not elected a leader"
 		fix.hint = "An election takes seconds. If it takes longer, check the controllers' logs, disks and network."

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -18,6 +19,24 @@ func TestQuorumLossAfterAShortenedVoterListNamesTheSetting(t *testing.T) {
 		check := w.Status(w.img).Checks[0]
 		if check.Code != "NO_QUORUM" || strings.Contains(check.Remedy, "controller.quorum.voters") != named {
 			t.Errorf("with %d voters in the list, got %+v", listed, check)
+		}
+	}
+}
+
+func TestStatusNamesASnapshotThatIsUnderWay(t *testing.T) {
+	const progress = "is receiving a snapshot: 25% of 4.0 MiB"
+	for code, change := range map[string]func(*world){
+		"CONTROLLER_BEHIND":  func(w *world) { w.Members[2].CaughtUp = false },
+		"CONTROLLER_JOINING": func(w *world) { w.Members[2].Role = "observer" },
+		"NO_QUORUM":          func(w *world) { w.down(2); w.LeaderID = -1 },
+	} {
+		w := newWorld(true)
+		w.Members[0].Node.Snapshots = map[int32]string{3: progress}
+		change(w)
+
+		check := w.Status(w.img).Checks[0]
+		if check.Code != code || !strings.Contains(fmt.Sprint(check), progress) {
+			t.Errorf("got %+v, expected %s with the progress", check, code)
 		}
 	}
 }
