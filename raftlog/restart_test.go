@@ -72,7 +72,12 @@ func TestRestartedMajorityElectsDespiteALongTimeout(t *testing.T) {
 						config.slowWrite = func() { time.Sleep(test.write) } // virtual
 					}, nodes[i])
 				}
-				if got := c.leader(0, 1, 2).machine.get("a"); got != "the first killed node lacks this" {
+				// With slow disks, a second voter may have stood too. Its term then deposes the first winner.
+				next := c.elected(0, 1, 2)
+				if _, err := next.takeOver(); err != nil {
+					next = c.leader(0, 1, 2)
+				}
+				if got := next.machine.get("a"); got != "the first killed node lacks this" {
 					t.Errorf("the new leader has the value %q", got)
 				}
 			})
