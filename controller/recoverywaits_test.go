@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/records"
 )
 
@@ -174,6 +175,51 @@ func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
 		o.beginWait()
 		o.boot(13, 100)
 		o.wantLeaderAfter(60, 13)
+	})
+}
+
+// delayAnswers lets broker 13 take some time for each kind of ListOffsets request that it gets.
+func delayAnswers(delayOf func(what int64) time.Duration) func(*Config) {
+	return func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			resp, err := ask(ctx, b, req)
+			if b.ID != 13 || err != nil {
+				return resp, err
+			}
+			select {
+			case <-time.After(delayOf(req.Topics[0].Partitions[0].Timestamp)):
+				return resp, nil
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+}
+
+func TestTimeoutDoesNotInterruptASlowBroker(t *testing.T) {
+	inBlackout(t, delayAnswers(func(int64) time.Duration { return 4 * time.Second }), func(o *blackout) {
+		o.fail(syscall.ECONNREFUSED, 13)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wait(52)
+		o.fail(nil, 13)
+		o.wantLeaderAfter(20, 13)
+	})
+}
+
+func TestBrokerThatNeverFinishesItsAnswerIsTimedOut(t *testing.T) {
+	hangsInLastRequest := func(what int64) time.Duration {
+		if what == brokerinfo.NewestRecord {
+			return time.Hour
+		}
+		return 0
+	}
+	inBlackout(t, delayAnswers(hangsInLastRequest), func(o *blackout) {
+		o.beginWait()
+		o.boot(13, 85)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(60, 12)
 	})
 }
 

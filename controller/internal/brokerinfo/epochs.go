@@ -68,6 +68,9 @@ func (q *inquiry) searchEpochs() {
 			}
 		}
 		q.reportClosed()
+		if err == nil {
+			q.reportResponse()
+		}
 	}
 }
 

@@ -59,6 +59,8 @@ type LogsQuery struct {
 	// Progress, which may be nil, is told each answer once, as soon as no further request of this query will change it.
 	// answers is in the order of Subjects. Progress may keep both lists, but only read the answers with these indexes.
 	Progress func(indexes []int, answers []LogAnswer)
+	// Responded, which may be nil, is called after each response that leaves some answer incomplete.
+	Responded func()
 }
 
 // Logs sends the requests of a query, and waits for them. The answers are in the order of the subjects, and an
@@ -161,6 +163,13 @@ func (q *inquiry) reportClosed() {
 	}
 }
 
+// reportResponse tells the caller that the broker is still at work on some logs. It must follow reportClosed.
+func (q *inquiry) reportResponse() {
+	if q.Responded != nil && len(q.open) > 0 {
+		q.Responded()
+	}
+}
+
 // askEnds gives each log its first answer: its end, and the widest range of epochs.
 func (q *inquiry) askEnds() error {
 	ends, err := q.positions(LogEnd, q.Subjects)
@@ -188,6 +197,7 @@ func (q *inquiry) askEnds() error {
 		}
 	}
 	q.reportClosed()
+	q.reportResponse()
 	return nil
 }
 
@@ -212,6 +222,9 @@ func (q *inquiry) askOpenLogs(what int64, apply func(*openLog, Position)) {
 		}
 	}
 	q.reportClosed()
+	if err == nil {
+		q.reportResponse()
+	}
 }
 
 // applyStart notices a log without records. Fetch shows that only if the broker still knows an epoch of it.

@@ -22,6 +22,9 @@ const (
 	checkInterval        = 2 * time.Second
 	blockedCheckInterval = time.Minute
 	workingCheckInterval = 5 * time.Minute
+
+	// maxPartialAttempts is the number of attempts in which the timeout of a request grows to maxRequestTimeout.
+	maxPartialAttempts = 4
 )
 
 // access is what the requests of this term have shown about the way to one broker.
@@ -41,8 +44,10 @@ type access struct {
 	triedSince time.Time
 	// failingSince is when the present run of failures began, or zero.
 	failingSince time.Time
-	// describedAt is when the process last finished describing a log, or 0.
-	describedAt uptime
+	// progressAt is when the process last made progress in describing its logs, or 0.
+	progressAt uptime
+	// partialAttempts counts the attempts that it has begun to answer since it last finished describing a log.
+	partialAttempts int
 	// checkedAt is the time of the last check, and pause is the time until the next.
 	checkedAt time.Time
 	pause     time.Duration
@@ -95,6 +100,24 @@ func (a *access) noteAnswer() {
 	a.failingSince = time.Time{}
 	if !a.partial {
 		a.obstacle = nil
+	}
+}
+
+// noteDescription notes that the broker has finished describing a log.
+func (a *access) noteDescription(now uptime) {
+	a.progressAt = now
+	a.partialAttempts = 0
+}
+
+// notePartialResponse notes a response after which a log needs more requests. A slow broker is not silent, and a timeout
+// in the middle of its answers could cost the only copy. Later attempts do not count, or a broker that always fails the
+// same request would keep its partitions offline for ever.
+func (a *access) notePartialResponse(beginsAttempt bool, now uptime) {
+	if beginsAttempt {
+		a.partialAttempts++
+	}
+	if a.partialAttempts <= maxPartialAttempts {
+		a.progressAt = now
 	}
 }
 

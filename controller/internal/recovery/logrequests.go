@@ -191,8 +191,17 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 				describesLog = describesLog || answers[i].Err == nil
 			}
 			if describesLog {
-				r.updateAccess(b, func(a *access) { a.describedAt = r.uptime })
+				r.updateAccess(b, func(a *access) { a.noteDescription(r.uptime) })
 			}
+		})
+	}
+
+	responses := 0
+	query.Responded = func() {
+		responses++
+		beginsAttempt := responses == 1
+		r.deliver(func(time.Time) {
+			r.updateAccess(b, func(a *access) { a.notePartialResponse(beginsAttempt, r.uptime) })
 		})
 	}
 	return query

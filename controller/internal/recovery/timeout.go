@@ -58,10 +58,10 @@ func (r *Recovery) decideInTime(w *wait, e *bestlog.Election) (_ bestlog.Outcome
 		return outcome, 0
 	}
 
-	// A broker with many logs may need longer than the timeout to describe them all. It is not silent while it makes progress.
+	// A broker that is slow or has many logs may need longer than the timeout. It is not silent while it makes progress.
 	for _, broker := range outcome.Awaited {
-		if a := r.access[broker]; a != nil && a.describedAt > 0 {
-			end = max(end, a.describedAt+r.cfg.Timeout)
+		if a := r.access[broker]; a != nil && a.progressAt > 0 {
+			end = max(end, a.progressAt+r.cfg.Timeout)
 		}
 	}
 
