@@ -140,8 +140,8 @@
 //   - no-worse-log-wins: By its last epoch and its length, the winner's log is at least as good as that of the replica which
 //     the metadata alone would elect. A log without records is worse than any log that ends later. Only yakt elect may guess
 //     if an epoch is hidden.
-//   - waits-for-logs-end: Once the default candidate and the marked brokers are back, a partition gets a leader within one
-//     timeout. A failover, a change of the partition, an unfencing and an answer may each start that time again.
+//   - waits-for-logs-end: Once the default candidate and the marked brokers are back with their disks, a partition gets a
+//     leader within one timeout. A failover, a change of the partition, an unfencing and an answer may each restart it.
 //   - marks-are-cleared: The mark of a broker goes within seconds once none of its partitions is below min.insync.replicas.
 //   - fetching-brokers-are-not-down: The status never tells the operator to start a broker that recovers its logs without
 //     heartbeats, as long as its fetches arrive.

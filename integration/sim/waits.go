@@ -89,7 +89,8 @@ func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition
 	for _, id := range p.Replicas {
 		b := w.broker(id)
 		wait.timeoutStart = max(wait.timeoutStart, b.unfencedAt, b.answers.latest())
-		if requiresReplicas && withinStartupTimeout && isMarked(img, id) && !b.isBack(img) {
+		isBackWithDisk := b.isBack(img) && !lacksDirectory(img, p, id)
+		if requiresReplicas && withinStartupTimeout && isMarked(img, id) && !isBackWithDisk {
 			wait.timeoutStart = w.now
 		}
 	}
