@@ -428,6 +428,10 @@ func (p offlinePartition) describe() string {
 	var parts []string
 	for _, c := range p.candidates {
 		switch {
+		case !c.known() && c.obstacle == brokerStarting:
+			// It does not listen yet, so the error of its connection would blame the wrong cause.
+			parts = append(parts, fmt.Sprintf("the log of broker %d is unknown, and will be truncated to the new leader's "+
+				"unless you stop that broker before it finishes its start", c.broker))
 		case !c.known() && c.isNew:
 			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.Err))
 		case !c.known():

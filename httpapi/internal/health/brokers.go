@@ -21,6 +21,9 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	fix := c.remedyForBrokers(found.ids)
 	fix.hint = "If a broker will not return, decommission it with `yakt drain ID --yes` and then `yakt unregister ID`. " +
 		"The drain needs enough other brokers for all replicas."
+	if slices.ContainsFunc(found.ids, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
+		fix.hint += " It cannot move an offline partition, so recover those first."
+	}
 	if !slices.ContainsFunc(found.ids, func(id int32) bool { return !c.isStarting(id) }) {
 		fix.hint = "Log recovery after a crash can take long. If a broker makes no progress, check its log and its network path " +
 			"to the controllers."

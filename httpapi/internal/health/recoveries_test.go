@@ -175,6 +175,9 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 				if command := fmt.Sprintf("`yakt elect t %d %s`", id, test.flags); !strings.Contains(p.UncleanElection, command) {
 					t.Errorf("expected %s in: %s", command, p.UncleanElection)
 				}
+				if isStarting := test.steps == wait; strings.Contains(p.UncleanElection, "stop broker 101") != isStarting {
+					t.Errorf("expected advice to stop broker 101 only if it is starting: %s", p.UncleanElection)
+				}
 			}
 
 			status := w.Status(w.img)

@@ -353,7 +353,19 @@ func (c *cluster) howToElectUncleanly(p *partition) string {
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
 	previewCommand := query.Command("elect", args, flags...)
 	electCommand := query.Command("elect", args, append(flags, "--yes")...)
-	return fmt.Sprintf("Run `%s` to compare the logs%s. To accept the loss, run `%s`.", previewCommand, choice, electCommand)
+	return fmt.Sprintf("Run `%s` to compare the logs%s. To accept the loss, run `%s`.", previewCommand, choice, electCommand) +
+		c.warnOfStartingReplicas(p)
+}
+
+// warnOfStartingReplicas returns a sentence after a space, or "". The usual advice, to copy a broker's logs before it is
+// started, comes too late for one that is starting already.
+func (c *cluster) warnOfStartingReplicas(p *partition) string {
+	starting := filter(p.Replicas, c.isStarting)
+	if len(starting) == 0 {
+		return ""
+	}
+	return " A broker that finishes its start then deletes the records that the new leader lacks; to keep them, first stop " +
+		nameAll(kindBroker, starting) + " and copy the log directories."
 }
 
 // runningReplicas splits the replicas that a manual election does not take for gone. The ready ones could lead. An unready
