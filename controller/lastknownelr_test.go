@@ -336,8 +336,9 @@ func TestOperatorsLimitEndsTheWaitDespiteACrashLoop(t *testing.T) {
 		for range 10 {
 			o.register(12)
 			o.wantLeaderAfter(29, records.NoLeader)
-			if shown := o.c.Recoveries().Partitions[0]; !shown.ForStartup || shown.Until.Sub(deadline).Abs() > time.Second {
-				t.Errorf("the report is %+v, expected a wait for a start until %v", shown, deadline)
+			report := o.c.Recoveries()
+			if shown := report.Partitions[0]; !report.Limited || !shown.ForStartup || shown.Until.Sub(deadline).Abs() > time.Second {
+				t.Errorf("the report is %+v, expected a wait for a start until %v", report, deadline)
 			}
 		}
 		o.wantLeaderAfter(12, 13)

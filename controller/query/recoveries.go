@@ -14,6 +14,8 @@ type Recoveries struct {
 	Partitions []Recovery `json:"partitions,omitempty"`
 	// Required counts for each broker the partitions that have it in Recovery.Required, also those that are not listed.
 	Required map[int32]int `json:"required,omitempty"`
+	// Limited says that an operator has limited the wait for those brokers.
+	Limited bool `json:"limited,omitempty"`
 	// Unaskable has the brokers that do not describe their logs, with the reasons.
 	Unaskable map[int32]string `json:"unaskable,omitempty"`
 }

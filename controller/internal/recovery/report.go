@@ -50,7 +50,7 @@ func (r *Recovery) Report(img *image.Image) *query.Recoveries {
 	unaskable := r.obstacles(img)
 	r.mu.Unlock()
 
-	report := &query.Recoveries{Total: undecided.total, Required: undecided.required, Unaskable: unaskable}
+	report := &query.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0, Unaskable: unaskable}
 	for _, u := range undecided.listed {
 		report.Partitions = append(report.Partitions, u.describe())
 	}

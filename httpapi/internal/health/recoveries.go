@@ -26,8 +26,6 @@ type recoveryIndex struct {
 	listed map[partitionKey]query.Recovery
 	// awaited has the brokers for which any election is known to wait. It is nil if the report lists all elections.
 	awaited map[int32]bool
-	// hasStartupLimit says that the wait of some listed election is limited by startupTimeoutKey.
-	hasStartupLimit bool
 }
 
 // indexRecoveries arranges a report of the active controller, which may be nil.
@@ -43,7 +41,6 @@ func indexRecoveries(report *query.Recoveries) recoveryIndex {
 	}
 	for _, r := range report.Partitions {
 		index.listed[partitionKey{r.TopicID, r.Partition}] = r
-		index.hasStartupLimit = index.hasStartupLimit || r.ForStartup
 		for _, broker := range r.Awaited {
 			awaited[broker] = true
 		}
@@ -81,15 +78,9 @@ func (c *cluster) recoveryOf(p *partition) recovery {
 	if p.replicasNeeded() > 1 {
 		r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
 	}
-	r.ForStartup = len(r.Required) > 0 && c.hasStartupLimit()
+	r.ForStartup = len(r.Required) > 0 && c.active.Recoveries.Limited
 	r.hasUnknownDeadline = len(r.Required) == 0 || r.ForStartup
 	return r
-}
-
-// hasStartupLimit reports whether an operator has limited the wait for required replicas. Not every caller may see the setting.
-func (c *cluster) hasStartupLimit() bool {
-	setting := c.active.Settings[startupTimeoutKey]
-	return c.recoveries.hasStartupLimit || (setting != "" && setting != "0")
 }
 
 // describeWait says for whom an election waits and for how long, as in "is waiting for broker 1 with no time limit".

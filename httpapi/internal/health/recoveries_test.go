@@ -162,6 +162,7 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 			report := &query.Recoveries{Total: 2, Partitions: []query.Recovery{test.Recovery}}
 			if test.Required != nil {
 				report.Required = map[int32]int{101: 2}
+				report.Limited = test.ForStartup
 			}
 			w.Members[0].Node.Recoveries = report
 			w.Members[0].Node.Brokers[101] = test.account
@@ -195,12 +196,11 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 }
 
 func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
-	for setting, limit := range map[string]string{"": "with no time limit", "0": "with no time limit", "5000": "until a timeout"} {
+	for limited, limit := range map[bool]string{false: "with no time limit", true: "until a timeout"} {
 		w := waitingWorld(1)
-		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Required: map[int32]int{101: 1}}
-		w.Members[0].Node.Settings = map[string]string{startupTimeoutKey: setting}
+		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Required: map[int32]int{101: 1}, Limited: limited}
 		if reason := w.why().Reason; !strings.Contains(reason, "for broker 101 "+limit) {
-			t.Errorf("with the limit %q, expected %q in: %s", setting, limit, reason)
+			t.Errorf("expected %q in: %s", limit, reason)
 		}
 	}
 }
