@@ -299,7 +299,7 @@ func TestLeaderStallsWhileSendingASnapshot(t *testing.T) {
 		}
 		start := time.Now()
 		next := c.elected(c.others(l)...)
-		if took := time.Since(start); took > 6*l.config.LeaderTimeout {
+		if took := time.Since(start); took > 4*l.config.LeaderTimeout {
 			t.Errorf("the next leader was elected after %v", took)
 		}
 		if next == n {

@@ -63,12 +63,15 @@ func TestLeaderStopsWhileAChangeWaitsForASnapshot(t *testing.T) {
 	})
 }
 
-func TestPostponedRequestsAreBounded(t *testing.T) {
+func TestRequestsOfAnotherVoterNeitherPileUpNorEndASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, l, _, other := withSlowSnapshot(t)
+		c, l, lagging, other := withSlowSnapshot(t)
 		c.net.block(address(c.index(l)), address(other))
 		c.net.block(address(other), address(c.index(l)))
 		time.Sleep(45 * time.Second)
+		if transfer := l.SnapshotTransfers()[c.nodes[lagging].config.NodeID]; transfer.Sent < 3_000_000 {
+			t.Errorf("the transfer is at %+v, expected that it has gone on", transfer)
+		}
 
 		c.net.mu.Lock()
 		defer c.net.mu.Unlock()
