@@ -222,7 +222,9 @@ func (c *cluster) explainDueElection() string {
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.
 func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 	for _, broker := range r.Awaited {
-		if c.brokerConditions[broker].Serves() || c.isStarting(broker) {
+		// A broker that gets no metadata never finishes its start, so waiting helps only if a timeout ends the election.
+		mayWaitForever := c.brokerConditions[broker] == query.Lagging && !r.isLimited()
+		if c.brokerConditions[broker].Serves() || (c.isStarting(broker) && !mayWaitForever) {
 			fix.add(Wait, kindBroker, broker)
 		} else {
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)

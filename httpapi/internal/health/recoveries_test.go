@@ -205,6 +205,16 @@ func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
 	}
 }
 
+func TestOperatorDoesNotWaitForARequiredBrokerThatGetsNoMetadata(t *testing.T) {
+	w := waitingWorld(1)
+	wait := query.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}}
+	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+	w.Members[0].Node.Brokers[101] = query.Account{Condition: query.Lagging}
+	if steps := fmt.Sprint(w.why().Steps); steps != "[{reconnect broker [101]}]" {
+		t.Errorf("expected a check of the broker's connection, but the steps are %s", steps)
+	}
+}
+
 func TestElectionNamesABrokerIfARunningOneDoesNotAnswer(t *testing.T) {
 	w := waitingWorld(1)
 	wait := query.Recovery{TopicID: topicID, Awaited: []int32{102}, Until: now}
