@@ -24,7 +24,7 @@ import (
 )
 
 // confirmationsPerSession is how often in one session timeout a majority must confirm this node as the
-// leader, if it is to answer heartbeats without the writer. So a deposed leader responds for at most a
+// leader, if it is to answer heartbeats at once. So a deposed leader responds for at most a
 // tenth of a session.
 const confirmationsPerSession = 10
 
@@ -34,9 +34,10 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 	const isHeartbeat = true
 	op.Done = c.brokers.TrackRequest(op.Ctx, req.BrokerID, req.BrokerEpoch, isHeartbeat, op.Done)
 
-	resp := c.steadyHeartbeat(op.Ctx, req, op.Caller.Host, op.Arrived)
+	term := c.activeTerm.Load()
+	resp := c.steadyHeartbeat(op.Ctx, term, req, op.Caller.Host, op.Arrived)
 	if resp != nil {
-		c.brokers.AnswerHeartbeat(resp, op.Done)
+		c.answerOnceConfirmed(term, resp, op.Done)
 		return
 	}
 
@@ -51,16 +52,33 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 	c.writer.Submit(&op)
 }
 
+// answerOnceConfirmed passes the response to a steady heartbeat to done. It does so at once if a majority has lately
+// confirmed this node as the leader of a term, so a deposed leader may respond once more. No broker loses its session
+// because of that, see docs/decisions/0016-steady-heartbeats-need-no-majority.md.
+func (c *Controller) answerOnceConfirmed(term int32, resp *kmsg.BrokerHeartbeatResponse, done func(writer.Outcome)) {
+	// A deposed leader that went on responding would keep the broker from the new one, where its session ends.
+	needsConfirmation := !c.log.Confirmed(c.settings.SessionTimeout / confirmationsPerSession)
+	if !needsConfirmation {
+		c.brokers.AnswerHeartbeat(resp, done)
+		return
+	}
+
+	// The heartbeat must not wait in the writer, where fencings come first. Its broker sends no other one meanwhile, so the
+	// failure of a rack would cost live brokers their sessions too.
+	c.log.Verify(func(err error) {
+		if err != nil || !c.leads(term) {
+			done(writer.Outcome{Err: errNotController})
+			return
+		}
+		c.brokers.AnswerHeartbeat(resp, done)
+	})
+}
+
 // steadyHeartbeat renews the session of a heartbeat's sender. If the heartbeat changes nothing else, it
-// returns the response. Otherwise the result is nil, and the writer must decide.
-//
-// The response waits neither for the writer nor for a majority, so a deposed leader may give it
-// once more. No broker loses its session because of that, see
-// docs/decisions/0016-steady-heartbeats-need-no-majority.md.
+// returns the response. Otherwise the result is nil, and the writer must decide. term is the active one, or 0.
 func (c *Controller) steadyHeartbeat(
-	ctx context.Context, req *kmsg.BrokerHeartbeatRequest, host string, now time.Time,
+	ctx context.Context, term int32, req *kmsg.BrokerHeartbeatRequest, host string, now time.Time,
 ) *kmsg.BrokerHeartbeatResponse {
-	term := c.activeTerm.Load()
 	if term == 0 {
 		return nil
 	}
@@ -79,8 +97,7 @@ func (c *Controller) steadyHeartbeat(
 		return nil // An operation in the writer may still change this broker.
 	}
 
-	// A deposed leader that went on responding would keep the broker from the new one, where its session ends.
-	if !c.log.Confirmed(c.settings.SessionTimeout/confirmationsPerSession) || !c.leads(term) {
+	if !c.leads(term) {
 		return nil
 	}
 

@@ -127,3 +127,39 @@ func TestUnconfirmedLeaderAnswersNoHeartbeat(t *testing.T) {
 		t.Errorf("a deposed leader answers with %+v", resp)
 	}
 }
+
+// TestSteadyHeartbeatAwaitsItsConfirmationOutsideTheWriter lets the writer stand still, as it does behind many fencings.
+func TestSteadyHeartbeatAwaitsItsConfirmationOutsideTheWriter(t *testing.T) {
+	for name, test := range map[string]struct {
+		meanwhile func(*fakeLog)
+		code      int16
+	}{
+		"it is confirmed":     {func(*fakeLog) {}, 0},
+		"it leads a new term": {func(l *fakeLog) { l.epoch++ }, kerr.NotController.Code},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, l := start(t)
+			b := register(t, c, 101)
+			unfence, _ := beat(t, c, b, nil)
+			unfence()
+
+			confirm := make(chan struct{})
+			l.work <- func() { <-confirm }
+			onLoop(c, func() {
+				l.mu.Lock()
+				l.silent = true
+				l.mu.Unlock()
+				finish, ready := beat(t, c, b, nil)
+
+				l.mu.Lock()
+				l.silent = false
+				test.meanwhile(l)
+				l.mu.Unlock()
+				close(confirm)
+				if resp := finish(); ready || resp.ErrorCode != test.code {
+					t.Errorf("%s: got %+v, at once: %v; expected the code %d after the confirmation", name, resp, ready, test.code)
+				}
+			})
+		})
+	}
+}
