@@ -73,14 +73,14 @@ func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
 
 	case !standing.Connected && len(standing.Unheard) > 0:
 		cannotCallBack := slices.Sorted(maps.Keys(standing.Unheard))
-		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
-			cannotCallBack, n.settings.Advertise)
+		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials%s",
+			cannotCallBack, n.settings.Advertise, n.loopbackClause())
 
 	// The id of a lost leader remains until the next election, and without a majority none begins. So raft has
 	// to confirm that it still counts on one.
 	case leader < 0 || !n.log.HasLeader():
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
-			n.otherVotersClause())
+			n.otherVotersClause() + n.loopbackClause())
 
 	case leader == n.controller.NodeID() && !n.controller.Active():
 		return errors.New("this node has won the election, but is not active yet")

@@ -58,7 +58,13 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 		options.Live(n.Ready)
 	}
 
-	logConfig := n.logConfig(ctx, options.Fatal, wait.setReason, onOlderCluster)
+	awaitQuorum := func(reason string) {
+		if reason != "" {
+			reason += n.loopbackClause()
+		}
+		wait.setReason(reason)
+	}
+	logConfig := n.logConfig(ctx, options.Fatal, awaitQuorum, onOlderCluster)
 	n.log, err = openLog(n.withHistory(logConfig))
 	if err != nil {
 		return nil, errors.Join(err, n.closeWithoutLog())
