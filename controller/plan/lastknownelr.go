@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/lastknown"
 	"yakt/records"
 )
@@ -22,13 +23,6 @@ func (rules topicRules) needsLastKnownELR(isr []int32) bool {
 // unclean restart. A new log directory and a request that sets min.insync.replicas have the same effect.
 type lostClaims map[int32]bool
 
-func (lost *lostClaims) add(broker int32) {
-	if *lost == nil {
-		*lost = lostClaims{}
-	}
-	(*lost)[broker] = true
-}
-
 // addChange adds the brokers of a change whose record is built.
 func (lost *lostClaims) addChange(c *partitionChange) {
 	// An unclean election gives up the records of the other replicas on purpose.
@@ -39,7 +33,7 @@ func (lost *lostClaims) addChange(c *partitionChange) {
 		hadClaim := c.old.InISR(id) || slices.Contains(c.old.ELR, id)
 		hasClaim := slices.Contains(c.isr, id) || slices.Contains(c.elr, id)
 		if hadClaim && !hasClaim {
-			lost.add(id)
+			goals.Put(lost, id, true)
 		}
 	}
 }

@@ -247,7 +247,7 @@ func (s State) OperatorHasWork(hasReplicas func(broker int32) bool) bool {
 }
 
 // Put sets an element of a map, and first makes the map if it is nil.
-func Put[K comparable, V any](m *map[K]V, key K, value V) {
+func Put[M ~map[K]V, K comparable, V any](m *M, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}
 	}
