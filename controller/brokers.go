@@ -57,21 +57,19 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 // because of that, see docs/decisions/0016-steady-heartbeats-need-no-majority.md.
 func (c *Controller) answerOnceConfirmed(term int32, resp *kmsg.BrokerHeartbeatResponse, done func(writer.Outcome)) {
 	// A deposed leader that went on responding would keep the broker from the new one, where its session ends.
-	needsConfirmation := !c.log.Confirmed(c.settings.SessionTimeout / confirmationsPerSession)
-	if !needsConfirmation {
-		c.brokers.AnswerHeartbeat(resp, done)
+	if !c.log.Confirmed(c.settings.SessionTimeout / confirmationsPerSession) {
+		// The heartbeat must not wait in the writer, where fencings come first. Its broker sends no other one meanwhile, so the
+		// failure of a rack would cost live brokers their sessions too.
+		c.log.Verify(func(err error) {
+			if err != nil || !c.leads(term) {
+				done(writer.Outcome{Err: errNotController})
+				return
+			}
+			c.brokers.AnswerHeartbeat(resp, done)
+		})
 		return
 	}
-
-	// The heartbeat must not wait in the writer, where fencings come first. Its broker sends no other one meanwhile, so the
-	// failure of a rack would cost live brokers their sessions too.
-	c.log.Verify(func(err error) {
-		if err != nil || !c.leads(term) {
-			done(writer.Outcome{Err: errNotController})
-			return
-		}
-		c.brokers.AnswerHeartbeat(resp, done)
-	})
+	c.brokers.AnswerHeartbeat(resp, done)
 }
 
 // steadyHeartbeat renews the session of a heartbeat's sender. If the heartbeat changes nothing else, it

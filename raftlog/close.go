@@ -112,7 +112,7 @@ func (l *Log) awaitAckToNextLeader() {
 // abandonWithoutMajority ends the waits of a leader whose majority is silent, so that it can stop. A slow disk does
 // not count as silence.
 func (l *Log) abandonWithoutMajority() {
-	// Such a voter keeps this leader in office, but stores no entry, perhaps for minutes.
+	// A voter that installs a snapshot keeps this leader in office, but stores no entry, perhaps for minutes.
 	if l.majorityNeedsSnapshot() {
 		l.abortWaits()
 		return

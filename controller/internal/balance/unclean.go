@@ -279,11 +279,11 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 
 // describeBetterLog returns a sentence on the best of the known logs that can lead, if it beats that of a candidate, or "".
 func (p offlinePartition) describeBetterLog(chosen candidate) string {
-	rivals := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() || !c.canLead() })
 	if !chosen.known() {
 		return ""
 	}
 
+	rivals := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() || !c.canLead() })
 	leader, _ := bestLog(p.Partition, rivals)
 	if best, found := p.candidateOn(leader); found && bestlog.Compare(best.answer.Log, chosen.answer.Log) != 0 {
 		return fmt.Sprintf("Broker %d has a more complete log, so prefer --broker %d.", leader, leader)
