@@ -36,6 +36,12 @@ func StartYaktControllers(t testing.TB) *Controllers {
 	return controllersOf(t, harness.StartQuorum(t))
 }
 
+// StartYaktAt starts one of YAKt's controllers at each site, with its defaults.
+func StartYaktAt(t testing.TB, sites *harness.Sites) *Controllers {
+	t.Helper()
+	return controllersOf(t, sites.StartQuorum(t, sites.Len()))
+}
+
 // StartYaktWith starts three of YAKt's controllers with some properties.
 func StartYaktWith(t testing.TB, properties ...string) *Controllers {
 	t.Helper()
@@ -51,6 +57,7 @@ func StartYaktWith(t testing.TB, properties ...string) *Controllers {
 func controllersOf(t testing.TB, q *harness.Quorum) *Controllers {
 	c := &Controllers{
 		ClusterID: q.Nodes[0].ClusterID, version: Current, jvm: kafkaDefaults, quorum: ByVoters(q.Nodes...),
+		Login: q.Nodes[0].Login,
 	}
 	for _, y := range q.Nodes {
 		c.Addrs = append(c.Addrs, y.Addr)
@@ -82,6 +89,8 @@ type Apache struct {
 	Login      harness.Login
 	Own        func(i int) []string // further properties of controller i+1; may be nil
 	Network    *harness.Network     // has a namespace for each controller; nil: they run on 127.0.0.1
+
+	sites *harness.Sites // has the disks of the controllers; may be nil
 }
 
 // StartApacheControllers starts three of Apache's controllers as a static quorum with Kafka's
@@ -89,6 +98,15 @@ type Apache struct {
 func StartApacheControllers(t testing.TB) *Controllers {
 	t.Helper()
 	return Apache{Version: Current, JVM: kafkaDefaults}.Start(t)
+}
+
+// StartApacheAt is StartApacheControllers with one controller at each site.
+func StartApacheAt(t testing.TB, sites *harness.Sites) *Controllers {
+	t.Helper()
+	return Apache{
+		Version: Current, JVM: kafkaDefaults, Voters: sites.Len(),
+		Network: sites.Network, Properties: sites.Properties, Login: sites.Login, sites: sites,
+	}.Start(t)
 }
 
 // Start formats and starts the controllers. They log warnings only.
@@ -115,13 +133,17 @@ func (a Apache) Start(t testing.TB) *Controllers {
 	}
 	processes := make([]*harness.Process, len(c.Addrs))
 	files := make([]string, len(c.Addrs))
+	startProcess := harness.StartProcess
+	if a.sites != nil {
+		startProcess = a.sites.StartProcess
+	}
 	c.start = func(i int) {
 		args := append(slices.Clone(a.JVM), brokerMain, files[i])
 		cmd := java(t, a.Version, brokerHeap, toolLogLevel, logToStdout, args...)
 		if a.Network != nil {
 			cmd = a.Network.Command(i, cmd.Args...)
 		}
-		processes[i] = harness.StartProcess(t, fmt.Sprintf("Apache's controller %d", i+1), cmd)
+		processes[i] = startProcess(t, fmt.Sprintf("Apache's controller %d", i+1), cmd)
 	}
 	c.process = func(i int) *harness.Process { return processes[i] }
 	for i, addr := range c.Addrs {

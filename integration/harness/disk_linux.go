@@ -22,8 +22,9 @@ type Disk struct {
 	parent   thread // has the filter, which its children inherit
 	listener uintptr
 
-	mu     sync.Mutex
-	faults map[*DiskFault]chan struct{} // each channel closes at the end of its fault
+	mu      sync.Mutex
+	latency time.Duration
+	faults  map[*DiskFault]chan struct{} // each channel closes at the end of its fault
 }
 
 // DiskFault is what a broken disk does with a sync.
@@ -46,6 +47,23 @@ func NewDisk() (*Disk, error) {
 func (d *Disk) StartProcess(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
 	return startProcess(t, name, cmd, d.parent)
+}
+
+// SetLatency makes each sync take that much longer, with or without faults.
+func (d *Disk) SetLatency(latency time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.latency = latency
+}
+
+// onSlowDisk returns a thread whose children have a disk with that latency.
+func onSlowDisk(latency time.Duration) (thread, error) {
+	d, err := NewDisk()
+	if err != nil {
+		return nil, err
+	}
+	d.SetLatency(latency)
+	return d.parent, nil
 }
 
 // Break adds a fault until repair is called.
@@ -121,11 +139,12 @@ func (d *Disk) serve() {
 	}
 }
 
-// respond lets a sync suffer each fault.
+// respond lets a sync suffer the latency and each fault.
 func (d *Disk) respond(id uint64) {
 	d.mu.Lock()
-	faults := maps.Clone(d.faults)
+	latency, faults := d.latency, maps.Clone(d.faults)
 	d.mu.Unlock()
+	waitPrecisely(latency)
 	r := notificationResponse{id: id, flags: flagContinue}
 	for f, ended := range faults {
 		select {

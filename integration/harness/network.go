@@ -17,9 +17,9 @@ import (
 // Network gives each node its own network namespace on a bridge. A test can then separate nodes, as
 // a broken cable or switch does. Their processes notice only lost packets.
 //
-//	test process ── bridge .254 ──┬── namespace of node 0, .1
-//	                              ├── namespace of node 1, .2
-//	                              └── namespace of node 2, .3
+//	test process, .254 ── namespace of the bridge ──┬── namespace of node 0, .1
+//	                                                ├── namespace of node 1, .2
+//	                                                └── namespace of node 2, .3
 //
 // It needs root and the ip command of Linux. The names contain the id of the test process, so that
 // the next test can remove the network of a dead one. Only one goroutine may use a Network.
@@ -28,6 +28,7 @@ type Network struct {
 	nodes  int
 	moves  int         // calls of Renumber
 	moved  map[int]int // the last byte of the address of each node that has moved
+	lines  *delayLines // nil until a link is set
 }
 
 // nowhere is a hardware address that no interface on the bridge has.
@@ -42,6 +43,9 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 	}
 	n := &Network{nodes: nodes, moved: map[int]int{}}
 	t.Cleanup(func() {
+		if n.lines != nil {
+			n.lines.close()
+		}
 		if err := n.remove(); err != nil {
 			t.Errorf("remove the test's network: %v", err)
 		}
@@ -50,17 +54,20 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 	if n.subnet, err = freeSubnet(); err != nil {
 		return nil, err
 	}
+	hub, uplink := bridgeSpace(), uplinkName(os.Getpid())
 	commands := []string{
-		"link add " + bridgeName(os.Getpid()) + " type bridge",
-		"addr add " + n.Outside() + "/24 dev " + bridgeName(os.Getpid()),
-		"link set " + bridgeName(os.Getpid()) + " up",
+		"netns add " + hub,
+		"-n " + hub + " link add bridge0 up type bridge",
+		"link add " + uplink + " up type veth peer name uplink netns " + hub,
+		"addr add " + n.Outside() + "/24 dev " + uplink,
+		"-n " + hub + " link set uplink master bridge0 up",
 	}
 	for i := range nodes {
-		space, cable := spaceName(os.Getpid(), i), cableName(os.Getpid(), i)
+		space, cable := spaceName(os.Getpid(), i), cableName(i)
 		commands = append(commands,
 			"netns add "+space,
-			"link add "+cable+" type veth peer name eth0 netns "+space,
-			"link set "+cable+" master "+bridgeName(os.Getpid())+" up",
+			"-n "+hub+" link add "+cable+" type veth peer name eth0 address "+hardwareAddr(i).String()+" netns "+space,
+			"-n "+hub+" link set "+cable+" master bridge0 up",
 			"-n "+space+" addr add "+n.addr(i)+"/24 dev eth0",
 			"-n "+space+" link set eth0 up",
 			"-n "+space+" link set lo up",
@@ -78,7 +85,7 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 func (n *Network) StartQuorum(t testing.TB, args ...string) *Quorum {
 	t.Helper()
 	return startQuorum(t, func(i int) *Yakt {
-		prefix := []string{"ip", "netns", "exec", spaceName(os.Getpid(), i)}
+		_, prefix := n.Node(i)
 		return &Yakt{Addr: n.Addr(i), Args: args, prefix: prefix}
 	})
 }
@@ -156,7 +163,9 @@ func (n *Network) Cut(i int, sent, received bool) error {
 }
 
 // Unplug separates a node from the other nodes and from the test process.
-func (n *Network) Unplug(i int) error { return ip("link set " + cableName(os.Getpid(), i) + " down") }
+func (n *Network) Unplug(i int) error {
+	return ip("-n " + bridgeSpace() + " link set " + cableName(i) + " down")
+}
 
 // Slow limits the rate at which a node sends. Packets that wait longer than two seconds are lost.
 // It returns an error if the kernel does not support that.
@@ -165,13 +174,13 @@ func (n *Network) Slow(i, kilobits int) error {
 		"rate", strconv.Itoa(kilobits)+"kbit", "burst", "4kb", "latency", "2s")
 }
 
-// Heal removes all faults, except those of Filter.
+// Heal removes all faults, except those of Filter. The links keep their delay, bandwidth and loss.
 func (n *Network) Heal() error {
 	var errs []error
 	for i := range n.nodes {
 		space := spaceName(os.Getpid(), i)
 		errs = append(errs,
-			ip("link set "+cableName(os.Getpid(), i)+" up"),
+			ip("-n "+bridgeSpace()+" link set "+cableName(i)+" up"),
 			ip("-n "+space+" neigh flush dev eth0 nud permanent"))
 		run("tc", "-n", space, "qdisc", "del", "dev", "eth0", "root") // fails if Slow was not used
 	}
@@ -182,8 +191,12 @@ func (n *Network) Heal() error {
 func (n *Network) remove() error { return removeNetwork(os.Getpid()) }
 
 func spaceName(pid, i int) string { return fmt.Sprintf("yakt-%d-%d", pid, i) }
-func cableName(pid, i int) string { return fmt.Sprintf("yk%dn%d", pid, i) } // at most 15 bytes
-func bridgeName(pid int) string   { return fmt.Sprintf("yk%dbr", pid) }
+func bridgeSpace() string         { return fmt.Sprintf("yakt-%d-bridge", os.Getpid()) }
+func cableName(i int) string      { return fmt.Sprint("cable", i) }
+func uplinkName(pid int) string   { return fmt.Sprintf("yk%dup", pid) } // at most 15 bytes
+
+// hardwareAddr returns the MAC address of a node, which it keeps when its IP address changes.
+func hardwareAddr(i int) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 1, byte(i)} }
 
 // removeNetwork deletes the network of a test process. A namespace must have no processes; the ends
 // of the cables in it go with it.
@@ -194,15 +207,9 @@ func removeNetwork(pid int) error {
 	for _, s := range spaces {
 		errs = append(errs, ip("netns del "+filepath.Base(s)))
 	}
-	links, err := net.Interfaces()
-	errs = append(errs, err)
-	for _, l := range links {
-		own, found := strings.CutPrefix(l.Name, fmt.Sprintf("yk%d", pid))
-		if found && (own == "br" || strings.HasPrefix(own, "n")) {
-			if err := ip("link del " + l.Name); err != nil && exists(l.Name) {
-				errs = append(errs, err)
-			}
-		}
+	uplink := uplinkName(pid)
+	if err := ip("link del " + uplink); err != nil && exists(uplink) {
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

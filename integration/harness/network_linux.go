@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+	"time"
 )
 
 // setnsCalls has the number of the system call setns(2), which package syscall lacks on amd64.
@@ -22,6 +23,17 @@ func (n *Network) Listen(i int, port uint16) (net.Listener, error) {
 		return err
 	})
 	return listener, err
+}
+
+// Dial connects from the namespace of a node to an IP address and port.
+func (n *Network) Dial(i int, addr string, timeout time.Duration) (net.Conn, error) {
+	var conn net.Conn
+	err := InNetworkNamespace(filepath.Join("/run/netns", spaceName(os.Getpid(), i)), func() error {
+		var err error
+		conn, err = net.DialTimeout("tcp4", addr, timeout)
+		return err
+	})
+	return conn, err
 }
 
 // InNetworkNamespace calls f in the network namespace that a file stands for. A socket that f opens stays there.

@@ -6,6 +6,8 @@
 //	yakt.go          a controller: start, kill, stop, restart
 //	quorum.go        a quorum of three controllers
 //	network.go       network namespaces that separate controllers from each other
+//	links.go         the delay, bandwidth and packet loss between those namespaces
+//	conditions.go    the profiles zones and regions, and controllers that run under them
 //	disk_linux.go    a disk whose syncs are slow, hang or fail
 //	wallclock.go     builds whose wall clock a test can set
 //	certificates.go  a CA and its certificates

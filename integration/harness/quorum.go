@@ -67,27 +67,42 @@ func StartSASLQuorum(t testing.TB, ca *CA, properties ...string) *Quorum {
 // with a certificate can connect to it.
 func (ca *CA) Yakt(t testing.TB, name string, properties ...string) *Yakt {
 	t.Helper()
-	file := filepath.Join(TempDir(t), "controller.properties")
-	lines := append([]string{
-		"listener.security.protocol.map=CONTROLLER:SSL",
-		"ssl.client.auth=required",
-		"ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/,DEFAULT",
-	}, append(ca.Stores(t, name), properties...)...)
-	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := propertiesFile(t, append(ca.mutualTLS(t, name), properties...))
 	return &Yakt{
 		Addr: FreeAddr(t), Dir: filepath.Join(TempDir(t), "yakt"), Args: []string{"--config", file},
 		Login: Login{TLS: ca.Client(t, "admin")}, life: t,
 	}
 }
 
+// mutualTLS returns the properties of a controller, YAKt's or Apache's, that demands a certificate from each client.
+func (ca *CA) mutualTLS(t testing.TB, name string) []string {
+	t.Helper()
+	return append([]string{
+		"listener.security.protocol.map=CONTROLLER:SSL",
+		"ssl.client.auth=required",
+		"ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/,DEFAULT",
+	}, ca.Stores(t, name)...)
+}
+
+// propertiesFile writes a new file and returns its path.
+func propertiesFile(t testing.TB, properties []string) string {
+	t.Helper()
+	file := filepath.Join(TempDir(t), "controller.properties")
+	write(t, file, []byte(strings.Join(properties, "\n")))
+	return file
+}
+
 // startQuorum starts three nodes, whose addresses come from place.
 func startQuorum(t testing.TB, place func(i int) *Yakt) *Quorum {
 	t.Helper()
+	return startQuorumOf(t, 3, place)
+}
+
+func startQuorumOf(t testing.TB, size int, place func(i int) *Yakt) *Quorum {
+	t.Helper()
 	q := &Quorum{}
 	var peers []string
-	for i := range 3 {
+	for i := range size {
 		y := place(i)
 		y.Dir, y.life = filepath.Join(TempDir(t), "yakt"), t
 		y.Args = append(slices.Clone(y.Args), "-i", strconv.Itoa(i+1))

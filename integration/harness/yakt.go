@@ -34,6 +34,7 @@ type Yakt struct {
 	Login              // of this test's connections
 
 	prefix  []string   // of the command line, such as "ip netns exec NAME"
+	parent  thread     // starts the process; nil: the usual one
 	life    testing.TB // the process is killed when this test ends
 	process *Process
 }
@@ -81,7 +82,7 @@ func (y *Yakt) Start(t testing.TB) {
 // Launch is Start without the wait, for a server that needs other nodes to become ready.
 func (y *Yakt) Launch() {
 	args := append([]string{"-a", y.Addr, "-d", y.Dir}, y.Args...)
-	y.process = startServer(y.life, y.prefix, cmp.Or(y.Program, Binary(y.life)), args...)
+	y.process = startServer(y.life, cmp.Or(y.parent, starts()), y.prefix, cmp.Or(y.Program, Binary(y.life)), args...)
 }
 
 // Attach returns a Yakt for a server that the test started with its own arguments. It waits until
@@ -143,15 +144,15 @@ func RunYakt(t testing.TB, args ...string) (string, error) {
 // the program panics or reports a data race.
 func StartServer(t testing.TB, args ...string) *Process {
 	t.Helper()
-	return startServer(t, nil, Binary(t), args...)
+	return startServer(t, starts(), nil, Binary(t), args...)
 }
 
-func startServer(t testing.TB, prefix []string, program string, args ...string) *Process {
+func startServer(t testing.TB, parent thread, prefix []string, program string, args ...string) *Process {
 	t.Helper()
 	command := append(append(slices.Clone(prefix), program, "server"), args...)
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir = TempDir(t) // the default data directory would be here
-	p := StartProcess(t, "yakt", cmd)
+	p := startProcess(t, "yakt", cmd, parent)
 	t.Cleanup(func() {
 		for _, sign := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 			if out := p.Output().String(); strings.Contains(out, sign) {
