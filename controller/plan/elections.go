@@ -303,21 +303,17 @@ func (v *View) doubtWeight(broker int32) int {
 	return weight
 }
 
-// goalsCache has what elections need of the balancer's goals in one image.
-type goalsCache struct {
-	// imageKey is the image's end offset plus one, so that the zero value matches no image.
-	imageKey int64
+// electionGoals has what elections need of the balancer's goals.
+type electionGoals struct {
 	demoted  map[int32]bool
 	hasMoves bool
 }
 
-// cachedGoals reads the goals once for each image, because one plan may hold thousands of elections.
-func (v *View) cachedGoals() *goalsCache {
-	imageKey := v.Image.EndOffset() + 1
-	if v.goals.imageKey != imageKey {
-		v.goals = goalsCache{imageKey: imageKey, demoted: goals.OfBrokers(v.Image).Demote, hasMoves: goals.HasMoves(v.Image)}
-	}
-	return &v.goals
+// cachedGoals reads the goals once for each image.
+func (v *View) cachedGoals() electionGoals {
+	return v.goals.get(v.Image, func(img *image.Image) electionGoals {
+		return electionGoals{demoted: goals.OfBrokers(img).Demote, hasMoves: goals.HasMoves(img)}
+	})
 }
 
 // isDemoted reports whether an operator wants a broker to lead only where no other can.

@@ -52,22 +52,8 @@ func (v *View) appendMarks(recs []records.Record, lost lostClaims) []records.Rec
 	return recs
 }
 
-// marksCache has the marked brokers of one image.
-type marksCache struct {
-	// imageKey is the image's end offset plus one, so that the zero value matches no image.
-	imageKey int64
-	marked   map[int32]bool
-}
-
-// isMarked reports whether a broker may be in a last known ELR. It reads the marks once for each image, because one plan may
-// hold thousands of elections.
-func (v *View) isMarked(broker int32) bool {
-	imageKey := v.Image.EndOffset() + 1
-	if v.marks.imageKey != imageKey {
-		v.marks = marksCache{imageKey: imageKey, marked: lastknown.Marked(v.Image)}
-	}
-	return v.marks.marked[broker]
-}
+// isMarked reports whether a broker may be in a last known ELR.
+func (v *View) isMarked(broker int32) bool { return v.marks.get(v.Image, lastknown.Marked)[broker] }
 
 // PruneLastKnownELR clears the marks of the brokers whose partitions all have min.insync.replicas in sync again, whether
 // those brokers run or not. Only the controller calls it.

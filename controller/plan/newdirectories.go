@@ -59,25 +59,18 @@ func (c *partitionChange) newDirectory(broker int32) (records.UUID, bool) {
 	return report.To, true
 }
 
-// deferredCache has deferred assignments of one image.
-type deferredCache struct {
-	// imageKey is the image's end offset plus one, so that the zero value matches no image.
-	imageKey int64
-	byBroker map[int32]*deferred.Set
-}
+// deferredByBroker has the deferred assignments of some brokers.
+type deferredByBroker map[int32]*deferred.Set
 
 // deferredAssignment returns the assignment that the registered process of a broker has made for a partition, if it had
-// to wait. It decodes those of a broker once for each image, because one plan may hold thousands of elections.
+// to wait. It decodes those of a broker once for each image.
 func (v *View) deferredAssignment(b *image.Broker, partition goals.Partition) (deferred.Assignment, bool) {
-	imageKey := v.Image.EndOffset() + 1
-	if v.deferred.imageKey != imageKey {
-		v.deferred = deferredCache{imageKey: imageKey, byBroker: map[int32]*deferred.Set{}}
-	}
-	if v.deferred.byBroker[b.ID] == nil {
-		v.deferred.byBroker[b.ID] = deferred.Of(v.Image, b)
+	decoded := v.deferred.get(v.Image, func(*image.Image) deferredByBroker { return deferredByBroker{} })
+	if decoded[b.ID] == nil {
+		decoded[b.ID] = deferred.Of(v.Image, b)
 	}
 
-	stored, found := v.deferred.byBroker[b.ID].Get(partition)
+	stored, found := decoded[b.ID].Get(partition)
 	if found || v.Deferred == nil {
 		return stored, found
 	}

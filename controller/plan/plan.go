@@ -126,11 +126,11 @@ type View struct {
 	// survivors is the result of Survivors for the crash that the plan deals with. It is nil if there is no such crash.
 	survivors map[int32]int64
 	// goals remembers the balancer's goals, once an election has asked.
-	goals goalsCache
+	goals imageCache[electionGoals]
 	// deferred remembers the deferred assignments of each broker that a plan has asked about.
-	deferred deferredCache
+	deferred imageCache[deferredByBroker]
 	// marks remembers the brokers that may be in a last known ELR, once a plan has asked.
-	marks marksCache
+	marks imageCache[map[int32]bool]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 	// topicDefaults remembers the configs of a new topic that sets none.
