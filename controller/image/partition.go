@@ -73,11 +73,12 @@ func (p *Partition) Directory(broker int32) (records.UUID, bool) {
 	return p.Directories[i], true
 }
 
-// DirectoryUnknown reports whether the broker has a replica whose directory it has not reported. The metadata then does
-// not show whether that replica has survived the failure of one of the broker's directories.
-func (p *Partition) DirectoryUnknown(broker int32) bool {
+// MayBeOnFailedDisk reports whether a broker has not reported the directory of its replica, and one of its directories has
+// failed. The metadata then does not show whether that replica has survived. hasFailedDir knows the broker's heartbeats.
+func (p *Partition) MayBeOnFailedDisk(broker int32, hasFailedDir func(broker int32) bool) bool {
 	dir, _ := p.Directory(broker)
-	return dir == records.DirectoryUnassigned || dir == records.DirectoryMigrating
+	unknown := dir == records.DirectoryUnassigned || dir == records.DirectoryMigrating
+	return unknown && hasFailedDir(broker)
 }
 
 // Reassigning reports whether a reassignment is in progress.

@@ -30,14 +30,16 @@ func (c *partitionChange) joinsUnassigned(broker int32) bool {
 	return !c.old.InISR(broker) && c.view.owesAssignment(c.old, broker)
 }
 
-// mayBeOnFailedDisk reports whether the directory of a replica is unknown, and one of its broker's has failed.
-// Such a replica still counts as online, since it may be healthy, and must then be able to join the ISR.
+// mayBeOnFailedDisk is image.Partition.MayBeOnFailedDisk with the view's heartbeats. Such a replica still counts as online,
+// since it may be healthy, and must then be able to join the ISR.
 func (v *View) mayBeOnFailedDisk(p *image.Partition, broker int32) bool {
-	if v.AnyDirectoryFailed == nil || !p.DirectoryUnknown(broker) {
-		return false
-	}
+	return p.MayBeOnFailedDisk(broker, v.hasFailedDir)
+}
+
+// hasFailedDir reports whether the registered process of a broker has named a log directory as failed.
+func (v *View) hasFailedDir(broker int32) bool {
 	b, registered := v.Image.Broker(broker)
-	return registered && v.AnyDirectoryFailed(b.ID, b.Epoch)
+	return registered && v.AnyDirectoryFailed != nil && v.AnyDirectoryFailed(b.ID, b.Epoch)
 }
 
 // replaceLeaderOnFailedDisk chooses another in-sync replica if the leader may be on a failed disk. A dead follower is

@@ -178,8 +178,8 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 		}
 
 		// A replica on a failed disk stays in the ISR until its leader misses it, which an idle leader may never do.
-		mayBeOnFailedDisk := b.failedDirectory && p.DirectoryUnknown(id)
-		if !mayBeOnFailedDisk {
+		hasFailedDir := func(int32) bool { return b.failedDirectory }
+		if !p.MayBeOnFailedDisk(id, hasFailedDir) {
 			f.serving = append(f.serving, id)
 		}
 	}

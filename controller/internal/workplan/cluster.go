@@ -67,7 +67,8 @@ func (c *Cluster) HasProcess(broker int32) bool {
 // DirectoryOnline reports whether the log directory of a broker's replica is known to work. An unknown one may be any
 // that has failed.
 func (c *Cluster) DirectoryOnline(p *image.Partition, broker int32) bool {
-	if p.DirectoryUnknown(broker) && c.Accounts[broker].FailedDirs > 0 {
+	hasFailedDir := func(id int32) bool { return c.Accounts[id].FailedDirs > 0 }
+	if p.MayBeOnFailedDisk(broker, hasFailedDir) {
 		return false
 	}
 	b, registered := c.Image.Broker(broker)

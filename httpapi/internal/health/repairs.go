@@ -119,8 +119,9 @@ func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
 	case len(remaining) >= needed:
 		// The other replicas are enough, once they are in sync.
 		c.addStepsToHeal(fix, p, remaining)
+		hasFailedDir := func(id int32) bool { return c.active.Brokers[id].FailedDirs > 0 }
 		for _, broker := range remaining {
-			if c.active.Brokers[broker].FailedDirs > 0 && p.DirectoryUnknown(broker) {
+			if p.MayBeOnFailedDisk(broker, hasFailedDir) {
 				c.addBrokerStep(fix, RepairDisk, broker)
 			}
 		}
