@@ -39,15 +39,10 @@ func Missing(s config.Settings, secure *security.Node, expected datadir.Protecti
 // replaces the socket of the first listener. Without a log, the node connects to nobody.
 func Configs(ctx context.Context, settings config.Settings, port net.Listener) (map[string]any, error) {
 	n := newNode(settings, Options{Port: port})
-	if err := n.prepare(); err != nil {
-		return nil, errors.Join(err, n.ports.close())
-	}
-	registration, err := registrationOf(&n.settings)
+	registration, onOlderCluster, err := n.assemble()
 	if err != nil {
 		return nil, errors.Join(err, n.ports.close())
 	}
-	onOlderCluster := n.olderClusterCallback()
-	n.createController(registration, onOlderCluster)
 	wait := new(waiting)
 	n.enter(wait)
 	n.openServers()

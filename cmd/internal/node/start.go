@@ -30,15 +30,10 @@ import (
 // the start would harm, or leave less secure.
 func Start(ctx context.Context, settings config.Settings, options Options) (*Node, error) {
 	n := newNode(settings, options)
-	if err := n.prepare(); err != nil {
-		return nil, errors.Join(err, n.ports.close())
-	}
-	registration, err := registrationOf(&n.settings)
+	registration, onOlderCluster, err := n.assemble()
 	if err != nil {
 		return nil, errors.Join(err, n.ports.close())
 	}
-	onOlderCluster := n.olderClusterCallback()
-	n.createController(registration, onOlderCluster)
 
 	// The node's phase decides how the servers answer, so one must be set before their first request. Until the log
 	// is open, that is waiting. A take-over replaces it at once by takingOver, which builds on it, and can hold a
@@ -89,6 +84,21 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 	n.startBackground(context.WithoutCancel(ctx), registration)
 	n.rememberProtection()
 	return n, nil
+}
+
+// assemble takes the first steps of the start, up to the creation of the controller. It returns the registration of this
+// process, and the callback of oldercluster.go. After an error, the caller closes the ports.
+func (n *Node) assemble() (registration *kmsg.ControllerRegistrationRequest, onOlderCluster func(string), err error) {
+	if err := n.prepare(); err != nil {
+		return nil, nil, err
+	}
+	registration, err = registrationOf(&n.settings)
+	if err != nil {
+		return nil, nil, err
+	}
+	onOlderCluster = n.olderClusterCallback()
+	n.createController(registration, onOlderCluster)
+	return registration, onOlderCluster, nil
 }
 
 // prepare loads the security, checks the data directory and opens the ports.
