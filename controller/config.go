@@ -127,6 +127,7 @@ type Config struct {
 	// AskOffsets, such elections go by the metadata alone.
 	RecoveryTimeout time.Duration
 	// RecoveryStartupTimeout limits the wait for such a replica, at the risk of its records. With 0 there is no limit.
+	// The replica still gets at least RecoveryTimeout, like any other.
 	RecoveryStartupTimeout time.Duration
 }
 

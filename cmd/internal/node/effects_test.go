@@ -332,8 +332,7 @@ func TestStartupTimeoutIsALimitOnlyIfItIsSet(t *testing.T) {
 		"":             0,
 		key:            0,
 		key + "600000": 10 * time.Minute,
-		key + "0":      time.Minute,
-		key + "1000\nyakt.unclean.recovery.timeout.ms=5000": 5 * time.Second,
+		key + "0":      time.Millisecond,
 	} {
 		configs, err := configsFor(t, t.TempDir(), lines)
 		if err != nil {

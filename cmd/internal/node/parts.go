@@ -77,8 +77,7 @@ func (n *Node) controllerConfig(
 	if settings.UncleanRecovery {
 		cfg.RecoveryTimeout = settings.RecoveryTimeout
 		if limit := settings.RecoveryStartupTimeout; limit != nil {
-			// A required replica gets at least the time of any other. That also keeps a limit of 0 from meaning "no limit".
-			cfg.RecoveryStartupTimeout = max(*limit, settings.RecoveryTimeout)
+			cfg.RecoveryStartupTimeout = max(*limit, time.Millisecond) // To the controller, 0 means "no limit".
 		}
 	}
 	persistWaitingBrokers(&cfg, settings.DataDir, n.logger)
