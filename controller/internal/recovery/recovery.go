@@ -58,6 +58,8 @@ type Recovery struct {
 	rounds    int
 	lastRound time.Time
 	uptime    uptime
+	// obsoleteGone says that a round has found no obsolete keys. Only an older release writes them, so none appear in this term.
+	obsoleteGone bool
 
 	// mu guards the fields below. Only Round changes access, so it may read that without mu.
 	mu     sync.Mutex
@@ -140,7 +142,8 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.ask(v, due)
 	r.forgetEndedWaits(v.Image)
 
-	needsCleanUp := len(cleanUp(v)) > 0
+	r.obsoleteGone = r.obsoleteGone || len(deleteObsolete(v.Image)) == 0
+	needsCleanUp := !r.obsoleteGone || len(plan.PruneLastKnownELR(v).Records) > 0
 	if len(winners) == 0 && !needsCleanUp {
 		return nil
 	}
