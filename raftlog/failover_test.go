@@ -118,8 +118,8 @@ func clusterWithSlowDisks(t *testing.T) (*cluster, []*atomic.Int64) {
 	return c, delays
 }
 
-// TestSlowDisksSplitNoVoteAfterADeath lets each election take longer than the turn of the second voter.
-// A first candidate that lacks an entry uses up one term.
+// TestSlowDisksSplitNoVoteAfterADeath lets each election take up to two seconds.
+// A first candidate that lacks an entry leaves the election to the second.
 func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
 	for _, write := range []time.Duration{0, 60, 120, 250, 400} {
 		for _, lags := range []int32{0, 1} {
@@ -139,8 +139,8 @@ func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
 				c.net.endProcess(address(c.index(l)))
 				now, _ := c.elected(c.others(l)...).Leading()
 				// The candidate and its voter each write a term and a vote.
-				limit := time.Duration(1+lags)*4*write*time.Millisecond + 300*time.Millisecond
-				if took := time.Since(start); now > term+1+lags || took > limit { // virtual
+				limit := 4*write*time.Millisecond + 300*time.Millisecond
+				if took := time.Since(start); now > term+1 || took > limit { // virtual
 					t.Errorf("writes of %d ms, lag %d: term %d follows term %d after %v", write, lags, now, term, took)
 				}
 			})

@@ -179,6 +179,15 @@ func (l *Log) confirm() error {
 	}
 }
 
+// A confirmation says that a majority followed this leader at a time.
+type confirmation struct {
+	followedAt time.Time
+	checkedAt  time.Time
+}
+
+// confirmationCacheTime is how long Confirmed reuses a confirmation. One becomes void if the followers' processes end.
+const confirmationCacheTime = 100 * time.Millisecond
+
 // Confirmed reports whether a majority has confirmed, within this time, that this node leads.
 // raft's own heartbeats suffice for that. No confirmation counts once a write has blocked for so long
 // that the others elect another leader.
@@ -189,14 +198,14 @@ func (l *Log) Confirmed(within time.Duration) bool {
 	}
 
 	// The transport looks at each voter for its answer, so the last one is used while it is recent enough.
-	cached := l.confirmedAt.Load()
-	if cached != nil && time.Since(*cached) <= within {
+	cached := l.lastConfirmation.Load()
+	if cached != nil && time.Since(cached.followedAt) <= within && time.Since(cached.checkedAt) <= confirmationCacheTime {
 		return true
 	}
 
-	majorityFollowedAt := l.transport.Confirmed()
-	l.confirmedAt.Store(&majorityFollowedAt)
-	return time.Since(majorityFollowedAt) <= within
+	latest := &confirmation{followedAt: l.transport.Confirmed(), checkedAt: time.Now()}
+	l.lastConfirmation.Store(latest)
+	return time.Since(latest.followedAt) <= within
 }
 
 // Notify sets a function that is called at once and whenever Leading, Leader or Voters may have

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -105,8 +104,8 @@ type Log struct {
 	published publishedLeader
 	// notifyDue has a token while the function of Notify is to be called.
 	notifyDue chan struct{}
-	// confirmedAt is a time at which a majority followed this leader. Confirmed renews it when it is too old.
-	confirmedAt atomic.Pointer[time.Time]
+	// lastConfirmation is the cache of Confirmed.
+	lastConfirmation atomic.Pointer[confirmation]
 	// diskHangs is set while a write has blocked for too long, so that this is logged once.
 	diskHangs atomic.Bool
 	// loadedBytes counts the bytes of snapshots that the state machine has read.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // network connects nodes with pipes. Tests can block, delay or end the connections between
@@ -17,10 +18,12 @@ type network struct {
 	paused    map[string]chan struct{} // these nodes receive no request until the channel is closed
 	frozen    map[string]chan struct{} // these nodes send and receive nothing until then
 	conns     map[*pipeConn]bool
-	small     map[string]bool // these nodes lose what they write beyond one packet
-	budget    map[string]int  // bytes that a node may still send; absent: no limit
-	rate      map[string]int  // bytes a second that each connection to a node carries; 0: no limit
-	received  map[string]int  // bytes that were sent to a node on connections that others have opened
+	small     map[string]bool             // these nodes lose what they write beyond one packet
+	budget    map[string]int              // bytes that a node may still send; absent: no limit
+	rate      map[string]int              // bytes a second that each connection to a node carries; 0: no limit
+	received  map[string]int              // bytes that were sent to a node on connections that others have opened
+	rejected  map[[2]string]bool          // a firewall refuses the connections from one node to another
+	roundTrip map[[2]string]time.Duration // see setRoundTrip
 }
 
 func newNetwork() *network {
@@ -28,6 +31,7 @@ func newNetwork() *network {
 		listeners: map[string]*pipeListener{}, cut: map[[2]string]bool{}, paused: map[string]chan struct{}{},
 		frozen: map[string]chan struct{}{}, conns: map[*pipeConn]bool{}, budget: map[string]int{}, small: map[string]bool{},
 		rate: map[string]int{}, received: map[string]int{},
+		rejected: map[[2]string]bool{}, roundTrip: map[[2]string]time.Duration{},
 	}
 }
 
@@ -136,6 +140,11 @@ func (c *pipeConn) Close() error {
 
 func (n *network) dialer(from string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, to string) (net.Conn, error) {
+		roundTrip := n.roundTripBetween(from, to)
+		if err := sleepWithin(ctx, roundTrip); err != nil { // TCP's handshake
+			return nil, err
+		}
+
 		n.mu.Lock()
 		if gate := n.frozen[from]; gate != nil {
 			n.mu.Unlock()
@@ -146,18 +155,26 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 			}
 			n.mu.Lock()
 		}
+		if n.rejected[[2]string{from, to}] {
+			n.mu.Unlock()
+			return nil, fmt.Errorf("a firewall before %s: %w", to, syscall.ECONNREFUSED)
+		}
 		l := n.listeners[to]
 		if l == nil || n.cut[[2]string{from, to}] {
 			n.mu.Unlock()
 			return nil, fmt.Errorf("no route from %s to %s", from, to)
 		}
-		a, b := net.Pipe()
+		a, b := distantPipe(roundTrip / 2)
 		mine := &pipeConn{Conn: a, on: n, me: from, peer: to, closed: make(chan struct{})}
 		theirs := &pipeConn{Conn: b, on: n, me: to, peer: from, accepted: true, closed: make(chan struct{})}
 		n.conns[mine], n.conns[theirs] = true, true
 		n.mu.Unlock()
 		select {
 		case l.in <- theirs:
+			if err := sleepWithin(ctx, roundTrip); err != nil { // TLS's handshake
+				mine.Close()
+				return nil, err
+			}
 			return mine, nil
 		case <-l.done:
 		case <-ctx.Done():
@@ -185,7 +202,9 @@ func (n *network) closeConnections(addr string) {
 	n.mu.Lock()
 	var broken []*pipeConn
 	for c := range n.conns {
-		if c.me == addr || c.peer == addr {
+		// A distant end learns of it when the news arrives.
+		isNear := n.roundTrip[[2]string{c.me, c.peer}] == 0
+		if c.me == addr || (c.peer == addr && isNear) {
 			broken = append(broken, c)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -101,6 +102,7 @@ type Connections struct {
 
 	// speaksVersion2 has a key for each dialed address that has last answered in version 2 of the handshake.
 	speaksVersion2 sync.Map
+	setUpTimes     setUpTimes
 
 	handshakeLimit connLimit
 	requestLimit   connLimit
@@ -245,7 +247,7 @@ func (s *Connections) Addr() net.Addr {
 
 // track adds a new connection to the open ones, so that Close ends it too. It closes one that comes after Close.
 func (s *Connections) track(opened net.Conn) *conn {
-	c := &conn{Conn: opened, owner: s}
+	c := &conn{Conn: opened, owner: s, openedAt: time.Now()}
 	s.traffic.opened.Add(1)
 
 	s.mu.Lock()
@@ -323,7 +325,8 @@ type conn struct {
 	net.Conn
 	owner *Connections
 	// dialed is set if this node has opened the connection.
-	dialed bool
+	dialed   bool
+	openedAt time.Time
 
 	// The lock of the owner guards the fields below. They are empty unless this is a raft connection.
 
@@ -350,10 +353,15 @@ func (c *conn) Close() error {
 	err := c.Conn.Close()
 
 	if wasOpen && caller != "" {
-		select {
-		case c.owner.disconnects <- caller:
-		default: // The detector has been busy for long, and Close must not wait for it.
-		}
+		c.owner.reportDisconnect(caller)
 	}
 	return err
+}
+
+// reportDisconnect tells the detector that a server's process may have ended. It does not wait.
+func (s *Connections) reportDisconnect(server raft.ServerID) {
+	select {
+	case s.disconnects <- server:
+	default: // The detector has been busy for long.
+	}
 }

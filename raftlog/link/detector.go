@@ -3,11 +3,8 @@ package link
 // The detector finds a leader whose process has ended. raft waits for missing heartbeats, because
 // silence alone does not tell a dead leader from a slow one. But if a process ends, its connections
 // end too, and its port refuses new ones. So when a connection from the leader ends, a voter probes
-// the leader's port. If the port refuses, the voter stands for election at once. A lost machine, a
-// paused process and a cut network refuse nothing; silence.go handles those.
-//
-// All voters notice the end at the same time. They stand in turns, in the order of their ids, so that they do not
-// split the vote. An epoch is the term of a leader.
+// the leader's port. If the port refuses, the voters elect a new leader at once (election.go). A lost machine, a
+// paused process and a cut network refuse nothing; silence.go handles those. An epoch is the term of a leader.
 //
 // A wrong guess costs an election and never data, because votes are counted as always.
 // See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
@@ -25,52 +22,85 @@ import (
 const (
 	// portProbes is how often the leader's port is tried. A dying process may still listen when its first
 	// connection ends.
-	portProbes = 4
-	// probeInterval is the time between two probes.
-	probeInterval = 20 * time.Millisecond
-	// probeTimeout bounds one probe. A machine that answers refuses at once.
+	portProbes = 6
+	// firstProbeBackoff is the time between the first two probes. It doubles with each further one.
+	firstProbeBackoff = 2 * time.Millisecond
+	// probeTimeout bounds one probe, in addition to the leader's distance. A machine that answers refuses at once.
 	probeTimeout = 200 * time.Millisecond
-	// turnLength is the head start of each voter over the next one, in the order of their ids.
-	turnLength = 200 * time.Millisecond
+
+	// drainTimeout is how long the connections of an ended process may stay open while raft is idle. It must end well
+	// within answerGrace, in which the other voters wait for this one.
+	drainTimeout = answerGrace / 2
+	// drainPollInterval is how often they are counted meanwhile.
+	drainPollInterval = time.Millisecond
 )
 
-// detectLoop stands for election each time the leader's process has ended, a majority finds the leader silent, or
+// detectLoop starts an election each time the leader's process has ended, a majority finds the leader silent, or
 // ProposeElection asks for it. It runs until Close.
 func (t *Transport) detectLoop() {
-	// There are several signs that a leader is gone, and only the first may start an election. If that fails,
-	// raft's own timeouts take over.
-	var handledEpoch int32
-
 	for {
 		select {
 		case disconnected := <-t.conns.disconnects:
-			leader, epoch := t.node.LastLeader()
-			wasLeader := disconnected == leader && disconnected != t.node.ID()
-			if !wasLeader || epoch <= handledEpoch {
-				continue
-			}
-			if t.leaderProcessEnded(leader, epoch, portProbes) {
-				handledEpoch = epoch
-				t.standInTurn(leader, epoch)
-			}
-
-		case <-t.silence.ownTurn:
-			leader, epoch, silent := t.silentLeader()
-			if !silent || epoch <= handledEpoch {
-				continue
-			}
-			if t.collectPreVotes(leader, epoch) {
-				handledEpoch = epoch
-				t.logger.Warn("raftlog: leader is silent; standing for election", "leader", string(leader), "epoch", epoch)
-				t.Elect()
-			}
-
+			t.replaceIfEnded(disconnected)
+		case <-t.silence.limitReached:
+			t.replaceIfSilent()
 		case newestTerm := <-t.proposedElection:
 			t.standIfSupported(newestTerm)
-
 		case <-t.done:
 			return
 		}
+	}
+}
+
+// replaceIfEnded takes a server whose connection has ended. If that is the leader and its process has ended too, this
+// node stands for election, unless another voter is the better candidate.
+func (t *Transport) replaceIfEnded(server raft.ServerID) {
+	leader, epoch := t.node.LastLeader()
+	if server != leader || server == t.node.ID() {
+		return
+	}
+	// There are several signs that a leader is gone, and only the first may start an election. If that fails,
+	// raft's own timeouts take over.
+	isHandled := epoch <= max(t.endedEpoch.Load(), t.stoodAfter.Load())
+	if isHandled || !t.leaderProcessEnded(leader, epoch, portProbes) {
+		return
+	}
+
+	t.endedEpoch.Store(epoch)
+	if !t.drainConnections(leader) {
+		return
+	}
+
+	// No majority is needed, because voters of older releases refuse a pre-vote here, but grant the vote.
+	if _, isOwnTurn := t.awaitOwnTurn(leader, epoch); isOwnTurn {
+		t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
+		t.stand(epoch)
+	}
+}
+
+// drainConnections waits until raft has stored the last entries of a leader whose process has ended. If the logs still
+// grew during the polls, two voters could each take their own for the newest. It returns false after Close.
+func (t *Transport) drainConnections(leader raft.ServerID) bool {
+	for idle := time.Duration(0); idle < drainTimeout && len(t.conns.openedBy(leader)) > 0; {
+		if !t.sleep(drainPollInterval) {
+			return false
+		}
+		if !t.silence.raftIsBusy.Load() {
+			idle += drainPollInterval
+		}
+	}
+
+	// A connection is left if the packet that ended it was lost.
+	t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
+	return true
+}
+
+// checkLeaderSoon makes the detector probe a leader that has no connection to this node, and so cannot lose one.
+// Another voter that asks for a pre-vote has probably seen its process end.
+func (t *Transport) checkLeaderSoon() {
+	leader, _ := t.node.LastLeader()
+	if len(t.conns.openedBy(leader)) == 0 {
+		t.conns.reportDisconnect(leader)
 	}
 }
 
@@ -87,13 +117,13 @@ func (t *Transport) ProposeElection(newestTerm uint64) {
 // standIfSupported does the work of ProposeElection.
 func (t *Transport) standIfSupported(newestTerm uint64) {
 	const noLeader = raft.ServerID("")
-	if _, mayStand := t.placeInTurns(noLeader); !mayStand {
+	if !t.mayStand() {
 		return
 	}
 
 	termBefore := t.node.Term()
 	_, epochBefore := t.node.LastLeader()
-	if !t.majorityGrantsPreVote(noLeader, int32(newestTerm)) {
+	if !t.pollVoters(noLeader, int32(newestTerm), thisNodeFirst).hasMajority {
 		return
 	}
 
@@ -119,7 +149,7 @@ func (t *Transport) leaderProcessEnded(leader raft.ServerID, epoch int32, probes
 	}
 
 	for probe := range probes {
-		if probe > 0 && !t.sleep(probeInterval) {
+		if probe > 0 && !t.sleep(firstProbeBackoff<<(probe-1)) {
 			return false
 		}
 		_, currentEpoch := t.node.LastLeader()
@@ -144,7 +174,7 @@ func (t *Transport) leaderProcessEnded(leader raft.ServerID, epoch int32, probes
 
 // probePort dials an address, and closes the connection at once. It returns the error of the dial.
 func (t *Transport) probePort(address string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout+t.RequestDelay(address))
 	c, err := t.conns.dial(ctx, address)
 	cancel()
 	if err != nil {
@@ -153,52 +183,4 @@ func (t *Transport) probePort(address string) error {
 
 	c.Close()
 	return nil
-}
-
-// standInTurn waits for this node's turn to replace a leader whose process has ended. It then makes this node a
-// candidate, unless another voter has stood or won meanwhile.
-func (t *Transport) standInTurn(leader raft.ServerID, epoch int32) {
-	// Another voter may have noticed the end sooner, so a candidacy from just before now counts too.
-	since := time.Now().Add(-turnLength)
-
-	votersBefore, mayStand := t.placeInTurns(leader)
-	if !mayStand {
-		return
-	}
-	if !t.sleep(time.Duration(votersBefore) * turnLength) {
-		return
-	}
-	if t.yieldToEarlierCandidate(epoch, since) {
-		return
-	}
-
-	_, currentEpoch := t.node.LastLeader()
-	_, leads := t.node.Leading()
-	hasNewLeader := leads || currentEpoch > epoch
-	if hasNewLeader {
-		return
-	}
-
-	t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
-	t.announceCandidacy(leader, epoch)
-	t.Elect()
-}
-
-// placeInTurns returns how many voters have their turn to replace a leader before this node, and whether this node may
-// stand at all. Only a voter may, unless it has been told of its removal.
-func (t *Transport) placeInTurns(leader raft.ServerID) (votersBefore int, mayStand bool) {
-	self := t.node.ID()
-	isVoter := false
-	for _, server := range t.node.Servers() {
-		if server.Suffrage != raft.Voter {
-			continue
-		}
-		if server.ID == self {
-			isVoter = true
-		}
-		if server.ID != leader && server.ID < self {
-			votersBefore++
-		}
-	}
-	return votersBefore, isVoter && !t.node.Removed()
 }

@@ -29,7 +29,7 @@ func TestRefusedPortShowsAnEndedLeader(t *testing.T) {
 		{"open, then refused", []error{nil, syscall.ECONNREFUSED}, true},
 		{"reset, then refused", []error{syscall.ECONNRESET, syscall.ECONNREFUSED}, true},
 		{"ended in the handshake, then refused", []error{io.EOF, syscall.ECONNREFUSED}, true},
-		{"open", []error{nil, nil, nil, nil}, false},
+		{"open", []error{nil, nil, nil, nil, nil, nil}, false},
 		{"unreachable", []error{syscall.EHOSTUNREACH}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

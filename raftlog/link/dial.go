@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -25,7 +26,13 @@ func (s *Connections) Ask(ctx context.Context, address string, self Hello) (net.
 		callee, err := Greet(c, self)
 		return c, callee, err
 	}
-	return s.dialAndHandshake(ctx, address, self, handshake)
+
+	began := time.Now()
+	c, callee, err := s.dialAndHandshake(ctx, address, self, handshake)
+	if err == nil {
+		s.setUpTimes.note(address, time.Since(began))
+	}
+	return c, callee, err
 }
 
 // Connect opens a raft connection to the server with this id at an address. It does not ask the guard.

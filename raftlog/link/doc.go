@@ -9,6 +9,7 @@
 //	handshake.go    proves on each connection which server is at the other end
 //	addresses.go    knows where each server runs now
 //	minrate.go      gives a large request the time that its bytes need
+//	distance.go     measures how long a new connection takes
 //	metrics.go      counts connections and bytes
 //
 // raft's messages:
@@ -26,8 +27,8 @@
 //
 //	transfer.go     decides which announced change of leader a voter believes
 //	detector.go     starts an election as soon as the leader's process ends
-//	candidacy.go    keeps two voters with slow disks from standing at once
 //	silence.go      starts an election when a majority no longer hears the leader
+//	election.go     lets only the best candidate stand
 //	undelivered.go  lets a leader fall silent if its entries do not get through
 //
 // The files votes.go, installed.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.

@@ -45,8 +45,7 @@ func (t *Transport) nextRPC() (rpc raft.RPC, open bool) {
 
 // handleRPC answers one request, usually by raft. It returns false if the transport was closed meanwhile.
 func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
-	t.noteCandidacy(rpc.Command)
-	answered := t.grantPreVoteIfLeaderSilent(rpc)
+	answered := t.answerPreVoteIfLeaderGone(rpc)
 	if answered {
 		return true
 	}
@@ -130,8 +129,7 @@ func (t *Transport) prepareRequest(request any) error {
 // mayVoteDespiteLeader decides the flag LeadershipTransfer of a request for a vote. Without that flag, raft refuses
 // a candidate for as long as it knows a leader. The candidate's word is not enough for it, see transfer.go.
 func (t *Transport) mayVoteDespiteLeader(req *raft.RequestVoteRequest) bool {
-	_, _, leaderIsSilent := t.silentLeader()
-	if leaderIsSilent {
+	if _, isGone := t.goneLeader(); isGone {
 		return true
 	}
 	return req.LeadershipTransfer && t.leaderMakesRoomFor(raft.ServerID(req.ID))

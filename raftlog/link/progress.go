@@ -25,6 +25,9 @@ type Progress struct {
 	// SnapshotSize is the size of the snapshot that the follower is receiving or loading, or 0. SnapshotSent is how much of
 	// that the leader has sent.
 	SnapshotSize, SnapshotSent int64
+
+	// refusesConnections is set if the follower's port has refused a connection since its last response.
+	refusesConnections bool
 }
 
 // A progressTracker keeps the Progress of each follower.
@@ -53,6 +56,7 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	p.enterTerm(req.Term)
 
 	progress := p.known[id]
+	progress.refusesConnections = false
 
 	// A follower that installs a snapshot counts for the lease, because it grants no vote meanwhile. But it can neither store
 	// entries nor elect a leader, so nothing else may rely on it.
@@ -76,6 +80,16 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	}
 
 	p.known[id] = progress
+}
+
+// noteRefusal notes that the port of a follower has refused a connection.
+func (p *progressTracker) noteRefusal(id raft.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if progress, hasAnswered := p.known[id]; hasAnswered {
+		progress.refusesConnections = true
+		p.known[id] = progress
+	}
 }
 
 // beginSnapshot notes that the leader of a term sends a follower a snapshot, until end is called.
@@ -128,14 +142,21 @@ func (t *Transport) EnterTerm(term uint64) {
 
 // Confirmed returns the latest time at which a majority followed this node. Their responses belong
 // to requests that it sent at that time or later.
+//
+// A follower whose port refuses connections has confirmed nothing. Either its process has ended, and the next one may vote
+// at once. Or a firewall rejects the traffic between the two nodes, so that the follower takes this node's process for ended.
 func (t *Transport) Confirmed() time.Time {
 	// There is one time for each voter. It is zero for this node, and for a voter that has not answered.
 	var followed []time.Time
 	for _, server := range t.node.Servers() {
-		if server.Suffrage == raft.Voter {
-			progress, _ := t.Progress(server.ID)
-			followed = append(followed, progress.Followed)
+		if server.Suffrage != raft.Voter {
+			continue
 		}
+		progress, _ := t.Progress(server.ID)
+		if progress.refusesConnections {
+			progress.Followed = time.Time{}
+		}
+		followed = append(followed, progress.Followed)
 	}
 
 	followersNeeded := len(followed) / 2 // These make a majority together with this node.

@@ -16,6 +16,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -25,6 +26,9 @@ const (
 	maxPool = 3
 	// maxSendAttempts lets a request fail on each connection of the pool, and then get a new one.
 	maxSendAttempts = maxPool + 1
+	// freshConnectionAge is the age up to which an election uses a connection. The vote thus reuses the connection of its
+	// pre-vote, which saves at least two round trips. raft repeats an election no sooner than that.
+	freshConnectionAge = 2 * time.Second
 )
 
 // dialError is the failure to open a new connection. raft dials only if its pool is empty.
@@ -61,10 +65,10 @@ func (t *Transport) sendWithRetries(to raft.ServerID, send func() error) error {
 	return err
 }
 
-// sendOnNewConnection is sendWithRetries for the request of a candidate, which must not hang on an old connection.
+// sendOnFreshConnection is sendWithRetries for the request of a candidate, which must not hang on an old connection.
 // The winner's first heartbeats then find no old connection either.
-func (t *Transport) sendOnNewConnection(to raft.ServerID, send func() error) error {
-	t.conns.closeDialed(to)
+func (t *Transport) sendOnFreshConnection(to raft.ServerID, send func() error) error {
+	t.conns.closeIf(func(c *conn) bool { return c.callee == to && time.Since(c.openedAt) >= freshConnectionAge })
 	return t.sendWithRetries(to, send)
 }
 

@@ -138,6 +138,9 @@ func TestFirstRequestAfterARestartOfThePeerArrives(t *testing.T) {
 func TestElectionUsesNoConnectionToAVanishedMachine(t *testing.T) {
 	for _, name := range []string{"pre-vote", "vote"} {
 		p := newStalePool(t)
+		for _, c := range p.conns.matching(func(*conn) bool { return true }) {
+			c.openedAt = c.openedAt.Add(-freshConnectionAge)
+		}
 		p.gone.Swap(new(atomic.Bool)).Store(true)
 		if err := errors.Join(requests[name](p.Transport), requests["append"](p.Transport)); err != nil {
 			t.Errorf("%s: %v", name, err)

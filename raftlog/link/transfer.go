@@ -22,7 +22,7 @@ const (
 	votesWithoutAnnouncement = 2
 
 	// probesBeforeVote is how often a voter tries its leader's port while a candidate waits for the vote.
-	probesBeforeVote = 2
+	probesBeforeVote = 4
 )
 
 // An announcement says to which voter the leader of a term hands over.
@@ -144,6 +144,11 @@ func (t *Transport) leaderMakesRoomFor(candidate raft.ServerID) bool {
 	knowsAnotherLeader := epoch != 0 && leader != t.node.ID()
 	if !knowsAnotherLeader {
 		return false
+	}
+
+	// If the leader has returned since this node granted a pre-vote, the candidate's term deposes it anyway.
+	if t.preVotedAfter.Load() == epoch && t.node.Term() == uint64(epoch) {
+		return true
 	}
 
 	// A healthy leader always has a connection to each voter.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -107,14 +108,20 @@ type Transport struct {
 	// notices knows which followers have to be told of a commit.
 	notices commitNotices
 
-	// transfer has the change of leader that this node has announced, or has agreed to. It is nil without one.
+	// transfer has the change of leader that this node has announced, or has been told of. It is nil without one.
 	transfer atomic.Pointer[announcement]
 	// installed is the last entry of the latest snapshot that this node has received.
 	installed installedSnapshot
 	// silence measures how long this node has not heard a leader.
 	silence leaderSilence
-	// latestCandidacy describes the latest request for a vote or a pre-vote that this node has received.
-	latestCandidacy atomic.Pointer[candidacy]
+	// endedEpoch is the latest epoch whose leader's port has refused a connection.
+	endedEpoch atomic.Int32
+	// stoodAfter is the latest epoch whose leader this node has stood to replace.
+	stoodAfter atomic.Int32
+	// preVotedAfter is the latest epoch whose leader this node has agreed to replace, by a pre-vote.
+	preVotedAfter atomic.Int32
+	// preVotesGranted counts those pre-votes.
+	preVotesGranted atomic.Int64
 	// proposedElection passes the argument of ProposeElection to the detector.
 	proposedElection chan uint64
 
@@ -160,7 +167,7 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		addresses:     addressTable{known: map[raft.ServerID]string{}},
 		unreachable:   unreachableFollowers{recovered: map[raft.ServerID]chan struct{}{}},
 		notices:       commitNotices{pending: map[*pipeline]*raft.AppendEntriesRequest{}},
-		silence:       leaderSilence{ownTurn: make(chan struct{}, 1)},
+		silence:       leaderSilence{limitReached: make(chan struct{}, 1)},
 		toRaft:        make(chan raft.RPC),
 		started:       make(chan struct{}),
 		done:          make(chan struct{}),
@@ -350,6 +357,9 @@ func (t *Transport) sendAppendEntries(id raft.ServerID, address raft.ServerAddre
 	sentAt := time.Now()
 	err := t.sendWithRetries(id, func() error { return t.inner.AppendEntries(id, address, onWire, resp) })
 	t.unreachable.noteOutcome(id, req, err)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		t.progress.noteRefusal(id)
+	}
 	if err != nil {
 		return err
 	}
@@ -372,7 +382,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 func (t *Transport) RequestVote(id raft.ServerID, address raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
 	send := func() error { return t.inner.RequestVote(id, address, req, resp) }
-	if err := t.sendOnNewConnection(id, send); err != nil {
+	if err := t.sendOnFreshConnection(id, send); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -389,7 +399,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	}
 
 	send := func() error { return t.inner.RequestPreVote(id, address, req, resp) }
-	if err := t.sendOnNewConnection(id, send); err != nil {
+	if err := t.sendOnFreshConnection(id, send); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)

@@ -88,7 +88,7 @@ func (m *Monitor) callListed(ctx context.Context, node int32) []callResult {
 // findListed looks for a server at the addresses in the settings. It returns the server's Hello and the first
 // address at which it answers. Both are empty if it answers at none.
 func (m *Monitor) findListed(ctx context.Context, id raft.ServerID) (hello link.Hello, address string) {
-	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nestedCallTimeout)
 	defer cancel()
 
 	for _, result := range m.callListed(ctx, nodeID(id)) {

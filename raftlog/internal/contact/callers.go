@@ -83,7 +83,7 @@ func (m *Monitor) checkCallerWithMembers(ctx context.Context, caller link.Hello)
 	}
 
 	others, _ := m.otherMembers()
-	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nestedCallTimeout)
 	defer cancel()
 
 	results := m.callAll(ctx, asPeers(others), request{NoCallback: true})

@@ -19,8 +19,8 @@ import (
 const (
 	// pollInterval is how often the loop looks for calls that are due.
 	pollInterval = 100 * time.Millisecond
-	// callbackTimeout is how long a callback may take, and so how long the other node waits for it.
-	callbackTimeout = 500 * time.Millisecond
+	// localCallbackTimeout is how long a callback may take on a local network, and so how long the other node waits for it.
+	localCallbackTimeout = 500 * time.Millisecond
 	// transferDelay is how long a leader must see a better one before it hands over. By then the evidence comes
 	// from calls that it has made as the leader, and not from before its election.
 	transferDelay = callInterval + time.Second
@@ -94,6 +94,13 @@ func (m *Monitor) takeDueCall(id raft.ServerID, pause time.Duration) (due bool) 
 		}
 	})
 	return due
+}
+
+// callbackTimeout returns how long a callback to a member may take. If it ignored the distance, no callback to another
+// region would ever finish, and the checks against copies of a member would find no evidence.
+func (m *Monitor) callbackTimeout(id raft.ServerID) time.Duration {
+	distance := m.transport.RequestDelay(m.transport.Address(id))
+	return min(localCallbackTimeout+distance, nestedCallTimeout)
 }
 
 // callBack calls a member while another node waits, and returns the member's record afterwards. If the timeout cuts

@@ -84,7 +84,7 @@ func (m *Monitor) callFindsAnotherProcess(ctx context.Context, caller link.Hello
 		return false
 	}
 
-	record, fresh := m.callBack(ctx, caller.From, callbackTimeout)
+	record, fresh := m.callBack(ctx, caller.From, m.callbackTimeout(caller.From))
 	answered := fresh && record.outboundErr == nil
 	// The handshake of older releases names no process, and a broken connection makes any node fall back to it.
 	// Such an answer may therefore come from the caller itself.

@@ -164,7 +164,7 @@ func (m *Monitor) checkAddressChange(
 //   - That of an older release, which accepts copies too. See the limits of decision 15.
 //   - That the member is starting. This is a limit: a mover can pass while the original restarts.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
-	record, finishedInTime := m.callBack(ctx, id, callbackTimeout)
+	record, finishedInTime := m.callBack(ctx, id, m.callbackTimeout(id))
 	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
 	hasToldItsState := record.state != nil       // An older release tells none.
 	return finishedInTime && acceptsThisNode && hasToldItsState

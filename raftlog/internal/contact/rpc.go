@@ -207,7 +207,7 @@ func (m *Monitor) handleRequest(ctx context.Context, req request, caller link.He
 func (m *Monitor) checkCallback(ctx context.Context, id raft.ServerID) string {
 	record := m.record(id)
 	if record.lastCallFailed() {
-		record, _ = m.callBack(ctx, id, callbackTimeout)
+		record, _ = m.callBack(ctx, id, m.callbackTimeout(id))
 	}
 
 	// A node that has said that it is starting can be called.

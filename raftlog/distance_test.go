@@ -1,0 +1,294 @@
+package raftlog
+
+// These tests put the voters into different regions. Each new connection also pays for a TLS handshake. All times are virtual.
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+// maxRoundTrip is the largest distance for which one election is promised.
+const maxRoundTrip = 150 * time.Millisecond
+
+// distanceSeeds is the number of random layouts that are tried.
+const distanceSeeds = 12
+
+// setRoundTrip gives the later connections between two addresses a distance.
+func (n *network) setRoundTrip(a, b string, roundTrip time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roundTrip[[2]string{a, b}] = roundTrip
+	n.roundTrip[[2]string{b, a}] = roundTrip
+}
+
+func (n *network) roundTripBetween(a, b string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.roundTrip[[2]string{a, b}]
+}
+
+func sleepWithin(ctx context.Context, d time.Duration) error {
+	if d == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// distantPipe is net.Pipe with a delay in each direction, which also applies to the end of the connection.
+func distantPipe(delay time.Duration) (a, b net.Conn) {
+	if delay == 0 {
+		return net.Pipe()
+	}
+	a, nearA := net.Pipe()
+	b, nearB := net.Pipe()
+	go relayAfter(delay, nearA, nearB)
+	go relayAfter(delay, nearB, nearA)
+	return a, b
+}
+
+// relayAfter copies bytes with a delay, and closes to once from has ended.
+func relayAfter(delay time.Duration, from, to net.Conn) {
+	type packet struct {
+		data    []byte
+		arrival time.Time
+	}
+	const window = 256
+	packets := make(chan packet, window)
+	go func() {
+		defer close(packets)
+		buffer := make([]byte, 16<<10)
+		for {
+			n, err := from.Read(buffer)
+			packets <- packet{slices.Clone(buffer[:n]), time.Now().Add(delay)}
+			if err != nil {
+				return
+			}
+		}
+	}()
+
+	defer to.Close()
+	for p := range packets {
+		time.Sleep(time.Until(p.arrival))
+		if len(p.data) > 0 {
+			to.Write(p.data) // After a failure, the packets are lost.
+		}
+	}
+}
+
+// distantCluster starts voters whose writes take 5 ms, at the distances that a function gives for each pair.
+func distantCluster(t *testing.T, voters int, roundTrip func(a, b int) time.Duration) (*cluster, *node) {
+	c := emptyCluster(t, voters)
+	var all []int
+	for i := range voters {
+		all = append(all, i)
+		c.ids = append(c.ids, initialVoter(i))
+		for j := range i {
+			c.net.setRoundTrip(address(i), address(j), roundTrip(j, i))
+		}
+	}
+	for i := range voters {
+		c.restart(i, func(config *Config) { config.slowWrite = func() { time.Sleep(2500 * time.Microsecond) } })
+	}
+
+	// The test's bubble must outlast the packets that are on their way when the nodes stop.
+	t.Cleanup(func() {
+		for i := range c.nodes {
+			if c.nodes[i] != nil {
+				c.stop(i)
+			}
+		}
+		time.Sleep(time.Second)
+	})
+
+	time.Sleep(20 * time.Second) // The first election is raft's own, and may be split.
+	return c, c.leader(all...)
+}
+
+func equalDistances(roundTrip time.Duration) func(a, b int) time.Duration {
+	return func(int, int) time.Duration { return roundTrip }
+}
+
+// keepWriting appends batches without waiting for them until the returned function is called, so that the followers'
+// logs differ.
+func (n *node) keepWriting() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		for sleepWithin(ctx, 7*time.Millisecond) == nil {
+			n.Append(n.batch("load", "1"), nil, func(error) {})
+		}
+	}()
+	return cancel
+}
+
+// leaderFailures are the ways in which a leader goes.
+var leaderFailures = map[string]func(c *cluster, address string) (heal func()){
+	"killed": func(c *cluster, address string) func() {
+		c.net.endProcess(address)
+		return func() {}
+	},
+	"frozen": func(c *cluster, address string) func() { return c.net.freeze(address) },
+}
+
+// mustElectOnce fails the test unless the next term gets a leader among some nodes, and keeps it. It returns how long
+// the election took.
+func (c *cluster) mustElectOnce(after int32, among ...int) time.Duration {
+	c.t.Helper()
+	began := time.Now()
+	next := c.elected(among...)
+	took := time.Since(began)
+
+	time.Sleep(3 * time.Second) // A second candidate would depose it.
+	if term, leads := next.Leading(); !leads || term != after+1 {
+		c.t.Errorf("term %d follows term %d, and its first leader leads: %v", term, after, leads)
+	}
+	return took
+}
+
+func TestOneElectionReplacesALeaderAtAnyDistance(t *testing.T) {
+	harness.Slow(t)
+	for seed := range uint64(distanceSeeds) {
+		for failure, fail := range leaderFailures {
+			random := rand.New(rand.NewPCG(seed, 0))
+			voters := 3 + 2*int(seed%2)
+			busy := seed%4 >= 2
+			distances := []time.Duration{2 * time.Millisecond, 20 * time.Millisecond, 60 * time.Millisecond, maxRoundTrip}
+
+			t.Run(fmt.Sprintf("%s, %d voters, seed %d", failure, voters, seed), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, l := distantCluster(t, voters, func(int, int) time.Duration { return distances[random.IntN(len(distances))] })
+					term, _ := l.Leading()
+					stopWriting := func() {}
+					if busy {
+						stopWriting = l.keepWriting()
+					}
+					time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+
+					defer fail(c, address(c.index(l)))()
+					stopWriting()
+					limit := 7 * maxRoundTrip // The news, the probe, TCP, TLS, the handshake, the poll and the vote.
+					if failure == "frozen" {
+						limit += l.config.silenceTimeout
+					}
+					if took := c.mustElectOnce(term, c.others(l)...); took > limit {
+						t.Errorf("the election took %v", took)
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestSecondFailureDelaysAnElectionOnlyBriefly breaks the best candidate of five voters too.
+func TestSecondFailureDelaysAnElectionOnlyBriefly(t *testing.T) {
+	for name, test := range map[string]struct {
+		breakNode func(c *cluster, i int) (heal func())
+		limit     time.Duration
+	}{
+		"it is stopped": {limit: 50 * time.Millisecond, breakNode: func(c *cluster, i int) func() {
+			c.stop(i)
+			return func() {}
+		}},
+		"it is frozen": {limit: 250 * time.Millisecond, breakNode: func(c *cluster, i int) func() {
+			return c.net.freeze(address(i))
+		}},
+		"it has just restarted, and knows no leader": {limit: 1100 * time.Millisecond, breakNode: func(c *cluster, i int) func() {
+			c.net.block(address(c.index(c.elected(0, 1, 2, 3, 4))), address(i))
+			c.stop(i)
+			c.start(i)
+			return func() {}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newClusterOf(t, 5)
+				l := c.leader(0, 1, 2, 3, 4)
+				c.converge()
+				term, _ := l.Leading()
+				others := c.others(l)
+
+				defer test.breakNode(c, others[0])()
+				c.net.endProcess(address(c.index(l)))
+				if took := c.mustElectOnce(term, others[1:]...); took > test.limit {
+					t.Errorf("the election took %v", took)
+				}
+			})
+		})
+	}
+}
+
+func TestDistantLeaderTransfersItsLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := distantCluster(t, 5, equalDistances(maxRoundTrip))
+		term, _ := l.Leading()
+		others := c.others(l)
+		c.stop(c.index(l))
+		if took := c.mustElectOnce(term, others...); took > 0 {
+			t.Errorf("the leader has stopped %v before its successor was elected", took)
+		}
+	})
+}
+
+// TestDistantFollowerIsAdmittedAfterARestart needs a callback, which shows that the earlier process has gone.
+func TestDistantFollowerIsAdmittedAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := distantCluster(t, 3, equalDistances(maxRoundTrip))
+		var followerLog logBuffer
+		follower := c.others(l)[0]
+		c.kill(follower)
+		l.set("a", "2")
+		c.restart(follower, logTo(&followerLog)).mustCatchUpWith(l, 5*time.Second)
+		time.Sleep(5 * time.Second)
+		followerLog.mustContain(t, "was running a moment ago", 0)
+	})
+}
+
+// reject lets a firewall refuse all connections between two addresses.
+func (n *network) reject(a, b string) {
+	n.mu.Lock()
+	n.rejected[[2]string{a, b}] = true
+	n.rejected[[2]string{b, a}] = true
+	n.mu.Unlock()
+	n.block(a, b)
+	n.block(b, a)
+}
+
+// TestLeaderBehindARejectingFirewallLosesItsLease has followers that take the refusals for the end of its process.
+func TestLeaderBehindARejectingFirewallLosesItsLease(t *testing.T) {
+	for _, followersRestart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, l := clusterWithLongTimeout(t)
+			followers := c.others(l)
+
+			c.net.reject(address(c.index(l)), address(followers[0]))
+			time.Sleep(time.Second)
+			if !l.Confirmed(longTimeout) {
+				t.Error("the leader has lost its lease, although a majority follows it")
+			}
+
+			if followersRestart {
+				c.kill(followers[0])
+				c.kill(followers[1])
+				c.startAgain(withLongTimeout, followers...)
+			}
+			c.net.reject(address(c.index(l)), address(followers[1]))
+			c.elected(followers...)
+			time.Sleep(time.Second)
+			if l.Confirmed(longTimeout) {
+				t.Error("two leaders have a lease")
+			}
+		})
+	}
+}
