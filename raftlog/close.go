@@ -16,7 +16,7 @@ const (
 	// stopTimeout is how long a leader that stops waits for a silent majority. raft itself waits for
 	// LeaderTimeout, which may be minutes.
 	stopTimeout = 5 * time.Second
-	// majoritySilentAfter is the time without a confirmation after which that majority counts as silent.
+	// majoritySilentAfter is the time without a response after which that majority counts as silent.
 	majoritySilentAfter = stopTimeout / 2
 
 	// nextLeaderAckTimeout is how long a node that has resigned keeps running to get an entry of the next leader.
@@ -109,28 +109,20 @@ func (l *Log) awaitAckToNextLeader() {
 	}
 }
 
-// abandonWithoutMajority ends the waits of a leader whose majority is silent, so that it can stop. A slow disk does
-// not count as silence.
+// abandonWithoutMajority ends the waits of a leader that cannot commit, so that it can stop. A slow disk is no reason.
 func (l *Log) abandonWithoutMajority() {
-	// A voter that installs a snapshot keeps this leader in office, but stores no entry, perhaps for minutes.
-	if l.majorityNeedsSnapshot() {
-		l.abortWaits()
-		return
-	}
-
-	// With such a timeout raft steps down in time, and answers all futures.
-	if l.config.LeaderTimeout <= stopTimeout {
-		return
-	}
+	// With a short timeout, raft steps down in time and answers all futures. But a voter that installs a snapshot keeps
+	// this leader in office, although it stores no entry, perhaps for minutes.
+	stepsDownInTime := l.config.LeaderTimeout <= stopTimeout && len(l.SnapshotTransfers()) == 0
 
 	_, leads := l.Leading()
-	if leads && !l.Confirmed(majoritySilentAfter) {
+	if leads && !stepsDownInTime && !l.majorityStoresEntries() {
 		l.abortWaits()
 	}
 }
 
-// majorityNeedsSnapshot reports whether this leader sends a snapshot, and too few voters answer to commit before that ends.
-func (l *Log) majorityNeedsSnapshot() bool {
+// majorityStoresEntries reports whether a majority of the voters has answered lately, other than during a snapshot.
+func (l *Log) majorityStoresEntries() bool {
 	voters, working := 0, 0
 	l.Progress(func(_ int32, _ records.UUID, voter bool, _ int64, answered, _ time.Time) {
 		if !voter {
@@ -141,7 +133,7 @@ func (l *Log) majorityNeedsSnapshot() bool {
 			working++
 		}
 	})
-	return len(l.SnapshotTransfers()) > 0 && working <= voters/2
+	return working > voters/2
 }
 
 // fail stops the log for good, and calls Config.Fatal unless files are lost. It is called for the first failed write,

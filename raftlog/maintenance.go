@@ -23,6 +23,12 @@ const (
 	// overdueChecksPerInterval is how often in each Config.SnapshotInterval a log whose snapshot is overdue looks
 	// whether it has anything new.
 	overdueChecksPerInterval = 100
+
+	// maxPostponedSnapshots limits how far the log grows for a follower that catches up, in multiples of
+	// Config.SnapshotBytes. A follower whose link is slower than the rate of changes would never finish.
+	maxPostponedSnapshots = 16
+	// catchUpSilence is how long such a follower may be silent, as while it loads a snapshot with a slow processor.
+	catchUpSilence = time.Minute
 )
 
 // snapshotSchedule has what decides when the next snapshot is due.
@@ -74,7 +80,7 @@ func (l *Log) maintenance() {
 		select {
 		case <-l.schedule.due:
 			why := l.whySnapshotRequested()
-			if time.Since(failedAt) >= snapshotRetryInterval {
+			if time.Since(failedAt) >= snapshotRetryInterval && !l.postponesSnapshot() {
 				succeeded := l.trySnapshot(why)
 				if !succeeded {
 					failedAt = time.Now()
@@ -82,7 +88,7 @@ func (l *Log) maintenance() {
 			}
 			snapshotTimer.Reset(l.untilSnapshotDue())
 		case <-snapshotTimer.C:
-			if l.schedule.bytesSinceLast.Load() > 0 {
+			if l.schedule.bytesSinceLast.Load() > 0 && !l.postponesSnapshot() {
 				l.trySnapshot("age")
 			}
 			snapshotTimer.Reset(l.untilSnapshotDue())
@@ -94,6 +100,31 @@ func (l *Log) maintenance() {
 			return
 		}
 	}
+}
+
+// postponesSnapshot reports whether this leader keeps its log for a follower that catches up. The next snapshot deletes
+// the entries before the newest one. A follower that still needs them would have to start again with another snapshot,
+// and on a slow link of a busy cluster it would never finish.
+func (l *Log) postponesSnapshot() bool {
+	_, leads := l.Leading()
+	newest, hasSnapshot := l.snapshots.Newest()
+	if !leads || !hasSnapshot {
+		return false
+	}
+
+	hasGrownTooMuch := l.schedule.bytesSinceLast.Load()/maxPostponedSnapshots >= l.config.SnapshotBytes
+	brokersWait := l.retiredAddressEnd.Load() > newest.ID.EndOffset // See StartsWithOldVoters.
+	if hasGrownTooMuch || brokersWait || l.Full() {
+		return false
+	}
+
+	for _, server := range (localNode{l}).Servers() {
+		progress, _ := l.transport.Progress(server.ID)
+		if progress.Match < newest.Row.Index && time.Since(progress.Followed) < catchUpSilence {
+			return true
+		}
+	}
+	return false
 }
 
 // whySnapshotRequested names the cause of a token in snapshotSchedule.due, for a log line.

@@ -3,9 +3,13 @@ package raftlog
 // These tests add a second fault to a slow transfer. All times are virtual.
 
 import (
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/integration/harness"
 )
 
 // withSlowSnapshot returns a quorum of three whose leader has begun a transfer that takes about a minute.
@@ -104,6 +108,140 @@ func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
 		c.nodes[lagging].mustCatchUpWith(l, 5*time.Minute)
 		if sent := c.net.bytesTo(address(lagging)); sent > 4_600_000 {
 			t.Errorf("the leader has sent %d bytes, expected one snapshot", sent)
+		}
+	})
+}
+
+func TestSnapshotIsSentOnceAlthoughItsLoadingPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, lagging, _ := withLaggingVoter(t, 20)
+		l.compact()
+		var hasPaused atomic.Bool
+		n := c.restart(lagging, func(config *Config) {
+			config.Machine.(*machine).beforeRestoreRead = func() {
+				if !hasPaused.Swap(true) {
+					time.Sleep(30 * time.Second)
+				}
+			}
+		})
+
+		time.Sleep(time.Minute)
+		l.set("after", "1")
+		n.mustCatchUpWith(l, time.Second)
+		if sent := c.net.bytesTo(address(lagging)); sent > 4_600_000 {
+			t.Errorf("the leader has sent %d bytes, expected one snapshot", sent)
+		}
+	})
+}
+
+// TestSnapshotIsSentAgainIfItsEndWasLost has a leader that has sent each byte, but a follower that has installed nothing.
+func TestSnapshotIsSentAgainIfItsEndWasLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, lagging, _ := withSlowSnapshot(t)
+		id := c.nodes[lagging].config.NodeID
+		hasSentAll := func() bool { transfer := l.SnapshotTransfers()[id]; return transfer.Sent == transfer.Size }
+		if !within(2*time.Minute, hasSentAll) || c.nodes[lagging].EndOffset() == l.EndOffset() {
+			t.Fatal("no byte is on its way after the leader has read the last one")
+		}
+		c.net.closeConnections(address(lagging))
+		c.net.throttle(address(lagging), 0)
+
+		c.nodes[lagging].mustCatchUpWith(l, time.Minute)
+		c.converge()
+	})
+}
+
+// withBusyLeader is withSlowSnapshot with a leader whose snapshots are due after few bytes.
+func withBusyLeader(t *testing.T, snapshotBytes int64) (c *cluster, leader *node, lagging int) {
+	c, leader, lagging, _ = withLaggingVoter(t, 20)
+	leader.compact()
+	for i, n := range c.nodes {
+		if n != nil {
+			c.stop(i)
+			c.restart(i, func(config *Config) { config.SnapshotBytes = snapshotBytes })
+		}
+	}
+	leader = c.leader(0, 1, 2)
+	c.net.throttle(address(lagging), slowRate)
+	leader.awaitTransfer(c.start(lagging))
+	return c, leader, lagging
+}
+
+// writeUntil commits about 10 kB a second until a condition holds, or for some seconds at most.
+func (n *node) writeUntil(seconds int, condition func() bool) bool {
+	for range seconds {
+		if condition() {
+			return true
+		}
+		n.set("busy", strings.Repeat("x", 10_000))
+		time.Sleep(time.Second)
+	}
+	return false
+}
+
+func TestBusyLeaderKeepsTheEntriesThatContinueASnapshot(t *testing.T) {
+	harness.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c, l, lagging := withBusyLeader(t, 100_000)
+		before, _ := l.LatestSnapshot()
+		if !l.writeUntil(100, func() bool { return c.nodes[lagging].EndOffset() == l.EndOffset() }) {
+			t.Fatal("the follower does not catch up")
+		}
+
+		time.Sleep(2 * snapshotRetryInterval)
+		if after, _ := l.LatestSnapshot(); after == before {
+			t.Error("the leader has not taken the postponed snapshot")
+		}
+	})
+}
+
+func TestLeaderStopsPostponingSnapshots(t *testing.T) {
+	harness.Slow(t)
+	for name, test := range map[string]struct {
+		snapshotBytes int64
+		change        func(c *cluster, lagging int)
+		seconds       int
+	}{
+		"the log has grown too much": {snapshotBytes: 10_000, change: func(*cluster, int) {}, seconds: 20},
+		"the follower has stopped":   {snapshotBytes: 100_000, change: (*cluster).stop, seconds: 70},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, l, lagging := withBusyLeader(t, test.snapshotBytes)
+				test.change(c, lagging)
+				before, _ := l.LatestSnapshot()
+				if !l.writeUntil(test.seconds, func() bool { latest, _ := l.LatestSnapshot(); return latest != before }) {
+					t.Error("the leader takes no snapshot")
+				}
+			})
+		})
+	}
+}
+
+// TestVoterThatInstallsASnapshotDoesNotCountForATransfer has five voters, of which the successor needs three.
+func TestVoterThatInstallsASnapshotDoesNotCountForATransfer(t *testing.T) {
+	harness.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterOf(t, 5)
+		l := c.leader(0, 1, 2, 3, 4)
+		c.converge()
+		term, _ := l.Leading()
+		others := c.others(l)
+		lagging, successor := others[0], others[1]
+		c.stop(lagging)
+		l.fill(20)
+		l.compact()
+		c.net.throttle(address(lagging), slowRate)
+		l.awaitTransfer(c.start(lagging))
+		c.stop(others[2])
+		c.stop(others[3])
+
+		if err := (localNode{l.Log}).Transfer(c.nodes[successor].self); err == nil {
+			t.Error("the leader has handed over to a voter that cannot be elected")
+		}
+		c.nodes[lagging].mustCatchUpWith(l, 2*time.Minute)
+		if now, leads := l.Leading(); !leads || now != term {
+			t.Errorf("the leader of term %d has stepped down", term)
 		}
 	})
 }

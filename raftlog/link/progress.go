@@ -26,6 +26,8 @@ type Progress struct {
 	// that the leader has sent.
 	SnapshotSize, SnapshotSent int64
 
+	// sentSnapshotIndex is the last entry of the latest snapshot that the leader has sent completely, or 0.
+	sentSnapshotIndex uint64
 	// refusesConnections is set if the follower's port has refused a connection since its last response.
 	refusesConnections bool
 }
@@ -104,8 +106,15 @@ func (p *progressTracker) beginSnapshot(id raft.ServerID, term uint64, snapshot 
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.snapshots[id] == snapshot { // A later term may be sending its own by now.
-			delete(p.snapshots, id)
+		if p.snapshots[id] != snapshot { // A later term may be sending its own by now.
+			return
+		}
+		delete(p.snapshots, id)
+
+		progress, hasAnswered := p.known[id]
+		if hasAnswered && snapshot.stream.bytesRead.Load() == snapshot.size {
+			progress.sentSnapshotIndex = snapshot.lastIndex
+			p.known[id] = progress
 		}
 	}
 }

@@ -19,6 +19,8 @@ var errSnapshotMayBeStale = errors.New("raftlog: the follower is back, and gets 
 type outgoingSnapshot struct {
 	stream *watchedReader
 	size   int64
+	// lastIndex is the last entry that the snapshot includes.
+	lastIndex uint64
 }
 
 // InstallSnapshot implements raft.Transport.
@@ -28,12 +30,16 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
 		return err
 	}
+	if t.hasInstalledMeanwhile(id, address, req) {
+		*resp = raft.InstallSnapshotResponse{Term: req.Term, Success: true}
+		return nil
+	}
 	// raft has opened the snapshot before that wait. If the log no longer continues it, the follower would need a second one.
 	if wasUnreachable {
 		return errSnapshotMayBeStale
 	}
 
-	snapshot := &outgoingSnapshot{stream: &watchedReader{Reader: data}, size: req.Size}
+	snapshot := &outgoingSnapshot{stream: &watchedReader{Reader: data}, size: req.Size, lastIndex: req.LastLogIndex}
 	endTransfer := t.progress.beginSnapshot(id, req.Term, snapshot)
 	defer endTransfer()
 
@@ -51,6 +57,26 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 			"sent", snapshot.stream.bytesRead.Load(), "size", req.Size, "took", took, "cause", whyTransferFailed(err), "err", err)
 	}
 	return err
+}
+
+// hasInstalledMeanwhile reports whether a follower has installed a snapshot whose transfer failed after its last byte.
+// That happens if the loading pauses for long. Each further attempt would pause too, and the follower would never catch up.
+func (t *Transport) hasInstalledMeanwhile(id raft.ServerID, address raft.ServerAddress, snapshot *raft.InstallSnapshotRequest) bool {
+	progress, _ := t.Progress(id)
+	if progress.sentSnapshotIndex != snapshot.LastLogIndex {
+		return false
+	}
+
+	// The follower accepts this request only if it has the snapshot's last entry.
+	req := &raft.AppendEntriesRequest{
+		RPCHeader:    snapshot.RPCHeader,
+		Term:         snapshot.Term,
+		PrevLogEntry: snapshot.LastLogIndex,
+		PrevLogTerm:  snapshot.LastLogTerm,
+	}
+	var resp raft.AppendEntriesResponse
+	err := t.AppendEntries(id, address, req, &resp)
+	return err == nil && resp.Success
 }
 
 // isBusyWithSnapshot reports whether a follower is installing a snapshot, and still answers heartbeats.

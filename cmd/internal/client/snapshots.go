@@ -2,18 +2,21 @@ package client
 
 // This file has the progress of the snapshots that the leader sends to other controllers, for `yakt quorum status`.
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/raftlog"
+)
 
 // SnapshotsTag is YAKt's own tagged field of DescribeQuorum. If a request has it, the leader adds to its response the
 // snapshots that it is sending, by node id, as JSON.
 const SnapshotsTag = 0x59414e
 
 // Snapshot is one that a member is receiving or loading.
-type Snapshot struct {
-	// Sent is how much of it the leader has sent.
-	Sent int64 `json:"sentBytes"`
-	Size int64 `json:"sizeBytes"`
-}
+type Snapshot raftlog.SnapshotTransfer
 
 // Progress says how far the member is, as the end of a sentence about it.
 func (s Snapshot) Progress() string {
@@ -23,6 +26,15 @@ func (s Snapshot) Progress() string {
 		return fmt.Sprintf("is loading a snapshot of %.1f MiB", size)
 	}
 	return fmt.Sprintf("is receiving a snapshot: %d%% of %.1f MiB", 100*s.Sent/s.Size, size)
+}
+
+// DescribeSnapshots says how far each receiver is, in one clause. It returns "" without any.
+func DescribeSnapshots(transfers map[int32]raftlog.SnapshotTransfer) string {
+	var clauses []string
+	for _, id := range slices.Sorted(maps.Keys(transfers)) {
+		clauses = append(clauses, fmt.Sprintf("node %d %s", id, Snapshot(transfers[id]).Progress()))
+	}
+	return strings.Join(clauses, ", and ")
 }
 
 // fillSnapshots sets Snapshot in each member that gets one.
