@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
 )
@@ -52,7 +53,7 @@ func (n *Node) checkOwnState() error {
 			"and takes no part in its quorum: " + n.log.LostFile() + "; run `yakt backup FILE` " +
 			"before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
 	case stuck != "":
-		return errors.New("this node is stuck: " + stuck)
+		return errors.New("this node is stuck: " + stuck + n.snapshotsClause())
 	case n.log.Full():
 		return errors.New("the data directory's disk is nearly full; free some space")
 	case !n.log.Member():
@@ -66,6 +67,7 @@ func (n *Node) checkOwnState() error {
 // checkQuorum returns an error unless this node has caught up with a leader, and is in contact with a majority.
 // leader is negative if none is known. standing has what this node knows from its calls with the other members.
 func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
+	_, isElected := n.log.Leading()
 	switch {
 	case n.awaitsAdmission(leader, standing):
 		return errors.New("this node's address has changed, and the active controller has not confirmed the new one yet; see `yakt " +
@@ -76,14 +78,14 @@ func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
 		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials%s",
 			cannotCallBack, n.settings.Advertise, n.loopbackClause())
 
+	case isElected && !n.controller.Active():
+		return errors.New("this node has won the election, but is not active yet" + n.snapshotsClause())
+
 	// The id of a lost leader remains until the next election, and without a majority none begins. So raft has
 	// to confirm that it still counts on one.
 	case leader < 0 || !n.log.HasLeader():
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
 			n.otherVotersClause() + n.loopbackClause())
-
-	case leader == n.controller.NodeID() && !n.controller.Active():
-		return errors.New("this node has won the election, but is not active yet")
 
 	case standing.Differing[leader] != "":
 		return fmt.Errorf("this node's log has diverged from that of the active controller %d: %s; see LOGS_DIFFER in docs/health.md",
@@ -114,6 +116,16 @@ func (n *Node) whyStuck() string {
 		return "its metadata writes have not been committed for several seconds"
 	}
 	return ""
+}
+
+// snapshotsClause returns the end of a sentence that names the snapshots which this node is sending, or "" if there are none.
+// If the quorum needs their receivers, no change is committed until they have arrived.
+func (n *Node) snapshotsClause() string {
+	transfers := n.log.SnapshotTransfers()
+	if len(transfers) == 0 {
+		return ""
+	}
+	return "; " + client.DescribeSnapshots(transfers)
 }
 
 // otherVotersClause returns the end of a sentence that lists the voters besides this node, or "" if there are none.
