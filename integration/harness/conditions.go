@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 )
@@ -47,6 +46,7 @@ type Sites struct {
 	Properties []string // that a controller needs here, YAKt's or Apache's
 	Login      Login    // of the test's connections
 	CA         *CA      // nil without TLS
+	Program    string   // of the controllers from NewYakt; empty: Binary
 
 	parent thread // its children have slow disks
 }
@@ -89,15 +89,18 @@ func (s *Sites) StartProcess(t testing.TB, name string, cmd *exec.Cmd) *Process 
 	return startProcess(t, name, cmd, s.parent)
 }
 
-// NewYakt returns a controller for a site, with further properties. It has no node id yet, and has not been started.
+// NewYakt returns a controller for a site, with further properties that Configure can replace.
+// It has no node id yet, and has not been started.
 func (s *Sites) NewYakt(t testing.TB, site int, properties ...string) *Yakt {
 	t.Helper()
-	file := propertiesFile(t, slices.Concat(s.Properties, properties))
+	file := propertiesFile(t, s.Properties)
 	_, prefix := s.Node(site)
-	return &Yakt{
+	y := &Yakt{
 		Addr: s.Addr(site), Dir: filepath.Join(TempDir(t), "yakt"), Args: []string{"--config", file}, Login: s.Login,
-		prefix: prefix, parent: s.parent, life: t,
+		Program: s.Program, prefix: prefix, parent: s.parent, life: t,
 	}
+	y.Configure(t, properties...)
+	return y
 }
 
 // StartQuorum starts controllers at the first sites, with further properties. It returns when all of them vote.

@@ -105,14 +105,19 @@ func TestConditionsTakeEffect(t *testing.T) {
 	})
 }
 
-func TestFullQueueLosesFrames(t *testing.T) {
-	line := &delayLine{inFlight: make(chan delayedFrame, maxFramesInFlight)}
-	line.link.Store(&Link{BitsPerSecond: 8000}) // a byte takes a millisecond
-	now := time.Now()
-	for range 10 {
-		line.send(make([]byte, 20), now)
-	}
-	if got := len(line.inFlight); got != 3 {
-		t.Errorf("the line has accepted %d frames, want the 3 that wait 0, 20 and 40 ms", got)
+func TestFullBufferLosesFrames(t *testing.T) {
+	for bitsPerSecond, want := range map[int64]int{
+		8e3: 66,  // those that find at most 64 KiB before them
+		8e7: 501, // those that wait at most 50 ms
+	} {
+		line := &delayLine{inFlight: make(chan delayedFrame, maxFramesInFlight)}
+		line.link.Store(&Link{BitsPerSecond: bitsPerSecond})
+		now := time.Now()
+		for range 1000 {
+			line.send(make([]byte, 1000), now)
+		}
+		if got := len(line.inFlight); got != want {
+			t.Errorf("at %d bit/s the line accepts %d frames of 1,000 bytes, want %d", bitsPerSecond, got, want)
+		}
 	}
 }

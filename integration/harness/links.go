@@ -23,8 +23,10 @@ type Link struct {
 }
 
 const (
-	// maxQueueDelay is the buffer of a link with limited bandwidth. A packet that would wait longer is lost.
-	maxQueueDelay = 50 * time.Millisecond
+	// A link with limited bandwidth buffers the packets of bufferTime, and loses further ones. A slow link buffers
+	// minBufferBytes, because with room for only a few packets, one transfer would keep out all other connections.
+	bufferTime     = 50 * time.Millisecond
+	minBufferBytes = 64 << 10
 	// maxFramesInFlight is enough for 1 Gbit/s with a round trip of 150 ms. Further frames are lost.
 	maxFramesInFlight = 8192
 	// maxFrameBytes is the MTU plus the Ethernet header. The kernel splits larger segments for a TAP device.
@@ -159,7 +161,8 @@ type delayedFrame struct {
 func (l *delayLine) send(frame []byte, now time.Time) {
 	link := l.link.Load()
 	queueDelay := max(0, l.busyUntil.Sub(now))
-	if queueDelay > maxQueueDelay || rand.Float64() < link.Loss {
+	isFull := queueDelay > max(bufferTime, link.TransmissionTime(minBufferBytes))
+	if isFull || rand.Float64() < link.Loss {
 		return
 	}
 	l.busyUntil = now.Add(queueDelay + link.TransmissionTime(int64(len(frame))))

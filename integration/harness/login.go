@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -103,4 +104,17 @@ func (l Login) Options() []kgo.Opt {
 		options = append(options, kgo.SASL(l.mechanism()))
 	}
 	return options
+}
+
+// StartFakeBrokerOf is the function of the same name, for controllers that need a login.
+func (l Login) StartFakeBrokerOf(t testing.TB, cluster string, id int32, controllers ...string) *FakeBroker {
+	t.Helper()
+	return startFakeBroker(t, l, cluster, id, fakeAddr(id), controllers...)
+}
+
+// NewFollower is the function of the same name, for controllers that need a login.
+func (l Login) NewFollower(cluster string, id int32, clientID string, controllers ...string) *Follower {
+	f := NewFollower(cluster, id, clientID, controllers...)
+	f.login = l
+	return f
 }

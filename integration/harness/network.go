@@ -174,6 +174,15 @@ func (n *Network) Slow(i, kilobits int) error {
 		"rate", strconv.Itoa(kilobits)+"kbit", "burst", "4kb", "latency", "2s")
 }
 
+// SetCongestionControl replaces the machine's algorithm, such as "bbr" or "cubic", for new TCP connections of all nodes.
+func (n *Network) SetCongestionControl(algorithm string) error {
+	var errs []error
+	for i := range n.nodes {
+		errs = append(errs, ip("-n "+spaceName(os.Getpid(), i)+" route replace "+n.subnet+"0/24 dev eth0 congctl "+algorithm))
+	}
+	return errors.Join(errs...)
+}
+
 // Heal removes all faults, except those of Filter. The links keep their delay, bandwidth and loss.
 func (n *Network) Heal() error {
 	var errs []error

@@ -155,8 +155,8 @@ func ListedQuorum(t testing.TB) *Quorum {
 	return q
 }
 
-// Configure replaces the properties that a node of ListedQuorum has besides those of the list. They
-// count from its next start.
+// Configure replaces the further properties of a node from ListedQuorum or Sites. They count from its
+// next start.
 func (y *Yakt) Configure(t testing.TB, properties ...string) {
 	t.Helper()
 	const further = "\n# further properties\n"
