@@ -29,7 +29,7 @@ func newCluster(b *testing.B, s system) *cluster {
 	c := &cluster{Controllers: s.start(b), ofApache: s.name == "apache", profiled: s.name == systems[0].name, warmUp: s.warmUp}
 	c.WaitInSync(b)
 	for id := range int32(3) {
-		c.brokers = append(c.brokers, harness.StartFakeBrokerOf(b, c.ClusterID, 101+id, c.Addrs...))
+		c.brokers = append(c.brokers, c.Login.StartFakeBrokerOf(b, c.ClusterID, 101+id, c.Addrs...))
 	}
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	return c
@@ -58,7 +58,7 @@ func (c *cluster) addr(reads bool) string {
 // dial connects to the active controller.
 func (c *cluster) dial(b *testing.B) *harness.Conn {
 	b.Helper()
-	conn, err := harness.DialKafka(b.Context(), c.leader, "perf")
+	conn, err := c.Login.Connect(b.Context(), c.leader, "perf")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -78,7 +78,10 @@ func (c *cluster) describe(b *testing.B) (p kmsg.DescribeQuorumResponseTopicPart
 // cpuTime returns the processor time that all nodes have used so far.
 func (c *cluster) cpuTime(b *testing.B) time.Duration {
 	b.Helper()
-	processes := []*harness.Process{c.Process(0), c.Process(1), c.Process(2)}
+	var processes []*harness.Process
+	for i := range c.Addrs {
+		processes = append(processes, c.Process(i))
+	}
 	if c.reader != nil {
 		processes = append(processes, c.reader.Process())
 	}

@@ -39,7 +39,7 @@ func observers(b *testing.B, c *cluster) time.Duration {
 	seen := make(chan time.Time, count)
 	failed := make(chan error, count)
 	for i := range int32(count) {
-		conn, err := harness.DialKafka(ctx, c.leader, "perf")
+		conn, err := c.Login.Connect(ctx, c.leader, "perf")
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -116,11 +116,31 @@ func observe(conn *harness.Conn, cluster string, id int32, p kmsg.DescribeQuorum
 	}
 }
 
+// oneCreate returns the median time of a CreateTopics request from a single client. No broker fetches the log.
+func oneCreate(b *testing.B, c *cluster) time.Duration {
+	const warmUp, measured = 20, 100
+	conn := c.dial(b)
+	defer conn.Close()
+	send := createTopics(1)(b, c, 0)
+
+	var took times
+	for range warmUp + measured {
+		began := time.Now()
+		if err := send(conn); err != nil {
+			b.Fatal(err)
+		}
+		took = append(took, time.Since(began))
+	}
+	took = took[warmUp:]
+	slices.Sort(took)
+	return took[measured/2]
+}
+
 // controlledShutdown returns the time from the first heartbeat with which a broker asks for its
 // shutdown to the response that allows it. The broker leads 100,000 partitions.
 func controlledShutdown(b *testing.B, c *cluster) time.Duration {
 	const topics, partitions = 20, 5000
-	broker := harness.StartFakeBrokerOf(b, c.ClusterID, 301, c.leader)
+	broker := c.Login.StartFakeBrokerOf(b, c.ClusterID, 301, c.leader)
 	conn := c.dial(b)
 	defer conn.Close()
 	replicas := []int32{broker.ID, c.brokers[0].ID, c.brokers[1].ID} // the first one leads

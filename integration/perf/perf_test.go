@@ -4,6 +4,9 @@
 //	transactions_test.go  operations that need a metadata transaction
 //	workloads_test.go     the same load for YAKt's and Apache's controllers
 //	systems_test.go       the systems to compare: Apache, other commits, the floor
+//	conditions_test.go    the networks and disks on which they run
+//	failover_test.go      a create after the active controller is killed
+//	join_linux_test.go    a new controller receives a million partitions
 //	floor_test.go         a server that only commits requests, or only answers them
 //	requests_test.go      the requests of that load
 //	latencies_test.go     its rows that measure times instead of rates

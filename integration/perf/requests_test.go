@@ -252,7 +252,7 @@ func repeated(b *testing.B, c *cluster, reads bool, req kmsg.Request, check func
 	b.Helper()
 	size := 0
 	harness.Eventually(b, time.Minute, kmsg.NameForKey(req.Key()), func() error {
-		conn, err := harness.DialKafka(b.Context(), c.addr(reads), "perf")
+		conn, err := c.Login.Connect(b.Context(), c.addr(reads), "perf")
 		if err != nil {
 			return err
 		}

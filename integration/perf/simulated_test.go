@@ -20,7 +20,7 @@ const heartbeatInterval = 2 * time.Second
 
 // newFollower returns a follower of the cluster's log that does not run yet.
 func (c *cluster) newFollower(id int32) *harness.Follower {
-	return harness.NewFollower(c.ClusterID, id, "perf", c.Addrs...)
+	return c.Login.NewFollower(c.ClusterID, id, "perf", c.Addrs...)
 }
 
 // simulate starts brokers with consecutive ids at the end of the log, and returns when they are unfenced.

@@ -25,12 +25,12 @@ type system struct {
 }
 
 var (
-	apacheSystem = system{"apache", apache.StartApacheControllers, 10 * time.Second}
+	apacheSystem = system{"apache", startApache, 10 * time.Second}
 	floorSystem  = system{"floor", startFloor, time.Second}
 )
 
 // systems has the YAKt that is measured, followed by the systems that it is compared with.
-var systems = []system{{"yakt", apache.StartYaktControllers, time.Second}, apacheSystem}
+var systems = []system{{"yakt", startYakt, time.Second}, apacheSystem}
 
 func init() {
 	flag.Func("commit", "commit or path of the YAKt to measure, instead of the working tree", func(name string) (err error) {
@@ -83,7 +83,7 @@ func otherYakt(name string) (system, error) {
 			program = harness.BinaryOf(t, name)
 		}
 		t.Setenv("YAKT_TEST_PROGRAM", program)
-		return apache.StartYaktControllers(t)
+		return startYakt(t)
 	}
 	return system{name, start, time.Second}, nil
 }

@@ -57,6 +57,7 @@ var workloads = []workload{
 	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, floor: true, client: alterPartitions(1)},
 	manyISRs,
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, creates: true, floor: true, client: createTopics(1)},
+	singleCreate,
 	{name: "CreateTopics, 256 clients, one topic each", clients: 256, creates: true, floor: true, client: createTopics(1)},
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, creates: true, floor: true, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, floor: true, client: heartbeats},
@@ -68,6 +69,9 @@ var workloads = []workload{
 var manyISRs = workload{
 	name: "AlterPartition, 100 partitions a request, 16 clients", clients: 16, items: 100, floor: true, client: alterPartitions(100),
 }
+
+// singleCreate shows what a commit costs on the network and the disks of -conditions.
+var singleCreate = workload{name: "CreateTopics, 1 client, median, ms", latency: oneCreate}
 
 // result has the figures of a row in one run. value is a rate, or milliseconds for a latency.
 type result struct {
@@ -83,6 +87,9 @@ func BenchmarkWorkloads(b *testing.B) {
 		b.Fatal(err)
 	}
 	rows := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return !only.MatchString(w.name) })
+	if conditions != nil {
+		rows = slices.DeleteFunc(rows, func(w workload) bool { return w.reads }) // they use neither links nor disks
+	}
 	if len(rows) == 0 || *runsFlag < 1 {
 		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
 	}
@@ -100,6 +107,9 @@ func BenchmarkWorkloads(b *testing.B) {
 	for i := 1; i < len(systems); i++ {
 		printComparison(rows, systems[i].name, bySystem[i], bySystem[0])
 	}
+	if conditions != nil && only.MatchString(singleCreate.name) {
+		printCommitCost(bySystem[0])
+	}
 }
 
 // runResults has the results of one system in one run, by the name of the row. A row that has failed is missing.
@@ -110,6 +120,9 @@ func (results runResults) measure(b *testing.B, s system, rows []workload) {
 	isFloor := s.name == floorSystem.name
 	c := newCluster(b, s)
 	c.createSmallTopics(b, *topicsFlag)
+	if conditions != nil {
+		c.warmUpCreates(b)
+	}
 	if !isFloor {
 		c.fleet = c.simulate(b, 10_000, *fleetFlag)
 	}
@@ -167,20 +180,9 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 		return result{value: float64(w.latency(b, c).Microseconds()) / 1000}, nil
 	}
 
-	clients := make([]func() error, w.clients)
-	for i := range clients {
-		send := w.client(b, c, i)
-		if i == 0 {
-			c.awaitFleet(b) // it may still fetch the changes of the row before
-		}
-		conn, err := harness.DialKafka(b.Context(), c.addr(w.reads), "perf")
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer conn.Close()
-		clients[i] = func() error { return send(conn) }
-	}
-	if _, err := w.load(clients, c.warmUp); err != nil {
+	clients, disconnect := w.connect(b, c)
+	defer disconnect()
+	if _, err := w.load(clients, c.warmUp, *createFlag); err != nil {
 		return result{}, err
 	}
 
@@ -188,21 +190,44 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	defer waitForProfiles()
 
 	began, cpu := time.Now(), c.cpuTime(b)
-	count, err := w.load(clients, *windowFlag)
+	count, err := w.load(clients, *windowFlag, *createFlag)
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
 	each := used / time.Duration(max(count, 1))
 	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, err
 }
 
-// load lets each client send one request after another, for a time or until they have created the topics of -create.
+// connect returns the row's clients. Each call of one sends a request on its own connection.
+func (w workload) connect(b *testing.B, c *cluster) (clients []func() error, disconnect func()) {
+	var conns []*harness.Conn
+	for i := range w.clients {
+		send := w.client(b, c, i)
+		if i == 0 {
+			c.awaitFleet(b) // it may still fetch the changes of the row before
+		}
+		conn, err := c.Login.Connect(b.Context(), c.addr(w.reads), "perf")
+		if err != nil {
+			b.Fatal(err)
+		}
+		conns = append(conns, conn)
+		clients = append(clients, func() error { return send(conn) })
+	}
+
+	return clients, func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}
+}
+
+// load lets each client send one request after another, for a time or until they have created some topics.
 // It returns the number of items in all requests.
-func (w workload) load(clients []func() error, d time.Duration) (items int64, err error) {
+func (w workload) load(clients []func() error, d time.Duration, topics int) (items int64, err error) {
 	inRequest := int64(max(w.items, 1))
 	deadline := time.Now().Add(d)
 	var begun, answered atomic.Int64
 	goesOn := func() bool {
 		if w.creates {
-			return begun.Add(inRequest) <= int64(*createFlag)
+			return begun.Add(inRequest) <= int64(topics)
 		}
 		return time.Now().Before(deadline)
 	}
@@ -235,8 +260,8 @@ func (c *cluster) saveProfiles(b *testing.B, name string) {
 	standby := c.Addrs[(slices.Index(c.Addrs, c.leader)+1)%len(c.Addrs)]
 
 	var saving sync.WaitGroup
-	saving.Go(func() { saveProfile(b, c.leader, filepath.Join(*pprofFlag, name+".pprof")) })
-	saving.Go(func() { saveProfile(b, standby, filepath.Join(*pprofFlag, name+", standby.pprof")) })
+	saving.Go(func() { c.saveProfile(b, c.leader, filepath.Join(*pprofFlag, name+".pprof")) })
+	saving.Go(func() { c.saveProfile(b, standby, filepath.Join(*pprofFlag, name+", standby.pprof")) })
 	saving.Wait()
 }
 
@@ -248,8 +273,13 @@ func (c *cluster) startProfiles(b *testing.B, name string) (wait func()) {
 }
 
 // saveProfile lets a node profile itself for the window.
-func saveProfile(b *testing.B, addr, file string) {
-	resp, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", addr, windowFlag.Seconds()))
+func (c *cluster) saveProfile(b *testing.B, addr, file string) {
+	scheme := "http"
+	if c.Login.TLS != nil {
+		scheme = "https"
+	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: c.Login.TLS, DisableKeepAlives: true}}
+	resp, err := client.Get(fmt.Sprintf("%s://%s/debug/pprof/profile?seconds=%.0f", scheme, addr, windowFlag.Seconds()))
 	if err != nil {
 		b.Error(err)
 		return
