@@ -93,9 +93,11 @@ func (l *load) work(ctx context.Context, prefix string) (changes int, err error)
 	return changes, nil
 }
 
-func (l *load) create(name string) error {
+func (l *load) create(name string) error { return l.createWith(name, 1) }
+
+func (l *load) createWith(name string, partitions int32) error {
 	return l.change(name, true, func(ctx context.Context) error {
-		_, err := l.client.CreateTopic(ctx, 1, 1, nil, name)
+		_, err := l.client.CreateTopic(ctx, partitions, 1, nil, name)
 		if errors.Is(err, kerr.TopicAlreadyExists) { // the response to an earlier attempt was lost
 			return nil
 		}
