@@ -5,6 +5,7 @@ package client
 // goes to that leader. If there is none, the errors say as much as possible about the cause.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,7 +150,18 @@ func (c *Client) findLeaderElsewhere(ctx context.Context, server string, control
 			return nil, fmt.Errorf("%w; %s; %s", errNoLeader, majorityAdvice, why)
 		}
 	}
-	return c.askPeers(ctx, others)
+
+	q, err := c.askPeers(ctx, others)
+	if err == nil {
+		return q, nil
+	}
+
+	// A node that is elected names no leader until it is active, which may need a snapshot to arrive at another voter.
+	resp, requestErr := c.Request(ctx, server, NewDescribeQuorum(SnapshotsTag))
+	if requestErr != nil {
+		return nil, err
+	}
+	return nil, cmp.Or(errorOfSnapshotSender(server, resp.(*kmsg.DescribeQuorumResponse)), err)
 }
 
 // askPeers asks controllers for the leader, all at once, and returns the first answer that names one. Its error lists

@@ -104,3 +104,44 @@ func TestDescribeExplainsASilentController(t *testing.T) {
 	cmdtest.CheckRefused(t, err, "no leader is known; check that a majority",
 		c.Servers[0]+" did not name a leader in time")
 }
+
+// electedController has won an election, but needs a voter that is receiving a snapshot.
+type electedController struct {
+	wire.Handler
+	// leader is the id that it names: its own, or -1.
+	leader int32
+	port   int32
+}
+
+func (c *electedController) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
+	resp := req.ResponseKind()
+	switch resp := resp.(type) {
+	case *kmsg.DescribeClusterResponse:
+		resp.ControllerID = c.leader
+		resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: c.port}}
+	case *kmsg.DescribeQuorumResponse:
+		partition := kmsg.DescribeQuorumResponseTopicPartition{ErrorCode: kerr.NotLeaderForPartition.Code}
+		resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{partition}}}
+		resp.UnknownTags.Set(client.SnapshotsTag, []byte(`{"3": {"sentBytes": 1048576, "sizeBytes": 4194304}}`))
+	}
+	return func() (kmsg.Response, error) { return resp, nil }, true
+}
+
+func TestDescribeShowsTheSnapshotForWhichAnElectedControllerWaits(t *testing.T) {
+	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	for _, leader := range []int32{-1, 1} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		elected := &electedController{Handler: node.Handler(n.Controller()), leader: leader, port: int32(l.Addr().(*net.TCPAddr).Port)}
+		server := wire.NewServer(wire.Config{Handler: elected})
+		go server.Serve(l)
+		defer server.Shutdown(t.Context())
+
+		_, err = (&client.Client{Servers: []string{l.Addr().String()}}).DescribeOnce(t.Context(), client.SnapshotsTag)
+		if want := "node 3 is receiving a snapshot: 25% of 4.0 MiB"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with the leader %d, the error is %v, expected %q", leader, err, want)
+		}
+	}
+}

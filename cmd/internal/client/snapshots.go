@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/raftlog"
 )
 
@@ -35,6 +37,16 @@ func DescribeSnapshots(transfers map[int32]raftlog.SnapshotTransfer) string {
 		clauses = append(clauses, fmt.Sprintf("node %d %s", id, Snapshot(transfers[id]).Progress()))
 	}
 	return strings.Join(clauses, ", and ")
+}
+
+// errorOfSnapshotSender takes the response of a controller that is not active. If that is sending snapshots, it has been
+// elected, and the error shows their progress. Otherwise the error is nil.
+func errorOfSnapshotSender(addr string, resp *kmsg.DescribeQuorumResponse) error {
+	transfers := Field[map[int32]raftlog.SnapshotTransfer](View{tags: resp.UnknownTags}, SnapshotsTag)
+	if len(transfers) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w; the controller at %s has won the election, but is not active yet; %s", errNoLeader, addr, DescribeSnapshots(transfers))
 }
 
 // fillSnapshots sets Snapshot in each member that gets one.

@@ -16,7 +16,6 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 	"yakt/controller/query"
-	"yakt/raftlog"
 	"yakt/records"
 )
 
@@ -103,10 +102,9 @@ func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
 	}
 	partition := &resp.Topics[0].Partitions[0]
 	err := kerr.ErrorForCode(partition.ErrorCode)
-	view := View{tags: resp.UnknownTags}
 	if err == kerr.NotLeaderForPartition {
-		if transfers := Field[map[int32]raftlog.SnapshotTransfer](view, SnapshotsTag); len(transfers) > 0 {
-			return fmt.Errorf("%w; node %d has won the election, but is not active yet; %s", errNoLeader, q.Leader, DescribeSnapshots(transfers))
+		if err := errorOfSnapshotSender(q.LeaderAddr, resp); err != nil {
+			return err
 		}
 		return fmt.Errorf("%w; %s has just lost leadership", errNoLeader, q.LeaderAddr)
 	}
@@ -120,6 +118,7 @@ func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
 	q.fillListenerName(resp.Nodes)
 	q.fillMembers(partition, endpointsByNode(resp.Nodes))
 
+	view := View{tags: resp.UnknownTags}
 	q.fillSnapshots(view)
 	q.stops = Field[nodeStops](view, StopsTag)
 	if risks := taggedField(&resp.UnknownTags, query.StopRisksTag); risks != nil {
