@@ -118,12 +118,13 @@ var mayImport = map[string][]string{
 	"records/properties": {},
 	"wire": {
 		"records/histogram", "records", "wire/internal/connlimit", "wire/internal/frame", "wire/sasl", "wire/shares",
-		"wire/ssl",
+		"wire/ssl", "wire/minrate",
 	},
 	"wire/internal/connlimit": {"wire/shares"},
 	"wire/internal/frame":     {},
 	"wire/internal/smallfile": {"records/properties"},
 	"wire/sasl":               {"wire/internal/smallfile", "wire/shares", "wire/ssl"},
+	"wire/minrate":            {},
 	"wire/shares":             {},
 	"wire/ssl":                {"wire/internal/smallfile", "wire/ssl/internal/keystore"},
 
@@ -137,7 +138,7 @@ var mayImport = map[string][]string{
 	"raftlog/internal/rpckind": {},
 	"raftlog/internal/phrases": {},
 
-	"raftlog/link":       {"records/histogram", "raftlog/internal/phrases"},
+	"raftlog/link":       {"records/histogram", "raftlog/internal/phrases", "wire/minrate"},
 	"raftlog/quorum":     {"records", "raftlog/internal/rpckind", "raftlog/internal/phrases"},
 	"raftlog/migrate":    {"records", "raftlog/offline", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/offline":    {"records", "raftlog/snapshot", "raftlog/store"},
@@ -193,7 +194,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
-		"controller/internal/minisr", "controller/configs",
+		"controller/internal/minisr", "controller/configs", "wire/minrate",
 	},
 
 	"controller/internal/bestlog":   {"records", "controller/image", "controller/internal/goals"},
@@ -208,7 +209,7 @@ var mayImport = map[string][]string{
 	"controller/internal/lastknown": {"records", "controller/image", "controller/internal/goals"},
 	"controller/internal/observers": {
 		"records", "controller/access", "controller/image", "controller/internal/dummies", "controller/internal/shared",
-		"controller/query",
+		"controller/query", "wire/minrate",
 	},
 	"controller/internal/changes": {"records", "controller/image", "controller/internal/shared"},
 	"controller/internal/shared": {
@@ -233,7 +234,7 @@ var mayImport = map[string][]string{
 		"httpapi/internal/health", "httpapi/internal/lint", "httpapi/internal/page",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/configs", "controller/events", "controller/query",
-		"wire/shares",
+		"wire/minrate", "wire/shares",
 	},
 
 	// Below cmd, a row only lists packages below cmd/internal. All may import the engine above, and
@@ -321,6 +322,7 @@ var mayImport = map[string][]string{
 	".ci":                           {},
 	"integration":                   {},
 	"controller/image/internal/cow": {},
+	"integration/harness/throttle":  {},
 
 	"integration/harness": {"records", "controller/image"},
 	"integration/apache":  {"records", "controller/events", "integration/harness"},

@@ -7,12 +7,14 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"yakt/wire/minrate"
 )
 
 const (
 	// minBytesPerSecond is the rate that entries and snapshots must keep between two controllers. A slower peer loses its
 	// connection, so that it cannot hold up raft for ever.
-	minBytesPerSecond = 32 << 10
+	minBytesPerSecond = minrate.BytesPerSecond
 	// maxTimeAhead limits how far a deadline can move into the future, so that a stall after a quick start is noticed. It also
 	// is the time that the bytes in the network's buffers have to arrive.
 	maxTimeAhead = 4 * rpcTimeout
@@ -21,9 +23,7 @@ const (
 )
 
 // timeToSend returns how long some bytes take at the minimum rate.
-func timeToSend(bytes int64) time.Duration {
-	return time.Duration(bytes) * time.Second / minBytesPerSecond
-}
+func timeToSend(bytes int64) time.Duration { return minrate.TimeFor(bytes) }
 
 // A minRateConn is a connection on which raft sends requests. Each request gets rpcTimeout, plus the time for its bytes.
 type minRateConn struct {
