@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/frame"
+	"yakt/wire/minrate"
 	"yakt/wire/sasl"
 )
 
@@ -64,7 +65,7 @@ func askWithLimit(
 }
 
 // roundTrip writes a request and reads its response. If ctx ends first, it interrupts both with a deadline,
-// which stays on the connection.
+// which stays on the connection. The bytes of both count as progress within ctx.
 func roundTrip(
 	ctx context.Context, conn net.Conn, clientID string, req kmsg.Request, limit int,
 ) (kmsg.Response, error) {
@@ -72,10 +73,10 @@ func roundTrip(
 	defer stop()
 
 	request := encodeRequest(clientID, req, askCorrelationID)
-	if _, err := conn.Write(request); err != nil {
+	if _, err := minrate.MeterWriter(ctx, conn).Write(request); err != nil {
 		return nil, err
 	}
-	return frame.ReadResponse(conn, req, askCorrelationID, limit)
+	return frame.ReadResponse(minrate.MeterReader(ctx, conn), req, askCorrelationID, limit)
 }
 
 // encodeRequest returns the frame of a request.

@@ -20,6 +20,7 @@ import (
 
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
+	"yakt/wire/minrate"
 	"yakt/wire/ssl"
 )
 
@@ -75,6 +76,8 @@ type conn struct {
 	readDeadline deadline
 	// reservedBytes is the part of Config.MaxReceiveBytes that the arriving frame holds.
 	reservedBytes int64
+	// frameDue is the deadline of the frame that is arriving.
+	frameDue minrate.Deadline
 	// slot counts the connection towards a limit. That is MuxConfig.MaxWaiting until the client has
 	// authenticated, so that strangers displace no other clients. Then it is Config.MaxConnections.
 	slot *connlimit.Conn
@@ -286,7 +289,7 @@ func (c *conn) logClose() {
 type deadline struct {
 	// set is SetReadDeadline or SetWriteDeadline of the connection.
 	set func(time.Time) error
-	// at is the deadline that extend has set last.
+	// at is the deadline that was set last.
 	at time.Time
 }
 
@@ -300,6 +303,11 @@ func (d *deadline) extend(timeout time.Duration) error {
 		return nil
 	}
 
-	d.at = now.Add(timeout)
-	return d.set(d.at)
+	return d.moveTo(now.Add(timeout))
+}
+
+// moveTo sets the deadline to exactly this time.
+func (d *deadline) moveTo(at time.Time) error {
+	d.at = at
+	return d.set(at)
 }

@@ -584,7 +584,7 @@ func TestPeerThatReadsNothingIsClosed(t *testing.T) {
 		if d := time.Since(begin); d != 30*time.Second {
 			t.Errorf("closed after %v", d)
 		}
-		if !strings.Contains(log.String(), "nothing of a response within 30s") {
+		if !strings.Contains(log.String(), "has not read a response within 30s") {
 			t.Errorf("logged %q", log.String())
 		}
 	})

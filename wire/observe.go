@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -39,7 +40,7 @@ const (
 
 	// fetchWait is how long the leader may hold a Fetch at the end of the log. Brokers ask for the same.
 	fetchWait = 500 * time.Millisecond
-	// requestTimeout limits the time for one request, and for one dial.
+	// requestTimeout limits one dial, and how far a response may fall behind the minimum rate.
 	requestTimeout = 10 * time.Second
 	// searchBackoff is the time between two searches for the leader.
 	searchBackoff = 100 * time.Millisecond
@@ -231,6 +232,7 @@ func (o *observation) fetchOnce(ctx context.Context, conn net.Conn, current lead
 	if err != nil {
 		return false, err
 	}
+	o.lastResponse = time.Now() // The time for loading must not use up Observer.Patience.
 
 	return o.log.Committed(partition.HighWatermark)
 }
@@ -410,10 +412,10 @@ func (o *observation) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// ask sends a request, and waits for its response at most for requestTimeout. Each failure is a leaderLostError.
+// ask sends a request, and waits for its response while that keeps the minimum rate. Each failure is a leaderLostError.
 // It does not look at the error codes in the response.
 func (o *observation) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := minrate.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	resp, err := askWithLimit(ctx, conn, observerClient, req, maxFetchResponse)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -71,6 +72,6 @@ func respondOnce(netConn net.Conn, resp kmsg.Response) error {
 	if err != nil {
 		return err
 	}
-	_, err = netConn.Write(out.Head)
+	_, err = netConn.Write(slices.Concat(out.Head, out.Shared, out.Tail))
 	return err
 }

@@ -3,7 +3,7 @@ package wire
 // This file is the reader goroutine of a connection. For each request, it
 //
 //  1. waits for the first byte, at most for Config.IdleTimeout;
-//  2. receives the frame within Config.FrameTimeout, where a long one first waits for Config.MaxReceiveBytes;
+//  2. receives the frame at the minimum rate, where a long one first waits for Config.MaxReceiveBytes;
 //  3. checks that the API is served, and that the client may send it yet;
 //  4. decodes the request, once Config.MaxPendingBytes has room for it;
 //  5. passes it to the Handler, and has write.go send the response.
@@ -16,6 +16,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/frame"
+	"yakt/wire/minrate"
 )
 
 // readLoop accepts requests until the connection ends, and returns the reason.
@@ -86,20 +88,32 @@ func (c *conn) setReadTimeout(timeout time.Duration) error {
 // receiveRequest receives one request whose first byte has arrived, and begins it.
 func (c *conn) receiveRequest() error {
 	// Most frames arrive in one piece, and need no deadline.
+	var source io.Reader = c.reader
 	if !c.frameArrived() {
-		if err := c.setReadTimeout(c.server.config.FrameTimeout); err != nil {
-			return err
-		}
+		c.frameDue = minrate.NewDeadline(c.server.config.FrameTimeout)
+		source = frameReader{c}
 	}
 
 	defer c.releaseFrame()
-	request, err := c.readFrame()
+	request, err := c.readFrame(source)
 	if err != nil {
 		return c.explainReadError(err)
 	}
 
 	c.server.counters.bytesIn.Add(uint64(frame.LengthSize + len(request)))
 	return c.dispatch(request)
+}
+
+// A frameReader reads a frame that is still arriving. It fails if that falls behind the minimum rate.
+type frameReader struct{ c *conn }
+
+func (r frameReader) Read(p []byte) (int, error) {
+	if err := r.c.setReadTimeout(time.Until(r.c.frameDue.At())); err != nil {
+		return 0, err
+	}
+	n, err := r.c.reader.Read(p)
+	r.c.frameDue.Received(n)
+	return n, err
 }
 
 // frameArrived reports whether the buffer holds a whole frame.
@@ -116,12 +130,12 @@ func (c *conn) frameArrived() bool {
 
 // readFrame reads the next frame, without its length field. A client that has never authenticated may
 // only send short ones, so that it takes no part of Config.MaxReceiveBytes from others.
-func (c *conn) readFrame() ([]byte, error) {
+func (c *conn) readFrame(source io.Reader) ([]byte, error) {
 	maxLength := c.server.config.MaxFrameBytes
 	if c.awaitsFirstLogin() {
 		maxLength = min(maxLength, maxAuthFrame)
 	}
-	return frame.Read(c.reader, frame.MinRequestSize, maxLength, c.reserveFrame)
+	return frame.Read(source, frame.MinRequestSize, maxLength, c.reserveFrame)
 }
 
 // explainReadError returns the reason to end a connection on which a frame could not be read.
@@ -131,7 +145,8 @@ func (c *conn) explainReadError(err error) error {
 		return errDrained
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return frame.Malformed(fmt.Sprintf("frame has not arrived within %v", c.server.config.FrameTimeout))
+		return frame.Malformed(fmt.Sprintf("frame has not arrived within %v, plus a second for each %d bytes",
+			c.server.config.FrameTimeout, minrate.BytesPerSecond))
 	}
 	return err
 }
@@ -153,7 +168,8 @@ func (c *conn) reserveFrame(length int) error {
 	c.reservedBytes = reserved
 
 	// The wait was not the peer's fault, so it gets the whole timeout again.
-	return c.setReadTimeout(timeout)
+	c.frameDue = minrate.NewDeadline(timeout)
+	return nil
 }
 
 // releaseFrame returns what reserveFrame has taken, if anything.

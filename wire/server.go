@@ -169,10 +169,10 @@ type Config struct {
 	// may exceed it. The default is 128 MiB.
 	MaxUnreadBytes int64
 
-	// FrameTimeout limits the time from the first byte of a frame to its last. The default is 30 seconds.
+	// FrameTimeout limits how far a request may fall behind the rate of package minrate, from its first byte on.
+	// The default is 30 seconds.
 	FrameTimeout time.Duration
-	// WriteTimeout limits how long a peer may take to accept the next part of a response. The default is
-	// 30 seconds.
+	// WriteTimeout limits how far a peer that reads a response may fall behind that rate. The default is 30 seconds.
 	WriteTimeout time.Duration
 	// IdleTimeout limits how long a connection stays open without a request in progress. The default is
 	// 10 minutes.

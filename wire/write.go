@@ -15,6 +15,7 @@ import (
 
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -147,37 +148,43 @@ func (c *conn) send(out frame.Response) error {
 		defer c.server.unread.remove(c)
 	}
 
+	timeout := c.server.config.WriteTimeout
+	if err := c.writeDeadline.extend(timeout); err != nil {
+		return err
+	}
+	due := minrate.NewDeadline(timeout)
 	for _, part := range [][]byte{out.Head, out.Shared, out.Tail} {
-		if err := c.write(part); err != nil {
+		if err := c.write(part, &due); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// write sends data in pieces, and gives the peer Config.WriteTimeout for each. So a slow peer may take long
-// for a large response, but one that has stopped reading loses its connection.
-func (c *conn) write(data []byte) error {
-	timeout := c.server.config.WriteTimeout
+// write sends a part of a response in pieces, each of which moves the deadline. So a slow peer may take long
+// for a large response, but one that stalls or trickles loses its connection.
+func (c *conn) write(data []byte, due *minrate.Deadline) error {
 	for len(data) > 0 {
-		if err := c.writeDeadline.extend(timeout); err != nil {
-			return err
-		}
-
 		pieceSize := min(len(data), maxWriteSize)
 		n, err := c.netConn.Write(data[:pieceSize])
 		c.slot.MarkUsed()
 		c.server.counters.bytesOut.Add(uint64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return frame.Malformed(fmt.Sprintf("peer has read nothing of a response within %v", timeout))
+			return frame.Malformed(fmt.Sprintf("peer has not read a response within %v, plus a second for each %d bytes",
+				c.server.config.WriteTimeout, minrate.BytesPerSecond))
 		}
 		if err != nil {
 			return err
 		}
 
 		data = data[n:]
-		if len(data) > 0 {
-			c.lastProgress.Store(int64(connlimit.Uptime()))
+		if len(data) == 0 {
+			break
+		}
+		c.lastProgress.Store(int64(connlimit.Uptime()))
+		due.Sent(n)
+		if err := c.writeDeadline.moveTo(due.At()); err != nil {
+			return err
 		}
 	}
 	return nil
