@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"yakt/wire/minrate"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 // readBody reads the body of a request into memory. After a success, the caller must call release when it no longer
 // needs the body. That returns the body's share of the budget.
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, release func(), p *problem) {
-	// Errors of SetReadDeadline are ignored: the response recorders of tests have no deadlines, and need none.
+	// Errors of setting a deadline are ignored: the response recorders of tests have no deadlines, and need none.
 	connection := http.NewResponseController(w)
 	limited := http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	if r.ContentLength > maxBodyBytes {
@@ -52,8 +54,11 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 		release = func() { s.bodyBudget.Release(size) }
 
 		// The client did not cause the wait for the budget, so its time starts again.
-		connection.SetReadDeadline(time.Now().Add(s.config.BodyTimeout))
-		body, err = readRest(body, limited, size)
+		rest := &minRateBody{body: limited, connection: connection, deadline: minrate.NewDeadline(s.config.BodyTimeout)}
+		body, err = readRest(body, rest, size)
+
+		// A slow body must not use up the time of the response.
+		connection.SetWriteDeadline(time.Now().Add(s.config.WriteTimeout))
 	}
 	if err != nil {
 		release()

@@ -107,12 +107,11 @@ type Config struct {
 
 	// HeaderTimeout limits the time for the header of a request to arrive. The default is 5 s.
 	HeaderTimeout time.Duration
-	// BodyTimeout limits the time for the body to arrive after the header. The default is 10 s.
+	// BodyTimeout limits how far a body may fall behind the rate of package minrate. The default is 10 s.
 	BodyTimeout time.Duration
 	// CommitTimeout limits the wait for a change to be committed. The default is 30 s.
 	CommitTimeout time.Duration
-	// WriteTimeout runs from the request to the end of the response. The default of 1 min lets a
-	// client load the metadata of a large cluster over a slow line.
+	// WriteTimeout limits how far a response may fall behind that rate, from the request on. The default is 1 min.
 	WriteTimeout time.Duration
 }
 

@@ -224,7 +224,7 @@ func (e *eventWriter) isCutOff(now time.Time) bool {
 	return now.Sub(e.leaderLastKnown) >= noLeaderTimeout
 }
 
-// write sends some messages, after the header if they are the first. The client has Config.WriteTimeout for each write.
+// write sends some messages, after the header if they are the first. Config.WriteTimeout begins anew with each write.
 func (e *eventWriter) write(text []byte) error {
 	if !e.hasBegun() {
 		setCommonHeaders(e.response, eventStreamType)

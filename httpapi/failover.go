@@ -14,6 +14,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"yakt/wire/minrate"
 )
 
 const (
@@ -99,7 +101,7 @@ func holdBody(request *http.Request, content []byte) *heldBody {
 	if len(content) == 0 {
 		content = []byte(" ")
 	}
-	body := &heldBody{content: bytes.NewReader(content)}
+	body := &heldBody{content: minrate.MeterReader(request.Context(), bytes.NewReader(content))}
 	request.Body = io.NopCloser(body)
 	request.ContentLength = int64(len(content))
 	request.Header.Set("Expect", "100-continue")

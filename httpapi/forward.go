@@ -27,6 +27,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/wire/minrate"
 )
 
 const (
@@ -76,7 +78,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_
 	var beginning []byte
 	if err == nil {
 		defer response.Body.Close()
-		beginning, err = io.ReadAll(io.LimitReader(response.Body, maxForwardedResponse))
+		beginning, err = io.ReadAll(io.LimitReader(minrate.MeterReader(ctx, response.Body), maxForwardedResponse))
 	}
 	if err != nil {
 		if held.withdraw() {
@@ -97,7 +99,8 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_
 
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
-	if _, err := io.Copy(w, io.MultiReader(bytes.NewReader(beginning), response.Body)); err != nil {
+	whole := io.MultiReader(bytes.NewReader(beginning), response.Body)
+	if _, err := io.Copy(minrate.MeterWriter(ctx, w), whole); err != nil {
 		panic(http.ErrAbortHandler) // It closes the connection, so the client cannot take a part for the whole.
 	}
 	return nil, false

@@ -18,6 +18,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"yakt/controller/access"
+	"yakt/wire/minrate"
 )
 
 // A readFunc is the code of a route that changes nothing. It either writes the response or returns an error.
@@ -145,7 +146,8 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 			return
 		}
 
-		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitTimeout)
+		// The time in which a forwarded request and its response are on their way does not count.
+		ctx, cancel := minrate.WithTimeout(r.Context(), s.config.CommitTimeout)
 		defer cancel()
 		if answered := s.forwardUnlessActive(w, r.WithContext(ctx), body); answered {
 			return

@@ -212,7 +212,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// trackRequests returns a handler whose requests Shutdown waits for.
+// trackRequests returns a handler whose requests Shutdown waits for, and whose responses must keep the minimum rate.
 func (s *Server) trackRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !s.beginRequest() {
@@ -220,7 +220,7 @@ func (s *Server) trackRequests(next http.Handler) http.Handler {
 			panic(http.ErrAbortHandler)
 		}
 		defer s.running.Done()
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(newMinRateResponse(w, s.config.WriteTimeout), r)
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/wire/minrate"
 )
 
 // goalRoutes returns the routes of /v1/goals.
@@ -90,7 +91,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	// Only the active controller knows the progress. So other nodes forward this request, although it is a read.
 	progress := b.GoalProgress()
 	if progress == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), progressTimeout)
+		ctx, cancel := minrate.WithTimeout(r.Context(), progressTimeout)
 		defer cancel()
 		if p, _ := s.forward(w, r.WithContext(ctx), nil); p != nil {
 			return p

@@ -1,7 +1,7 @@
 // Talks to the node that has served the page.
 
 const silence = 6000; // a node that takes longer counts as not answering, although the request goes on
-const deadline = 30000; // ends a request, and a stream without a sign of life
+const deadline = 30000; // ends a request or a stream without a sign of life
 const retry = 2000;
 
 // Problem is a failed request. Its status is 0 if the node has not answered.
@@ -42,7 +42,13 @@ async function request(path, query, accept, signal) {
 // get returns the JSON of a route, or throws a Problem. Empty parameters are left out.
 export async function get(path, query, signal) {
   try {
-    return await limited(signal, async (own) => (await request(path, query, 'application/json', own)).json());
+    return await limited(signal, async (own, alive) => {
+      const response = await request(path, query, 'application/json', own);
+      const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+      let text = '';
+      for (let read; !(read = await reader.read()).done; text += read.value) alive();
+      return JSON.parse(text);
+    });
   } catch (error) {
     throw asProblem(error);
   }
