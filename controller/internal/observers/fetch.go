@@ -65,8 +65,12 @@ func (s *Server) Fetch(
 		}
 	}
 
-	partitions := s.awaitResponse(ctx, from, req)
+	at := place{offset: asked.FetchOffset}
+	limit := s.sizes.noteRequest(replica, at, s.clock())
+	partitions := s.awaitResponse(ctx, from, req, min(max(int(req.MaxBytes), 1), limit))
 	out := &partitions[0]
+	s.sizes.noteResponse(replica, at, len(out.RecordBatches), s.clock())
+
 	if isServed(out) {
 		s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
 		s.waiting.noteServed(replica, s.clock())
@@ -87,7 +91,7 @@ func isServed(out *kmsg.FetchResponseTopicPartition) bool { return out.HighWater
 // ctx has ended. It decides again after each wait, because the leader or the log may have changed. The slice has one
 // element.
 func (s *Server) awaitResponse(
-	ctx context.Context, from access.Caller, req *kmsg.FetchRequest,
+	ctx context.Context, from access.Caller, req *kmsg.FetchRequest, maxBytes int,
 ) []kmsg.FetchResponseTopicPartition {
 	asked := OnlyPartition(req)
 	replica := ReplicaID(req)
@@ -110,11 +114,11 @@ func (s *Server) awaitResponse(
 		case sendNow:
 			return partitions
 		case hasNewRecords && asked.FetchOffset < allowed.end:
-			out.RecordBatches = s.readBatches(asked.FetchOffset, allowed, req.MaxBytes)
+			out.RecordBatches = s.readBatches(asked.FetchOffset, allowed, maxBytes)
 			return partitions
 		case hasNewRecords && expired:
 			// The records belong to the next round (pace.go), but the request cannot wait any longer.
-			out.RecordBatches = s.readBatches(asked.FetchOffset, turn{end: out.HighWatermark}, req.MaxBytes)
+			out.RecordBatches = s.readBatches(asked.FetchOffset, turn{end: out.HighWatermark}, maxBytes)
 			return partitions
 		case hasNewRecords:
 			expired = allowed.awaitNext(ctx) != nil
@@ -139,10 +143,7 @@ func (s *Server) awaitNews(
 }
 
 // readBatches returns the log from an offset to the end of a turn, or as much of its beginning as fits into a response.
-func (s *Server) readBatches(offset int64, allowed turn, requestedBytes int32) []byte {
-	maxBytes := max(int(requestedBytes), 1)
-	maxBytes = min(maxBytes, maxFetchBytes)
-
+func (s *Server) readBatches(offset int64, allowed turn, maxBytes int) []byte {
 	// Another Fetch may have begun the round after this one has read its high watermark. The broker would apply only the
 	// records below that, but count as having all.
 	if offset < allowed.roundEnd && allowed.roundEnd <= allowed.end {

@@ -5,6 +5,7 @@
 //	fetch.go           Fetch: records, a checkpoint to load first, or where to truncate
 //	responses.go       the parts of Fetch that need no log, which a signpost uses too
 //	snapshot.go        FetchSnapshot
+//	sizes.go           sends smaller responses to an observer with a slow link
 //	quorum.go          DescribeQuorum, and the positions of the observers
 //	catchup.go         lets the response to a change wait until the brokers have fetched it
 //	progress.go        knows for that wait how far each broker has fetched
@@ -110,6 +111,8 @@ type Server struct {
 	ahead sightings
 	// catchUp knows how far the unfenced brokers have fetched.
 	catchUp *catchUp
+	// sizes limits the responses to observers with slow links.
+	sizes responseSizes
 
 	// mu protects observers.
 	mu sync.Mutex
@@ -130,6 +133,7 @@ func New(cfg Config) *Server {
 		waiting:         newWaiting(cfg),
 		ahead:           sightings{byBroker: map[int32]sighting{}},
 		catchUp:         newCatchUp(),
+		sizes:           responseSizes{latest: map[int32]largeResponse{}},
 		observers:       map[records.ReplicaKey]*observer{},
 	}
 }

@@ -48,7 +48,10 @@ func (s *Server) FetchSnapshot(
 
 	out.ErrorCode = s.checkSnapshotRequest(req.Topics[0].Topic, asked, epoch, leader)
 	if out.ErrorCode == 0 {
-		out.ErrorCode = s.readSnapshot(asked, req.MaxBytes, &out)
+		at := place{offset: asked.SnapshotID.EndOffset, inSnapshot: true, position: asked.Position}
+		limit := s.sizes.noteRequest(req.ReplicaID, at, s.clock())
+		out.ErrorCode = s.readSnapshot(asked, min(max(int(req.MaxBytes), 1), limit), &out)
+		s.sizes.noteResponse(req.ReplicaID, at, len(out.Bytes), s.clock())
 	}
 
 	// Version 1 adds the leader's endpoint. Apache's brokers stop if they learn of a leader without one, so the response
@@ -83,7 +86,7 @@ func (s *Server) checkSnapshotRequest(
 
 // readSnapshot adds the size of a checkpoint and the requested part of it to out, or returns an error code.
 func (s *Server) readSnapshot(
-	asked *kmsg.FetchSnapshotRequestTopicPartition, requestedBytes int32, out *kmsg.FetchSnapshotResponseTopicPartition,
+	asked *kmsg.FetchSnapshotRequestTopicPartition, maxBytes int, out *kmsg.FetchSnapshotResponseTopicPartition,
 ) int16 {
 	id := records.SnapshotID{EndOffset: asked.SnapshotID.EndOffset, Epoch: asked.SnapshotID.Epoch}
 	file, err := s.log.OpenSnapshot(id)
@@ -111,7 +114,6 @@ func (s *Server) readSnapshot(
 	}
 
 	rest := content[withinPiece:]
-	maxBytes := max(int(requestedBytes), 1)
 	out.Bytes = rest[:min(len(rest), maxBytes)]
 	return 0
 }
