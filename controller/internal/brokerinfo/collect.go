@@ -4,7 +4,6 @@ package brokerinfo
 // one collection runs at a time, and all callers share its result for as long as it is recent enough for them.
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 // maxCollections is the number of collections that one caller waits for. It takes two, because one that has begun
@@ -110,7 +110,8 @@ func (c *Collector) awaitCollection() {
 
 // collect asks some brokers, all at once, and makes their answers the latest sizes. earlier may be nil.
 func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, earlier *Sizes) {
-	ctx, cancel := context.WithTimeout(c.Runner.Context(), describeTimeout)
+	// All brokers share one timeout, because their answers share this node's link.
+	ctx, cancel := minrate.WithTimeout(c.Runner.Context(), describeTimeout)
 	defer cancel()
 	sizes := &Sizes{
 		collectedAt: now,

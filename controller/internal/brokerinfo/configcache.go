@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -206,7 +207,7 @@ func (c *ConfigCache) askIfOlder(b *image.Broker, now time.Time, maxAge time.Dur
 
 // request asks a broker, and stores the outcome in its entry.
 func (c *ConfigCache) request(b *image.Broker, e *configsEntry) {
-	ctx, cancel := context.WithTimeout(c.ctx, describeTimeout)
+	ctx, cancel := minrate.WithTimeout(c.ctx, describeTimeout)
 	defer cancel()
 
 	releaseClients := time.AfterFunc(clientWait, func() {

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -163,7 +164,7 @@ func (m *DiskMonitor) beginQuestions(poll DiskPoll) (due []dueBroker) {
 
 // ask asks one broker for its disks, and notes the answer.
 func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, threshold int) {
-	ctx, cancel := context.WithTimeout(collector.Runner.Context(), describeTimeout)
+	ctx, cancel := minrate.WithTimeout(collector.Runner.Context(), describeTimeout)
 	defer cancel()
 	state := due.state
 	dirs, err := workingDirs(collector.Client.DescribeDisks(ctx, due.broker))

@@ -8,7 +8,6 @@ package brokerinfo
 // that ends where the log does.
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -19,6 +18,7 @@ import (
 
 	"yakt/controller/internal/goals"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 // epochSearch is the state of the binary search in one log.
@@ -127,7 +127,7 @@ func (q *inquiry) refusesFetch(s Subject) bool {
 
 // fetchEpochs sends the next probe for each of some logs, and returns the responses.
 func (q *inquiry) fetchEpochs(logs []*openLog) (map[goals.Partition]*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), q.Timeout)
+	ctx, cancel := minrate.WithTimeout(q.collector.Runner.Context(), q.Timeout)
 	defer cancel()
 	b, _ := q.Image.Broker(q.Broker)
 	resp, err := q.collector.Client.FetchEpochs(ctx, b, epochsRequest(logs))

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// describeTimeout limits the wait for the answers to DescribeLogDirs.
+	// describeTimeout limits how far the answers to DescribeLogDirs may fall behind the minimum rate.
 	describeTimeout = 10 * time.Second
 
 	// maxDirs limits the log directories of one broker. Further ones are ignored.

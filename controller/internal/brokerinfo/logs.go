@@ -7,7 +7,6 @@ package brokerinfo
 // for which it opens the time index of every segment.
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,9 +15,11 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
+	"yakt/wire/minrate"
 )
 
-// LogsTimeout is the usual limit of one request about logs. A broker that has just started is slow.
+// LogsTimeout is the usual limit of one request about logs, apart from the time for its bytes. A broker that has just
+// started is slow.
 const LogsTimeout = 5 * time.Second
 
 // LogAnswer is what a broker has told about one log.
@@ -263,7 +264,7 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 		return nil, nil
 	}
 
-	ctx, cancel := context.WithTimeout(q.collector.Runner.Context(), q.Timeout)
+	ctx, cancel := minrate.WithTimeout(q.collector.Runner.Context(), q.Timeout)
 	defer cancel()
 	resp, err := q.collector.sendListOffsets(ctx, q.Image, q.Broker, offsetsRequest(what, subjects))
 	if err != nil {
