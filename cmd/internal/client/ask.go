@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/peers"
+	"yakt/wire/minrate"
 )
 
 // RetryPause is the back-off between two attempts.
@@ -99,7 +100,7 @@ func withShareOfDeadline(ctx context.Context, serversLeft int) (context.Context,
 	if !ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(serversLeft))
+	return minrate.WithTimeout(ctx, time.Until(deadline)/time.Duration(serversLeft))
 }
 
 // DialFailed reports whether an error is that of a connection which was never usable. That includes a failure of the
@@ -151,7 +152,7 @@ func (c *Client) change(ctx context.Context, method, path string, body, result a
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 
 	sendTo := func(ctx context.Context, addr string) error {

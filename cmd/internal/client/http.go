@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/security"
 	"yakt/controller/query"
+	"yakt/wire/minrate"
 	"yakt/wire/sasl"
 )
 
@@ -184,7 +185,9 @@ func (c *Client) roundTrip(
 	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated:
 		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}
-	return resp.Body, nil
+
+	// Only a success counts as progress. Refusals are retried, and would keep the timeout from ever expiring.
+	return minrate.MeterReader(ctx, resp.Body), nil
 }
 
 // isLoopback reports whether an address is on this machine's loopback interface.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 
+	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
 )
 
@@ -38,7 +39,7 @@ func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
 	}
 	answer := binary.BigEndian.AppendUint32(nil, uint32(length))
 	answer = append(answer, data...)
-	c.Write(answer) // The peer notices if this fails.
+	peers.ResponseWriter(c).Write(answer) // The peer notices if this fails.
 }
 
 // export returns the encoded frames that the newest suitable segment has between two offsets, or nothing if no

@@ -21,6 +21,7 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/raftlog/link"
+	"yakt/wire/minrate"
 )
 
 // Question identifies the request for the events of a gap, on a connection between controllers.
@@ -242,7 +243,7 @@ func (f *filler) fetchForAnyGap(ctx context.Context, addr string) (*segment, err
 
 // fetch returns the newest segment that a peer has for one gap, or nil.
 func (f *filler) fetch(ctx context.Context, addr string, gap span) (*segment, error) {
-	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 
 	caller := peers.Caller{Connect: peers.Dialing(f.others.Dial)}

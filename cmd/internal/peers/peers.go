@@ -1,9 +1,10 @@
 // Package peers sends requests to other controllers: to one or to all of them, in Kafka's protocol or as an RPC of
 // YAKt's own. Nodes and commands send them in the same way, and differ only in how they dial.
 //
-//	peers.go  Kafka requests, calls to several peers, and addresses
-//	rpc.go    both ends of YAKt's own RPCs
-//	kinds.go  the numbers of those RPCs
+//	peers.go      Kafka requests, calls to several peers, and addresses
+//	rpc.go        both ends of YAKt's own RPCs
+//	keepalive.go  tells the caller of an RPC that its handler makes progress
+//	kinds.go      the numbers of those RPCs
 package peers
 
 import (

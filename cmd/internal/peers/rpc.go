@@ -20,12 +20,13 @@ import (
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/wire"
+	"yakt/wire/minrate"
 	"yakt/wire/ssl"
 )
 
 const (
-	// Timeout is the usual time limit of one RPC. Callers put it on their context, and a handler has that long to
-	// write its response.
+	// Timeout is the usual time limit of one RPC. Callers put it on their context, and a response may fall that far
+	// behind the minimum rate.
 	Timeout = 10 * time.Second
 
 	// maxRequestBytes limits a request in JSON, so that a caller cannot make a handler buffer any amount.
@@ -81,7 +82,7 @@ type RPC[Req, Resp any] byte
 func (rpc RPC[Req, Resp]) Call(ctx context.Context, from Caller, addr string, req Req) (Resp, error) {
 	var resp Resp
 	readResponse := func(r io.Reader) error {
-		return json.NewDecoder(io.LimitReader(r, maxResponseBytes)).Decode(&resp)
+		return decodeAfterKeepAlives(ctx, io.LimitReader(r, maxResponseBytes), &resp)
 	}
 
 	err := Exchange(ctx, from, addr, byte(rpc), req, readResponse)
@@ -108,7 +109,7 @@ func Exchange[Req any](
 
 		err := writeRequest(conn, number, req)
 		if err == nil {
-			err = readResponse(conn)
+			err = readResponse(minrate.MeterReader(ctx, conn))
 		}
 
 		switch {
@@ -130,17 +131,19 @@ func (RPC[Req, Resp]) Handler(respond func(context.Context, Req, raftlog.Sender)
 			return
 		}
 
-		resp := respond(ctx, req, from)
+		alive := &keepAlives{conn: conn}
+		resp := respond(minrate.OnProgress(ctx, alive.noteProgress), req, from)
+		alive.stop()
 		if resp == nil {
 			return
 		}
 
-		if err := conn.SetWriteDeadline(time.Now().Add(Timeout)); err != nil {
-			return
-		}
-		_ = json.NewEncoder(conn).Encode(resp) // If the response is lost, the caller retries.
+		_ = json.NewEncoder(ResponseWriter(conn)).Encode(resp) // If the response is lost, the caller retries.
 	}
 }
+
+// ResponseWriter returns the writer for a response that is ready. It fails if the caller reads below the minimum rate.
+func ResponseWriter(conn net.Conn) io.Writer { return minrate.NewWriter(conn, Timeout) }
 
 // writeRequest writes the number of an RPC and its request.
 func writeRequest[Req any](conn net.Conn, number byte, req Req) error {

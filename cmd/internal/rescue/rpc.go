@@ -19,14 +19,11 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
-const (
-	// sendTimeout limits how long a caller that does not read can keep an image in a node's memory.
-	sendTimeout = 5 * time.Minute
-	// bufferBytes is the size of the buffer for a response, which limits its first line.
-	bufferBytes = 64 << 10
-)
+// bufferBytes is the size of the buffer for a response, which limits its first line.
+const bufferBytes = 64 << 10
 
 // offer is the first line of a response. It has a refusal, or describes a copy. HasLeader marks ErrHasLeader.
 type offer struct {
@@ -54,7 +51,7 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 		if binary.Read(conn, binary.BigEndian, &known) != nil {
 			return
 		}
-		send := func(line offer) { _ = json.NewEncoder(conn).Encode(line) }
+		send := func(line offer) { _ = json.NewEncoder(peers.ResponseWriter(conn)).Encode(line) }
 
 		// The metadata has password hashes, and this node's ACLs may allow what has long been revoked.
 		if !from.Trusted {
@@ -68,7 +65,6 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 			return
 		}
 
-		_ = conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		metadata, err := own()
 		if err != nil {
 			send(offer{Refusal: err.Error(), HasLeader: errors.Is(err, ErrHasLeader)})
@@ -77,7 +73,7 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 		end := endOf(metadata.Image)
 		send(offer{Cluster: metadata.Cluster, Source: metadata.Source, EndOffset: end.EndOffset, Epoch: end.Epoch})
 		if isNewer(end, known) {
-			_ = metadata.Image.WriteCheckpoint(conn, metadata.Image.Timestamp())
+			_ = metadata.Image.WriteCheckpoint(peers.ResponseWriter(conn), metadata.Image.Timestamp())
 		}
 	}
 }
@@ -92,8 +88,8 @@ var ErrNoAnswer = errors.New("no controller has answered")
 // errTwoClusters means that the positions of two nodes cannot be compared.
 var errTwoClusters = errors.New("the servers belong to different clusters; specify only one with --server")
 
-// FromNodes returns the newest metadata that the nodes at some addresses have, each within a timeout. skipped says why
-// some have given none. If all fail, that is the error.
+// FromNodes returns the newest metadata that the nodes at some addresses have. Each may fall behind the minimum rate
+// by timeout. skipped says why some have given none. If all fail, that is the error.
 func FromNodes(
 	ctx context.Context, from peers.Caller, addrs []string, timeout time.Duration,
 ) (best Metadata, skipped []error, err error) {
@@ -109,7 +105,7 @@ func FromNodes(
 	}
 
 	for _, addr := range addrs {
-		callCtx, cancel := context.WithTimeout(ctx, timeout)
+		callCtx, cancel := minrate.WithTimeout(ctx, timeout)
 		err := peers.Exchange(callCtx, from, addr, peers.KindRescue, endOf(best.Image), read)
 		cancel()
 

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/survey"
 	"yakt/wire"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -82,7 +83,7 @@ func (s *shadow) greet(ctx context.Context, addr string) (err error) {
 
 // askLeader finds out which program leads a quorum, and with which settings.
 func (s *shadow) askLeader(ctx context.Context, q wire.Quorum) (leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	ctx, cancel := minrate.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 
 	addr, listed := q.Voters[q.Leader]

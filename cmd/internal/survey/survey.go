@@ -16,10 +16,11 @@ import (
 	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 const (
-	// Timeout is how long a voter may take to answer before it counts as down.
+	// Timeout is how long a voter may take to answer before it counts as down, apart from the time for its bytes.
 	Timeout = 3 * time.Second
 	// CatchUpTimeout is how long the one who asks then waits for the records that the leader has committed.
 	CatchUpTimeout = 2 * time.Second
@@ -82,7 +83,7 @@ func Take(ctx context.Context, addrs map[int32]string, ask Ask) Survey {
 
 // askAll asks some voters at the same time.
 func (s Survey) askAll(ctx context.Context, addrs map[int32]string, ask Ask) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, Timeout)
 	defer cancel()
 
 	replies := peers.All(slices.Collect(maps.Keys(addrs)), func(id int32) *Reply {

@@ -23,6 +23,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 // fetchProgress returns the progress. It retries for the client's timeout while there is no active controller. It also
 // adds all controllers to the client's servers, so that later calls survive the loss of one.
 func fetchProgress(ctx context.Context, cluster *client.Client, path string) (*progress, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
 	var result *progress

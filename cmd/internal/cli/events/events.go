@@ -21,6 +21,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/controller/events"
+	"yakt/wire/minrate"
 )
 
 // Command is `yakt events`.
@@ -229,7 +230,7 @@ func (r *reader) path(more map[string]string) string {
 // fetchPage returns up to limit events from the first server that answers. direction says whether they are those
 // "before" or "after" an id, which may be empty.
 func (r *reader) fetchPage(ctx context.Context, limit int, direction, id string) (events.Page, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.flags.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, r.flags.Timeout)
 	defer cancel()
 
 	pageSize := min(limit, maxPageSize)

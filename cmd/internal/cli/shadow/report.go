@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/raftlog/store"
 	"yakt/records/properties"
+	"yakt/wire/minrate"
 )
 
 // Report is `yakt shadow report`.
@@ -55,7 +56,7 @@ func (c *Report) askShadow(ctx context.Context) (found judge.Report, err error) 
 		return found, errors.New("a report covers only one shadow; set --server to one address")
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, shadow.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, shadow.Timeout)
 	defer cancel()
 	addr := shadow.Servers[0]
 	err = shadow.GetJSON(ctx, addr, "/v1/shadow", &found)

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
 	"yakt/httpapi"
+	"yakt/wire/minrate"
 )
 
 // The exit codes are those of Nagios plugins, which most monitoring systems understand.
@@ -72,7 +73,7 @@ type attempt[Answer any] struct {
 func ask[Answer any](
 	ctx context.Context, cluster *client.Client, path string, freshness freshnessFunc[Answer],
 ) (*Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 	askOne := func(ctx context.Context, addr string) attempt[Answer] {
 		return askAt(ctx, cluster, addr, path, freshness)

@@ -31,6 +31,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yakt/cmd/internal/client"
@@ -71,6 +72,8 @@ type Node struct {
 
 	// rehearsing is held during a rehearsal, since all of them use the same folder.
 	rehearsing sync.Mutex
+	// rehearsedBytes counts the progress of all rehearsals.
+	rehearsedBytes atomic.Int64
 
 	// mu guards shared.
 	mu     sync.Mutex

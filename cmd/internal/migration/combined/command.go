@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/query"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 // Ask lets the first server that waits beside combined nodes answer a question, and returns its address.
 // The plan is nil if YAKt has taken over already.
 func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, p *Plan, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
 	addr, status, err := findNode(ctx, cluster)
@@ -38,8 +39,7 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 
 	plan, err := Kind.Call(ctx, cluster.Caller(), addr, q)
 	if err != nil {
-		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` shows whether anything has begun. A long log needs a longer --timeout",
-			addr, err)
+		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` shows whether anything has begun", addr, err)
 	}
 	return addr, &plan, nil
 }

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/raftlog/migrate"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -55,8 +56,11 @@ func (n *Node) rehearseUntilReady(ctx context.Context) {
 // rehearse does what `yakt migrate check` does, and also checks this node's own settings. It returns remarks for the
 // operator, and an error if the node must not take over. Ready shows that error afterwards.
 func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
-	n.rehearsing.Lock()
+	if err := n.lockRehearsal(ctx); err != nil {
+		return nil, err
+	}
 	defer n.rehearsing.Unlock()
+	ctx = minrate.OnProgress(ctx, func(bytes int) { n.rehearsedBytes.Add(int64(bytes)) })
 
 	state := n.snapshot()
 	if state.fetchErr != nil {
@@ -70,6 +74,21 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 	}
 	n.update(func(s *sharedState) { s.rehearsalErr = err })
 	return notes, err
+}
+
+// lockRehearsal waits until no other rehearsal runs. The progress of that one counts within ctx too, or a command would
+// time out behind the rehearsal with which a node starts.
+func (n *Node) lockRehearsal(ctx context.Context) error {
+	seen := n.rehearsedBytes.Load()
+	for !n.rehearsing.TryLock() {
+		if !peers.Pause(ctx, rehearsalPollInterval) {
+			return ctx.Err()
+		}
+		latest := n.rehearsedBytes.Load()
+		minrate.Progress(ctx, int(latest-seen))
+		seen = latest
+	}
+	return nil
 }
 
 // checkWithoutLeader is the part of a rehearsal that needs only the node's copy of the log.

@@ -5,6 +5,7 @@ package handback
 // finds the oldest release of Kafka that can read the log.
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -30,7 +32,7 @@ const (
 )
 
 // checkSelf rehearses the hand-back on this node.
-func (m *Member) checkSelf() Node {
+func (m *Member) checkSelf(ctx context.Context) Node {
 	m.checking.Lock()
 	defer m.checking.Unlock()
 
@@ -38,7 +40,7 @@ func (m *Member) checkSelf() Node {
 	steps := m.diskSteps()
 	node := Node{ID: steps.Node, State: Ready, Dir: steps.ApacheDir, Problems: checkProperties(m.settings)}
 
-	size, err := logSize(log)
+	size, err := logSize(ctx, log)
 	if err == nil {
 		_, epoch := log.Leader()
 		node.Owner, err = steps.Check(epoch, size)
@@ -99,7 +101,7 @@ func checkProperties(s config.Settings) (problems []string) {
 }
 
 // logSize returns the bytes of the log and its checkpoints.
-func logSize(log *raftlog.Log) (size int64, err error) {
+func logSize(ctx context.Context, log *raftlog.Log) (size int64, err error) {
 	for _, id := range snapshots(log) {
 		file, err := log.OpenSnapshot(id)
 		if err != nil {
@@ -109,7 +111,7 @@ func logSize(log *raftlog.Log) (size int64, err error) {
 		file.Close()
 	}
 
-	err = eachBatch(log, func(batch records.Batch) { size += int64(len(batch)) })
+	err = eachBatch(ctx, log, func(batch records.Batch) { size += int64(len(batch)) })
 	return size, err
 }
 
@@ -123,8 +125,9 @@ func snapshots(log *raftlog.Log) []records.SnapshotID {
 	return slices.Compact([]records.SnapshotID{oldest, latest})
 }
 
-// eachBatch calls visit with the committed batches. It skips those that a snapshot replaces meanwhile.
-func eachBatch(log *raftlog.Log, visit func(records.Batch)) error {
+// eachBatch calls visit with the committed batches. It skips those that a snapshot replaces meanwhile. The reads
+// count as progress within ctx, so that the command keeps waiting.
+func eachBatch(ctx context.Context, log *raftlog.Log, visit func(records.Batch)) error {
 	offset := log.StartOffset()
 	end := log.EndOffset()
 	for offset < end {
@@ -138,6 +141,7 @@ func eachBatch(log *raftlog.Log, visit func(records.Batch)) error {
 			offset = start
 		}
 
+		minrate.Progress(ctx, len(data))
 		for len(data) > 0 {
 			batch, rest, err := records.ParseBatch(data)
 			if err != nil {
@@ -153,7 +157,7 @@ func eachBatch(log *raftlog.Log, visit func(records.Batch)) error {
 
 // oldestKafka returns the oldest release that knows all feature levels in the log, such as 4.1.
 // A level that was lowered again counts while the log has its record, since Apache's controller has to read that.
-func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
+func oldestKafka(ctx context.Context, log *raftlog.Log, img *image.Image) (string, error) {
 	needed := max(firstWithVoters, img.MetadataVersion())
 	visit := func(record records.Record) {
 		if level, ok := record.(*records.FeatureLevel); ok {
@@ -162,12 +166,12 @@ func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
 	}
 
 	for _, id := range snapshots(log) {
-		if err := eachSnapshotRecord(log, id, visit); err != nil {
+		if err := eachSnapshotRecord(ctx, log, id, visit); err != nil {
 			return "", err
 		}
 	}
 
-	err := eachBatch(log, func(batch records.Batch) {
+	err := eachBatch(ctx, log, func(batch records.Batch) {
 		if !hasFeatureLevel(batch) {
 			return
 		}
@@ -181,13 +185,13 @@ func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
 	return release, err
 }
 
-// eachSnapshotRecord calls visit with each record of a snapshot.
-func eachSnapshotRecord(log *raftlog.Log, id records.SnapshotID, visit func(records.Record)) error {
+// eachSnapshotRecord calls visit with each record of a snapshot. The reads count as progress within ctx.
+func eachSnapshotRecord(ctx context.Context, log *raftlog.Log, id records.SnapshotID, visit func(records.Record)) error {
 	file, err := log.OpenSnapshot(id)
 	if err != nil {
 		return err
 	}
-	err = datadir.EachRecord(io.NewSectionReader(file, 0, file.Size()), visit)
+	err = datadir.EachRecord(minrate.MeterReader(ctx, io.NewSectionReader(file, 0, file.Size())), visit)
 	return errors.Join(err, file.Close())
 }
 

@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 const (
@@ -134,7 +135,7 @@ func AskNode(ctx context.Context, cluster *client.Client, addr string, q Questio
 // askLeader tries each server until one answer has a plan or the last entry. It retries while there is no leader, and
 // after a lost answer to Commit.
 func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
 	var result Answer
@@ -167,7 +168,7 @@ func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer,
 
 // askOne asks a node, and then the leader that it names. retriable tells whether an error may be temporary.
 func askOne(ctx context.Context, cluster *client.Client, addr string, q Question) (a Answer, retriable bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, rehearsalTimeout)
+	ctx, cancel := minrate.WithTimeout(ctx, rehearsalTimeout)
 	defer cancel()
 
 	a, err = AskNode(ctx, cluster, addr, q)

@@ -50,7 +50,7 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 
 	plan.Problems = m.checkGoals(ctx)
 	var err error
-	plan.Kafka, err = oldestKafka(log, img)
+	plan.Kafka, err = oldestKafka(ctx, log, img)
 	if err != nil {
 		plan.Problems = append(plan.Problems, "cannot read the log: "+err.Error())
 	}

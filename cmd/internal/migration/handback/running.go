@@ -23,6 +23,7 @@ import (
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 	"yakt/records"
+	"yakt/wire/minrate"
 )
 
 // dialTimeout keeps a machine that is down from using all the time of the command.
@@ -128,7 +129,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 		a.Refusal = fmt.Sprintf("node %d is starting; its /readyz shows what it is waiting for", a.Self.ID)
 		a.Retry = true
 	case q == checkNode:
-		a.Self = m.checkSelf()
+		a.Self = m.checkSelf(ctx)
 	case q == checkNodeBeside:
 		a.Self.State = Ready // The node writes no directory, so it is enough that its release knows the question.
 	case q == Rehearse || q == Commit:
@@ -218,7 +219,7 @@ func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter
 
 // ask asks a peer as a member of this quorum. The dial has a shorter timeout than the whole question.
 func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	ctx, cancel := minrate.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 
 	dialCtx, cancelDial := context.WithTimeout(ctx, dialTimeout)

@@ -31,6 +31,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/wire/minrate"
 )
 
 // placeholderAddr is the address of the node in the trial migration, which never starts.
@@ -119,6 +120,17 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	return r, nil
 }
 
+// progressLines takes the place of the screen on a node. It counts each line as progress within a context, so that a
+// command which waits for the rehearsal goes on waiting while the log is loaded.
+type progressLines struct{ ctx context.Context }
+
+func (p progressLines) Write(line []byte) (int, error) {
+	// Lines are a second or more apart, so each is worth several.
+	const secondsPerLine = 10
+	minrate.Progress(p.ctx, secondsPerLine*minrate.BytesPerSecond)
+	return len(line), nil
+}
+
 // OnNode is Run for a node that waits to take over. It removes dir afterwards, and first what a killed process has
 // left there.
 func OnNode(ctx context.Context, from *client.Client, s config.Settings, dir string) (*Report, error) {
@@ -126,7 +138,7 @@ func OnNode(ctx context.Context, from *client.Client, s config.Settings, dir str
 		return nil, err
 	}
 
-	r, err := Run(ctx, from, Accepted(s), dir, io.Discard)
+	r, err := Run(ctx, from, Accepted(s), dir, progressLines{ctx})
 	removeErr := os.RemoveAll(dir)
 	if err != nil {
 		return r, err
