@@ -19,11 +19,14 @@ import (
 // fakeHeartbeat is shorter than a real broker's interval of 2 s, so that tests can use short sessions.
 const fakeHeartbeat = 100 * time.Millisecond
 
+// fakeHeartbeatTimeout is the longest default of a real broker, that of Kafka 3.9.
+const fakeHeartbeatTimeout = 4500 * time.Millisecond
+
 // unfenceTimeout is generous, because a benchmark starts a thousand brokers at once.
 const unfenceTimeout = 2 * time.Minute
 
 // FakeBroker registers and sends heartbeats, so that the controller unfences it and places partitions on it. Like a real
-// broker, it reconnects after a restart of the controller.
+// broker, it reconnects after a restart of the controller, and when a response is overdue.
 //
 // Most tests need only StartFakeBroker, whose broker claims to have read the whole log and does not listen. One from
 // NewFakeBroker can also have the sockets and the timing of a real broker. Set its fields before Start.
@@ -36,6 +39,9 @@ type FakeBroker struct {
 	Rack *string
 	// HeartbeatInterval is broker.heartbeat.interval.ms. It also follows each failure.
 	HeartbeatInterval time.Duration
+	// HeartbeatTimeout is the time after which the broker gives up a heartbeat or a registration, and closes that
+	// connection. It is half a session in Kafka 3.9, and the heartbeat interval since 4.0.
+	HeartbeatTimeout time.Duration
 	// Strict makes the test fail if a controller refuses the broker. Otherwise the broker tries again.
 	Strict bool
 	// Serve gives each process a port of its own, which becomes Addr. It is called once the process is unfenced, and must
@@ -45,7 +51,7 @@ type FakeBroker struct {
 	dir records.UUID
 	// process is the present or the last process of the broker.
 	process atomic.Pointer[brokerProcess]
-	// late counts the heartbeats that have timed out.
+	// late counts the heartbeats and registrations that have timed out.
 	late atomic.Int64
 	// slowestHeartbeat is the longest wait for the response to a heartbeat while the broker served, in nanoseconds.
 	slowestHeartbeat atomic.Int64
@@ -110,7 +116,8 @@ func startFakeBroker(t testing.TB, login Login, cluster string, id int32, addr s
 
 // NewFakeBroker returns a broker that has not started yet. It stops with the test.
 func NewFakeBroker(t testing.TB, log *Follower) *FakeBroker {
-	b := &FakeBroker{Follower: log, Addr: fakeAddr(log.ID), HeartbeatInterval: fakeHeartbeat}
+	b := &FakeBroker{Follower: log, Addr: fakeAddr(log.ID), HeartbeatInterval: fakeHeartbeat, HeartbeatTimeout: fakeHeartbeatTimeout}
+	b.fetchTimeout = brokerFetchTimeout
 	rand.Read(b.dir[:])
 	b.dir[0] |= 1 // not one of the reserved ids
 	t.Cleanup(b.Stop)
@@ -250,10 +257,11 @@ func (b *FakeBroker) Err() error {
 	return nil
 }
 
-// LateHeartbeats returns the number of requests that have timed out in a controller.
+// LateHeartbeats returns the number of heartbeats and registrations that have timed out, in the broker or in a controller.
 func (b *FakeBroker) LateHeartbeats() int64 { return b.late.Load() }
 
 // TakeSlowestHeartbeat returns the longest wait for a heartbeat's response while the broker served, since the last call.
+// A wait that the broker has given up counts until then.
 func (b *FakeBroker) TakeSlowestHeartbeat() time.Duration {
 	return time.Duration(b.slowestHeartbeat.Swap(0))
 }

@@ -21,6 +21,10 @@ import (
 const (
 	// retryBackoff is the pause before a broker asks another controller.
 	retryBackoff = 50 * time.Millisecond
+	// connectTimeout is socket.connection.setup.timeout.ms. It includes TLS and the login.
+	connectTimeout = 10 * time.Second
+	// brokerFetchTimeout is controller.quorum.request.timeout.ms, after which a broker gives up a Fetch or a FetchSnapshot.
+	brokerFetchTimeout = 2 * time.Second
 	// snapshotPartBytes is how much of a snapshot a broker asks for at a time.
 	snapshotPartBytes = 1 << 20
 	// highWatermarkVersion is the version of Fetch in which a broker names the high watermark that it knows.
@@ -47,6 +51,8 @@ type Follower struct {
 	controllers []string
 	login       Login
 	clientID    string
+	// fetchTimeout limits the wait for one response. A follower that is no broker's waits as long as a load generator.
+	fetchTimeout time.Duration
 
 	// leader is the index of the controller that it takes for the active one.
 	leader atomic.Int32
@@ -61,12 +67,25 @@ type Follower struct {
 	end           int64
 	lastEpoch     int32
 	highWatermark int64
+	download      download
+}
+
+// download is the part of a snapshot that has arrived. It outlasts a connection, so a timeout costs only one request.
+type download struct {
+	id       records.SnapshotID
+	position int64
+	// content is empty unless the follower has OnSnapshot.
+	content []byte
+	// leaderEpoch is that of its source. Another controller may have other bytes under the same id.
+	leaderEpoch int32
 }
 
 // NewFollower returns a follower that does not run yet. It needs the controllers' addresses in the order of their node
 // ids, which begin with 1.
 func NewFollower(cluster string, id int32, clientID string, controllers ...string) *Follower {
-	return &Follower{ID: id, cluster: cluster, controllers: controllers, clientID: clientID, highWatermark: -1}
+	return &Follower{
+		ID: id, cluster: cluster, controllers: controllers, clientID: clientID, fetchTimeout: loadTimeout, highWatermark: -1,
+	}
 }
 
 // Known returns the end of the committed records that the follower has.
@@ -94,15 +113,17 @@ func (f *Follower) Forget() {
 	f.end = 0
 	f.lastEpoch = 0
 	f.highWatermark = -1
+	f.download = download{}
 	f.known.Store(0)
 }
 
 // Follow fetches until ctx ends, or until the active controller refuses the follower.
 func (f *Follower) Follow(ctx context.Context) error { return f.follow(ctx, func() {}) }
 
-// follow is Follow with a function that runs before each request, and may delay it.
+// follow is Follow with a function that runs before each request and before a connection is closed, and may delay that.
 func (f *Follower) follow(ctx context.Context, pause func()) error {
 	return f.WithLeader(ctx, func(conn *Conn) error {
+		defer pause()
 		for {
 			pause()
 			if err := f.fetch(conn); err != nil {
@@ -122,7 +143,9 @@ func (f *Follower) WithLeader(ctx context.Context, session func(*Conn) error) er
 func (f *Follower) retry(ctx context.Context, session func(*Conn) error, givesUp func(error) bool) error {
 	for ctx.Err() == nil {
 		asked := f.leader.Load()
-		conn, err := f.login.Connect(ctx, f.controllers[asked], f.clientID)
+		connecting, cancel := context.WithTimeout(ctx, connectTimeout)
+		conn, err := f.login.Connect(connecting, f.controllers[asked], f.clientID)
+		cancel()
 		if err == nil {
 			stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
 			err = session(conn)
@@ -150,7 +173,7 @@ func (f *Follower) fetch(conn *Conn) error {
 	req.Topics[0].Partitions[0].HighWatermark = f.highWatermark
 
 	var resp kmsg.FetchResponse
-	if err := conn.requestInto(req, &resp); err != nil {
+	if err := conn.requestInto(req, &resp, f.fetchTimeout); err != nil {
 		return err
 	}
 	if resp.ErrorCode != 0 {
@@ -189,6 +212,11 @@ func (f *Follower) noteLeader(id, epoch int32) {
 
 // loadSnapshot downloads a snapshot part by part, and continues at its end.
 func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
+	d := &f.download
+	if d.id != id || d.leaderEpoch != f.leaderEpoch {
+		*d = download{id: id, leaderEpoch: f.leaderEpoch}
+	}
+
 	asked := kmsg.NewFetchSnapshotRequestTopicPartition()
 	asked.CurrentLeaderEpoch = f.leaderEpoch
 	asked.SnapshotID.EndOffset = id.EndOffset
@@ -199,13 +227,13 @@ func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
 	req.ReplicaID = f.ID
 	req.MaxBytes = snapshotPartBytes
 
-	var content []byte
-	for size := int64(1); asked.Position < size; {
+	for complete := false; !complete; {
+		asked.Position = d.position
 		req.Topics = []kmsg.FetchSnapshotRequestTopic{
 			{Topic: image.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{asked}},
 		}
 		var resp kmsg.FetchSnapshotResponse
-		if err := conn.requestInto(req, &resp); err != nil {
+		if err := conn.requestInto(req, &resp, f.fetchTimeout); err != nil {
 			return err
 		}
 		if resp.ErrorCode != 0 {
@@ -216,28 +244,30 @@ func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
 		if p.ErrorCode != 0 {
 			return nil // The next Fetch names another snapshot, or another leader.
 		}
-		size = p.Size
-		asked.Position += int64(len(p.Bytes))
+		d.position += int64(len(p.Bytes))
+		complete = d.position >= p.Size
 		if f.OnSnapshot != nil {
-			content = append(content, p.Bytes...)
+			d.content = append(d.content, p.Bytes...)
 		}
 	}
 
 	f.end = id.EndOffset
 	f.lastEpoch = id.Epoch
 	if f.OnSnapshot != nil {
-		f.OnSnapshot(id, content)
+		f.OnSnapshot(id, d.content)
 	}
+	f.download = download{}
 	return nil
 }
 
 // requestInto sends a request of a flexible version. The bytes in resp are valid until the connection's next request, so
 // a response of a megabyte leaves no garbage.
-func (c *Conn) requestInto(req kmsg.Request, resp kmsg.Response) error {
-	body, err := c.Exchange(req)
+func (c *Conn) requestInto(req kmsg.Request, resp kmsg.Response, timeout time.Duration) error {
+	body, err := c.exchange(req, timeout, c.body)
 	if err != nil {
 		return err
 	}
+	c.body = body
 	return DecodeResponse(body, req, resp)
 }
 

@@ -3,7 +3,9 @@ package harness
 // This file has the requests with which a fake broker stays in its cluster.
 
 import (
+	"errors"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
@@ -46,6 +48,9 @@ func (l *lifecycle) run(conn *Conn) error {
 			send = l.register
 		}
 		pause, err := send(conn)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			l.afterTimeout(conn)
+		}
 		if err != nil || pause < 0 {
 			return err
 		}
@@ -60,6 +65,14 @@ func (l *lifecycle) run(conn *Conn) error {
 	}
 }
 
+// afterTimeout closes the connection of an overdue response, and waits as after any other failure.
+func (l *lifecycle) afterTimeout(conn *Conn) {
+	l.process.waitWhileFrozen() // A lost machine closes nothing.
+	conn.Close()
+	l.broker.late.Add(1)
+	Pause(l.process.ctx, l.broker.HeartbeatInterval)
+}
+
 // register sends a registration, and returns the pause before the next request.
 func (l *lifecycle) register(conn *Conn) (time.Duration, error) {
 	b, p := l.broker, l.process
@@ -67,7 +80,7 @@ func (l *lifecycle) register(conn *Conn) (time.Duration, error) {
 	req.Rack = b.Rack
 
 	var resp kmsg.BrokerRegistrationResponse
-	if err := conn.requestInto(req, &resp); err != nil {
+	if err := conn.requestInto(req, &resp, b.HeartbeatTimeout); err != nil {
 		return 0, err
 	}
 	if resp.ErrorCode != 0 {
@@ -93,13 +106,14 @@ func (l *lifecycle) beat(conn *Conn) (time.Duration, error) {
 
 	var resp kmsg.BrokerHeartbeatResponse
 	began := time.Now()
-	if err := conn.requestInto(req, &resp); err != nil {
-		return 0, err
-	}
+	err := conn.requestInto(req, &resp, l.broker.HeartbeatTimeout)
 	if slowest := &l.broker.slowestHeartbeat; l.unfenced {
 		slowest.Store(max(slowest.Load(), int64(time.Since(began))))
 	}
 
+	if err != nil {
+		return 0, err
+	}
 	if resp.ErrorCode != 0 {
 		return l.afterFailure(resp.ErrorCode)
 	}
