@@ -59,7 +59,7 @@ func leave(b *testing.B, s system, crashes bool, leaders int) (elections, fenced
 		}
 	}()
 	c.spread(b, 3*leaders)
-	<-time.After(2*heartbeatInterval + time.Second) // each broker reports all topics, and its Fetches count as proof
+	<-time.After(2*(*heartbeatFlag) + time.Second) // each broker reports all topics, and its Fetches count as proof
 
 	var observed []chan arrival
 	for i := len(brokers) - 1; i > 0; i -= 20 {

@@ -3,7 +3,9 @@ package perf
 // This file starts the simulated brokers: fake brokers with the sockets and the timing of real ones.
 
 import (
+	"cmp"
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"testing"
 	"time"
@@ -15,8 +17,10 @@ import (
 	"yakt/integration/harness/fakelogs"
 )
 
-// heartbeatInterval is the default of broker.heartbeat.interval.ms.
-const heartbeatInterval = 2 * time.Second
+var (
+	heartbeatFlag        = flag.Duration("heartbeat", 2*time.Second, "broker.heartbeat.interval.ms of the simulated brokers")
+	heartbeatTimeoutFlag = flag.Duration("heartbeat-timeout", 0, "their wait for a response; 0: one interval, as since Kafka 4.0")
+)
 
 // newFollower returns a follower of the cluster's log that does not run yet.
 func (c *cluster) newFollower(id int32) *harness.Follower {
@@ -40,7 +44,8 @@ func (c *cluster) newBrokers(b *testing.B, first int32, count int) []*harness.Fa
 	brokers := make([]*harness.FakeBroker, count)
 	for i := range brokers {
 		s := harness.NewFakeBroker(b, c.newFollower(first+int32(i)))
-		s.HeartbeatInterval = heartbeatInterval
+		s.HeartbeatInterval = *heartbeatFlag
+		s.HeartbeatTimeout = cmp.Or(*heartbeatTimeoutFlag, *heartbeatFlag)
 		s.Strict = true
 		s.Serve = fakelogs.Serve(int64(s.ID))
 		brokers[i] = s
@@ -48,15 +53,19 @@ func (c *cluster) newBrokers(b *testing.B, first int32, count int) []*harness.Fa
 
 	b.Cleanup(func() {
 		harness.StopFakeBrokers(brokers...)
-		var late int64
-		for _, s := range brokers {
-			late += s.LateHeartbeats()
-		}
-		if late > 0 {
+		if late := countLate(brokers); late > 0 {
 			b.Logf("%d heartbeats have timed out", late)
 		}
 	})
 	return brokers
+}
+
+// countLate returns how many heartbeats and registrations of the brokers have timed out.
+func countLate(brokers []*harness.FakeBroker) (late int64) {
+	for _, s := range brokers {
+		late += s.LateHeartbeats()
+	}
+	return late
 }
 
 // startWithLog begins a new process of a broker, which continues the log of the last one.

@@ -25,10 +25,15 @@ var (
 	partitionsFlag = flag.Int("partitions", 200_000, "partitions in Storm")
 	silentFlag     = flag.Bool("silent", false, "the rack in Storm loses its power, so its connections stay open")
 	limitFlag      = flag.Duration("limit", 5*time.Minute, "time after which Storm gives up a phase")
+	rackOnlyFlag   = flag.Bool("rack-only", false, "Storm ends after the failure of the rack")
+	sessionFlag    = flag.Duration("session", defaultSession, "broker.session.timeout.ms in Storm; only YAKt can have another one")
+	coresFlag      = flag.Float64("cores", 0, "CPU limit of the active controller during Storm, such as 0.1; it needs root")
 )
 
 const (
 	racks = 3
+	// defaultSession is the default of broker.session.timeout.ms.
+	defaultSession = 9 * time.Second
 	// partitionsPerTopic is small, because many topics cost both systems more than a few large ones.
 	partitionsPerTopic = 4
 	// topicsPerRequest keeps a request of the set-up below the 10,000 records that one may write.
@@ -50,6 +55,8 @@ const (
 	randomWait      = "wait of a CreateTopics that is sent at a random time, median, ms"
 	longestWait     = "wait of an unrelated CreateTopics, longest, ms"
 	heartbeatWait   = "wait for the response to a heartbeat, longest, ms"
+	lateHeartbeats  = "heartbeats and registrations that have timed out"
+	deadFenced      = "fenced brokers of the failed rack"
 	liveFenced      = "fencings of live brokers"
 	elections       = "elections of a controller"
 	peakMemory      = "peak memory of a controller, MiB"
@@ -59,12 +66,13 @@ const (
 
 var stormRows = []string{
 	rackFails, rackReturns, allRestart, wholeStorm, unfinished, usualWait, randomWait, longestWait,
-	heartbeatWait, liveFenced, elections, peakMemory, controllersCPU, simulationShare,
+	heartbeatWait, lateHeartbeats, deadFenced, liveFenced, elections, peakMemory, controllersCPU, simulationShare,
 }
 
 // BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
 // metadata. Each phase ends when all running brokers know the new state. The systems take turns, and each storm has new
 // controllers. -fleet sets the number of brokers. It prints a table, described in docs/performance.md.
+// With -bench Storm/yakt it measures no other system, and prints only the figures of each run.
 func BenchmarkStorm(b *testing.B) {
 	if *fleetFlag < racks {
 		b.Skipf("set -fleet to at least %d brokers", racks)
@@ -84,10 +92,16 @@ func BenchmarkStorm(b *testing.B) {
 	}
 
 	for _, other := range systems[1:] {
+		if results[other.name+rackFails] == nil {
+			continue
+		}
 		fmt.Printf("\n| %d brokers | %s | %s | ratio |\n", *fleetFlag, other.name, systems[0].name)
 		fmt.Println("| --- | --- | --- | --- |")
 		for _, row := range stormRows {
 			theirs, ours := results[other.name+row], results[systems[0].name+row]
+			if len(theirs) == 0 || len(ours) == 0 {
+				continue // The phase or the system has not run.
+			}
 			fmt.Printf("| %s | %v | %v | %.1f |\n", row, theirs, ours, theirs.median()/ours.median())
 		}
 	}
@@ -106,6 +120,14 @@ type storm struct {
 
 // newStorm starts the controllers and the brokers, and creates the partitions.
 func newStorm(b *testing.B, sys system) *storm {
+	if *sessionFlag != defaultSession {
+		if sys.name == apacheSystem.name {
+			b.Skip("-session does not reach Apache's controllers")
+		}
+		b.Setenv("YAKT_ENVIRONMENT", "true")
+		b.Setenv("KAFKA_BROKER_SESSION_TIMEOUT_MS", fmt.Sprint(sessionFlag.Milliseconds()))
+	}
+
 	c := &cluster{Controllers: sys.start(b), ofApache: sys.name == "apache", profiled: sys.name == systems[0].name}
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	c.fleet = c.newBrokers(b, firstStormBroker, *fleetFlag)
@@ -133,7 +155,7 @@ func newStorm(b *testing.B, sys system) *storm {
 	}
 
 	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
-	harness.Pause(b.Context(), 2*heartbeatInterval+time.Second)
+	harness.Pause(b.Context(), 2*(*heartbeatFlag)+time.Second)
 	s.deadline = time.Now().Add(*limitFlag)
 	if err := s.awaitAll(c.fleet, endsAtOrAfter(end.HighWatermark)); err != nil {
 		b.Fatal(err)
@@ -182,9 +204,24 @@ func (s *storm) assignedTopic(name string, first, partitions int) kmsg.CreateTop
 	return topic
 }
 
-// run causes the three phases, and passes each figure to record.
+// phase is a part of a storm. row has its duration.
+type phase struct {
+	row string
+	run func() error
+}
+
+// run causes the phases, and passes each figure to record.
 func (s *storm) run(record func(row string, figure float64)) {
-	epoch := s.describe(s.b).LeaderEpoch
+	phases := []phase{{rackFails, s.failRack}, {rackReturns, s.returnRack}, {allRestart, s.restartAll}}
+	if *rackOnlyFlag {
+		phases = phases[:1]
+	}
+
+	before := s.describe(s.b)
+	if *coresFlag > 0 {
+		s.Process(int(before.LeaderID)-1).Throttle(s.b, *coresFlag)
+	}
+	lateBefore := countLate(s.fleet)
 	controllersBefore, ownBefore := s.cpuTime(s.b), ownCPUTime(s.b)
 	s.takeSlowestHeartbeat() // Those of the set-up do not count.
 	stopProbing := s.probe()
@@ -192,10 +229,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 
 	var whole time.Duration
 	givenUp := 0.0
-	for _, phase := range []struct {
-		row string
-		run func() error
-	}{{rackFails, s.failRack}, {rackReturns, s.returnRack}, {allRestart, s.restartAll}} {
+	for _, phase := range phases {
 		s.profile(phase.row)
 		began := time.Now()
 		s.deadline = began.Add(*limitFlag)
@@ -211,19 +245,39 @@ func (s *storm) run(record func(row string, figure float64)) {
 		}
 	}
 
+	if *rackOnlyFlag {
+		// The fencing of a live broker would be queued behind those of the dead ones.
+		harness.Pause(s.b.Context(), *sessionFlag)
+	}
+
 	waits := stopProbing()
 	controllers, own := s.cpuTime(s.b)-controllersBefore, ownCPUTime(s.b)-ownBefore
-	record(wholeStorm, whole.Seconds())
+	if *rackOnlyFlag {
+		record(deadFenced, float64(countFenced(s.byRack[0], s.witness.image())))
+	} else {
+		record(wholeStorm, whole.Seconds())
+	}
 	record(unfinished, givenUp)
 	record(usualWait, waits.median())
 	record(randomWait, withOmitted(waits).median())
 	record(longestWait, slices.Max(waits))
 	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
+	record(lateHeartbeats, float64(countLate(s.fleet)-lateBefore))
 	record(liveFenced, float64(s.witness.liveBrokersFenced()))
-	record(elections, float64(s.describe(s.b).LeaderEpoch-epoch))
+	record(elections, float64(s.describe(s.b).LeaderEpoch-before.LeaderEpoch))
 	record(peakMemory, float64(s.peakResidentBytes(s.b)>>20))
 	record(controllersCPU, controllers.Seconds())
 	record(simulationShare, 100*own.Seconds()/(own+controllers).Seconds())
+}
+
+// countFenced returns how many of the brokers do not serve.
+func countFenced(brokers []*harness.FakeBroker, metadata *image.Image) (fenced int) {
+	for _, broker := range brokers {
+		if !servesIn(broker, metadata) {
+			fenced++
+		}
+	}
+	return fenced
 }
 
 // takeSlowestHeartbeat returns the longest wait of a serving broker for a heartbeat's response, since the last call.
@@ -255,8 +309,7 @@ func (s *storm) failRack() error {
 
 	survivors := slices.Concat(s.byRack[1:]...)
 	return s.awaitAll(survivors, func(metadata *image.Image) bool {
-		serves := func(broker *harness.FakeBroker) bool { return servesIn(broker, metadata) }
-		return metadata.NumLeaderless() == 0 && !slices.ContainsFunc(failed, serves)
+		return metadata.NumLeaderless() == 0 && countFenced(failed, metadata) == len(failed)
 	})
 }
 
