@@ -56,20 +56,23 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 // confirmed this node as the leader of a term, so a deposed leader may respond once more. No broker loses its session
 // because of that, see docs/decisions/0016-steady-heartbeats-need-no-majority.md.
 func (c *Controller) answerOnceConfirmed(term int32, resp *kmsg.BrokerHeartbeatResponse, done func(writer.Outcome)) {
-	// A deposed leader that went on responding would keep the broker from the new one, where its session ends.
-	if !c.log.Confirmed(c.settings.SessionTimeout / confirmationsPerSession) {
+	answer := func(confirmationErr error) {
+		if confirmationErr != nil || !c.leads(term) {
+			done(writer.Outcome{Err: errNotController})
+			return
+		}
+		c.brokers.AnswerHeartbeat(resp, done)
+	}
+
+	// A deposed leader that went on responding would keep the broker from the new one, where its session ends. So would one
+	// without its lease that let the heartbeat wait.
+	if !c.log.Confirmed(c.settings.SessionTimeout/confirmationsPerSession) && c.leads(term) {
 		// The heartbeat must not wait in the writer, where fencings come first. Its broker sends no other one meanwhile, so the
 		// failure of a rack would cost live brokers their sessions too.
-		c.log.Verify(func(err error) {
-			if err != nil || !c.leads(term) {
-				done(writer.Outcome{Err: errNotController})
-				return
-			}
-			c.brokers.AnswerHeartbeat(resp, done)
-		})
+		c.log.Verify(answer)
 		return
 	}
-	c.brokers.AnswerHeartbeat(resp, done)
+	answer(nil)
 }
 
 // steadyHeartbeat renews the session of a heartbeat's sender. If the heartbeat changes nothing else, it
@@ -93,10 +96,6 @@ func (c *Controller) steadyHeartbeat(
 	held := c.brokers.Heartbeat(ctx, broker, req, host, now)
 	if held {
 		return nil // An operation in the writer may still change this broker.
-	}
-
-	if !c.leads(term) {
-		return nil
 	}
 
 	// The image is loaded again, so that it is newer than the last operation that held the broker.

@@ -179,8 +179,7 @@ func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Re
 	return a.response, err
 }
 
-// Submit queues a request that changes metadata. It calls respond exactly once, on this goroutine
-// or on the one that runs Step.
+// Submit queues a request that changes metadata. It calls respond exactly once, on any goroutine.
 func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(kmsg.Response)) error {
 	row, ok := apis[req.Key()]
 	if !ok || row.plan == nil {
