@@ -19,10 +19,12 @@ const (
 	// maxFreeLanes limits the empty lanes that a Queue keeps for reuse.
 	maxFreeLanes = 1000
 
-	// longUrgentRun is how long urgent items keep the first share waiting. One fencing takes less as a rule.
+	// longUrgentRun is how long urgent items keep all shares waiting. One fencing takes less as a rule.
 	longUrgentRun = 20 * time.Millisecond
-	// urgentWeight is how many times as much time urgent items get as the first share, in a long run.
+	// urgentWeight is how many times as much time urgent items get as the shares, in a long run.
 	urgentWeight = 3
+	// overtakingShares is the number of shares, from the first on, that get turns in such a run.
+	overtakingShares = 2
 )
 
 // Share is the index of a kind of work, counted from 0. Each kind with waiting work gets an equal
@@ -67,8 +69,8 @@ func (s Source) connectionKey() Source { return Source{Share: noShare, Client: s
 // A client may have as many items in a share as there are free places. So one client fills half of
 // the places, two clients fill a third each, and the next client still finds room.
 //
-// Urgent items come before all others. But hundreds of them would stop all clients for seconds, as
-// when a rack fails, so the first share gets a quarter of the time in a long run. The other shares
+// Urgent items come before all others. But hundreds of them would stop all clients and brokers for seconds, as
+// when a rack fails, so the first two shares together get a quarter of the time in a long run. The other shares
 // never overtake an urgent item.
 //
 // A Queue reads no clock and iterates over no map, so the simulator can repeat a run. It is not
@@ -76,7 +78,7 @@ func (s Source) connectionKey() Source { return Source{Share: noShare, Client: s
 type Queue[T any] struct {
 	// urgent has the items that come before all that take turns, in the order of their arrival.
 	urgent []*T
-	// urgentLead is the time spent in the present run of urgent items, less what the first share has got for it.
+	// urgentLead is the time spent in the present run of urgent items, less what the shares have got for it.
 	urgentLead time.Duration
 	// root is the parent of the shares.
 	root lane[T]
@@ -285,8 +287,8 @@ func (q *Queue[T]) Next(spent time.Duration) (item *T, lastTurn time.Duration) {
 
 	from := &q.root
 	if len(q.urgent) > 0 {
-		from = &q.shares[0]
-		if q.urgentLead < longUrgentRun || !from.inLine {
+		from = q.nextOvertakingShare()
+		if q.urgentLead < longUrgentRun || from == nil {
 			return q.popUrgent(), 0
 		}
 		heap.Remove(&q.root.line, slices.Index(q.root.line, from))
@@ -305,6 +307,17 @@ func (q *Queue[T]) Next(spent time.Duration) (item *T, lastTurn time.Duration) {
 	return e.item, max(conn.lastTurn, e.client.lastTurn)
 }
 
+// nextOvertakingShare returns the share that is first in line among those that may overtake urgent items, or nil.
+func (q *Queue[T]) nextOvertakingShare() (first *lane[T]) {
+	for i := range min(overtakingShares, len(q.shares)) {
+		share := &q.shares[i]
+		if share.inLine && (first == nil || share.comesBefore(first)) {
+			first = share
+		}
+	}
+	return first
+}
+
 // countUrgentLead takes the time of the latest item into account, before its turn ends.
 func (q *Queue[T]) countUrgentLead(spent time.Duration) {
 	wasUrgent := q.serving == nil
@@ -312,7 +325,7 @@ func (q *Queue[T]) countUrgentLead(spent time.Duration) {
 	case len(q.urgent) == 0:
 		q.urgentLead = 0
 	case wasUrgent:
-		// The limit keeps a first share that was idle from saving up time.
+		// The limit keeps a share that was idle from saving up time.
 		q.urgentLead = min(q.urgentLead+spent, 2*longUrgentRun)
 	default:
 		q.urgentLead -= urgentWeight * spent
@@ -392,6 +405,14 @@ func (q *Queue[T]) requeueConnection(conn *lane[T]) {
 	q.joinLine(conn)
 }
 
+// comesBefore reports whether a lane has used less time than another one. With equal times, the earlier arrival comes first.
+func (l *lane[T]) comesBefore(other *lane[T]) bool {
+	if l.used != other.used {
+		return l.used < other.used
+	}
+	return l.arrival < other.arrival
+}
+
 // line is a heap of lanes. The one that has used the least time is the first.
 type line[T any] []*lane[T]
 
@@ -401,13 +422,8 @@ func (l line[T]) Len() int { return len(l) }
 // Swap implements heap.Interface.
 func (l line[T]) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
 
-// Less implements heap.Interface. Of two lanes that have used the same time, the earlier arrival comes first.
-func (l line[T]) Less(i, j int) bool {
-	if l[i].used != l[j].used {
-		return l[i].used < l[j].used
-	}
-	return l[i].arrival < l[j].arrival
-}
+// Less implements heap.Interface.
+func (l line[T]) Less(i, j int) bool { return l[i].comesBefore(l[j]) }
 
 // Push implements heap.Interface.
 func (l *line[T]) Push(x any) { *l = append(*l, x.(*lane[T])) }

@@ -187,15 +187,15 @@ func TestQueueLosesNothing(t *testing.T) {
 }
 
 // Each of these jobs takes ten milliseconds.
-func TestLongRunOfUrgentItemsLetsOnlyClientsIn(t *testing.T) {
+func TestLongRunOfUrgentItemsLetsOnlyClientsAndBrokersIn(t *testing.T) {
 	q := NewQueue[job](numShares)
 	lineUp(t, q, shareClients, "a:1 client---1 client---2")
 	lineUp(t, q, shareBrokers, "b:1 broker---1")
 	lineUp(t, q, shareJoining, "c:1 joining--1")
-	for i := range 7 {
+	for i := range 9 {
 		q.PushUrgent(&job{name: fmt.Sprint("fencing--", i)})
 	}
 
-	checkOrder(t, q, "fencing--0 fencing--1 client---1 fencing--2 fencing--3 fencing--4 client---2 "+
-		"fencing--5 fencing--6 broker---1 joining--1")
+	checkOrder(t, q, "fencing--0 fencing--1 client---1 fencing--2 fencing--3 fencing--4 broker---1 "+
+		"fencing--5 fencing--6 fencing--7 client---2 fencing--8 joining--1")
 }

@@ -13,7 +13,7 @@ import (
 
 // The shares of the writer's time. No kind of work can take the share of another.
 const (
-	// ShareClients is for all requests that belong to no other share. As the first share, it gets turns even while
+	// ShareClients is for all requests that belong to no other share. The first two shares get turns even while
 	// many fencings wait.
 	ShareClients fair.Share = iota
 	// ShareBrokers is for the requests of registered brokers.
@@ -50,7 +50,7 @@ func (w *Writer) Submit(op *Operation) {
 }
 
 // Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
-// take turns, and only a long run of such operations lets clients in between.
+// take turns, and only a long run of such operations lets clients and brokers in between.
 func (w *Writer) Schedule(op *Operation) {
 	op.Source = ownSource
 	w.mailbox.pushUrgent(op)
