@@ -133,13 +133,12 @@ func (n *Node) isLocal(listener *security.Listener) bool {
 }
 
 // loopbackClause returns the end of a sentence if the first listener's host name has led to a loopback address, or "".
-// Debian maps a machine's own name to 127.0.1.1. No quorum then forms, and each node seems to be refused by the others.
 func (n *Node) loopbackClause() string {
-	if !n.isLocal(n.security.Listener) || config.OnLoopback(n.settings.Addr) {
+	message := n.settings.ExplainLoopback(n.ports.first.Addr())
+	if message == "" {
 		return ""
 	}
-	return fmt.Sprintf("; this node listens only on %s, because %s resolves to that loopback address here; "+
-		"if other machines must reach it, correct /etc/hosts, or use an IP address in listeners", n.ports.first.Addr(), n.settings.Addr)
+	return "; " + message
 }
 
 // healthAddr returns the separate address for health checks of a node whose first listener is at nodeAddr. It

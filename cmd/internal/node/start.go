@@ -138,6 +138,7 @@ func (n *Node) prepare() error {
 	if err := n.openPorts(); err != nil {
 		return err
 	}
+	n.logger.Info("listening", "address", n.Addr(), "advertised", n.settings.Advertise)
 	n.warnOfRisks()
 	return nil
 }
@@ -165,6 +166,10 @@ func (n *Node) warnOfRisks() {
 
 	for _, risk := range n.security.Risks(n.isLocal) {
 		n.logger.Warn(risk.Warning, "advice", risk.Advice)
+	}
+
+	if reason := n.settings.LoopbackWarning(n.ports.first.Addr()); reason != "" {
+		n.logger.Warn("controllers on other machines cannot reach this node", "reason", reason)
 	}
 
 	credentialErr := n.security.CheckOwnCredential()

@@ -103,12 +103,15 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 }
 
 // startWarnings returns what a start with valid settings would complain of on this machine: risks of security, and
-// problems of the certificates and of the data directory. These are only warnings, because the file may be meant for
+// problems of the address, of the certificates and of the data directory. These are only warnings, because the file may be meant for
 // another machine.
 func startWarnings(settings config.Settings, nodeSecurity *security.Node) []string {
 	var warnings []string
 	for _, risk := range nodeSecurity.Risks((*security.Listener).OnLoopback) {
 		warnings = append(warnings, risk.Warning+"; "+risk.Advice)
+	}
+	if warning := settings.LoopbackWarning(settings.ResolveListener()); warning != "" {
+		warnings = append(warnings, warning)
 	}
 
 	dir := datadir.Inspect(settings.DataDir)
