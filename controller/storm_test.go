@@ -5,6 +5,7 @@ package controller
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,10 +13,16 @@ import (
 	"yakt/controller/access"
 )
 
-// beginHeartbeat sends a heartbeat like beat, but does not wait for the response. That must not be ready.
-func (b *brokerProcess) beginHeartbeat(change func(*kmsg.BrokerHeartbeatRequest)) {
+// steadyHeartbeat returns the heartbeat of a broker that has published the whole log, and wants no change.
+func (b *brokerProcess) steadyHeartbeat() *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.id, b.epoch, b.l.EndOffset()-1
+	return req
+}
+
+// beginHeartbeat sends a heartbeat like beat, but does not wait for the response. That must not be ready.
+func (b *brokerProcess) beginHeartbeat(change func(*kmsg.BrokerHeartbeatRequest)) {
+	req := b.steadyHeartbeat()
 	change(req)
 	if _, ready := b.c.Begin(b.t.Context(), access.Caller{}, req); ready {
 		b.t.Fatalf("the heartbeat of broker %d does not wait in the writer", b.id)
@@ -56,6 +63,60 @@ func TestWaitingHeartbeatKeepsTheOrderOfFencings(t *testing.T) {
 		first.wantFenced(true)
 		last.wantFenced(false)
 	})
+}
+
+// The sessions of both brokers end while the writer stands still, as it does behind the fencings of a rack.
+func TestHeartbeatCallsOffAQueuedFencingWithoutWaitingForIt(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		live, dead := s.startBroker(11, ""), s.startBroker(12, "")
+		release := s.stopPlanning()
+		s.pass(testSession + 2*tickInterval)
+
+		if _, ready := s.c.Begin(s.t.Context(), access.Caller{}, live.steadyHeartbeat()); !ready {
+			s.t.Error("the heartbeat waits in the writer")
+		}
+		release()
+		s.pass(tickInterval)
+		live.wantFenced(false)
+		dead.wantFenced(true)
+	})
+}
+
+// Broker 11 returns while its fencing is queued, and then dies after 12. The writer reaches that fencing only after both
+// sessions have ended.
+func TestBrokerThatReturnsLosesItsPlaceAmongTheFencings(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		last, first := s.startBroker(11, ""), s.startBroker(12, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		release := s.stopPlanning()
+		s.run(testSession+time.Second, first)
+
+		s.pass(time.Second)
+		s.c.Begin(s.t.Context(), access.Caller{}, last.steadyHeartbeat())
+		s.pass(testSession + time.Second)
+		release()
+		s.pass(time.Second)
+		last.wantFenced(true)
+		s.wantLastToLead(first, last)
+	})
+}
+
+// The run loop gets the processor only now and then. The live broker's heartbeats are read even more rarely.
+func TestStarvedControllerFencesOnlyDeadBrokers(t *testing.T) {
+	for _, stall := range []time.Duration{1900 * time.Millisecond, 5 * time.Second} {
+		inSite(t, nil, func(s *site) {
+			live, dead := s.startBroker(11, ""), s.startBroker(12, "")
+			for round := 1; round <= 14; round++ {
+				onLoop(s.c, func() { time.Sleep(stall) }) // virtual
+				synctest.Wait()
+				live.wantFenced(false)
+				if round%7 == 0 {
+					live.beat(nil)
+				}
+			}
+			dead.wantFenced(true)
+		})
+	}
 }
 
 func TestManyStartingBrokersAreAnsweredLessOften(t *testing.T) {
@@ -152,5 +213,30 @@ func TestWholeRackIsFencedBeforeItsSessionsEnd(t *testing.T) {
 		for _, b := range rack {
 			b.wantFenced(true)
 		}
+	})
+}
+
+// The fencing of 11 waits in the writer when the first successor of 12 gives its proof. So the partitions of 12 are searched
+// only at its own turn, and without any record in between, because 11 has returned.
+func TestCrashedBrokerBehindAnotherOneNeedsAllItsProofs(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		ahead, behind := s.startBroker(11, "failing"), s.startBroker(12, "failing")
+		early, late := s.startBroker(13, "other"), s.startBroker(14, "other")
+		createOn(s.t, s.c, "orders", 12, 13, 14)
+
+		release := s.stopPlanning()
+		ahead.crash()
+		behind.crash()
+		early.beat(nil)
+		early.beat(nil)
+		s.pass(2 * tickInterval)
+		ahead.connect()
+		release()
+		s.pass(2 * tickInterval)
+		behind.wantFenced(false)
+
+		s.run(2*time.Second, early, late)
+		s.pass(2 * tickInterval)
+		behind.wantFenced(true)
 	})
 }

@@ -314,6 +314,30 @@ func TestBrokerGetsTimeToReconnectIfItsListenersDisagree(t *testing.T) {
 	})
 }
 
+// Both probes take a round trip of 150 ms, and the broker needs ten of those to connect and log in again.
+func TestDistantBrokerGetsMoreTimeToReconnect(t *testing.T) {
+	const roundTrip = 150 * time.Millisecond
+	distant := func(cfg *Config) {
+		probe := cfg.ProbeBroker
+		cfg.ProbeBroker = func(ctx context.Context, addr string, done func(string, error)) {
+			time.AfterFunc(roundTrip, func() { probe(ctx, addr, done) })
+		}
+	}
+	inSite(t, distant, func(s *site) {
+		a := s.startWithListeners(2)
+		s.pass(2 * roundTrip)
+		a.crash() // only the last listener refuses
+		s.pass(10 * roundTrip)
+		a.wantFenced(false)
+		a.connect()
+
+		a.crash()
+		s.pass(testSession / 2)
+		a.wantFenced(true)
+		s.pass(2 * time.Second) // The last probes end.
+	})
+}
+
 func TestRegistrationCannotMakeTheControllerScanPorts(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		s.startWithListeners(100)

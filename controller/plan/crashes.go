@@ -50,18 +50,26 @@ func (v *View) survived(broker int32) bool {
 // brokers have died, so the one that died last stays. An early fencing must keep that order: a
 // replica that died unnoticed before may have lost its page cache.
 func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
+	awaited, _ = AwaitedSuccessorsFrom(v, crashed, image.Place{})
+	return awaited
+}
+
+// AwaitedSuccessorsFrom is AwaitedSuccessors for a search that begins at a place, and wraps around. It also returns the
+// partition that lacks a proof, where the next search can begin.
+func AwaitedSuccessorsFrom(v *View, crashed int32, from image.Place) (awaited []int32, at image.Place) {
 	b, registered := v.Image.Broker(crashed)
 	if !registered {
-		return nil
+		return nil, at
 	}
 
 	v = v.afterCrash(b)
-	partitions := v.partitionsOf(crashed, inSyncOrEligible(crashed))
-	v.eachChange(brokerLeaving(crashed), partitions, func(_ *image.Topic, c *partitionChange) bool {
+	partitions := v.partitionsFrom(from, crashed, inSyncOrEligible(crashed))
+	v.eachChange(brokerLeaving(crashed), partitions, func(t *image.Topic, c *partitionChange) bool {
 		awaited = c.awaitedSuccessors()
+		at = image.Place{Topic: t.Name, Partition: c.partition}
 		return awaited == nil
 	})
-	return awaited
+	return awaited, at
 }
 
 // awaitedSuccessors is AwaitedSuccessors for one partition, whose wanted ISR already lacks the crashed broker.

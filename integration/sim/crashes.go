@@ -170,6 +170,8 @@ func (n *node) noteTick() {
 	switch {
 	case g.awaitsUntil > 0 && n.w.now-g.lastTick > 2*time.Second:
 		n.mayAwait()
+	case g.awaitsUntil > 0 && n.w.now-g.lastTick > n.w.pace.session/10:
+		g.awaitsUntil += n.w.now - g.lastTick
 	case n.w.now > g.awaitsUntil && len(n.unreported) == 0:
 		g.awaitsUntil = 0
 	}

@@ -73,6 +73,8 @@ type process struct {
 	evidence *crashEvidence
 	// crashedAt is when evidence was last found. Only a request that names the epoch resets it to never.
 	crashedAt moment
+	// missingProof is what has last kept the broker from being fenced early. Only the run loop uses it.
+	missingProof missingProof
 }
 
 // hasCrashed reports whether there has been evidence of a crash, and no request has named the epoch since then.

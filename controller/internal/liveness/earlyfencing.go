@@ -125,7 +125,11 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 		"refusing", evidence.listener,
 		"accepted", evidence.acceptedAt,
 	}
-	reason := t.whyNoEarlyFencing(b, now)
+
+	// Behind other early fencings, a search of the partitions now would be outdated at this one's turn. So each broker of a
+	// rack is searched only then. The first examination ends at its first partition, and finds the reason for the log.
+	searchesNow := isNew || t.limit.pending == 0
+	reason := t.whyNoEarlyFencing(b, searchesNow, now)
 	if reason != "" {
 		t.postponeCheck(b.ID, now)
 		if isNew {
@@ -135,8 +139,7 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 		return
 	}
 
-	t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
-	t.fenceCrashed(b, evidence)
+	t.fenceCrashed(b, t.crashFencing(b.ID, b.Epoch, evidence, searchesNow), evidence, logFields)
 }
 
 const (
@@ -187,8 +190,9 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 	return evidence, isNew
 }
 
-// whyNoEarlyFencing returns the reason why a crashed broker may not be fenced early now, or "" if it may.
-func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
+// whyNoEarlyFencing returns the reason why a crashed broker may not be fenced early now, or "" if its fencing may be
+// queued. Without search, it looks only for the proof that was missing the last time.
+func (t *Tracker) whyNoEarlyFencing(b *image.Broker, search bool, now time.Time) string {
 	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
 	if t.wasFencedEarly(b) {
 		return "the same process was wrongly fenced as crashed once before, so the controller waits until its session expires"
@@ -200,7 +204,11 @@ func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 
 	// Kafka trusts the last member of an ISR to have all records. That must not be one that died before this broker.
 	view := t.writer.View(now)
-	unproven := plan.AwaitedSuccessors(&view, b.ID)
+	findUnproven := t.stillAwaited
+	if search {
+		findUnproven = t.awaitedSuccessors
+	}
+	unproven := findUnproven(&view, b.ID, b.Epoch)
 	if unproven != nil {
 		return fmt.Sprintf("the brokers %v would take over its partitions, but the controller has not heard from them since the crash",
 			unproven)
@@ -225,7 +233,7 @@ func (t *Tracker) setFencedEarly(id int32, epoch *int64) {
 }
 
 // fenceCrashed queues the early fencing of a broker, and counts it against the limits.
-func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
+func (t *Tracker) fenceCrashed(b *image.Broker, f *fencing, evidence *crashEvidence, logFields []any) {
 	epoch := b.Epoch
 	t.setFencedEarly(b.ID, &epoch)
 	delete(t.nextCheck, b.ID)
@@ -236,6 +244,9 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 	settled := func(result fencingResult) {
 		t.limit.pending--
 		t.limit.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
+		if result != notBegun {
+			t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
+		}
 		if result == committed {
 			t.FencedEarly.Add(1)
 		}
@@ -246,12 +257,12 @@ func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
 			t.setFencedEarly(b.ID, nil)
 		}
 	}
-	t.queueFencing("BrokerCrash", t.crashFencing(b.ID, epoch, evidence), settled)
+	t.queueFencing("BrokerCrash", f, settled)
 }
 
-// crashFencing returns the fencing of a crashed broker whose successors have just been checked on the head. Any request
-// of the broker calls it off.
-func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) *fencing {
+// crashFencing returns the fencing of a crashed broker. Any request of the broker calls it off. checked says that
+// its successors have just been checked on the head.
+func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence, checked bool) *fencing {
 	checkedEnd := t.writer.Head().EndOffset()
 
 	stillDue := func(v *plan.View, begun bool) bool {
@@ -263,8 +274,8 @@ func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) *
 		}
 
 		// Other operations may have changed the partitions since the check.
-		logUnchanged := v.NextOffset == checkedEnd
-		return logUnchanged || plan.AwaitedSuccessors(v, id) == nil
+		checkStands := checked && v.NextOffset == checkedEnd
+		return checkStands || t.awaitedSuccessors(v, id, epoch) == nil
 	}
 	return t.newFencing(id, epoch, stillDue)
 }

@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
@@ -62,9 +63,8 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	}
 
 	f := t.expiryFencing(b.ID, b.Epoch)
-	t.setExpiryFencing(b.ID, f)
+	t.setExpiryFencing(f)
 	settled := func(result fencingResult) {
-		t.setExpiryFencing(b.ID, nil)
 		if result == committed && !b.Fenced {
 			t.Expired.Add(1)
 		}
@@ -75,11 +75,20 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	t.queueFencing("BrokerSessionExpiry", f, settled)
 }
 
-// setExpiryFencing notes the fencing for the end of a broker's session while it is in the writer, and nil afterwards.
-func (t *Tracker) setExpiryFencing(id int32, f *fencing) {
+// setExpiryFencing notes the fencing for the end of a broker's session, until it has ended or a heartbeat calls it off.
+func (t *Tracker) setExpiryFencing(f *fencing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ensureRecord(id).expiry = f
+	t.ensureRecord(f.id).expiry = f
+}
+
+// callOffExpiry ends the fencing for an expired session of a broker epoch for good, because a heartbeat has arrived. If the
+// broker dies while that fencing still waits, it gets a new one behind those that have died before. The caller holds mu.
+func (r *brokerRecord) callOffExpiry(epoch int64) {
+	if r.expiry != nil && r.expiry.epoch == epoch {
+		r.expiry.brokerReturned.Store(true)
+		r.expiry = nil
+	}
 }
 
 // anyFencingOwed reports whether the session of an unfenced broker is over, although no fencing is about to remove it from
@@ -120,7 +129,7 @@ func (t *Tracker) sweepRecords(head *image.Image, now time.Time) (waitEnded bool
 		// A broker whose heartbeat is in the writer has returned in the last moment. That heartbeat comes first,
 		// before any unclean election that the end of the wait would allow.
 		sessionEnded := record.takenForCrashed() && !now.Before(record.sessionEndAfterCrash)
-		if sessionEnded && record.holds == 0 {
+		if sessionEnded && record.holds == 0 && record.fencings == 0 {
 			record.sessionEndAfterCrash = time.Time{}
 			waitEnded = true
 		}
@@ -225,6 +234,10 @@ type fencing struct {
 	stillDue func(v *plan.View, begun bool) bool
 	// recordsLost reports whether the head may have lost records since the fencing was decided on.
 	recordsLost func() bool
+	// brokerReturned says that a heartbeat has called the fencing off.
+	brokerReturned atomic.Bool
+	// holdsBroker says that the fencing counts among the holds of its broker. Only the run loop uses it.
+	holdsBroker bool
 	// result is set anew by each plan, so one that the writer discards leaves no trace.
 	result fencingResult
 }
@@ -252,32 +265,57 @@ func (t *Tracker) expiryFencing(id int32, epoch int64) *fencing {
 	return t.newFencing(id, epoch, stillSilent)
 }
 
-// queueFencing hands a fencing to the writer under a name, and calls settled when it has ended in any way. Until
-// then it holds the broker: its heartbeats go through the writer too, so that none overtakes the fencing.
+// queueFencing hands a fencing to the writer under a name, and calls settled when it has ended in any way.
+//
+// From its first step on it holds the broker: its heartbeats go through the writer too, so that none overtakes the fencing.
+// Before that, a heartbeat calls the fencing off, and need not wait behind those of a whole rack.
 func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResult)) {
 	t.mu.Lock()
 	record := t.ensureRecord(f.id)
 	record.fencings++
-	record.holds++
 	t.mu.Unlock()
 
 	// Responses to changes must no longer wait until this broker has fetched them.
 	t.cfg.Observers.ForgetBroker(f.id)
 
-	firstStep := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
+	fence := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
+	firstStep := func(v *plan.View) plan.Result {
+		// The hold comes before the check of the reason, so each heartbeat either calls the fencing off or finds the hold.
+		t.setHold(f, true)
+		result := f.guardedPlan(fence, false)(v)
+		t.setHold(f, f.result != notBegun)
+		return result
+	}
 	done := func(outcome writer.Outcome) {
 		if outcome.Err == nil && f.result == planned {
 			f.result = committed
 		}
 
+		t.setHold(f, false)
 		t.mu.Lock()
 		record.fencings--
-		record.holds--
+		if record.expiry == f {
+			record.expiry = nil
+		}
 		t.mu.Unlock()
 
 		settled(f.result)
 	}
-	t.writer.ScheduleFencing(&writer.Operation{Name: name, Plan: f.guardedPlan(firstStep, false), Done: done})
+	t.writer.ScheduleFencing(&writer.Operation{Name: name, Plan: firstStep, Done: done})
+}
+
+// setHold lets a queued fencing hold its broker, or release it.
+func (t *Tracker) setHold(f *fencing, hold bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	switch {
+	case hold && !f.holdsBroker:
+		t.brokers[f.id].holds++
+	case !hold && f.holdsBroker:
+		t.brokers[f.id].holds--
+	}
+	f.holdsBroker = hold
 }
 
 // guardedPlan returns a plan that runs a step, and the steps after it, only while the fencing is still due.
@@ -287,7 +325,7 @@ func (f *fencing) guardedPlan(step planStep, begun bool) planStep {
 	return func(v *plan.View) plan.Result {
 		b, registered := v.Image.Broker(f.id)
 		sameProcess := registered && b.Epoch == f.epoch
-		calledOff := !sameProcess || f.recordsLost() || !f.stillDue(v, begun)
+		calledOff := !sameProcess || f.brokerReturned.Load() || f.recordsLost() || !f.stillDue(v, begun)
 		if calledOff && !begun {
 			f.result = notBegun
 			return plan.Result{}

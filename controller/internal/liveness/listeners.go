@@ -40,8 +40,11 @@ const (
 	maxRefusalBackoff = time.Second
 
 	// reconnectTime is how long a broker may stay without a connection while one of its listeners
-	// refuses and another does not. A running broker fetches again within a tenth of that.
+	// refuses and another does not. On a local network, a running broker fetches again within a tenth of that.
 	reconnectTime = time.Second
+	// reconnectRoundTrips is added to that for the distance. TCP, TLS, ApiVersions and a SCRAM login take up to eight
+	// round trips together, and the broker may ask a standby first.
+	reconnectRoundTrips = 16
 )
 
 // listener is what the probes have shown about one listener of a broker.
@@ -55,6 +58,8 @@ type listener struct {
 	acceptedAt time.Time
 	// refuses says that a probe has been refused since the broker's latest request.
 	refuses bool
+	// roundTrip is how long that refusal took.
+	roundTrip time.Duration
 
 	// probing says that a probe is under way.
 	probing bool
@@ -170,7 +175,8 @@ func (t *Tracker) probeForRefusal(p *process, now time.Time) *crashEvidence {
 
 	// A port-forward can end before its broker, and a load balancer accepts for a dead one. So if the listeners
 	// disagree, either may be right, and the broker gets time to reconnect.
-	if !allRefuse && now.Sub(p.disconnectedAt) < reconnectTime {
+	timeToReconnect := reconnectTime + reconnectRoundTrips*refusing.roundTrip
+	if !allRefuse && now.Sub(p.disconnectedAt) < timeToReconnect {
 		return nil
 	}
 	return &crashEvidence{listener: refusing.addr, acceptedAt: refusing.acceptedAt, disconnectedAt: p.disconnectedAt}
@@ -180,6 +186,7 @@ func (t *Tracker) probeForRefusal(p *process, now time.Time) *crashEvidence {
 func (t *Tracker) startRefusalProbe(p *process, l *listener) {
 	l.probing = true
 	requestsBefore := p.requestCount
+	began := t.cfg.Clock()
 	t.cfg.Probe(t.probeCtx, l.reachedAddr, func(_ string, err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -195,6 +202,7 @@ func (t *Tracker) startRefusalProbe(p *process, l *listener) {
 		}
 
 		l.refuses = true
+		l.roundTrip = t.cfg.Clock().Sub(began)
 		t.examineLater(p.id, 0)
 	})
 }

@@ -6,6 +6,7 @@
 // Early fencing and the conditions are YAKt's own.
 //
 //	sessions.go      heartbeats keep a session, and plans read it
+//	stalls.go        extends the sessions while this node is stalled or short of CPU
 //	starting.go      slows the heartbeats of many brokers that start at once
 //	condition.go     whether a broker serves, long before its session ends
 //	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
@@ -36,10 +37,6 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
-
-// Stall is the longest gap between two ticks that is normal. After a longer one this process was
-// not running, so it may have missed heartbeats.
-const Stall = 2 * time.Second
 
 // Config has what a Tracker needs from its controller.
 type Config struct {
@@ -127,11 +124,11 @@ type brokerRecord struct {
 	// The remaining fields outlive a term. An operation may still be in the writer when the next term begins, and a
 	// process that was wrongly taken for crashed must not be fenced early again then.
 
-	// holds counts the operations in the writer that may change the state of the broker.
+	// holds counts the operations in the writer that may change the state of the broker. A fencing counts once it has begun.
 	holds int
-	// fencings counts those of these operations that fence the broker. There can be an early one and an expiry.
+	// fencings counts the broker's fencings in the writer, such as an early one and an expiry.
 	fencings int
-	// expiry is the one of those fencings that is for the end of the session, or nil.
+	// expiry is the one of those fencings that is for the end of the session. It is nil once a heartbeat has called it off.
 	expiry *fencing
 	// fencedEarlyEpoch is the broker epoch of the latest early fencing. It is nil if there was none.
 	fencedEarlyEpoch *int64
@@ -200,18 +197,6 @@ func (t *Tracker) Activate(now time.Time) (unfenced int) {
 		t.resumeEarlyFencing(now)
 	}
 	return unfenced
-}
-
-// Tick extends all sessions by the time in which brokers could not be heard, so that a fault of this node
-// fences no healthy broker. That is a stall of this process, and any time in which it refuses their requests
-// because it lacks a majority. sendsAway says that it does so now.
-func (t *Tracker) Tick(now time.Time, sendsAway bool) {
-	gap := now.Sub(t.lastTick)
-	if gap > Stall || sendsAway {
-		t.extendSessions(gap, now)
-		t.noEvidenceBefore = now.Add(Stall)
-	}
-	t.lastTick = now
 }
 
 // View returns what plans may know about the brokers. The head is the image that they plan on.

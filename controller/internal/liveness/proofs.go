@@ -10,7 +10,12 @@ package liveness
 //
 // The order of these events is that of their moments, which are values of a counter (crashes.go).
 
-import "time"
+import (
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+)
 
 const (
 	// ownFetchHeartbeats is the number of heartbeats for which one connection must have carried all Fetches with a
@@ -76,19 +81,26 @@ func (t *Tracker) survivors(id int32, epoch int64) map[int32]int64 {
 	survivors := map[int32]int64{}
 	now := t.cfg.Clock()
 	for _, record := range t.brokers {
-		p := record.process
-		if p == nil {
-			continue
-		}
-
-		// A proof is void once its connection has ended: that broker may have died too.
-		for closed, conn := range p.connections {
-			if p.owns(conn) && conn.provesLifeAfter(dead.crashedAt, now) && !ended(closed) {
-				survivors[p.id] = p.epoch
-			}
+		if p := record.process; p.outlived(dead, now) {
+			survivors[p.id] = p.epoch
 		}
 	}
 	return survivors
+}
+
+// outlived reports whether a process, which may be nil, has proved that it was alive after the crash of another one.
+func (p *process) outlived(dead *process, now time.Time) bool {
+	if p == nil {
+		return false
+	}
+
+	// A proof is void once its connection has ended: that broker may have died too.
+	for closed, conn := range p.connections {
+		if p.owns(conn) && conn.provesLifeAfter(dead.crashedAt, now) && !ended(closed) {
+			return true
+		}
+	}
+	return false
 }
 
 // owns reports whether a connection is known to come from this process, and not from another one with its id.
@@ -103,4 +115,62 @@ func (p *process) owns(conn *connection) bool {
 func (c *connection) provesLifeAfter(crash moment, now time.Time) bool {
 	spansCrash := c.opened < crash && c.provenAlive > crash
 	return spansCrash && now.Sub(c.proofArrived) < maxProofAge
+}
+
+// missingProof names a partition of a crashed broker, and a successor there that has not proved that it is alive.
+// The zero value names no partition.
+type missingProof struct {
+	at        image.Place
+	successor int32
+}
+
+// awaitedSuccessors is nil exactly if plan.AwaitedSuccessors is. Only the run loop calls it.
+//
+// The brokers of a crashed rack are checked again and again until their proofs have arrived. So a check reads only one
+// partition while the same proof is missing there, and otherwise continues from that partition.
+func (t *Tracker) awaitedSuccessors(v *plan.View, id int32, epoch int64) []int32 {
+	if awaited := t.stillAwaited(v, id, epoch); awaited != nil {
+		return awaited
+	}
+
+	t.mu.Lock()
+	dead := t.processOf(id, epoch)
+	t.mu.Unlock()
+	if dead == nil {
+		return plan.AwaitedSuccessors(v, id)
+	}
+
+	awaited, at := plan.AwaitedSuccessorsFrom(v, id, dead.missingProof.at)
+	if awaited != nil {
+		dead.missingProof = missingProof{at: at, successor: awaited[0]}
+	}
+	return awaited
+}
+
+// stillAwaited returns the successor that the last search has found without a proof, if a new one would await it too.
+// Otherwise it returns nil.
+func (t *Tracker) stillAwaited(v *plan.View, id int32, epoch int64) []int32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	dead := t.processOf(id, epoch)
+	if dead == nil || !dead.missingProof.sharesISR(v.Image, id) {
+		return nil
+	}
+
+	successor := dead.missingProof.successor
+	if record := t.brokers[successor]; record != nil && record.process.outlived(dead, t.cfg.Clock()) {
+		return nil
+	}
+	return []int32{successor}
+}
+
+// sharesISR reports whether the partition's ISR has both the successor and the crashed broker.
+func (m missingProof) sharesISR(img *image.Image, crashed int32) bool {
+	topic, exists := img.TopicByName(m.at.Topic)
+	if !exists {
+		return false
+	}
+	p, exists := topic.Partition(m.at.Partition)
+	return exists && p.InISR(crashed) && p.InISR(m.successor)
 }

@@ -6,7 +6,6 @@ package liveness
 // plan.View, and change them through ChangeSession.
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -117,6 +116,7 @@ func (t *Tracker) Heartbeat(
 		s.lastContact = now
 		s.host = host
 		s.expired = false
+		t.brokers[b.ID].callOffExpiry(b.Epoch)
 	}
 	s.pings.excused = false
 	if published >= 0 {
@@ -201,38 +201,6 @@ func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 		}
 	}
 	return unfenced
-}
-
-// extendSessions lengthens all sessions by a time in which this process could not hear the brokers. It moves all
-// times from which a silence is measured, but none beyond now: a request that has just arrived needs no extension.
-func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	latestSessionEnd := now.Add(t.cfg.SessionTimeout)
-	for _, record := range t.brokers {
-		postpone(&record.sessionEndAfterCrash, by, latestSessionEnd)
-
-		s := cmp.Or(record.session, record.endedSession)
-		if s == nil {
-			continue
-		}
-		postpone(&s.lastContact, by, now)
-		postpone(&s.activity.fetch.at, by, now)
-		postpone(&s.activity.unconfirmedFetch.at, by, now)
-		postpone(&s.activity.expectedSince, by, now)
-		postpone(&s.pings.answered, by, now)
-		postpone(&s.pings.proved, by, now)
-	}
-}
-
-// postpone moves a time forward by a duration, but not beyond a limit. A zero time stays zero.
-func postpone(at *time.Time, by time.Duration, limit time.Time) {
-	if at.IsZero() {
-		return
-	}
-	room := limit.Sub(*at)
-	*at = at.Add(min(by, room))
 }
 
 // ChangeSession applies what a plan has decided about a session. end is the offset after the plan's records.
