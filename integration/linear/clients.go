@@ -122,7 +122,7 @@ func (c *client) connect(ctx context.Context) bool {
 	for range len(c.addrs) {
 		c.restarts = int(c.nodeRestarts[c.node].Load())
 		dialing, cancel := context.WithTimeout(ctx, requestTimeout)
-		conn, err := harness.DialKafka(dialing, c.addrs[c.node], "client-"+strconv.Itoa(c.id))
+		conn, err := c.quorum.Nodes[c.node].Dial(dialing, "client-"+strconv.Itoa(c.id))
 		cancel()
 		if err != nil {
 			break

@@ -40,16 +40,37 @@ metadata.log.max.record.bytes.between.snapshots=100000
 // faults must be able to give the same responses.
 func TestHistoriesAreLinearizable(t *testing.T) {
 	harness.Slow(t)
+	checkHistory(t, startLocalQuorum)
+}
+
+// TestHistoriesAreLinearizableOverDistance does the same in each profile of slow links and disks.
+func TestHistoriesAreLinearizableOverDistance(t *testing.T) {
+	harness.Long(t)
+	for _, profile := range harness.Profiles {
+		t.Run(profile.Name, func(t *testing.T) {
+			checkHistory(t, func(t *testing.T) (*harness.Quorum, *harness.Network) {
+				sites := profile.Start(t, 3)
+				return sites.StartQuorum(t, 3, properties), sites.Network
+			})
+		})
+	}
+}
+
+// quorumStarter starts three nodes. Their network is nil if they have no namespaces.
+type quorumStarter func(t *testing.T) (*harness.Quorum, *harness.Network)
+
+func checkHistory(t *testing.T, start quorumStarter) {
 	seed := *seedFlag
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	t.Logf("to repeat the faults: go test ./integration/linear -timeout 0 -seed %d -duration %v", seed, *durationFlag)
+	t.Logf("to repeat the faults: YAKT_LONG=1 go test ./integration/linear -timeout 0 -run '%s$' -seed %d -duration %v",
+		t.Name(), seed, *durationFlag)
 	if end, ok := t.Deadline(); ok && time.Until(end) < *durationFlag+2*time.Minute {
 		t.Fatalf("go test ends in %v, too early for a run of %v; add -timeout 0",
 			time.Until(end).Round(time.Second), *durationFlag)
 	}
-	n := startNemesis(t, seed)
+	n := startNemesis(t, seed, start)
 	n.runClients(seed)
 	n.waitApplied(t.Context())
 	for i := range n.addrs {
@@ -62,27 +83,33 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 	n.check(t)
 }
 
-// startNemesis starts a quorum of three nodes, in network namespaces if the machine has them.
-func startNemesis(t *testing.T, seed uint64) *nemesis {
+// startLocalQuorum starts three nodes without delays, in network namespaces if the machine has them.
+func startLocalQuorum(t *testing.T) (*harness.Quorum, *harness.Network) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
 		t.Fatal(err)
-	}
-	n := &nemesis{
-		cluster: &cluster{}, t: t, rand: rand.New(rand.NewPCG(seed, 0)), only: *faultsFlag, counts: map[string]int{},
 	}
 	network, err := harness.StartNetwork(t, 3)
 	if err != nil {
 		t.Run("partitions", func(t *testing.T) {
 			t.Skipf("no network faults, because there are no network namespaces: %v", err)
 		})
-		n.quorum = harness.StartQuorum(t, "--config", file)
-	} else {
-		n.network = network
-		n.quorum = network.StartQuorum(t, "--config", file)
-		n.canSlow = network.Slow(0, 1_000_000) == nil
-		if err := network.Heal(); err != nil {
+		return harness.StartQuorum(t, "--config", file), nil
+	}
+	return network.StartQuorum(t, "--config", file), network
+}
+
+// startNemesis starts a quorum, and prepares its faults and clients.
+func startNemesis(t *testing.T, seed uint64, start quorumStarter) *nemesis {
+	t.Helper()
+	n := &nemesis{
+		cluster: &cluster{}, t: t, rand: rand.New(rand.NewPCG(seed, 0)), only: *faultsFlag, counts: map[string]int{},
+	}
+	n.quorum, n.network = start(t)
+	if n.network != nil {
+		n.canSlow = n.network.Slow(0, 1_000_000) == nil
+		if err := n.network.Heal(); err != nil {
 			t.Fatal(err)
 		}
 		if !n.canSlow {
@@ -105,8 +132,7 @@ func registerBrokers(t *testing.T, q *harness.Quorum) {
 	for id := 101; id <= 103; id++ {
 		harness.Eventually(t, maxRecovery, "register a broker", func() error {
 			body := fmt.Sprintf(`{"brokerId": %d, "brokerHost": "127.0.0.1", "brokerPort": 9092}`, id)
-			url := "http://" + q.Nodes[0].Addr + "/register_broker"
-			resp, err := http.Post(url, "application/json", strings.NewReader(body))
+			resp, err := q.Nodes[0].Do("POST", "/register_broker", strings.NewReader(body))
 			if err != nil {
 				return err
 			}
