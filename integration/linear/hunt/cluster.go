@@ -87,6 +87,7 @@ func newCluster(t *testing.T, h *hunt, l layout, logs string) *cluster {
 	t.Cleanup(func() { c.diary.file.Close() })
 	c.network, err = harness.StartNetwork(t, hostCount)
 	c.must(err)
+	c.applyConditions()
 
 	for i := range 3 {
 		c.founders = append(c.founders, c.newController("c", i+1, i))
@@ -106,6 +107,17 @@ func newCluster(t *testing.T, h *hunt, l layout, logs string) *cluster {
 	c.serveNames(hosts)
 	c.handOutCredentials(hosts)
 	return c
+}
+
+// applyConditions slows down the links and the disks. The disks have served the previous cluster, so each is set.
+func (c *cluster) applyConditions() {
+	conditions := c.layout.distance.conditions()
+	for _, disk := range c.disks {
+		disk.SetLatency(conditions.Fsync)
+	}
+	if c.layout.distance != local {
+		c.must(c.network.SetLinks(conditions.Link))
+	}
 }
 
 func (c *cluster) newMachine(prefix string, id, host int) *machine {
@@ -161,7 +173,7 @@ func (c *cluster) serveNames(hosts []*machine) {
 
 // handOutCredentials equips the clients of some controllers, and the operator.
 func (c *cluster) handOutCredentials(hosts []*machine) {
-	if c.layout.security == mutualTLS {
+	if c.layout.security.usesTLS() {
 		c.certificates = issueCertificates(c.t, hosts)
 	}
 	for _, m := range hosts {

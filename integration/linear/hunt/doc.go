@@ -57,19 +57,22 @@
 //   - -single: one fault or operation in a round
 //   - -no-brokers: only controllers, which needs no Java and little CPU
 //   - -commit ID: that commit instead of the checkout
-//   - -apache: Apache's controllers in the cluster sasl,names,voters,direct, with the faults that apply to them; needs gcc,
-//     and findings do not fail the test
+//   - -apache: Apache's controllers in the cluster sasl,names,voters,direct,local, or with tls at another distance, and with
+//     the faults that apply to them; needs gcc, and findings do not fail the test
 //   - -keep DIR: where the logs of findings go
 //
 // # Clusters
 //
 // The flag -cluster selects setups by these words:
 //
-//   - security: plain; tls, with client certificates; sasl, with PLAIN and no TLS
+//   - security: plain; tls, with client certificates; sasl, with PLAIN and no TLS; sasl-tls, with PLAIN over TLS
 //   - addressing: names; addresses (IP addresses); aliases, where a node advertises its full name and the lists have its
 //     short name
 //   - discovery: voters (a list of voters); bootstrap (bootstrap servers); join, with -e; add, with --wait and yakt quorum add
 //   - route: direct; proxy, with a TCP proxy in front of each controller
+//   - distance: local; zones and regions, the harness's profiles of slow links and disks; continents, which is regions with a
+//     round trip of 150 ms. All but local have TLS. Brokers and clients are close to each controller, and earlier releases run
+//     only in local and zones.
 //
 // # Faults
 //

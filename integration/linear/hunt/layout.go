@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"yakt/integration/harness"
 )
 
 // layout is one of the ways in which an operator may have set up a cluster.
@@ -14,6 +17,7 @@ type layout struct {
 	naming    naming
 	discovery discovery
 	route     route
+	distance  distance
 }
 
 // security says how callers prove who they are to a controller.
@@ -24,7 +28,12 @@ const (
 	mutualTLS  security = "tls"
 	// saslPlain lets the controllers log in to each other, so that a password can work one way.
 	saslPlain security = "sasl"
+	// saslOverTLS needs the most round trips to open a connection.
+	saslOverTLS security = "sasl-tls"
 )
+
+func (s security) usesTLS() bool  { return s == mutualTLS || s == saslOverTLS }
+func (s security) usesSASL() bool { return s == saslPlain || s == saslOverTLS }
 
 // naming says how files and commands spell the address of a controller.
 type naming string
@@ -56,12 +65,42 @@ const (
 	viaProxy route = "proxy"
 )
 
-// apacheLayout is the only layout for Apache's controllers.
-var apacheLayout = layout{saslPlain, byName, voterList, direct}
+// distance says how far the controllers are apart. Brokers and clients are always close to all of them.
+type distance string
+
+const (
+	local      distance = "local"
+	zones      distance = "zones"
+	regions    distance = "regions"
+	continents distance = "continents"
+)
+
+// conditions returns the links and disks of controllers at that distance.
+func (d distance) conditions() harness.Conditions {
+	switch d {
+	case zones:
+		return harness.Zones
+	case regions:
+		return harness.Regions
+	case continents:
+		c := harness.Regions
+		c.Link.RoundTrip = 150 * time.Millisecond // the longest that YAKt supports
+		return c
+	}
+	return harness.Conditions{}
+}
+
+// apacheLayouts are the only layouts for Apache's controllers, one for each distance.
+var apacheLayouts = []layout{
+	{saslPlain, byName, voterList, direct, local},
+	{mutualTLS, byName, voterList, direct, zones},
+	{mutualTLS, byName, voterList, direct, regions},
+	{mutualTLS, byName, voterList, direct, continents},
+}
 
 // words returns the choices of the layout, as the flag -cluster spells them.
 func (l layout) words() []string {
-	return []string{string(l.security), string(l.naming), string(l.discovery), string(l.route)}
+	return []string{string(l.security), string(l.naming), string(l.discovery), string(l.route), string(l.distance)}
 }
 
 func (l layout) String() string { return strings.Join(l.words(), ",") }
@@ -74,6 +113,8 @@ func (l layout) addsByAddress() bool { return l.naming == byAlias && l.discovery
 func (l layout) suits(k *kind) bool {
 	usesNames := l.naming != byAddress
 	switch {
+	case k.release != "":
+		return l.distance == local || l.distance == zones // Earlier releases assume a fast network.
 	case k.is(blinds):
 		return usesNames
 	case k.is(renumbers):
@@ -88,14 +129,17 @@ func (l layout) suits(k *kind) bool {
 
 func allLayouts() []layout {
 	var all []layout
-	for _, s := range []security{noSecurity, mutualTLS, saslPlain} {
+	for _, s := range []security{noSecurity, mutualTLS, saslPlain, saslOverTLS} {
 		for _, n := range []naming{byName, byAddress, byAlias} {
 			for _, d := range []discovery{voterList, bootstrapServers, joining, adding} {
-				all = append(all, layout{s, n, d, direct}, layout{s, n, d, viaProxy})
+				for _, far := range []distance{local, zones, regions, continents} {
+					all = append(all, layout{s, n, d, direct, far}, layout{s, n, d, viaProxy, far})
+				}
 			}
 		}
 	}
-	return all
+	lacksTLS := func(l layout) bool { return l.distance.conditions().TLS && !l.security.usesTLS() }
+	return slices.DeleteFunc(all, lacksTLS)
 }
 
 // selectLayouts returns the layouts that a list such as "tls,sasl,aliases" allows. Words for the same

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -35,8 +36,7 @@ func needSandbox(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("a hunt needs amd64, for its hook into the wall clock")
 	}
-	const probe = "ip link add probe type bridge && iptables -A INPUT -m length --length 1 -j DROP"
-	out, err := exec.Command("unshare", append(unshare, "sh", "-c", probe)...).CombinedOutput()
+	out, err := tryInSandbox("ip link add probe type bridge && iptables -A INPUT -m length --length 1 -j DROP")
 	if err == nil {
 		_, err = harness.NewDisk()
 	}
@@ -45,14 +45,37 @@ func needSandbox(t *testing.T) {
 	}
 }
 
+// needSlowLinks skips a test if its schedule has distant controllers, and this machine cannot delay their packets.
+func needSlowLinks(t *testing.T, s schedule) {
+	t.Helper()
+	if !slices.ContainsFunc(s.layouts, func(l layout) bool { return l.distance != local }) {
+		return
+	}
+	out, err := tryInSandbox("ip tuntap add probe mode tap && tc qdisc add dev lo clsact && " +
+		"tc filter add dev lo ingress protocol ip u32 match u32 0 0 action mirred egress redirect dev probe")
+	if err != nil {
+		t.Skipf("slow links need TAP devices, and tc with clsact, u32 and mirred; -cluster local needs none: %v %s", err, out)
+	}
+}
+
+// tryInSandbox runs a shell script in namespaces of its own, and returns its output.
+func tryInSandbox(script string) ([]byte, error) {
+	return exec.Command("unshare", append(unshare, "sh", "-c", script)...).CombinedOutput()
+}
+
 // runInSandbox builds and downloads what a hunt needs, and runs it in the test of the given name. It
 // returns an error after a finding.
 func runInSandbox(t *testing.T, test string, o orders, catalog []*kind, output io.Writer) error {
 	t.Helper()
+	s, err := newSchedule(o, catalog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	needSlowLinks(t, s)
 	if !o.NoBrokers {
 		apache.Classpath(t)
 	}
-	o.Programs = build(t, o, catalog)
+	o.Programs = build(t, o, s)
 	text, err := json.Marshal(o)
 	if err != nil {
 		t.Fatal(err)
@@ -71,14 +94,10 @@ type programs struct {
 	ClockLibrary string            // for Apache's controllers
 }
 
-func build(t *testing.T, o orders, catalog []*kind) programs {
+func build(t *testing.T, o orders, s schedule) programs {
 	t.Helper()
 	if o.Apache {
 		return programs{ClockLibrary: harness.WallClockLibrary(t)}
-	}
-	s, err := newSchedule(o, catalog)
-	if err != nil {
-		t.Fatal(err)
 	}
 	p := programs{Yakt: harness.BinaryWithWallClock(t, o.Commit), Releases: map[string]string{}}
 	for _, k := range s.kinds {

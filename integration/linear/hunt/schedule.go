@@ -45,7 +45,7 @@ func newSchedule(o orders, catalog []*kind) (schedule, error) {
 		return schedule{}, err
 	}
 	if o.Apache {
-		s.layouts = []layout{apacheLayout}
+		s.layouts = slices.DeleteFunc(s.layouts, func(l layout) bool { return !slices.Contains(apacheLayouts, l) })
 	}
 
 	for _, k := range wanted {

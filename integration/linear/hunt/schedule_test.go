@@ -93,6 +93,15 @@ func TestRoundDependsOnlyOnSeedAndNumber(t *testing.T) {
 	}
 }
 
+func TestApacheRunsAtEachDistance(t *testing.T) {
+	for _, d := range []distance{local, zones, regions, continents} {
+		layouts := mustSchedule(t, orders{Apache: true, Cluster: string(d)}).layouts
+		if len(layouts) != 1 || layouts[0].distance != d {
+			t.Errorf("-apache -cluster %s has the clusters %v", d, layouts)
+		}
+	}
+}
+
 func TestFiltersLimitTheRounds(t *testing.T) {
 	o := orders{Faults: "disk,broker", Except: "slow", Cluster: "tls,sasl,aliases", NoBrokers: true}
 	for _, p := range mustSchedule(t, o).pass(0) {
@@ -105,7 +114,10 @@ func TestFiltersLimitTheRounds(t *testing.T) {
 		}
 	}
 
-	for _, o := range []orders{{Faults: "disk,dsik"}, {Except: "dsik"}, {Cluster: "tsl"}, {Faults: "proxy", Cluster: "direct"}} {
+	for _, o := range []orders{
+		{Faults: "disk,dsik"}, {Except: "dsik"}, {Cluster: "tsl"}, {Faults: "proxy", Cluster: "direct"},
+		{Cluster: "plain,regions"}, {Apache: true, Cluster: "proxy"},
+	} {
 		if _, err := newSchedule(o, allKinds); err == nil {
 			t.Errorf("%+v is accepted", o)
 		}

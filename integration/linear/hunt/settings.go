@@ -37,7 +37,9 @@ const (
 )
 
 // protocols has Kafka's name for each kind of security.
-var protocols = map[security]string{noSecurity: "PLAINTEXT", mutualTLS: "SSL", saslPlain: "SASL_PLAINTEXT"}
+var protocols = map[security]string{
+	noSecurity: "PLAINTEXT", mutualTLS: "SSL", saslPlain: "SASL_PLAINTEXT", saslOverTLS: "SASL_SSL",
+}
 
 // advertised returns the HOST:PORT in a controller's own advertised.listeners.
 func (c *cluster) advertised(m *machine) string {
@@ -105,17 +107,22 @@ func (c *cluster) configure(m *machine) error {
 }
 
 func (c *cluster) securityProperties(m *machine) []string {
-	if c.layout.security == noSecurity {
-		return nil
+	user := controllerUser
+	if m.isBroker() {
+		user = brokerUser
 	}
-	if c.layout.security == mutualTLS {
-		user := controllerUser
-		if m.isBroker() {
-			user = brokerUser
-		}
+	switch c.layout.security {
+	case mutualTLS:
 		return append(c.certificates.properties(user), "ssl.client.auth=required")
+	case saslPlain:
+		return saslProperties(m)
+	case saslOverTLS:
+		return append(c.certificates.properties(user), saslProperties(m)...)
 	}
+	return nil
+}
 
+func saslProperties(m *machine) []string {
 	lines := []string{"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN"}
 	if m.isBroker() {
 		return append(lines, listenerLogin+loginModule+fmt.Sprintf("username=%q password=%q;", brokerUser, password))
@@ -164,22 +171,23 @@ func (c *cluster) serverCommand(m *machine) []string {
 
 // clientLogin returns the credentials of the hunt's own connections to controllers.
 func (c *cluster) clientLogin() harness.Login {
-	switch c.layout.security {
-	case mutualTLS:
-		return harness.Login{TLS: c.certificates.client}
-	case saslPlain:
-		return harness.Login{}.WithPlain(clientUser, password)
+	var login harness.Login
+	if c.layout.security.usesTLS() {
+		login.TLS = c.certificates.client
 	}
-	return harness.Login{}
+	if c.layout.security.usesSASL() {
+		login = login.WithPlain(clientUser, password)
+	}
+	return login
 }
 
 // commandProperties returns the same credentials for the file behind --command-config.
 func (c *cluster) commandProperties() []string {
 	lines := []string{"security.protocol=" + protocols[c.layout.security]}
-	switch c.layout.security {
-	case mutualTLS:
+	if c.layout.security.usesTLS() {
 		lines = append(lines, c.certificates.properties(clientUser)...)
-	case saslPlain:
+	}
+	if c.layout.security.usesSASL() {
 		login := loginModule + fmt.Sprintf("username=%q password=%q;", clientUser, password)
 		lines = append(lines, "sasl.mechanism=PLAIN", "sasl.jaas.config="+login)
 	}
