@@ -24,7 +24,8 @@ import (
 const (
 	// watchInterval is the time between two probes of the old controllers.
 	watchInterval = 50 * time.Millisecond
-	// probeTimeout limits the wait for a machine that may be down.
+	// probeTimeout limits the wait for a machine that may be down. Each step of a probe has that long, because all of
+	// them together take longer between regions, and a running controller would never count as answering.
 	probeTimeout = time.Second
 	// electionTimeout is how long Apache's controllers wait for a silent leader, by default.
 	electionTimeout = 2 * time.Second
@@ -210,14 +211,13 @@ func (p *prober) probe(ctx context.Context, quorum wire.Quorum) probeResult {
 
 // ask asks one controller for the leader that it knows.
 func (p *prober) ask(ctx context.Context, addr string) voterAnswer {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-
 	conn, err := p.connect(ctx, addr)
 	if err != nil {
 		return voterAnswer{err: err}
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	leader, epoch, err := wire.AskLeader(ctx, conn)
 	if err != nil {
 		conn.Close()
@@ -234,16 +234,29 @@ func (p *prober) connect(ctx context.Context, addr string) (net.Conn, error) {
 	}
 
 	// A plain connection comes first, so that a controller does not pass for stopped when the authentication fails.
-	plain, err := security.Connect(ctx, addr, nil)
-	if err != nil {
+	if err := checkPortOpen(ctx, addr); err != nil {
 		return nil, err
 	}
-	plain.Close()
 
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	conn, err := p.client.Dial(ctx, addr)
 	if err != nil {
 		return nil, errNoAnswer
 	}
 	p.conns[addr] = conn
 	return conn, nil
+}
+
+// checkPortOpen returns the error of a TCP connection to an address.
+func checkPortOpen(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+
+	conn, err := security.Connect(ctx, addr, nil)
+	if err != nil {
+		return err
+	}
+	conn.Close()
+	return nil
 }
