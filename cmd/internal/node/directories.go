@@ -6,21 +6,18 @@ package node
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/survey"
 	"yakt/raftlog"
 	"yakt/records"
 )
 
-// identifyTimeout limits the handshake with a node that is known to accept connections.
-const identifyTimeout = time.Second
-
 // hasEmptyDirectory reports whether a node with this id runs at an address, and belongs to no cluster yet. Such a
 // node answers only the handshake between controllers.
 func (n *Node) hasEmptyDirectory(ctx context.Context, id int32, addr string) bool {
 	// The request that the node has left unanswered may have used up the survey's time.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), identifyTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.ShortTimeout)
 	defer cancel()
 
 	conn, err := n.security.Dial(ctx, addr)

@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// otherClustersTimeout is how long the named controllers may take to answer. It is short, because the settings
-	// may name machines that are gone for good.
-	otherClustersTimeout = time.Second
 	// otherClustersInterval is the pause between two checks of watchOtherClusters.
 	otherClustersInterval = 2 * time.Second
 	// minSharedQuorum is the smallest number of voters with which a node is not alone.
@@ -81,7 +78,7 @@ func (n *Node) otherClusters(ctx context.Context) (found map[string]string, setA
 // askAtAddresses asks whichever node answers at the address of each peer for its facts. The results are in the order
 // of the peers. One without an answer has no facts.
 func (n *Node) askAtAddresses(ctx context.Context, named []raftlog.Peer) []viewWithFacts {
-	ctx, cancel := context.WithTimeout(ctx, otherClustersTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.ShortTimeout) // The settings may name machines that are gone for good.
 	defer cancel()
 
 	return peers.All(named, func(peer raftlog.Peer) viewWithFacts {

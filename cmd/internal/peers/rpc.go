@@ -28,6 +28,9 @@ const (
 	// Timeout is the usual time limit of one RPC. Callers put it on their context, and a response may fall that far
 	// behind the minimum rate.
 	Timeout = 10 * time.Second
+	// ShortTimeout is the least time limit of a request on a new connection, for callers that must not wait long for a
+	// machine that is down. Ten round trips of 150 ms fit into it; TCP, TLS, a login and the request take up to seven.
+	ShortTimeout = 1500 * time.Millisecond
 
 	// maxRequestBytes limits a request in JSON, so that a caller cannot make a handler buffer any amount.
 	maxRequestBytes = 100

@@ -148,12 +148,9 @@ func formatCaughtUp(m client.Member) string {
 	return age.Round(precision).String() + " ago"
 }
 
-// plaintextTimeout limits the question to one controller, which may be down.
-const plaintextTimeout = time.Second
-
 // fillInPlaintext asks all controllers at once whether they accept plain text, and stores the answers in the members.
 func fillInPlaintext(ctx context.Context, quorum *client.Quorum) {
-	ctx, cancel := context.WithTimeout(ctx, plaintextTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.ShortTimeout) // A controller may be down.
 	defer cancel()
 
 	accepts := peers.All(quorum.Members, func(m client.Member) *bool { return acceptsPlaintext(ctx, m.Endpoints) })

@@ -215,6 +215,20 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 	}
 }
 
+// A login over TLS and a request take this long between distant regions.
+func TestStatusFindsADistantOtherCluster(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
+	startAt(t, t.TempDir(), second, "-i", "2")
+	distant := harness.StartSlowRelay(t, second, 7*150*time.Millisecond)
+	_, stop := startAt(t, dir, first, "-i", "1")
+	stop()
+
+	startAt(t, dir, first, "-i", "1", "-e", "1/"+first+",2/"+distant)
+	expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+distant+": ")
+}
+
 func TestFrozenNodeDoesNotDelayTheAnswer(t *testing.T) {
 	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
