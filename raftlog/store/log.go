@@ -33,7 +33,7 @@ func (s *Store) LastIndex() (uint64, error) {
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore. It appends all entries in one synced write. They must continue the log, unless
-// that is empty.
+// that is empty. The caller must not change their data afterwards.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -62,6 +62,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if err := writeSynced(s, batch, "append to the log"); err != nil {
 		return s.exitOnError(err)
 	}
+	s.recent.add(logs)
 	s.counters.entries.Add(int64(len(logs)))
 	s.counters.bytes.Add(int64(size))
 
@@ -152,6 +153,7 @@ func (s *Store) truncate(from, to uint64) error {
 
 // deleteEntries deletes a range of entries, including both ends, from the database in one synced write.
 func (s *Store) deleteEntries(from, to uint64) error {
+	s.recent.clear()
 	batch := database(s).NewBatch()
 	must(batch.DeleteRange(entryKey(from), entryKey(to+1), nil)) // Pebble's range excludes its end.
 

@@ -2,7 +2,7 @@ package store
 
 // This file reads entries of raft's log from the database, and checks the checksum of each. There are three ways:
 //
-//   - GetLog and Entry decode one whole entry.
+//   - GetLog and Entry decode one whole entry, unless recent.go has it.
 //   - Read copies only the data of entries, which are Kafka's record batches, for the response to a Fetch.
 //   - Scan visits a range of entries without a copy, as for the check at start.
 //
@@ -29,13 +29,19 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	return s.exitOnError(err)
 }
 
-// Entry copies the entry at index into l. It returns raft.ErrLogNotFound if there is none. Any goroutine may call it.
+// Entry sets l to the entry at index, whose data the caller must not change. It returns raft.ErrLogNotFound if there is none.
+// Any goroutine may call it.
 func (s *Store) Entry(index uint64, l *raft.Log) error {
 	release, err := s.keepOpen()
 	if err != nil {
 		return err
 	}
 	defer release()
+
+	if entry, found := s.recent.get(index); found {
+		*l = entry
+		return nil
+	}
 
 	key := entryKey(index)
 	value, closer, err := database(s).Get(key)

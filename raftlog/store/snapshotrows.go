@@ -45,6 +45,7 @@ func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) er
 		return errors.Join(err, batch.Close())
 	}
 	if !inLog {
+		s.recent.clear()
 		replaceWithNoop(batch, index, term)
 	}
 

@@ -12,7 +12,7 @@
 //	store.go         opens and closes the database
 //	write.go         makes, counts and times synced writes
 //	log.go           appends, truncates and compacts raft's log
-//	read.go          reads entries; entry.go has their bytes
+//	read.go          reads entries; entry.go has their bytes, and recent.go the latest ones
 //	stable.go        the term, the vote and a few other values
 //	maxterm.go       the highest term that a node accepts
 //	committed.go     how much of the log is known to be committed
@@ -129,6 +129,9 @@ type Store struct {
 	committed uint64
 	// storedCommitted is the value of committed that the database has, or gets with the current write.
 	storedCommitted uint64
+
+	// recent has the latest entries.
+	recent recentEntries
 
 	// counters has the figures that Metrics reports about writes.
 	counters writeCounters
