@@ -219,7 +219,15 @@ func pebbleOptions(s *Store, lock *pebble.Lock, logger *slog.Logger) *pebble.Opt
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
 	}
 	opts.Experimental.ReadSamplingMultiplier = -1 // With this value, reads cause no compactions.
+	opts.Experimental.SpanPolicyFunc = oneKindPerTable
 	return opts
+}
+
+// oneKindPerTable makes Pebble end an SSTable after each kind of row. Appends also write the committed index, whose key sorts
+// after all entries. SSTables with both would all overlap, and compactions would keep rewriting entries that never change.
+func oneKindPerTable(firstKey []byte) (_ pebble.SpanPolicy, endKey []byte, _ error) {
+	kind := firstKey[0]
+	return pebble.SpanPolicy{}, []byte{kind + 1}, nil
 }
 
 // openStore checks the files of the database, opens it, and loads the values that the store keeps in memory.

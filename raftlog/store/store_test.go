@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -273,5 +274,20 @@ func TestClosedStoreRefusesReads(t *testing.T) {
 	}
 	if err := s.GetLog(1, &raft.Log{}); err != raft.ErrLogNotFound { // an answer that raft expects
 		t.Error(err)
+	}
+}
+
+// TestEntriesShareNoSSTableWithOtherRows keeps the committed index from making the tables of entries overlap.
+func TestEntriesShareNoSSTableWithOtherRows(t *testing.T) {
+	s, _ := openTest(t, vfs.NewMem())
+	s.NoteCommitted(1)
+	fill(t, s, 3)
+	must(database(s).Flush())
+
+	levels, err := database(s).SSTables()
+	must(err)
+	tables := slices.Concat(levels...)
+	if len(tables) != 2 {
+		t.Errorf("the entries and the committed index are in %d tables, want one for each", len(tables))
 	}
 }
