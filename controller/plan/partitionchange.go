@@ -398,7 +398,14 @@ func without(list []int32, ids ...int32) []int32 {
 	if !slices.ContainsFunc(list, unwanted) {
 		return list
 	}
-	return slices.DeleteFunc(slices.Clone(list), unwanted)
+
+	kept := make([]int32, 0, len(list)-1)
+	for _, id := range list {
+		if !unwanted(id) {
+			kept = append(kept, id)
+		}
+	}
+	return kept
 }
 
 // containsAll reports whether the list has each of the ids.
