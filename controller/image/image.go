@@ -79,7 +79,13 @@ type Edit struct {
 	// lastTopic is the topic that the edit has written last, or nil. It belongs to the current owner. It saves a search,
 	// because the records of a topic are often adjacent.
 	lastTopic *Topic
+	// spareChanges is the memory into which each batch's PartitionChange records are decoded. An image keeps no part of such
+	// a record. They would otherwise be most of a standby's garbage.
+	spareChanges []records.PartitionChange
 }
+
+// maxSpareChanges limits the memory that an edit keeps to half a MiB. Most batches have fewer records.
+const maxSpareChanges = 2048
 
 // Image returns the current state. Later replays do not change it.
 func (e *Edit) Image() *Image {
@@ -238,7 +244,10 @@ func (e *Edit) replayControlBatch(b records.Batch, baseOffset int64) {
 
 // replayDataBatch applies a batch of metadata records that starts at baseOffset.
 func (e *Edit) replayDataBatch(b records.Batch, baseOffset int64) {
-	all, err := b.Decode()
+	if needed := min(b.Count(), maxSpareChanges); len(e.spareChanges) < needed {
+		e.spareChanges = make([]records.PartitionChange, min(2*needed, maxSpareChanges))
+	}
+	all, err := b.DecodeUsing(e.spareChanges)
 	if err != nil {
 		panic(&ReplayError{"image: " + err.Error()})
 	}

@@ -49,7 +49,7 @@ func TestAllocationsOfAlterPartition(t *testing.T) {
 // The budget is for one partition.
 func TestAllocationsOfFencing(t *testing.T) {
 	c := startBusyCluster(t, smallTopics)
-	allocations.Check(t, allocations.Budget{Bytes: 593, Objects: 3.61}, smallTopics, func() { c.fence(1) })
+	allocations.Check(t, allocations.Budget{Bytes: 585, Objects: 3.61}, smallTopics, func() { c.fence(1) })
 	if led := c.writer.Image().NumLed(1); led != 0 {
 		t.Errorf("the fenced broker still leads %d partitions", led)
 	}
@@ -81,7 +81,7 @@ func TestAllocationsOfStandby(t *testing.T) {
 		})
 	})
 	t.Run("ISR changes", func(t *testing.T) {
-		check(t, allocations.Budget{Bytes: 520, Objects: 3.29}, func(c *busyCluster) []*Operation {
+		check(t, allocations.Budget{Bytes: 293, Objects: 2.29}, func(c *busyCluster) []*Operation {
 			return c.shrinkings(c.topics[:2000], 1)
 		})
 	})
