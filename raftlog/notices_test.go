@@ -178,6 +178,25 @@ func TestBusyLeaderSendsNoNoticesUntilItsLastChange(t *testing.T) {
 	})
 }
 
+// TestLeaderWithSlowCommitsIsBusyToo begins each change as soon as the previous one is committed.
+func TestLeaderWithSlowCommitsIsBusyToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := idleCluster(t, 2)
+		follower := address(c.others(l)[0])
+
+		const changes = 100
+		before := l.responses()
+		for i := range changes {
+			time.AfterFunc(3*time.Millisecond, c.net.pause(follower)) // virtual
+			l.set("a", fmt.Sprint(i))
+			synctest.Wait()
+		}
+		if got, most := l.responses()-before, uint64(changes*3/2); got > most {
+			t.Errorf("%d requests for %d changes, want at most %d with the heartbeats", got, changes, most)
+		}
+	})
+}
+
 // TestIdleLeaderSendsOnlyRaftsOwnRequests counts them. raft has two timers for each follower, and each waits for one to
 // two times its setting. The bound lies 5 % above their mean rate, which is many times what chance adds.
 func TestIdleLeaderSendsOnlyRaftsOwnRequests(t *testing.T) {

@@ -15,8 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// busyInterval is the time between two commits below which a leader counts as busy. Its notices then wait for as long,
-// because the next entries will probably leave by then, and carry the commit index for free.
+// busyInterval is the time from a commit to the next entries below which a leader counts as busy. Its next notice then waits
+// for as long, because entries will probably follow as soon again, and carry the commit index for free. The time that a commit
+// takes does not count: it is longest when the controllers are short of CPU, and can least afford further requests.
 const busyInterval = 2 * time.Millisecond
 
 // commitNotices decides when each pipeline sends a notice. Its lock is never held while a request is sent, so a
@@ -27,7 +28,9 @@ type commitNotices struct {
 	commitIndex uint64
 	// committedAt is when it has learned that.
 	committedAt time.Time
-	// delay is how long a notice of that commit waits.
+	// sentAt is when a request last named an entry that was not committed yet.
+	sentAt time.Time
+	// delay is how long a notice of the latest commit waits.
 	delay time.Duration
 	// pending has a notice for each pipeline whose follower has not been told that the last entry in it is committed.
 	pending map[*pipeline]*raft.AppendEntriesRequest
@@ -41,7 +44,7 @@ func (t *Transport) AnnounceCommit(index uint64) {
 	defer n.mu.Unlock()
 
 	n.delay = 0
-	if time.Since(n.committedAt) < busyInterval {
+	if n.sentAt.Sub(n.committedAt) < busyInterval {
 		n.delay = busyInterval
 	}
 	n.commitIndex = index
@@ -64,6 +67,10 @@ func (n *commitNotices) noteRequest(p *pipeline, req *raft.AppendEntriesRequest)
 	if requestTellsAll {
 		delete(n.pending, p)
 		return
+	}
+
+	if notice.LeaderCommitIndex > n.commitIndex {
+		n.sentAt = time.Now()
 	}
 
 	n.pending[p] = notice
