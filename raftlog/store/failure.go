@@ -48,6 +48,15 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
+// explainFailedRead returns the error for a read that Pebble has refused. If a table is damaged, Pebble has already reported
+// that to the store, whose failure names the file and gives advice.
+func (s *Store) explainFailedRead(err error) error {
+	if pebble.IsCorruptionError(err) && s.Err() != nil {
+		return s.Err()
+	}
+	return err
+}
+
 // exitOnError ends the calling goroutine if err is not nil. Only raft's goroutines may call it. Their
 // deferred functions still run, so raft can shut down. During the start, it returns err instead.
 func (s *Store) exitOnError(err error) error {

@@ -176,7 +176,7 @@ func (s *Store) identityRow(key []byte) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("raftlog: read the identity: %w", err)
+		return "", s.explainFailedRead(fmt.Errorf("raftlog: read the identity: %w", err))
 	}
 
 	// A migrated cluster id may be stored with Java's escapes. Callers compare texts, so each identity is brought

@@ -26,7 +26,7 @@ func (s *Store) SnapshotRows(f func(name string, row []byte) error) error {
 		name := string(it.Key()[1:]) // The name follows the byte keySnapshot.
 		err = f(name, it.Value())
 	}
-	return errors.Join(err, it.Close())
+	return errors.Join(err, s.explainFailedRead(it.Close()))
 }
 
 // StoreSnapshotRow stores the row of a snapshot that ends with the entry (index, term). Only raft's

@@ -215,7 +215,7 @@ func (s *Store) Value(key []byte) ([]byte, error) {
 		return nil, ErrNotFound
 	}
 	if err != nil {
-		return nil, s.fail(fmt.Errorf("raftlog: read %s: %w", key, err))
+		return nil, s.fail(s.explainFailedRead(fmt.Errorf("raftlog: read %s: %w", key, err)))
 	}
 	defer closer.Close()
 	return append([]byte{}, value...), nil
