@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,8 @@ const (
 	connectTimeout = 10 * time.Second
 	// brokerFetchTimeout is controller.quorum.request.timeout.ms, after which a broker gives up a Fetch or a FetchSnapshot.
 	brokerFetchTimeout = 2 * time.Second
+	// leaderTimeout is controller.quorum.fetch.timeout.ms. Without any response for that long, a broker looks for another leader.
+	leaderTimeout = 2 * time.Second
 	// snapshotPartBytes is how much of a snapshot a broker asks for at a time.
 	snapshotPartBytes = 1 << 20
 	// highWatermarkVersion is the version of Fetch in which a broker names the high watermark that it knows.
@@ -56,6 +59,8 @@ type Follower struct {
 
 	// leader is the index of the controller that it takes for the active one.
 	leader atomic.Int32
+	// lastResponse is when a controller last responded to any request of the follower or of its broker. It may be nil.
+	lastResponse atomic.Pointer[time.Time]
 	// known is the end of the committed records that it has.
 	known atomic.Int64
 	// onFetch is the argument of OnFetch, or nil.
@@ -158,12 +163,18 @@ func (f *Follower) retry(ctx context.Context, session func(*Conn) error, givesUp
 
 		// Unless a response has named the leader, the next controller has its turn.
 		next := (asked + 1) % int32(len(f.controllers))
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !f.isOnlySlow(err) {
 			f.leader.CompareAndSwap(asked, next)
 		}
 		Pause(ctx, retryBackoff)
 	}
 	return nil
+}
+
+// isOnlySlow reports whether an error is the timeout of one request, while the controller still answers others.
+func (f *Follower) isOnlySlow(err error) bool {
+	last := f.lastResponse.Load()
+	return errors.Is(err, os.ErrDeadlineExceeded) && last != nil && time.Since(*last) < leaderTimeout
 }
 
 // fetch sends one Fetch, and acts on its response.
@@ -173,7 +184,7 @@ func (f *Follower) fetch(conn *Conn) error {
 	req.Topics[0].Partitions[0].HighWatermark = f.highWatermark
 
 	var resp kmsg.FetchResponse
-	if err := conn.requestInto(req, &resp, f.fetchTimeout); err != nil {
+	if err := f.request(conn, req, &resp, f.fetchTimeout); err != nil {
 		return err
 	}
 	if resp.ErrorCode != 0 {
@@ -233,7 +244,7 @@ func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
 			{Topic: image.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{asked}},
 		}
 		var resp kmsg.FetchSnapshotResponse
-		if err := conn.requestInto(req, &resp, f.fetchTimeout); err != nil {
+		if err := f.request(conn, req, &resp, f.fetchTimeout); err != nil {
 			return err
 		}
 		if resp.ErrorCode != 0 {
@@ -260,14 +271,15 @@ func (f *Follower) loadSnapshot(conn *Conn, id records.SnapshotID) error {
 	return nil
 }
 
-// requestInto sends a request of a flexible version. The bytes in resp are valid until the connection's next request, so
+// request sends a request of a flexible version. The bytes in resp are valid until the connection's next request, so
 // a response of a megabyte leaves no garbage.
-func (c *Conn) requestInto(req kmsg.Request, resp kmsg.Response, timeout time.Duration) error {
+func (f *Follower) request(c *Conn, req kmsg.Request, resp kmsg.Response, timeout time.Duration) error {
 	body, err := c.exchange(req, timeout, c.body)
 	if err != nil {
 		return err
 	}
 	c.body = body
+	f.lastResponse.Store(new(time.Now()))
 	return DecodeResponse(body, req, resp)
 }
 

@@ -80,7 +80,7 @@ func (l *lifecycle) register(conn *Conn) (time.Duration, error) {
 	req.Rack = b.Rack
 
 	var resp kmsg.BrokerRegistrationResponse
-	if err := conn.requestInto(req, &resp, b.HeartbeatTimeout); err != nil {
+	if err := b.request(conn, req, &resp, b.HeartbeatTimeout); err != nil {
 		return 0, err
 	}
 	if resp.ErrorCode != 0 {
@@ -106,7 +106,7 @@ func (l *lifecycle) beat(conn *Conn) (time.Duration, error) {
 
 	var resp kmsg.BrokerHeartbeatResponse
 	began := time.Now()
-	err := conn.requestInto(req, &resp, l.broker.HeartbeatTimeout)
+	err := l.broker.request(conn, req, &resp, l.broker.HeartbeatTimeout)
 	if slowest := &l.broker.slowestHeartbeat; l.unfenced {
 		slowest.Store(max(slowest.Load(), int64(time.Since(began))))
 	}

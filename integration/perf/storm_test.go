@@ -157,7 +157,8 @@ func newStorm(b *testing.B, sys system) *storm {
 	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
 	harness.Pause(b.Context(), 2*(*heartbeatFlag)+time.Second)
 	s.deadline = time.Now().Add(*limitFlag)
-	if err := s.awaitAll(c.fleet, endsAtOrAfter(end.HighWatermark)); err != nil {
+	isReady := func(metadata *image.Image) bool { return metadata.EndOffset() >= end.HighWatermark && s.allServe(metadata) }
+	if err := s.awaitAll(c.fleet, isReady); err != nil {
 		b.Fatal(err)
 	}
 	return s
@@ -221,7 +222,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 	if *coresFlag > 0 {
 		s.Process(int(before.LeaderID)-1).Throttle(s.b, *coresFlag)
 	}
-	lateBefore := countLate(s.fleet)
+	lateBefore, fencedBefore := countLate(s.fleet), s.witness.liveBrokersFenced()
 	controllersBefore, ownBefore := s.cpuTime(s.b), ownCPUTime(s.b)
 	s.takeSlowestHeartbeat() // Those of the set-up do not count.
 	stopProbing := s.probe()
@@ -263,7 +264,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 	record(longestWait, slices.Max(waits))
 	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
 	record(lateHeartbeats, float64(countLate(s.fleet)-lateBefore))
-	record(liveFenced, float64(s.witness.liveBrokersFenced()))
+	record(liveFenced, float64(s.witness.liveBrokersFenced()-fencedBefore))
 	record(elections, float64(s.describe(s.b).LeaderEpoch-before.LeaderEpoch))
 	record(peakMemory, float64(s.peakResidentBytes(s.b)>>20))
 	record(controllersCPU, controllers.Seconds())
@@ -429,7 +430,7 @@ func (s *storm) probe() (stop func() figures) {
 	probing.Go(func() {
 		began := time.Now() // A wait goes on if the client has to connect again.
 		_ = client.WithLeader(s.b.Context(), func(conn *harness.Conn) error {
-			for stopped.Err() == nil {
+			for stopped.Err() == nil || len(waits) == 0 { // The first request may have failed until now.
 				if err := askToCreate(conn, s.assignedTopic(rand.Text(), len(waits), 1)); err != nil {
 					return err
 				}
