@@ -19,6 +19,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -278,6 +279,9 @@ func (c *Controller) run(ctx context.Context) {
 			c.standDown()
 			return
 		case <-ticker.C:
+			// Go runs the goroutine of a timer before those that are waiting. A tick must be as late as the heartbeats are,
+			// or it would end sessions whose heartbeats are still unread.
+			runtime.Gosched()
 			c.Tick()
 		case <-nextStep:
 		}

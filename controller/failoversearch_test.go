@@ -214,3 +214,18 @@ func TestUnheardBrokerOutlastsOneThatDies(t *testing.T) {
 		p.wantLeader(p.b.id)
 	})
 }
+
+// After one late tick, the others are on time. The heartbeats of broker a wait in the kernel, on new connections.
+func TestControllerThatWasShortOfCPUPingsSilentBrokers(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		p.dead.Store(p.b.id, true)
+		onLoop(p.site.c, func() { time.Sleep(testSession / 5) })
+		p.passHearing(testSession, p.c)
+		p.a.wantFenced(false)
+		p.b.wantFenced(true)
+
+		p.passHearing(testSession, p.a, p.c)
+		p.passHearing(testSession+2*tickInterval, p.c) // The controller has caught up, so this silence is the broker's fault.
+		p.a.wantFenced(true)
+	})
+}

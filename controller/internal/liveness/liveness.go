@@ -94,6 +94,8 @@ type Tracker struct {
 
 	// lastTick is the time of the latest call of Tick or Activate.
 	lastTick time.Time
+	// behindUntil is the time until which heartbeats may wait unread, because a tick has come late.
+	behindUntil time.Time
 	// noEvidenceBefore is the time until which closed connections are no sign of a crash, because this node
 	// may have caused them itself.
 	noEvidenceBefore time.Time
@@ -190,6 +192,7 @@ func (t *Tracker) Activate(now time.Time) (unfenced int) {
 	defer t.mu.Unlock()
 
 	t.lastTick = now
+	t.behindUntil = time.Time{}
 	t.noEvidenceBefore = time.Time{}
 
 	unfenced = t.restartSessions(now)

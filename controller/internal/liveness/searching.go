@@ -10,6 +10,7 @@ package liveness
 //   - Calls between this node and the other controllers fail, as when a firewall drops the packets to its port. It will
 //     hand over, but that takes longer than a session.
 //   - All brokers are silent at once.
+//   - This node has been stalled or short of CPU within the last session timeout (stalls.go).
 //
 // The pings begin after half a session. So a dead or frozen broker, which does not answer, is fenced on time.
 //
@@ -74,7 +75,7 @@ func (t *Tracker) excuseSilence(head *image.Image, now time.Time) {
 
 	// The silence of a single broker does not show on which side the fault is.
 	allSilent := !hearsSomebody && len(silent) > 1
-	if cutOff || allSilent {
+	if cutOff || allSilent || now.Before(t.behindUntil) {
 		for _, s := range silent {
 			s.pings.excused = true
 		}

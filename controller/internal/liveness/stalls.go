@@ -28,6 +28,12 @@ func (t *Tracker) Tick(now time.Time, sendsAway bool) {
 	if !sendsAway {
 		longestCounted := max(t.cfg.SessionTimeout/ticksPerSession, timelyGap)
 		gap.counted = min(gap.length, longestCounted, Stall)
+
+		// Brokers that have given up a heartbeat connect again, and those connections wait in the kernel even while the
+		// ticks are on time. So a silent broker is pinged before it is fenced (searching.go).
+		if gap.counted < gap.length {
+			t.behindUntil = now.Add(t.cfg.SessionTimeout)
+		}
 	}
 	if gap.counted < gap.length {
 		t.extendSessions(gap, now)
