@@ -61,6 +61,16 @@ func TestLeaderWithAHangingDiskSendsBrokersAway(t *testing.T) {
 	})
 }
 
+func TestSteadyHeartbeatIsRefusedAtOnceWithoutTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, b := startWithBroker(t)
+		defer l.hang()()
+		if finish, ready := beat(t, c, b, nil); !ready || finish().ErrorCode != kerr.NotController.Code {
+			t.Error("the heartbeat waits, expected NOT_CONTROLLER")
+		}
+	})
+}
+
 // TestStallOfTheQuorumFencesOnlyDeadBrokers hears nothing of a broker for three sessions, because it
 // has been sent away.
 func TestStallOfTheQuorumFencesOnlyDeadBrokers(t *testing.T) {

@@ -82,23 +82,30 @@ func TestHeartbeatCallsOffAQueuedFencingWithoutWaitingForIt(t *testing.T) {
 	})
 }
 
-// Broker 11 returns while its fencing is queued, and then dies after 12. The writer reaches that fencing only after both
-// sessions have ended.
-func TestBrokerThatReturnsLosesItsPlaceAmongTheFencings(t *testing.T) {
-	inSite(t, nil, func(s *site) {
-		last, first := s.startBroker(11, ""), s.startBroker(12, "")
-		createOn(s.t, s.c, "orders", 11, 12)
-		release := s.stopPlanning()
-		s.run(testSession+time.Second, first)
+// Broker 11 returns while its fencing is queued, and then dies for good, before or after 12. The writer reaches that fencing
+// only after both sessions have ended.
+func TestBrokerThatReturnsGetsANewPlaceAmongTheFencings(t *testing.T) {
+	for _, diesLast := range []bool{true, false} {
+		inSite(t, nil, func(s *site) {
+			returning, other := s.startBroker(11, ""), s.startBroker(12, "")
+			createOn(s.t, s.c, "orders", 11, 12)
+			release := s.stopPlanning()
+			s.run(testSession+time.Second, other)
 
-		s.pass(time.Second)
-		s.c.Begin(s.t.Context(), access.Caller{}, last.steadyHeartbeat())
-		s.pass(testSession + time.Second)
-		release()
-		s.pass(time.Second)
-		last.wantFenced(true)
-		s.wantLastToLead(first, last)
-	})
+			first, last := returning, other
+			if diesLast {
+				first, last = other, returning
+			}
+			for _, b := range []*brokerProcess{first, last} {
+				s.pass(time.Second)
+				s.c.Begin(s.t.Context(), access.Caller{}, b.steadyHeartbeat())
+			}
+
+			s.pass(testSession + time.Second)
+			release()
+			s.wantLastToLead(first, last)
+		})
+	}
 }
 
 // The run loop gets the processor only now and then. The live broker's heartbeats are read even more rarely.
@@ -223,8 +230,10 @@ func TestCrashedBrokerBehindAnotherOneNeedsAllItsProofs(t *testing.T) {
 		ahead, behind := s.startBroker(11, "failing"), s.startBroker(12, "failing")
 		early, late := s.startBroker(13, "other"), s.startBroker(14, "other")
 		createOn(s.t, s.c, "orders", 12, 13, 14)
+		s.run(time.Second, ahead, behind, early, late) // The periodic tasks of a new term write their records.
 
 		release := s.stopPlanning()
+		s.pass(tickInterval)
 		ahead.crash()
 		behind.crash()
 		early.beat(nil)
