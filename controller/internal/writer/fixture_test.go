@@ -25,6 +25,8 @@ type fixture struct {
 	writer *Writer
 	// now is the time on the writer's clock, in Unix milliseconds. Only the test moves it.
 	now int64
+	// stepPlanMs is how long the plan of each step of fenceSecond takes.
+	stepPlanMs int64
 	// lose tells which batches the log rejects. With nil it rejects none.
 	lose func(records.Batch) bool
 

@@ -65,6 +65,8 @@ type Operation struct {
 	fromSlowClient bool
 	// lastPlanTime is how long the writer needed for the latest step.
 	lastPlanTime time.Duration
+	// lastStepRecords is the number of records in the latest step that another one follows.
+	lastStepRecords int
 	// isDeparture says that a plan of the operation has taken a broker out of an ISR (departures.go).
 	isDeparture bool
 	// leavingReplicas is the number of replicas that this broker had then.

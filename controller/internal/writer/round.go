@@ -220,6 +220,7 @@ func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	r.view.Caller = op.Caller
 	r.view.Image = head
 	r.view.NextOffset = head.EndOffset()
+	r.view.StepRecords = w.stepRecordsOf(op)
 	r.view.Tokens = w.tokens.Load()
 	r.view.Denied = access.Denial{} // The plan sets it if the caller lacks a permission.
 
@@ -297,6 +298,7 @@ func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
 
 	op.Plan = step.Rest
 	op.begun = true
+	op.lastStepRecords = len(step.Records)
 	op.unsettledSteps++
 	if op.isBeingUndone() {
 		w.mailbox.pushUrgent(op)

@@ -7,13 +7,17 @@ package writer
 import "time"
 
 const (
-	// minStepRecords is the size of a step with fast disks. Its plan takes a few milliseconds.
+	// minStepRecords is the size of the first step with fast disks. Its plan takes a few milliseconds if each partition has
+	// a topic of its own.
 	minStepRecords = 1000
 	// maxStepRecords is the size of a step with very slow disks. Apache's controller writes no more in one operation.
 	maxStepRecords = 10_000
 	// commitTimePerRecord is the part of the commit time for which a step gets one record. So the steps in flight hold
 	// about as many records as the writer can plan during one commit.
 	commitTimePerRecord = 10 * time.Microsecond
+	// stepPlanTime is the time for which later steps are sized. The partitions of large topics are several times as quick
+	// to plan, and short steps of those would spend a third of the CPU time on their commits.
+	stepPlanTime = 4 * time.Millisecond
 
 	// commitWindow is the least time for which commitTimes remembers a commit. An idle cluster has one every five seconds.
 	commitWindow = 10 * time.Second
@@ -43,10 +47,20 @@ func (c *commitTimes) note(took time.Duration, now time.Time) {
 // shortest returns the time of the quickest recent commit.
 func (c *commitTimes) shortest() time.Duration { return max(min(c.current, c.previous), 0) }
 
-// stepRecords returns the number of partitions that the next step should change.
+// stepRecords returns the least number of partitions that a step should change.
 func (w *Writer) stepRecords() int {
 	forCommit := int(w.commits.shortest() / commitTimePerRecord)
 	return min(max(forCommit, minStepRecords), maxStepRecords)
+}
+
+// stepRecordsOf returns the number of partitions that the next step of an operation should change. That is as many as fit
+// into stepPlanTime at the speed of its previous step, but at least stepRecords.
+func (w *Writer) stepRecordsOf(op *Operation) int {
+	inTime := 0
+	if op.lastPlanTime > 0 {
+		inTime = int(time.Duration(op.lastStepRecords) * stepPlanTime / op.lastPlanTime)
+	}
+	return max(w.stepRecords(), min(inTime, maxStepRecords))
 }
 
 // stepOutlastsCommit reports whether an operation is between two steps, and its latest step took longer than a commit.

@@ -36,6 +36,7 @@ func (f *fixture) fenceSecond() *[]int {
 		return func(v *plan.View) plan.Result {
 			result := step(v)
 			*sizes = append(*sizes, len(result.Records))
+			f.now += f.stepPlanMs
 			if result.Rest != nil {
 				result.Rest = counted(result.Rest)
 			}
@@ -56,6 +57,32 @@ func (f *fixture) commitsTake(ms int64) {
 	for range 3 {
 		f.now += commitWindow.Milliseconds()
 		f.write(new(records.NoOp))
+	}
+}
+
+func TestStepsGrowWhileTheirPlansAreQuick(t *testing.T) {
+	for planMs, want := range map[int64][]int{1: {1000, 4000, 10_000, 501}, 2: {1000, 2000, 4000, 8000, 501}} {
+		f := start(t, nil)
+		f.share(15_500)
+		f.stepPlanMs = planMs
+
+		sizes := f.fenceSecond()
+		f.settle()
+		if !slices.Equal(*sizes, want) {
+			t.Errorf("with plans of %d ms the steps have %v records, want %v", planMs, *sizes, want)
+		}
+	}
+}
+
+func TestStepsStayShortWhileTheirPlansAreSlow(t *testing.T) {
+	f := start(t, nil)
+	f.share(2500)
+	f.stepPlanMs = 8
+
+	sizes := f.fenceSecond()
+	f.settle()
+	if want := []int{1000, 1000, 501}; !slices.Equal(*sizes, want) {
+		t.Errorf("the steps have %v records, want %v", *sizes, want)
 	}
 }
 
