@@ -35,8 +35,8 @@ type minRateConn struct {
 	sendDeadline time.Time
 	// readDeadline is raft's own limit for the response. It is the later one for a snapshot, which the follower has to load.
 	readDeadline time.Time
-	// requestTime is the time that the bytes of the latest request have added.
-	requestTime time.Duration
+	// requestTimes has the time that the bytes of each recent request have added, the latest first.
+	requestTimes [maxRequestsInFlight - 1]time.Duration
 }
 
 // SetDeadline implements net.Conn. raft calls it before a single request, when all earlier ones have been answered.
@@ -45,19 +45,26 @@ func (c *minRateConn) SetDeadline(deadline time.Time) error {
 	defer c.mu.Unlock()
 	c.sendDeadline = time.Now().Add(rpcTimeout)
 	c.readDeadline = deadline
-	c.requestTime = 0
+	clear(c.requestTimes[:])
 	return c.applyDeadlines()
 }
 
-// SetWriteDeadline implements net.Conn. raft calls it before a request in a pipeline. The request before it may still be on
-// its way, and keeps its time. All earlier ones have been answered. If their time added up, a busy connection that begins to
+// SetWriteDeadline implements net.Conn. raft calls it before a request in a pipeline. The last few requests may still be on
+// their way, and keep their time. All earlier ones have been answered. If their time added up, a busy connection that begins to
 // hang would be given up only after maxTimeAhead.
 func (c *minRateConn) SetWriteDeadline(deadline time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	stillNeeded := min(c.sendDeadline.Sub(deadline), c.requestTime)
+
+	var inFlight time.Duration
+	for _, requestTime := range c.requestTimes {
+		inFlight += requestTime
+	}
+	stillNeeded := min(c.sendDeadline.Sub(deadline), inFlight)
 	c.sendDeadline = deadline.Add(max(stillNeeded, 0))
-	c.requestTime = 0
+
+	copy(c.requestTimes[1:], c.requestTimes[:])
+	c.requestTimes[0] = 0
 	return c.applyDeadlines()
 }
 
@@ -90,7 +97,7 @@ func (c *minRateConn) Write(p []byte) (written int, err error) {
 func (c *minRateConn) allow(more time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.requestTime += more
+	c.requestTimes[0] += more
 	left := time.Until(c.sendDeadline)
 	c.sendDeadline = time.Now().Add(min(left+more, maxTimeAhead))
 	return c.applyDeadlines()

@@ -30,8 +30,31 @@ func TestAnsweredRequestsEarnNoTimeForLaterOnes(t *testing.T) {
 			conn.SetReadDeadline(time.Now().Add(rpcTimeout))
 			conn.Read(make([]byte, 1))
 		}
-		if took := time.Since(began); took > rpcTimeout+time.Second { // virtual
+		if took := time.Since(began); took > rpcTimeout+maxRequestsInFlight*timeToSend(size) { // virtual
 			t.Errorf("the lost request fails only after %v", took)
+		}
+	})
+}
+
+// A large request is still in the network's buffers, and small ones fill the pipeline behind it.
+func TestRequestKeepsItsTimeWhileThePipelineFills(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 20 * minBytesPerSecond
+		sender, peer := net.Pipe()
+		defer sender.Close()
+		go io.Copy(io.Discard, peer)
+		time.AfterFunc(timeToSend(size), func() { peer.Write([]byte{1}) })
+
+		conn := &minRateConn{Conn: sender}
+		conn.SetWriteDeadline(time.Now().Add(rpcTimeout))
+		conn.Write(make([]byte, size))
+		conn.SetReadDeadline(time.Now().Add(rpcTimeout))
+		for range maxRequestsInFlight - 1 {
+			conn.SetWriteDeadline(time.Now().Add(rpcTimeout))
+			conn.Write([]byte{1})
+		}
+		if _, err := conn.Read(make([]byte, 1)); err != nil {
+			t.Errorf("the large request is cut off at the minimum rate: %v", err)
 		}
 	})
 }

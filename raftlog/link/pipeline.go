@@ -11,6 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// maxRequestsInFlight limits the requests of a pipeline that wait for their response. It leaves room for the controller's four
+// batches, a commit notice and one of raft's empty requests. With raft's default of two, a batch for a distant follower would
+// often wait a round trip before it leaves.
+const maxRequestsInFlight = 6
+
 // A pipeline is raft's own pipeline to one follower, in which requests do not wait for each other's responses.
 // It adds the checks and the notes that Transport.AppendEntries makes for a single request, and the commit notices.
 type pipeline struct {

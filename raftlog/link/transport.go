@@ -183,6 +183,7 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		Stream:                  streamLayer{Connections: conns, transport: t},
 		ServerAddressProvider:   t,
 		MaxPool:                 maxPool,
+		MaxRPCsInFlight:         maxRequestsInFlight,
 		Timeout:                 rpcTimeout,
 		Logger:                  NewRaftLogger(logger),
 		MsgpackUseNewTimeFormat: true,
