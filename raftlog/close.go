@@ -19,7 +19,8 @@ const (
 	// majoritySilentAfter is the time without a response after which that majority counts as silent.
 	majoritySilentAfter = stopTimeout / 2
 
-	// nextLeaderAckTimeout is how long a node that has resigned keeps running to get an entry of the next leader.
+	// nextLeaderAckTimeout is how long a node that has resigned keeps running to get an entry of the next leader,
+	// in addition to that leader's distance.
 	nextLeaderAckTimeout = leaderContactWindow / 2
 	// nextLeaderPollInterval is how often it looks whether it has acknowledged one.
 	nextLeaderPollInterval = time.Millisecond
@@ -90,7 +91,7 @@ func (l *Log) awaitAckToNextLeader() {
 	var storedAt time.Time
 
 	start := time.Now()
-	for l.resigned.Load() && time.Since(start) < nextLeaderAckTimeout {
+	for l.resigned.Load() && time.Since(start) < nextLeaderAckTimeout+l.leaderRequestDelay() {
 		_, lastTerm := localNode{l}.LastEntry()
 		leader, epoch := l.Leader()
 
@@ -107,6 +108,12 @@ func (l *Log) awaitAckToNextLeader() {
 
 		<-time.After(nextLeaderPollInterval)
 	}
+}
+
+// leaderRequestDelay returns the time that the network adds to the leader's first request, which needs a new connection.
+func (l *Log) leaderRequestDelay() time.Duration {
+	_, leader := l.raft.LeaderWithID()
+	return l.transport.RequestDelay(l.transport.Address(leader))
 }
 
 // abandonWithoutMajority ends the waits of a leader that cannot commit, so that it can stop. A slow disk is no reason.

@@ -241,6 +241,30 @@ func TestDistantLeaderTransfersItsLeadership(t *testing.T) {
 	})
 }
 
+// TestDistantLeaderMovesWithoutAnOperator needs a successor that knows how far the leader's log was when it stopped.
+func TestDistantLeaderMovesWithoutAnOperator(t *testing.T) {
+	for _, loginRoundTrips := range []int32{0, 3} {
+		t.Run(fmt.Sprintf("login of %d round trips", loginRoundTrips), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, l := distantCluster(t, 3, equalDistances(maxRoundTrip))
+				c.net.loginRoundTrips.Store(loginRoundTrips)
+				time.Sleep(5 * time.Second) // The voters measure their distances again.
+
+				const newAddress = "moved:9093"
+				mover := c.index(l)
+				want := []string{newAddress}
+				for _, i := range c.others(l) {
+					c.net.setRoundTrip(newAddress, address(i), maxRoundTrip)
+					want = append(want, address(i))
+				}
+				c.stop(mover)
+				c.moveTo(mover, newAddress)
+				c.awaitAddresses(want...)
+			})
+		})
+	}
+}
+
 // TestDistantFollowerIsAdmittedAfterARestart needs a callback, which shows that the earlier process has gone.
 func TestDistantFollowerIsAdmittedAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

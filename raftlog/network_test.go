@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -24,6 +25,8 @@ type network struct {
 	received  map[string]int              // bytes that were sent to a node on connections that others have opened
 	rejected  map[[2]string]bool          // a firewall refuses the connections from one node to another
 	roundTrip map[[2]string]time.Duration // see setRoundTrip
+
+	loginRoundTrips atomic.Int32 // of each new connection, after TLS
 }
 
 func newNetwork() *network {
@@ -171,7 +174,7 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 		n.mu.Unlock()
 		select {
 		case l.in <- theirs:
-			if err := sleepWithin(ctx, roundTrip); err != nil { // TLS's handshake
+			if err := sleepWithin(ctx, roundTrip*time.Duration(1+n.loginRoundTrips.Load())); err != nil { // TLS and SASL
 				mine.Close()
 				return nil, err
 			}
