@@ -241,28 +241,85 @@ func TestDistantLeaderTransfersItsLeadership(t *testing.T) {
 	})
 }
 
+// slowLogin has the round trips that SCRAM and TLS 1.2 add to each new connection.
+const slowLogin = 4
+
+// useLogin lets later connections log in, and waits until the voters have measured that.
+func (c *cluster) useLogin(roundTrips int32) {
+	c.net.loginRoundTrips.Store(roundTrips)
+	time.Sleep(10 * time.Second)
+}
+
+// moveLeadership makes node i the leader, unless it is.
+func (c *cluster) moveLeadership(leader *node, i int) *node {
+	c.t.Helper()
+	if c.index(leader) == i {
+		return leader
+	}
+	if err := (localNode{leader.Log}).Transfer(c.nodes[i].self); err != nil {
+		c.t.Fatal(err)
+	}
+	return c.leader(i)
+}
+
 // TestDistantLeaderMovesWithoutAnOperator needs a successor that knows how far the leader's log was when it stopped.
 func TestDistantLeaderMovesWithoutAnOperator(t *testing.T) {
-	for _, loginRoundTrips := range []int32{0, 3} {
-		t.Run(fmt.Sprintf("login of %d round trips", loginRoundTrips), func(t *testing.T) {
+	for name, betweenOthers := range map[string]time.Duration{"all are far apart": maxRoundTrip, "the others are close": 0} {
+		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, l := distantCluster(t, 3, equalDistances(maxRoundTrip))
-				c.net.loginRoundTrips.Store(loginRoundTrips)
-				time.Sleep(5 * time.Second) // The voters measure their distances again.
+				const mover, newAddress = 0, "moved:9093"
+				c, l := distantCluster(t, 3, func(a, _ int) time.Duration {
+					if a == mover {
+						return maxRoundTrip
+					}
+					return betweenOthers
+				})
+				c.moveLeadership(l, mover)
+				c.useLogin(slowLogin)
 
-				const newAddress = "moved:9093"
-				mover := c.index(l)
-				want := []string{newAddress}
-				for _, i := range c.others(l) {
-					c.net.setRoundTrip(newAddress, address(i), maxRoundTrip)
-					want = append(want, address(i))
-				}
+				c.net.setRoundTrip(newAddress, address(1), maxRoundTrip)
+				c.net.setRoundTrip(newAddress, address(2), maxRoundTrip)
 				c.stop(mover)
 				c.moveTo(mover, newAddress)
-				c.awaitAddresses(want...)
+				c.awaitAddresses(newAddress, address(1), address(2))
 			})
 		})
 	}
+}
+
+// TestNewLeaderTakesNoSlowLoginForABrokenLink has three close voters and two distant ones. The successor's first
+// commit needs a distant one, and so waits for a new connection.
+func TestNewLeaderTakesNoSlowLoginForABrokenLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const firstDistant = 3
+		c, l := distantCluster(t, 5, func(_, b int) time.Duration {
+			if b >= firstDistant {
+				return maxRoundTrip
+			}
+			return 0
+		})
+		l = c.moveLeadership(l, 0)
+		var log logBuffer
+		for _, i := range c.others(l) {
+			c.stop(i)
+			c.restart(i, logTo(&log))
+			time.Sleep(5 * time.Second)
+		}
+		c.useLogin(slowLogin)
+
+		term, _ := l.Leading()
+		others := c.others(l)
+		for _, i := range []int{firstDistant, firstDistant + 1} {
+			c.net.block(address(0), address(i))
+		}
+		l.set("a", "1") // The distant voters miss this, so they answer the successor's first entry only with a refusal.
+		if err := (localNode{l.Log}).Transfer(c.nodes[1].self); err != nil {
+			t.Fatal(err)
+		}
+		c.kill(0)
+		c.mustElectOnce(term, others...)
+		log.mustNotContain(t, "entries do not reach the followers")
+	})
 }
 
 // TestDistantFollowerIsAdmittedAfterARestart needs a callback, which shows that the earlier process has gone.
@@ -275,7 +332,7 @@ func TestDistantFollowerIsAdmittedAfterARestart(t *testing.T) {
 		l.set("a", "2")
 		c.restart(follower, logTo(&followerLog)).mustCatchUpWith(l, 5*time.Second)
 		time.Sleep(5 * time.Second)
-		followerLog.mustContain(t, "was running a moment ago", 0)
+		followerLog.mustNotContain(t, "was running a moment ago")
 	})
 }
 

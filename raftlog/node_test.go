@@ -53,6 +53,15 @@ func (j *logBuffer) mustContain(t *testing.T, text string, times int) {
 	}
 }
 
+func (j *logBuffer) mustNotContain(t *testing.T, text string) {
+	t.Helper()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if strings.Contains(j.text.String(), text) {
+		t.Errorf("the log has %q:\n%s", text, j.text.String())
+	}
+}
+
 // awaitEndOf waits until the node has applied as much as another one.
 func (n *node) awaitEndOf(with *node) {
 	n.t.Helper()

@@ -47,6 +47,8 @@ type votingFollowers struct {
 	matches []uint64
 	// up counts those that have answered lately.
 	up int
+	// requestDelay is the RequestDelay of the farthest one.
+	requestDelay time.Duration
 }
 
 // neededWithLeader returns how many of the followers make a majority together with the leader.
@@ -69,7 +71,8 @@ func (t *Transport) checkDelivery(tick time.Duration) {
 		watch.probesAnswered = t.probeLinks(followers.ids)
 	}
 
-	failing := watch.stalledFor > limit && followers.canElectAlone()
+	// Entries and probes may need new connections, as after an election. That is no sign of a broken link.
+	failing := watch.stalledFor > limit+followers.requestDelay && followers.canElectAlone()
 	wasFailing := watch.failing.Swap(failing)
 	if failing && !wasFailing {
 		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected",
@@ -93,6 +96,7 @@ func (t *Transport) votingFollowers(answeredAfter time.Time) votingFollowers {
 		progress, _ := t.Progress(server.ID)
 		followers.ids = append(followers.ids, server.ID)
 		followers.matches = append(followers.matches, progress.Match)
+		followers.requestDelay = max(followers.requestDelay, t.RequestDelay(t.Address(server.ID)))
 		if progress.Answered.After(answeredAfter) {
 			followers.up++
 		}

@@ -17,8 +17,9 @@ const (
 	// electionWait is how long a request for a transfer waits for the next leader. A slow disk or a split vote can
 	// take several seconds. The reply must leave within AskTimeout.
 	electionWait = AskTimeout * 2 / 3
-	// successorWait is how long a leader that stops, or is to be removed, waits for the next one.
-	successorWait = recentResponse
+	// successorWait is how long a leader that stops, or is to be removed, waits for the next one. That one needs
+	// a new connection to make itself known, which can take over a second between regions.
+	successorWait = 2 * time.Second
 )
 
 // errNoSuccessor means that there is no voter to which the leader could hand over.
