@@ -45,6 +45,8 @@ type snapshotSchedule struct {
 	inProgress chan struct{}
 	// failuresInARow counts the failed snapshots since the last success. Only the maintenance goroutine uses it.
 	failuresInARow int
+	// readerNeedsLogBefore has the function that KeepForReaders has set, if any.
+	readerNeedsLogBefore atomic.Pointer[func(offset int64) bool]
 }
 
 // signal leaves a token in a channel that has room for one. It does nothing if the token is there already.
@@ -118,6 +120,9 @@ func (l *Log) postponesSnapshot() bool {
 		return false
 	}
 
+	if needsLogBefore := l.schedule.readerNeedsLogBefore.Load(); needsLogBefore != nil && (*needsLogBefore)(newest.ID.EndOffset) {
+		return true
+	}
 	for _, server := range (localNode{l}).Servers() {
 		progress, _ := l.transport.Progress(server.ID)
 		if progress.Match < newest.Row.Index && time.Since(progress.Followed) < catchUpSilence {
@@ -125,6 +130,12 @@ func (l *Log) postponesSnapshot() bool {
 		}
 	}
 	return false
+}
+
+// KeepForReaders lets the leader postpone its snapshots for readers such as brokers, as it does for followers.
+// needsLogBefore reports whether one of them is catching up, and has not reached an offset yet.
+func (l *Log) KeepForReaders(needsLogBefore func(offset int64) bool) {
+	l.schedule.readerNeedsLogBefore.Store(&needsLogBefore)
 }
 
 // whySnapshotRequested names the cause of a token in snapshotSchedule.due, for a log line.

@@ -142,6 +142,11 @@ func New(cfg Config) *Server {
 func (s *Server) Attach(log Log) {
 	s.log = log
 	s.clusterID = log.ClusterID()
+
+	// Otherwise a busy cluster would delete each snapshot before an observer on a slow link has received it.
+	if log, canKeep := log.(interface{ KeepForReaders(func(int64) bool) }); canKeep {
+		log.KeepForReaders(func(offset int64) bool { return s.sizes.anyCatchesUpBefore(offset, s.clock()) })
+	}
 }
 
 // checkLeader returns 0 if this node leads the epoch that a Fetch or FetchSnapshot names. Otherwise it returns the

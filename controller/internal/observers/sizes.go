@@ -28,6 +28,8 @@ const (
 	shrinkAfterLoss = 4
 	// sizeMemory is how long an observer keeps its limit after its last large response.
 	sizeMemory = 10 * time.Minute
+	// catchUpSilence is how long an observer counts as catching up after a large response. It allows for some timeouts.
+	catchUpSilence = 10 * time.Second
 )
 
 // A place is where a response begins: at an offset of the log, or at a position in the snapshot that ends at that offset.
@@ -118,4 +120,17 @@ func (s *responseSizes) noteResponse(replica int32, from place, bytes int, now t
 	if known || len(s.latest) < maxObservers {
 		s.latest[replica] = largeResponse{from: from, bytes: bytes, sentAt: now, limit: cmp.Or(last.limit, maxFetchBytes)}
 	}
+}
+
+// anyCatchesUpBefore reports whether an observer is receiving the log before an offset, or a snapshot that ends before it.
+func (s *responseSizes) anyCatchesUpBefore(offset int64, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, last := range s.latest {
+		if last.from.offset < offset && now.Sub(last.sentAt).Abs() < catchUpSilence { // The clock may have gone back.
+			return true
+		}
+	}
+	return false
 }

@@ -151,3 +151,32 @@ func TestBusyBrokerKeepsItsResponseSize(t *testing.T) {
 		}
 	})
 }
+
+// keepingLog is a fixedLog that asks its readers before it deletes anything.
+type keepingLog struct {
+	*fixedLog
+	needsLogBefore func(int64) bool
+}
+
+func (l *keepingLog) KeepForReaders(needsLogBefore func(int64) bool) { l.needsLogBefore = needsLogBefore }
+
+func TestLogIsKeptOnlyWhileAnObserverCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, fixed := start(t)
+		l := &keepingLog{fixedLog: fixed}
+		s.Attach(l)
+		loadSnapshot(t, s, fixed, slowLink)
+
+		end := fixed.EndOffset()
+		if !l.needsLogBefore(end + 1) {
+			t.Error("the observer does not need the log after its snapshot")
+		}
+		if l.needsLogBefore(end) {
+			t.Error("the observer needs the log before its snapshot")
+		}
+		time.Sleep(catchUpSilence)
+		if l.needsLogBefore(end + 1) {
+			t.Error("an observer that has left still needs the log")
+		}
+	})
+}
