@@ -62,14 +62,6 @@ func TestReaderOfALargeResponseMustKeepTheMinimumRate(t *testing.T) {
 	})
 }
 
-// slowConn receives at a limited rate.
-type slowConn struct {
-	net.Conn
-	rate int
-}
-
-func (c slowConn) Read(p []byte) (int, error) { return throttle.Reader(c.Conn, c.rate).Read(p) }
-
 // forwardsLargeResponse reports whether largeResponse passes a standby, with these rates on its two links.
 func forwardsLargeResponse(t *testing.T, fromLeader, toClient int) bool {
 	defer settle()
@@ -77,7 +69,7 @@ func forwardsLargeResponse(t *testing.T, fromLeader, toClient int) bool {
 	standby := testServer(func(c *Config) {
 		c.NodeID = 2
 		c.Controller = &fakeController{standby: true, leader: 1, image: votersAt(t, "leader:9093")}
-		c.Dial = func(context.Context, string) (net.Conn, error) { return slowConn{leader.Dial(), fromLeader}, nil }
+		c.Dial = func(context.Context, string) (net.Conn, error) { return throttle.Conn(leader.Dial(), fromLeader), nil }
 	})
 
 	nc := serveInBubble(t, standby).dial()

@@ -60,14 +60,6 @@ func TestReaderThatStallsAfterAQuickStartLosesItsConnection(t *testing.T) {
 	})
 }
 
-// slowConn receives at a limited rate.
-type slowConn struct {
-	net.Conn
-	rate int
-}
-
-func (c slowConn) Read(p []byte) (int, error) { return throttle.Reader(c.Conn, c.rate).Read(p) }
-
 func TestObserverWaitsForALeaderThatKeepsTheMinimumRate(t *testing.T) {
 	throttle.Run(t, func(t *testing.T, rate int) bool {
 		part := kmsg.FetchSnapshotResponseTopicPartition{Size: largeTransfer, Bytes: make([]byte, largeTransfer)}
@@ -80,7 +72,7 @@ func TestObserverWaitsForALeaderThatKeepsTheMinimumRate(t *testing.T) {
 		go respondOnce(controller, resp)
 
 		o := &observation{observer: new(Observer)}
-		file := checkpointFile{observation: o, ctx: t.Context(), conn: slowConn{client, rate}, request: o.snapshotRequest(1, 1, 1)}
+		file := checkpointFile{observation: o, ctx: t.Context(), conn: throttle.Conn(client, rate), request: o.snapshotRequest(1, 1, 1)}
 		return file.fetchPart() == nil
 	})
 }

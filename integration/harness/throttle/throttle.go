@@ -3,6 +3,7 @@ package throttle
 
 import (
 	"io"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,16 @@ func (r reader) Read(p []byte) (int, error) {
 	<-time.After(time.Duration(n) * time.Second / time.Duration(r.bytesPerSecond))
 	return n, err
 }
+
+// Conn returns a connection that receives bytesPerSecond.
+func Conn(c net.Conn, bytesPerSecond int) net.Conn { return conn{c, Reader(c, bytesPerSecond)} }
+
+type conn struct {
+	net.Conn
+	slowed io.Reader
+}
+
+func (c conn) Read(p []byte) (int, error) { return c.slowed.Read(p) }
 
 // Run runs a transfer twice in virtual time. It must complete at the minimum rate, and be cut off if it trickles.
 // transfer reports whether it has completed.
