@@ -46,7 +46,7 @@ type minRateBody struct {
 // Read implements io.Reader.
 func (b *minRateBody) Read(p []byte) (int, error) {
 	_ = b.connection.SetReadDeadline(b.deadline.At())
-	n, err := b.body.Read(p)
+	n, err := b.body.Read(p[:min(len(p), minrate.MaxReadBytes)])
 	b.deadline.Received(n)
 	return n, err
 }

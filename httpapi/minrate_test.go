@@ -47,8 +47,8 @@ func TestLargeBodyMustKeepTheMinimumRate(t *testing.T) {
 		defer settle()
 		defer nc.Close()
 
-		fmt.Fprintf(nc, "POST /register_producer/1 HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", maxBodyBytes)
-		body := "{" + strings.Repeat(" ", maxBodyBytes-2) + "}"
+		fmt.Fprintf(nc, "POST /register_producer/1 HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n", maxBodyBytes)
+		body := "{" + strings.Repeat(" ", maxBodyBytes-2) + "}\r\n0\r\n\r\n"
 		go io.Copy(nc, throttle.Reader(strings.NewReader(body), rate))
 		return receiveStatus(t, nc) == http.StatusOK
 	})

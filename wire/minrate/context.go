@@ -129,7 +129,7 @@ type meteredReader struct {
 }
 
 func (r meteredReader) Read(p []byte) (int, error) {
-	n, err := r.source.Read(p)
+	n, err := r.source.Read(p[:min(len(p), MaxReadBytes)])
 	r.notify(n, 0)
 	return n, err
 }

@@ -15,6 +15,10 @@ const (
 	// BytesPerSecond is the minimum rate.
 	BytesPerSecond = 32 << 10
 
+	// MaxReadBytes is the most that one read may ask for. The reader of a chunked HTTP body returns only when its buffer
+	// is full, so a large buffer would hide the progress.
+	MaxReadBytes = 16 << 10
+
 	// bufferTime is how long a sender may see no progress although its peer keeps the rate. Linux buffers up to 4 MiB,
 	// and wakes a blocked writer only when a third of that has left.
 	bufferTime = 45 * time.Second

@@ -3,12 +3,17 @@ package minrate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"net/http/httputil"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/integration/harness/throttle"
 )
 
 const timeout = 10 * time.Second
@@ -82,5 +87,18 @@ func TestProgressDoesNotUndoAnInterruption(t *testing.T) {
 		if _, err := w.Write([]byte("more")); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the write ends with %v", err)
 		}
+	})
+}
+
+func TestLargeHTTPChunkMustKeepTheMinimumRate(t *testing.T) {
+	const size = 1 << 20
+	chunked := fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", size, strings.Repeat("x", size))
+
+	throttle.Run(t, func(t *testing.T, rate int) bool {
+		ctx, cancel := WithTimeout(t.Context(), timeout)
+		defer cancel()
+		body := httputil.NewChunkedReader(throttle.Reader(strings.NewReader(chunked), rate))
+		_, err := io.ReadFull(MeterReader(ctx, body), make([]byte, size))
+		return err == nil && ctx.Err() == nil
 	})
 }
