@@ -153,15 +153,15 @@ func TestSnapshotIsSentAgainIfItsEndWasLost(t *testing.T) {
 
 // withBusyLeader is withSlowSnapshot with a leader whose snapshots are due after few bytes.
 func withBusyLeader(t *testing.T, snapshotBytes int64) (c *cluster, leader *node, lagging int) {
-	c, leader, lagging, _ = withLaggingVoter(t, 20)
-	leader.compact()
+	c, _, lagging, _ = withLaggingVoter(t, 20)
 	for i, n := range c.nodes {
 		if n != nil {
 			c.stop(i)
 			c.restart(i, func(config *Config) { config.SnapshotBytes = snapshotBytes })
 		}
 	}
-	leader = c.leader(0, 1, 2)
+	leader = c.leader(0, 1, 2) // Either node may have won.
+	leader.compact()
 	c.net.throttle(address(lagging), slowRate)
 	leader.awaitTransfer(c.start(lagging))
 	return c, leader, lagging
