@@ -25,6 +25,8 @@ type cluster struct {
 	disks []*vfs.MemFS
 	nodes []*node
 	ids   []raft.Server
+	// log has the lines of all nodes, in a distantCluster.
+	log logBuffer
 
 	mu    sync.Mutex
 	pairs map[int32]int32 // epoch → leader

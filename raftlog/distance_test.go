@@ -8,11 +8,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/raftlog/internal/contact"
+	"yakt/raftlog/link"
 )
 
 // maxRoundTrip is the largest distance for which one election is promised.
@@ -88,8 +91,14 @@ func relayAfter(delay time.Duration, from, to net.Conn) {
 	}
 }
 
+// outlastPackets keeps a test running until the last packets of the nodes that it starts later have arrived.
+func outlastPackets(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Second) })
+}
+
 // distantCluster starts voters whose writes take 5 ms, at the distances that a function gives for each pair.
-func distantCluster(t *testing.T, voters int, roundTrip func(a, b int) time.Duration) (*cluster, *node) {
+func distantCluster(t *testing.T, voters int, roundTrip func(a, b int) time.Duration, changes ...func(*Config)) (*cluster, *node) {
+	outlastPackets(t)
 	c := emptyCluster(t, voters)
 	var all []int
 	for i := range voters {
@@ -100,18 +109,14 @@ func distantCluster(t *testing.T, voters int, roundTrip func(a, b int) time.Dura
 		}
 	}
 	for i := range voters {
-		c.restart(i, func(config *Config) { config.slowWrite = func() { time.Sleep(2500 * time.Microsecond) } })
-	}
-
-	// The test's bubble must outlast the packets that are on their way when the nodes stop.
-	t.Cleanup(func() {
-		for i := range c.nodes {
-			if c.nodes[i] != nil {
-				c.stop(i)
+		c.restart(i, func(config *Config) {
+			logTo(&c.log)(config)
+			config.slowWrite = func() { time.Sleep(2500 * time.Microsecond) } // before and after each write
+			for _, change := range changes {
+				change(config)
 			}
-		}
-		time.Sleep(time.Second)
-	})
+		})
+	}
 
 	time.Sleep(20 * time.Second) // The first election is raft's own, and may be split.
 	return c, c.leader(all...)
@@ -157,6 +162,18 @@ func (c *cluster) mustElectOnce(after int32, among ...int) time.Duration {
 	return took
 }
 
+// mustHaveOneCandidate is mustElectOnce for a distantCluster. Two candidates need luck not to split the vote.
+func (c *cluster) mustHaveOneCandidate(after int32, among ...int) time.Duration {
+	c.t.Helper()
+	const line = "standing for election"
+	before := c.log.count(line)
+	took := c.mustElectOnce(after, among...)
+	if candidates := c.log.count(line) - before; candidates != 1 {
+		c.t.Errorf("%d voters have stood:\n%s", candidates, c.log.tail(20))
+	}
+	return took
+}
+
 func TestOneElectionReplacesALeaderAtAnyDistance(t *testing.T) {
 	harness.Slow(t)
 	for seed := range uint64(distanceSeeds) {
@@ -182,13 +199,110 @@ func TestOneElectionReplacesALeaderAtAnyDistance(t *testing.T) {
 					if failure == "frozen" {
 						limit += l.config.silenceTimeout
 					}
-					if took := c.mustElectOnce(term, c.others(l)...); took > limit {
+					if took := c.mustHaveOneCandidate(term, c.others(l)...); took > limit {
 						t.Errorf("the election took %v", took)
 					}
 				})
 			})
 		}
 	}
+}
+
+// TestOneVoterStandsDespiteSlowDisks kills a leader whose last entries wait for the followers' disks. The election then takes
+// longer than the head start of the best candidate.
+func TestOneVoterStandsDespiteSlowDisks(t *testing.T) {
+	harness.Slow(t)
+	for seed := range uint64(distanceSeeds) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			var delays [3]atomic.Int64
+			c, l := distantCluster(t, 3, equalDistances(2*time.Millisecond), withLongTimeout, func(config *Config) {
+				delay := &delays[config.NodeID-1]
+				config.slowWrite = func() { time.Sleep(time.Duration(delay.Load())) }
+			})
+			term, _ := l.Leading()
+			for _, i := range c.others(l) {
+				delays[i].Store(int64(100*time.Millisecond) + random.Int64N(int64(400*time.Millisecond)))
+			}
+			stopWriting := l.keepWriting()
+			time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+
+			c.net.endProcess(address(c.index(l)))
+			stopWriting()
+			c.mustHaveOneCandidate(term, c.others(l)...)
+		})
+	}
+}
+
+// TestVoterPollsWithTheLastEntryOfADeadLeader has only one voter with that entry, which is still writing it. With its
+// earlier log, it would yield to the other voter, and that one to it.
+func TestVoterPollsWithTheLastEntryOfADeadLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const write = 400 * time.Millisecond
+		c, delays := clusterWithSlowDisks(t)
+		l := c.leader(0, 1, 2)
+		c.converge()
+		term, _ := l.Leading()
+		lagging, best := c.others(l)[0], c.others(l)[1]
+
+		resume := c.net.pause(address(lagging))
+		delays[best].Store(int64(write))
+		l.Append(l.batch("a", "2"), nil, func(error) {})
+		synctest.Wait()
+		delays[best].Store(0) // Only the write that has begun is slow.
+		c.net.endProcess(address(c.index(l)))
+		synctest.Wait()
+		resume()
+
+		if took := c.mustElectOnce(term, best); took > write+100*time.Millisecond {
+			t.Errorf("the election took %v", took)
+		}
+	})
+}
+
+func TestVoterThatCannotPollTheBestCandidateYieldsToIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := distantCluster(t, 5, equalDistances(60*time.Millisecond))
+		term, _ := l.Leading()
+		others := c.others(l)
+		c.net.block(address(others[1]), address(others[0]))
+
+		c.net.endProcess(address(c.index(l)))
+		c.mustHaveOneCandidate(term, others...)
+	})
+}
+
+// TestPollWaitsForADistantCandidate has two voters that each have a majority of pre-votes before they hear of each other.
+func TestPollWaitsForADistantCandidate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := distantCluster(t, 5, equalDistances(20*time.Millisecond))
+		term, _ := l.Leading()
+		others := c.others(l)
+		c.net.setRoundTrip(address(others[0]), address(others[1]), maxRoundTrip)
+		time.Sleep(5 * time.Second) // The periodic calls measure the new distance.
+
+		c.net.endProcess(address(c.index(l)))
+		c.mustHaveOneCandidate(term, others...)
+	})
+}
+
+// TestHalfOpenConnectionsOfADeadLeaderSplitNoVote loses the packet that ends one connection to each follower.
+func TestHalfOpenConnectionsOfADeadLeaderSplitNoVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := distantCluster(t, 3, equalDistances(2*time.Millisecond))
+		term, _ := l.Leading()
+		for _, i := range c.others(l) {
+			// The end of the leader's process does not close a connection from another address.
+			conns := link.Listen(nil, c.net.dialer("gateway"), l.hello(), nil, link.Anyone, discard)
+			defer conns.Close()
+			if _, err := conns.Connect(t.Context(), serverID(c.nodes[i].self), address(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		c.net.endProcess(address(c.index(l)))
+		c.mustHaveOneCandidate(term, c.others(l)...)
+	})
 }
 
 // TestSecondFailureDelaysAnElectionOnlyBriefly breaks the best candidate of five voters too.
@@ -322,17 +436,20 @@ func TestNewLeaderTakesNoSlowLoginForABrokenLink(t *testing.T) {
 	})
 }
 
-// TestDistantFollowerIsAdmittedAfterARestart needs a callback, which shows that the earlier process has gone.
-func TestDistantFollowerIsAdmittedAfterARestart(t *testing.T) {
+// TestDistantCopyIsQuarantined needs callbacks, which show the voters that another process runs at the copy's address.
+func TestDistantCopyIsQuarantined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, l := distantCluster(t, 3, equalDistances(maxRoundTrip))
-		var followerLog logBuffer
-		follower := c.others(l)[0]
-		c.kill(follower)
-		l.set("a", "2")
-		c.restart(follower, logTo(&followerLog)).mustCatchUpWith(l, 5*time.Second)
+		outlastPackets(t)
+		original, copies := copiedCluster(t)
+		for _, voter := range []int{1, 2} {
+			original.net.setRoundTrip(address(0), address(voter), maxRoundTrip)
+		}
 		time.Sleep(5 * time.Second)
-		followerLog.mustNotContain(t, "was running a moment ago")
+
+		n := copies.moveTo(0, stagingAddrs[0], func(c *Config) { c.Advertise = address(0) })
+		if !within(30*time.Second, func() bool { return contact.IsCloneReason(n.Verdict()) }) {
+			t.Errorf("the copy's verdict is %q", n.Verdict())
+		}
 	})
 }
 
@@ -372,4 +489,21 @@ func TestLeaderBehindARejectingFirewallLosesItsLease(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLeaderRegainsItsLeaseWhenAFollowerHasRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := clusterWithLongTimeout(t)
+		followers := c.others(l)
+		c.kill(followers[0])
+		c.kill(followers[1])
+		if !within(time.Second, func() bool { return !l.Confirmed(longTimeout) }) {
+			t.Error("the leader keeps its lease, although its followers may vote as soon as they have restarted")
+		}
+
+		c.startAgain(withLongTimeout, followers[0])
+		if !within(time.Minute, func() bool { return l.Confirmed(longTimeout) }) {
+			t.Error("the leader has no lease, although a majority follows it")
+		}
+	})
 }

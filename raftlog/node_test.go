@@ -43,6 +43,13 @@ func (j *logBuffer) tail(lines int) []byte {
 	return bytes.Join(all[max(0, len(all)-lines):], nil)
 }
 
+// count returns how often the log has a text.
+func (j *logBuffer) count(text string) int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return strings.Count(j.text.String(), text)
+}
+
 // mustContain fails the test if the log has a text less often than expected.
 func (j *logBuffer) mustContain(t *testing.T, text string, times int) {
 	t.Helper()

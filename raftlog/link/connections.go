@@ -353,15 +353,10 @@ func (c *conn) Close() error {
 	err := c.Conn.Close()
 
 	if wasOpen && caller != "" {
-		c.owner.reportDisconnect(caller)
+		select {
+		case c.owner.disconnects <- caller:
+		default: // The detector has been busy for long, and Close must not wait for it.
+		}
 	}
 	return err
-}
-
-// reportDisconnect tells the detector that a server's process may have ended. It does not wait.
-func (s *Connections) reportDisconnect(server raft.ServerID) {
-	select {
-	case s.disconnects <- server:
-	default: // The detector has been busy for long.
-	}
 }

@@ -61,7 +61,7 @@ func (t *Transport) replaceIfEnded(server raft.ServerID) {
 	}
 	// There are several signs that a leader is gone, and only the first may start an election. If that fails,
 	// raft's own timeouts take over.
-	isHandled := epoch <= max(t.endedEpoch.Load(), t.stoodAfter.Load())
+	isHandled := epoch <= t.endedEpoch.Load() || t.hasStoodAfter(epoch)
 	if isHandled || !t.leaderProcessEnded(leader, epoch, portProbes) {
 		return
 	}
@@ -74,7 +74,8 @@ func (t *Transport) replaceIfEnded(server raft.ServerID) {
 	// No majority is needed, because voters of older releases refuse a pre-vote here, but grant the vote.
 	if _, isOwnTurn := t.awaitOwnTurn(leader, epoch); isOwnTurn {
 		t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
-		t.stand(epoch)
+		t.noteCandidacy()
+		t.Elect()
 	}
 }
 
@@ -95,15 +96,6 @@ func (t *Transport) drainConnections(leader raft.ServerID) bool {
 	return true
 }
 
-// checkLeaderSoon makes the detector probe a leader that has no connection to this node, and so cannot lose one.
-// Another voter that asks for a pre-vote has probably seen its process end.
-func (t *Transport) checkLeaderSoon() {
-	leader, _ := t.node.LastLeader()
-	if len(t.conns.openedBy(leader)) == 0 {
-		t.conns.reportDisconnect(leader)
-	}
-}
-
 // ProposeElection lets this node stand for election if a majority would vote for it. The caller must have found that
 // no voter leads, and that none knows a term above newestTerm. It does not wait, and has no effect while the detector
 // is busy with another election.
@@ -117,7 +109,7 @@ func (t *Transport) ProposeElection(newestTerm uint64) {
 // standIfSupported does the work of ProposeElection.
 func (t *Transport) standIfSupported(newestTerm uint64) {
 	const noLeader = raft.ServerID("")
-	if !t.mayStand() {
+	if !t.mayStand() || t.isCandidate() {
 		return
 	}
 
@@ -136,6 +128,7 @@ func (t *Transport) standIfSupported(newestTerm uint64) {
 	}
 
 	t.logger.Info("raftlog: no voter reports that it is the leader; standing for election", "epoch", termBefore)
+	t.noteCandidacy()
 	t.becomeFollower(newestTerm + 1)
 	t.Elect()
 }

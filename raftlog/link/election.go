@@ -23,6 +23,10 @@ const (
 	headStart = time.Second
 	// termPollInterval is how often the voter looks meanwhile whether the election has begun.
 	termPollInterval = 20 * time.Millisecond
+
+	// candidacyTime is how long a candidate keeps other voters from standing. raft asks for votes only after up to
+	// three synced writes, and a disk counts as hung once a write takes a second.
+	candidacyTime = 3 * time.Second
 )
 
 // An answer is what a poll has shown about one voter.
@@ -72,10 +76,29 @@ func (t *Transport) awaitOwnTurn(leader raft.ServerID, epoch int32) (result poll
 	return result, result.betterCandidates == 0 && t.node.Term() == uint64(epoch)
 }
 
-// stand makes this node a candidate to replace the leader of an epoch.
-func (t *Transport) stand(epoch int32) {
-	t.stoodAfter.Store(epoch)
-	t.Elect()
+// A candidacy is this node's own attempt to become the leader.
+type candidacy struct {
+	// after is the epoch of the last leader that this node knew then.
+	after int32
+	began time.Time
+}
+
+// noteCandidacy is called before this node makes raft stand for election.
+func (t *Transport) noteCandidacy() {
+	_, epoch := t.node.LastLeader()
+	t.latestCandidacy.Store(&candidacy{after: epoch, began: time.Now()})
+}
+
+// hasStoodAfter reports whether this node has stood to replace the leader of an epoch.
+func (t *Transport) hasStoodAfter(epoch int32) bool {
+	latest := t.latestCandidacy.Load()
+	return latest != nil && latest.after >= epoch
+}
+
+// isCandidate reports whether this node has just stood, and knows of no winner yet.
+func (t *Transport) isCandidate() bool {
+	_, epoch := t.node.LastLeader()
+	return t.hasStoodAfter(epoch) && time.Since(t.latestCandidacy.Load().began) < candidacyTime
 }
 
 // mayStand reports whether this node is a voter, and has not been told of its removal.
@@ -204,31 +227,28 @@ func (t *Transport) collectAnswers(answers <-chan answer, pending, grantsNeeded 
 	}
 }
 
-// answerPreVoteIfLeaderGone answers a request for a pre-vote that raft would refuse only because it still knows the
-// leader. It reports whether it has. Any other request is left to raft.
-func (t *Transport) answerPreVoteIfLeaderGone(rpc raft.RPC) (answered bool) {
+// answerPreVote answers a request for a pre-vote if this node is a candidate, or if raft would refuse it only because it
+// still knows the leader. It reports whether it has. Any other request is left to raft.
+func (t *Transport) answerPreVote(rpc raft.RPC) (answered bool) {
 	req, ok := rpc.Command.(*raft.RequestPreVoteRequest)
 	if !ok {
 		return false
 	}
-	epoch, isGone := t.goneLeader()
-	if !isGone {
-		t.checkLeaderSoon()
-		return false
-	}
-	if req.Term <= uint64(epoch) {
-		return false
-	}
+	resp := &raft.RequestPreVoteResponse{RPCHeader: t.rpcHeader(), Term: req.Term}
 
-	// With a slow disk, this node's own candidacy shows in its term only much later.
-	isCandidate := t.stoodAfter.Load() == epoch
-	granted := !isCandidate && t.isAsNewAsOwnLog(req.LastLogIndex, req.LastLogTerm)
-	if granted {
+	epoch, leaderIsGone := t.goneLeader()
+	switch {
+	case t.isCandidate():
+		// raft would grant it. With a slow disk, the other voter would then stand before it is asked for its vote.
+	case !leaderIsGone || req.Term <= uint64(epoch):
+		return false
+	case t.isAsNewAsOwnLog(req.LastLogIndex, req.LastLogTerm):
+		resp.Granted = true
 		t.preVotesGranted.Add(1)
 		t.preVotedAfter.Store(epoch)
 	}
 
-	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: t.rpcHeader(), Term: req.Term, Granted: granted}, nil)
+	rpc.Respond(resp, nil)
 	return true
 }
 

@@ -45,7 +45,7 @@ func (t *Transport) nextRPC() (rpc raft.RPC, open bool) {
 
 // handleRPC answers one request, usually by raft. It returns false if the transport was closed meanwhile.
 func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
-	answered := t.answerPreVoteIfLeaderGone(rpc)
+	answered := t.answerPreVote(rpc)
 	if answered {
 		return true
 	}

@@ -92,7 +92,7 @@ func (t *Transport) silentLeader() (leader raft.ServerID, epoch int32, silent bo
 // replaceIfSilent stands for election in the place of a silent leader, unless another voter is the better candidate.
 func (t *Transport) replaceIfSilent() {
 	leader, epoch, silent := t.silentLeader()
-	if !silent || epoch <= t.stoodAfter.Load() {
+	if !silent || t.hasStoodAfter(epoch) {
 		return
 	}
 
@@ -105,6 +105,7 @@ func (t *Transport) replaceIfSilent() {
 	// The leader may have been heard meanwhile.
 	if _, _, silent := t.silentLeader(); silent {
 		t.logger.Warn("raftlog: leader is silent; standing for election", "leader", string(leader), "epoch", epoch)
-		t.stand(epoch)
+		t.noteCandidacy()
+		t.Elect()
 	}
 }

@@ -116,8 +116,8 @@ type Transport struct {
 	silence leaderSilence
 	// endedEpoch is the latest epoch whose leader's port has refused a connection.
 	endedEpoch atomic.Int32
-	// stoodAfter is the latest epoch whose leader this node has stood to replace.
-	stoodAfter atomic.Int32
+	// latestCandidacy is this node's own, or nil.
+	latestCandidacy atomic.Pointer[candidacy]
 	// preVotedAfter is the latest epoch whose leader this node has agreed to replace, by a pre-vote.
 	preVotedAfter atomic.Int32
 	// preVotesGranted counts those pre-votes.
