@@ -249,7 +249,7 @@ func TestDamagedEntryFailsTheStore(t *testing.T) {
 		s, failed := openTest(t, vfs.NewMem())
 		s.ReportFailures()
 		fill(t, s, 3)
-	s.recent.clear() // The reads below must reach the database.
+		s.recent.clear() // The reads below must reach the database.
 		must(database(s).Set(entryKey(2), make([]byte, 100), pebble.Sync))
 		err := read(s)
 		if err == nil || !strings.Contains(err.Error(), "entry 2 is damaged") {
