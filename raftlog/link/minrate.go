@@ -12,18 +12,12 @@ import (
 )
 
 const (
-	// minBytesPerSecond is the rate that entries and snapshots must keep between two controllers. A slower peer loses its
-	// connection, so that it cannot hold up raft for ever.
-	minBytesPerSecond = minrate.BytesPerSecond
 	// maxTimeAhead limits how far a deadline can move into the future, so that a stall after a quick start is noticed. It also
 	// is the time that the bytes in the network's buffers have to arrive.
 	maxTimeAhead = 4 * rpcTimeout
 	// maxWriteBytes is the most that one write passes on, so that a large request shows its progress.
 	maxWriteBytes = 256 << 10
 )
-
-// timeToSend returns how long some bytes take at the minimum rate.
-func timeToSend(bytes int64) time.Duration { return minrate.TimeFor(bytes) }
 
 // A minRateConn is a connection on which raft sends requests. Each request gets rpcTimeout, plus the time for its bytes.
 type minRateConn struct {
@@ -80,7 +74,7 @@ func (c *minRateConn) SetReadDeadline(deadline time.Time) error {
 func (c *minRateConn) Write(p []byte) (written int, err error) {
 	for written < len(p) {
 		piece := p[written:min(written+maxWriteBytes, len(p))]
-		if err := c.allow(timeToSend(int64(len(piece)))); err != nil {
+		if err := c.allow(minrate.TimeFor(int64(len(piece)))); err != nil {
 			return written, err
 		}
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/wire/minrate"
 )
 
 // The test plays raft's pipeline. The peer answers each request at once, except the last one.
@@ -30,7 +32,7 @@ func TestAnsweredRequestsEarnNoTimeForLaterOnes(t *testing.T) {
 			conn.SetReadDeadline(time.Now().Add(rpcTimeout))
 			conn.Read(make([]byte, 1))
 		}
-		if took := time.Since(began); took > rpcTimeout+maxRequestsInFlight*timeToSend(size) { // virtual
+		if took := time.Since(began); took > rpcTimeout+maxRequestsInFlight*minrate.TimeFor(size) { // virtual
 			t.Errorf("the lost request fails only after %v", took)
 		}
 	})
@@ -39,11 +41,11 @@ func TestAnsweredRequestsEarnNoTimeForLaterOnes(t *testing.T) {
 // A large request is still in the network's buffers, and small ones fill the pipeline behind it.
 func TestRequestKeepsItsTimeWhileThePipelineFills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = 20 * minBytesPerSecond
+		const size = 20 * minrate.BytesPerSecond
 		sender, peer := net.Pipe()
 		defer sender.Close()
 		go io.Copy(io.Discard, peer)
-		time.AfterFunc(timeToSend(size), func() { peer.Write([]byte{1}) })
+		time.AfterFunc(minrate.TimeFor(size), func() { peer.Write([]byte{1}) })
 
 		conn := &minRateConn{Conn: sender}
 		conn.SetWriteDeadline(time.Now().Add(rpcTimeout))

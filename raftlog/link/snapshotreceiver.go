@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/wire/minrate"
 )
 
 // stallTicks is the number of ticks in the timeout for a silent leader. So many in a row without progress are a stall.
@@ -92,7 +94,7 @@ func (s *installation) measure(tick time.Duration, loaded int64) {
 	if waitsForLeader {
 		s.behind += tick
 	}
-	s.behind = max(s.behind-timeToSend(received-s.received), 0)
+	s.behind = max(s.behind-minrate.TimeFor(received-s.received), 0)
 
 	s.received, s.loaded = received, loaded
 }
@@ -180,7 +182,7 @@ func (t *Transport) loadedBytes() int64 {
 func (t *Transport) hangUpOnSender(s *installation) {
 	leader := raft.ServerID(s.req.ID)
 	t.logger.Warn("raftlog: snapshot stalled or too slow; closing the leader's connections, so that the leader sends the snapshot again",
-		"leader", string(leader), "received", s.received, "size", s.req.Size, "minBytesPerSecond", minBytesPerSecond)
+		"leader", string(leader), "received", s.received, "size", s.req.Size, "minBytesPerSecond", minrate.BytesPerSecond)
 	t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/wire/minrate"
 )
 
 // installingNode is a follower in some term, whose snapshot keeps loading.
@@ -84,8 +86,8 @@ func TestRequestMustKeepTheMinimumRate(t *testing.T) {
 		quickBytes, bytesPerSecond int64
 		arrives                    bool
 	}{
-		"the minimum rate":            {0, minBytesPerSecond, true},
-		"a trickle":                   {0, minBytesPerSecond / 4, false},
+		"the minimum rate":            {0, minrate.BytesPerSecond, true},
+		"a trickle":                   {0, minrate.BytesPerSecond / 4, false},
 		"a stall after a quick start": {size / 2, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
