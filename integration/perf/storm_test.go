@@ -157,7 +157,9 @@ func newStorm(b *testing.B, sys system) *storm {
 	// After two heartbeats the controller knows whose Fetches these are, as in a cluster that has run for a while.
 	harness.Pause(b.Context(), 2*(*heartbeatFlag)+time.Second)
 	s.deadline = time.Now().Add(*limitFlag)
-	isReady := func(metadata *image.Image) bool { return metadata.EndOffset() >= end.HighWatermark && s.allServe(metadata) }
+	isReady := func(metadata *image.Image) bool {
+		return metadata.EndOffset() >= end.HighWatermark && s.allServe(metadata)
+	}
 	if err := s.awaitAll(c.fleet, isReady); err != nil {
 		b.Fatal(err)
 	}

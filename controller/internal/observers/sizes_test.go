@@ -158,7 +158,9 @@ type keepingLog struct {
 	needsLogBefore func(int64) bool
 }
 
-func (l *keepingLog) KeepForReaders(needsLogBefore func(int64) bool) { l.needsLogBefore = needsLogBefore }
+func (l *keepingLog) KeepForReaders(needsLogBefore func(int64) bool) {
+	l.needsLogBefore = needsLogBefore
+}
 
 func TestLogIsKeptOnlyWhileAnObserverCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
