@@ -35,8 +35,8 @@ const (
 	drainPollInterval = time.Millisecond
 )
 
-// detectLoop starts an election each time the leader's process has ended, a majority finds the leader silent, or
-// ProposeElection asks for it. It runs until Close.
+// detectLoop starts an election each time the leader's process has ended, a majority finds the leader silent, an
+// outdated candidate has lost, or ProposeElection asks for it. It runs until Close.
 func (t *Transport) detectLoop() {
 	for {
 		select {
@@ -44,6 +44,8 @@ func (t *Transport) detectLoop() {
 			t.replaceIfEnded(disconnected)
 		case <-t.silence.limitReached:
 			t.replaceIfSilent()
+		case term := <-t.outdatedCandidacy:
+			t.replaceOutdatedCandidate(term)
 		case newestTerm := <-t.proposedElection:
 			t.standIfSupported(newestTerm)
 		case <-t.done:

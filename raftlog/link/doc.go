@@ -29,6 +29,7 @@
 //	detector.go     starts an election as soon as the leader's process ends
 //	silence.go      starts an election when a majority no longer hears the leader
 //	election.go     lets only the best candidate stand
+//	outdated.go     holds a second election if a candidate with an outdated log has lost the first
 //	undelivered.go  lets a leader fall silent if its entries do not get through
 //
 // The files votes.go, installed.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.

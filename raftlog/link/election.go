@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// answerGrace is how long a poll that has its majority waits for the other voters, in addition to their distance.
+	// answerGrace is how long a poll that has its majority, or a better candidate, waits for the other voters,
+	// in addition to their distance.
 	answerGrace = 200 * time.Millisecond
 	// firstPollBackoff is the pause before a voter that still follows the leader is asked again. It doubles each time.
 	firstPollBackoff = 2 * time.Millisecond
@@ -204,7 +205,8 @@ func (t *Transport) collectAnswers(answers <-chan answer, pending, grantsNeeded 
 	graceIsOver := false
 	for {
 		result.hasMajority = granted >= grantsNeeded
-		if pending == 0 || (result.hasMajority && graceIsOver) {
+		hasOutcome := result.hasMajority || result.betterCandidates > 0
+		if pending == 0 || (hasOutcome && graceIsOver) {
 			return result
 		}
 

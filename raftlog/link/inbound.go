@@ -87,6 +87,7 @@ func (t *Transport) passToRaft(rpc raft.RPC) (open bool) {
 // relayResponse learns from a response who leads, and sends it.
 func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
 	t.noteLeader(rpc.Command, resp.Response)
+	t.noteVoteRequest(rpc.Command)
 	t.installed.noteResponse(rpc.Command, resp.Response)
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
