@@ -160,6 +160,12 @@ func (l *Log) SnapshotTransfers() map[int32]SnapshotTransfer {
 	return transfers
 }
 
+// IncomingSnapshot returns the transfer of the snapshot that this node is receiving or loading, if any.
+func (l *Log) IncomingSnapshot() (_ SnapshotTransfer, found bool) {
+	received, size := l.transport.IncomingSnapshot()
+	return SnapshotTransfer{Sent: received, Size: size}, size > 0
+}
+
 // AddVoter adds a running node as a non-voter and returns when that is committed. The node votes
 // once it has caught up. A node that is a member already gets this address instead, unless it lacks entries that it
 // has acknowledged. The error is os.ErrInvalid if a retry cannot succeed.

@@ -131,6 +131,24 @@ func TestLargeEntriesArriveOverASlowLink(t *testing.T) {
 	}
 }
 
+func TestRestartedFollowerHasNotCaughtUpWhileEntriesAreOnTheirWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		c.converge()
+		lagging := c.others(l)[0]
+		c.stop(lagging)
+		time.Sleep(5 * time.Second) // The leader's next request to it is ready by now.
+		l.fill(20)
+
+		c.net.throttle(address(lagging), slowRate)
+		n := c.start(lagging)
+		if !within(90*time.Second, n.Replayed) || n.EndOffset() != l.EndOffset() {
+			t.Errorf("at offset %d of %d, the follower has caught up: %v", n.EndOffset(), l.EndOffset(), n.Replayed())
+		}
+	})
+}
+
 func TestSlowSnapshotIsSentOnce(t *testing.T) {
 	for name, slowDown := range map[string]func(c *cluster, i int, config *Config){
 		"a slow link": func(c *cluster, i int, _ *Config) { c.net.throttle(address(i), slowRate) },
@@ -153,6 +171,9 @@ func TestSlowSnapshotIsSentOnce(t *testing.T) {
 				go func() { committed <- l.append(l.batch("during", "1")) }()
 
 				time.Sleep(20 * time.Second)
+				if transfer, found := n.IncomingSnapshot(); !found || transfer.Sent == 0 {
+					t.Errorf("the receiver reports the transfer %+v", transfer)
+				}
 				if !l.Confirmed(time.Second) {
 					t.Error("the node that installs the snapshot does not count for the lease")
 				}
@@ -169,6 +190,9 @@ func TestSlowSnapshotIsSentOnce(t *testing.T) {
 				}
 				if sent := c.net.bytesTo(address(lagging)) - sentBefore; sent > 4_000_000 {
 					t.Errorf("the leader has sent %d more bytes, expected only the rest of one snapshot", sent)
+				}
+				if transfer, found := n.IncomingSnapshot(); found {
+					t.Errorf("the receiver still reports %+v", transfer)
 				}
 				if left := l.SnapshotTransfers(); len(left) > 0 {
 					t.Errorf("the leader still reports %v", left)

@@ -118,6 +118,9 @@ func (t *Transport) senderFails(s *installation) bool {
 // installSnapshot is passToRaft for a snapshot. Requests that arrive meanwhile are answered or postponed.
 func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) (open bool) {
 	s := &installation{req: req, stream: &watchedReader{Reader: rpc.Reader}, loaded: t.loadedBytes()}
+	t.installing.Store(s)
+	defer t.installing.Store(nil)
+
 	responses := make(chan raft.RPCResponse, 1)
 	select {
 	case t.toRaft <- raft.RPC{Command: req, Reader: s.stream, RespChan: responses}:
@@ -159,6 +162,16 @@ func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotReque
 			t.answerHeartbeats(s)
 		}
 	}
+}
+
+// IncomingSnapshot returns the size of the snapshot that this node is receiving or loading, and how much of it has
+// arrived. The size is 0 without one.
+func (t *Transport) IncomingSnapshot() (received, size int64) {
+	s := t.installing.Load()
+	if s == nil {
+		return 0, 0
+	}
+	return s.stream.bytesRead.Load(), s.req.Size
 }
 
 // postpone keeps a request until the installation has ended. Beyond maxPostponed, it refuses the oldest one.

@@ -112,6 +112,8 @@ type Transport struct {
 	transfer atomic.Pointer[announcement]
 	// installed is the last entry of the latest snapshot that this node has received.
 	installed installedSnapshot
+	// installing is the snapshot that this node is receiving or loading, or nil.
+	installing atomic.Pointer[installation]
 	// silence measures how long this node has not heard a leader.
 	silence leaderSilence
 	// endedEpoch is the latest epoch whose leader's port has refused a connection.
@@ -310,8 +312,14 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 		return t.sendHeartbeat(id, address, req, resp)
 	}
 
+	wasUnreachable := t.unreachable.recovery(id) != nil
 	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
 		return err
+	}
+	// raft has made the request before that wait. A restarted follower would take its old commit index for the present
+	// one, and report that it has caught up. With 0 it learns nothing.
+	if wasUnreachable && req.PrevLogEntry != 0 {
+		req.LeaderCommitIndex = 0
 	}
 
 	onWire := req

@@ -47,6 +47,7 @@ func (s serving) ready() error {
 // checkOwnState returns an error if this node cannot do its work, or is no member of the intended cluster.
 func (n *Node) checkOwnState() error {
 	stuck := n.whyStuck()
+	snapshot, getsSnapshot := n.log.IncomingSnapshot()
 	switch {
 	case n.log.LostFile() != "":
 		return errors.New("this node has lost a file from its data directory, " +
@@ -56,6 +57,8 @@ func (n *Node) checkOwnState() error {
 		return errors.New("this node is stuck: " + stuck + n.snapshotsClause())
 	case n.log.Full():
 		return errors.New("the data directory's disk is nearly full; free some space")
+	case getsSnapshot: // A new member learns only from the snapshot that it is one.
+		return errors.New("this node " + client.Snapshot(snapshot).Progress())
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
 	case n.isolated.Load():
