@@ -130,7 +130,9 @@ func (c *cluster) checkControllersUnchecked(checks *checkList) {
 func (c *cluster) checkStuck(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {
-		if node.Stuck != "" {
+		// NO_QUORUM explains that wait. Advice about this node would invite a restart, after which the transfer begins again.
+		awaitsSnapshot := id == c.facts.LeaderID && c.leaderAwaitsSnapshot()
+		if node.Stuck != "" && !awaitsSnapshot {
 			found.addNode(kindController, id, node.Stuck)
 		}
 	}

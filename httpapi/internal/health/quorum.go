@@ -35,9 +35,16 @@ func (c *cluster) checkStaleAnswer(checks *checkList) {
 	checks.add("STALE_ANSWER", Warning, found, summary, newRemedy(AskLeader, kindController, c.facts.LeaderID))
 }
 
-// checkNoQuorum fails if the controllers have no leader, and names the voters that do not answer.
+// leaderAwaitsSnapshot reports whether the leader can commit nothing until a voter has installed a snapshot. That voter
+// answers heartbeats meanwhile, so the leader stays in office.
+func (c *cluster) leaderAwaitsSnapshot() bool {
+	storesEntries := func(m Member) bool { return (m.Reachable || m.CaughtUp) && !c.getsSnapshot(m) }
+	return c.hasLeader() && c.countVoters(c.getsSnapshot) > 0 && c.countVoters(storesEntries) < majority(c.numVoters())
+}
+
+// checkNoQuorum fails if the controllers have no leader that can commit, and names the voters that do not answer.
 func (c *cluster) checkNoQuorum(checks *checkList) {
-	if c.hasLeader() {
+	if c.hasLeader() && !c.leaderAwaitsSnapshot() {
 		return
 	}
 	if c.facts.QuorumUnknown {
@@ -86,7 +93,7 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 			reason = "Too many voters have empty or wrong data directories for the rest to elect a leader"
 		}
 		fix = newRemedy(c.recoveryAction(), noNode)
-	case answering >= majority(voters) && c.countVoters(c.getsSnapshot) > 0:
+	case c.leaderAwaitsSnapshot(), answering >= majority(voters) && c.countVoters(c.getsSnapshot) > 0:
 		// An election that seems to be stuck would invite a restart, after which the transfer begins again.
 		receiver := c.facts.Members[slices.IndexFunc(c.facts.Members, c.getsSnapshot)].ID
 		reason = fmt.Sprintf("The elected leader needs controller %d, which %s", receiver, c.snapshotProgress(receiver))

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,5 +39,29 @@ func TestStatusNamesASnapshotThatIsUnderWay(t *testing.T) {
 		if check.Code != code || !strings.Contains(fmt.Sprint(check), progress) {
 			t.Errorf("got %+v, expected %s with the progress", check, code)
 		}
+	}
+}
+
+func TestLeaderThatNeedsTheReceiverOfASnapshotIsNotBlamed(t *testing.T) {
+	w := newWorld(true)
+	w.Members[0].Node.Snapshots = map[int32]string{3: "is receiving a snapshot: 25% of 4.0 MiB"}
+	w.Members[0].Node.Stuck = "its metadata writes have not been committed for several seconds"
+	found := func() (all []string) {
+		for _, check := range w.Status(w.img).Checks {
+			all = append(all, check.Code)
+		}
+		return all
+	}
+
+	if got := found(); !slices.Contains(got, "CONTROLLER_STUCK") || slices.Contains(got, "NO_QUORUM") {
+		t.Errorf("with a working follower, the checks are %v", got)
+	}
+	w.down(2)
+	if got := found(); slices.Contains(got, "NO_QUORUM") {
+		t.Errorf("with a follower that only the leader reaches, the checks are %v", got)
+	}
+	w.Members[1].CaughtUp = false
+	if got := found(); got[0] != "NO_QUORUM" || slices.Contains(got, "CONTROLLER_STUCK") {
+		t.Errorf("without one, the checks are %v", got)
 	}
 }
