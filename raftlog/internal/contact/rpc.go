@@ -63,7 +63,7 @@ func (m *Monitor) callAddress(ctx context.Context, address string, req request) 
 	resp, err := roundTrip(conn, req)
 	if err != nil && ctx.Err() != nil {
 		// The small messages of the handshake have passed, and the padded ones have not.
-		err = errors.New("it accepts connections, but a message larger than one packet gets no response; check the MTU")
+		err = errors.New("it accepts connections, but a message larger than one packet gets no response; check the MTU, and whether the link is saturated")
 	}
 	return hello, resp, err
 }
