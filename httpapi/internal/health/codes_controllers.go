@@ -5,7 +5,8 @@ var controllerCodes = []codeEntry{
 	{
 		code: "NO_QUORUM", severity: Failure,
 		meaning: `Quorum loss: there is no active controller, usually because a majority of the voters is down. Brokers keep
-			serving their partitions, but topics, leaders and ISRs cannot change, and no broker can start.`,
+			serving their partitions, but topics, leaders and ISRs cannot change, and no broker can start. The same holds while the
+			active controller needs a voter that is still receiving a snapshot.`,
 		action: `Leave the brokers running. Start the listed controllers **with their data directories**, or repair their network.
 			If a majority is reachable, an election takes seconds; if it takes longer, read the controllers' logs.
 
