@@ -63,6 +63,8 @@ type activity struct {
 	followsLog bool
 	// lagging says that the broker has taken too long to apply them, or has stopped fetching.
 	lagging bool
+	// standstill measures the time in which it has applied nothing at all.
+	standstill standstill
 }
 
 // lastFetch is the latest Fetch on a connection. The zero value means that there was none.
@@ -99,6 +101,12 @@ func (t *Tracker) noteActivity(
 	progress logProgress, now time.Time,
 ) {
 	a := &s.activity
+	if b.Fenced {
+		a.standstill = standstill{} // A broker that is starting applies nothing while it loads its logs.
+	} else {
+		a.standstill.note(progress, t.overdueSilence(s, now), now)
+	}
+
 	isFirstHeartbeat := !a.heartbeatSeen
 	a.heartbeatSeen = true
 	if isFirstHeartbeat {

@@ -10,6 +10,7 @@
 //	starting.go      slows the heartbeats of many brokers that start at once
 //	condition.go     whether a broker serves, long before its session ends
 //	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
+//	progress.go      for how long it has applied no metadata at all
 //	fetching.go      whether a fenced broker follows the log, with or without heartbeats
 //	crashes.go       whether its process has ended, with connections.go and listeners.go
 //	proofs.go        which other brokers were alive after that crash

@@ -79,6 +79,7 @@ func (t *Tracker) extendSessions(gap tickGap, now time.Time) {
 		gap.postpone(&s.activity.fetch.at, now)
 		gap.postpone(&s.activity.unconfirmedFetch.at, now)
 		gap.postpone(&s.activity.expectedSince, now)
+		gap.postpone(&s.activity.standstill.since, now)
 		gap.postpone(&s.pings.answered, now)
 		gap.postpone(&s.pings.proved, now)
 	}
