@@ -103,16 +103,8 @@ func TestExemptionsWaitUntilEveryVoterKnowsThem(t *testing.T) {
 	c, l := start(t)
 	l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
 	awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
-	register := func(level int16) {
-		registration := registrationOf(2)
-		registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: level}}
-		handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
-	}
-	change := func(change plan.PolicyChange) *plan.Refusal {
-		done := make(chan *plan.Refusal, 1)
-		c.ChangePolicies(t.Context(), script, change, func(refusal *plan.Refusal) { done <- refusal })
-		return <-done
-	}
+	register := func(level int16) { registerVoter2(t, c, level) }
+	change := func(change plan.PolicyChange) *plan.Refusal { return changePolicies(t, c, change) }
 	exempt := plan.PolicyChange{Exempt: []string{"orders"}}
 
 	register(goals.PoliciesLevel)
@@ -135,6 +127,51 @@ func TestExemptionsWaitUntilEveryVoterKnowsThem(t *testing.T) {
 	if refusal := change(plan.PolicyChange{Unexempt: exempt.Exempt}); refusal != nil {
 		t.Errorf("the exemption cannot be lifted: %v", refusal)
 	}
+}
+
+func TestAvailabilityPoliciesWaitUntilEveryVoterKnowsThem(t *testing.T) {
+	for _, name := range []string{"demote.after", "max.shutdown.delay"} {
+		t.Run(name, func(t *testing.T) {
+			c, l := start(t)
+			l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
+			awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
+			set := func(values map[string]string) *plan.Refusal {
+				return changePolicies(t, c, plan.PolicyChange{Set: values})
+			}
+
+			registerVoter2(t, c, goals.ExemptionsLevel)
+			if refusal := set(map[string]string{name: "20s"}); refusal == nil || !strings.Contains(refusal.Message, "supports "+name) {
+				t.Fatalf("with an older release in the quorum: %v", refusal)
+			}
+
+			registerVoter2(t, c, goals.AvailabilityLevel)
+			if refusal := set(map[string]string{name: "20s"}); refusal != nil || len(c.Watched().WithoutAvailabilityPolicies) > 0 {
+				t.Fatalf("after the upgrade: %v, %+v", refusal, c.Watched())
+			}
+
+			registerVoter2(t, c, goals.ExemptionsLevel)
+			if watch := c.Watched(); len(watch.WithoutAvailabilityPolicies) != 1 {
+				t.Errorf("after a downgrade, the watch is %+v", watch)
+			}
+			refusal := set(map[string]string{name: "off", "repair.after": "30m"})
+			if refusal != nil || len(c.Watched().WithoutAvailabilityPolicies) > 0 {
+				t.Errorf("after turning it off: %v, %+v", refusal, c.Watched())
+			}
+		})
+	}
+}
+
+// registerVoter2 registers controller 2 with a level of goals.Feature.
+func registerVoter2(t *testing.T, c *Controller, level int16) {
+	registration := registrationOf(2)
+	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: level}}
+	handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
+}
+
+func changePolicies(t *testing.T, c *Controller, change plan.PolicyChange) *plan.Refusal {
+	done := make(chan *plan.Refusal, 1)
+	c.ChangePolicies(t.Context(), script, change, func(refusal *plan.Refusal) { done <- refusal })
+	return <-done
 }
 
 func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {

@@ -6,6 +6,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -170,12 +171,25 @@ func (c *Controller) ChangePolicies(
 	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
 ) {
 	// The plan returns this refusal only if the change sets a policy, so that one can always be turned off.
-	votersRefusal := c.checkVotersKnow(c.Image(), "policies", goals.PoliciesLevel)
-	if len(change.Exempt) > 0 {
-		votersRefusal = c.checkVotersKnow(c.Image(), "exemptions", goals.ExemptionsLevel)
-	}
+	what, level := newestPartOf(change)
+	votersRefusal := c.checkVotersKnow(c.Image(), what, level)
 	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, votersRefusal) }
 	c.storeOperatorChange(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
+}
+
+// newestPartOf returns the highest level of goals.Feature that a change needs, and the name of the part that needs it.
+func newestPartOf(change plan.PolicyChange) (what string, level int16) {
+	what, level = "policies", goals.PoliciesLevel
+	if len(change.Exempt) > 0 {
+		what, level = "exemptions", goals.ExemptionsLevel
+	}
+	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
+		policy, value, err := goals.ParsePolicy(name, change.Set[name])
+		if err == nil && value != 0 && policy.Level() > level {
+			what, level = name, policy.Level()
+		}
+	}
+	return what, level
 }
 
 // TryPolicies returns what the policies would do under some assumptions, and changes nothing. It costs as much as the
@@ -236,6 +250,9 @@ func (c *Controller) Watched() *query.Watch {
 	older := c.votersBelow(img, goals.ExemptionsLevel)
 	if len(older) > 0 && goals.Read(img).Exemptions != nil {
 		watch.WithoutExemptions = slices.DeleteFunc(older, func(id int32) bool { return slices.Contains(watch.Outdated, id) })
+	}
+	if goals.ReadPolicies(img).Level() >= goals.AvailabilityLevel {
+		watch.WithoutAvailabilityPolicies = c.votersBelow(img, goals.AvailabilityLevel)
 	}
 	return watch
 }

@@ -109,6 +109,8 @@ type Watch struct {
 	Outdated []int32 `json:"outdated"`
 	// WithoutExemptions has the other voters that do not know the stored exemptions, and so would pause automatic moves.
 	WithoutExemptions []int32 `json:"withoutExemptions"`
+	// WithoutAvailabilityPolicies has the voters that know neither demote.after nor max.shutdown.delay, while one of them is on.
+	WithoutAvailabilityPolicies []int32 `json:"withoutAvailabilityPolicies"`
 }
 
 // Disk is the file system of a broker's log directory.

@@ -48,4 +48,5 @@ package goals
 //     exemptions finds the policies paused.
 //
 // A controller whose release knows goals registers the feature yakt.balance. Its level is 2 if the release knows even.in,
-// return and moves in two steps, 3 if it knows policies, and 4 if it knows exemptions.
+// return and moves in two steps, 3 if it knows policies, 4 if it knows exemptions, and 5 if it knows demote.after and
+// max.shutdown.delay. A release ignores the policies that it does not know, and leaves them stored.

@@ -33,11 +33,13 @@ const (
 	Feature = "yakt.balance"
 	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
 	// knows no Scope.
-	Level = 4
+	Level = 5
 	// PoliciesLevel is the first level that knows policies.
 	PoliciesLevel = 3
 	// ExemptionsLevel is the first level that knows State.Exemptions.
 	ExemptionsLevel = 4
+	// AvailabilityLevel is the first level that knows the policies DemoteAfter and MaxShutdownDelay.
+	AvailabilityLevel = 5
 	// None stands for no broker.
 	None = -1
 )

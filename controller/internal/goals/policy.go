@@ -37,6 +37,10 @@ const (
 	MaxPerBroker
 	// MaxPartitions limits the partitions of the cluster.
 	MaxPartitions
+	// DemoteAfter is the milliseconds for which a broker must be stalled until it is demoted.
+	DemoteAfter
+	// MaxShutdownDelay is the milliseconds for which a controlled shutdown that would block writes may be delayed.
+	MaxShutdownDelay
 	// HoldUntil is the time, in milliseconds since 1970, before which no policy starts a move. It has a command of
 	// its own, and must follow the policies that are set by name.
 	HoldUntil
@@ -60,6 +64,8 @@ const (
 	MaxRelieveAbove = 98
 	// LongestWait limits repair.after, and the time for which automatic moves are held off.
 	LongestWait = 30 * 24 * time.Hour
+	// LongestShutdownDelay limits max.shutdown.delay. After five minutes, a broker stops without handing over its partitions.
+	LongestShutdownDelay = 4 * time.Minute
 )
 
 // definitions has the name of each policy, its unit, and its lowest and highest value.
@@ -68,7 +74,7 @@ var definitions = [numPolicies]struct {
 	unit        unit
 	least, most int64
 }{
-	RepairAfter:   {"repair.after", duration, time.Second.Milliseconds(), LongestWait.Milliseconds()},
+	RepairAfter:   {"repair.after", duration("30m"), time.Second.Milliseconds(), LongestWait.Milliseconds()},
 	RelieveAbove:  {"relieve.above", percent, 10, MaxRelieveAbove},
 	WarnAbove:     {"warn.above", percent, 10, 99},
 	MoveRate:      {"move.rate", rate, printed.MinRate, printed.MaxRate},
@@ -76,7 +82,11 @@ var definitions = [numPolicies]struct {
 	MaxPerTopic:   {"max.partitions.per.topic", number, 1, math.MaxInt32},
 	MaxPerBroker:  {"max.partitions.per.broker", number, 1, math.MaxInt32},
 	MaxPartitions: {"max.partitions", number, 1, math.MaxInt32},
-	HoldUntil:     {"hold.until", moment, 1, math.MaxInt64},
+
+	DemoteAfter:      {"demote.after", duration("20s"), (5 * time.Second).Milliseconds(), time.Hour.Milliseconds()},
+	MaxShutdownDelay: {"max.shutdown.delay", duration("2m"), time.Second.Milliseconds(), LongestShutdownDelay.Milliseconds()},
+
+	HoldUntil: {"hold.until", moment, 1, math.MaxInt64},
 }
 
 // policyKeys has the whole key of each policy.
@@ -88,6 +98,14 @@ var policyKeys = func() (keys [numPolicies]string) {
 }()
 
 func (p Policy) String() string { return definitions[p].name }
+
+// Level returns the first level of Feature that knows the policy.
+func (p Policy) Level() int16 {
+	if p == DemoteAfter || p == MaxShutdownDelay {
+		return AvailabilityLevel
+	}
+	return PoliciesLevel
+}
 
 // Text returns a value of the policy as people write it.
 func (p Policy) Text(value int64) string { return definitions[p].unit.format(value) }
@@ -176,6 +194,17 @@ func HasPolicies(img *image.Image) bool {
 
 // Automatic reports whether a policy is on that moves replicas.
 func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove] > 0 }
+
+// Level returns the first level of Feature that knows all policies that are on.
+func (p Policies) Level() int16 {
+	level := int16(PoliciesLevel)
+	for policy, value := range p {
+		if value != 0 {
+			level = max(level, Policy(policy).Level())
+		}
+	}
+	return level
+}
 
 // Threshold returns the percentage from which on a disk counts as filling up.
 func (p Policies) Threshold() int {

@@ -20,13 +20,17 @@ type unit struct {
 }
 
 var (
-	number   = unit{example: "3", parse: parseNumber, format: numberText}
-	percent  = unit{example: "85%", parse: parsePercent, format: percentText}
-	duration = unit{example: "30m", parse: parseMillis, format: millisText}
-	rate     = unit{example: "100MiB", parse: printed.ParseRate, format: printed.Rate}
+	number  = unit{example: "3", parse: parseNumber, format: numberText}
+	percent = unit{example: "85%", parse: parsePercent, format: percentText}
+	rate    = unit{example: "100MiB", parse: printed.ParseRate, format: printed.Rate}
 	// moment is a time in milliseconds since 1970. Nobody writes one, so it is only printed.
 	moment = unit{format: momentText}
 )
+
+// duration returns the unit of a time in milliseconds. The ranges of such policies differ, so each has its own example.
+func duration(example string) unit {
+	return unit{example: example, parse: parseMillis, format: millisText}
+}
 
 func parseNumber(text string) (int64, error) {
 	return strconv.ParseInt(strings.TrimSpace(text), 10, 64)

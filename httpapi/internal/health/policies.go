@@ -86,6 +86,11 @@ func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
 	for _, id := range watch.WithoutExemptions {
 		found.addNode(kindController, id, "it does not support exempt topics, so all automatic moves pause if it becomes active")
 	}
+	for _, id := range watch.WithoutAvailabilityPolicies {
+		if !slices.Contains(watch.Outdated, id) && !slices.Contains(watch.WithoutExemptions, id) {
+			found.addNode(kindController, id, "if it becomes active, it will ignore demote.after and max.shutdown.delay")
+		}
+	}
 
 	summary := found.subjectWith("runs", "run") + " a release that does not support all stored policies."
 	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))

@@ -164,9 +164,11 @@ type policies struct {
 
 // policyMeanings has the explanation that is printed beside each policy.
 var policyMeanings = map[string]string{
+	"demote.after":              "demote a broker that has been stalled for this long, or whose followers cannot reach it",
 	"max.partitions":            "maximum partitions in the cluster",
 	"max.partitions.per.broker": "maximum replicas per broker",
 	"max.partitions.per.topic":  "maximum partitions per topic",
+	"max.shutdown.delay":        "delay a controlled shutdown that would block writes, for at most this long",
 	"min.replication.factor":    "minimum replication factor of a new partition",
 	"move.rate":                 "replication throttle per broker, in bytes/s",
 	"relieve.above":             "move replicas off a disk above this usage",
