@@ -56,6 +56,11 @@ func (l historyLookup) addTo(facts *Facts) {
 		defer cancel()
 		return l.addedPartitions.latest(ctx, l.history, topic) // The checks show only its time.
 	}
+	facts.LastUnfencings = func(brokers []int32) events.Found[int32] {
+		return lookUp(l, func(ctx context.Context) (events.Found[int32], error) {
+			return events.LastUnfencings(ctx, l.history, brokers)
+		})
+	}
 }
 
 // LastChanges returns the newest event of each of some partitions of a topic. It skips the changes for which counts
@@ -105,6 +110,7 @@ func lookUp[K comparable](l historyLookup, find func(context.Context) (events.Fo
 	if err != nil {
 		// Since claims that a key without an event has had none since that time. A failed search cannot know that.
 		found.Since = time.Time{}
+		found.Whole = false
 	}
 
 	for key, event := range found.Events {

@@ -119,6 +119,7 @@ func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Co
 	if err != nil {
 		return healthInput{}, err
 	}
+	facts.HistoryOff = s.config.History == nil
 	if s.config.History != nil {
 		s.historyLookupFor(r).addTo(&facts)
 	}
@@ -149,6 +150,7 @@ func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) Health(ctx context.Context, facts Facts) Health {
 	// A viewer without an authorizer sees everything.
 	v := viewer{image: s.config.Controller.Image()}
+	facts.HistoryOff = s.config.History == nil
 	if s.config.History != nil {
 		s.newHistoryLookup(ctx, &eventViewer{viewer: v, seesCluster: true}).addTo(&facts)
 	}

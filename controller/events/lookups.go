@@ -102,6 +102,12 @@ func LastFencings(ctx context.Context, h History, brokers []int32) (Found[int32]
 	})
 }
 
+// LastUnfencings returns the event that last unfenced each broker.
+func LastUnfencings(ctx context.Context, h History, brokers []int32) (Found[int32], error) {
+	q := Query{Types: []Type{BrokerUnfenced}}
+	return lookUp(ctx, h, q, brokers, func(e Event, offer func(int32, Event)) { offer(*e.Broker, e) })
+}
+
 // UncleanElections returns the PartitionsUnclean events since a time, the oldest first. Of more than
 // 1,000, it returns the newest. An event without a Topic stands for partitions of many topics.
 func UncleanElections(ctx context.Context, h History, since time.Time) ([]Event, error) {

@@ -15,6 +15,7 @@
 //	codes.go           the table of codes, from which docs/health.md is generated
 //	remedies.go        what to do, as data and in words
 //	repairs.go         which remedy a partition needs
+//	truncation.go      the caution before any step that could destroy the last copy of records
 //	racks.go           names brokers by their racks
 //	shadow.go          what differs beside Apache's controllers
 //	words.go           parts of sentences

@@ -31,9 +31,6 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
 		fix.hint = "If the broker is running, see BROKER_LOGIN_FAILED first. " + fix.hint
 	}
-	if len(c.recentLosses()) > 0 {
-		fix.caution = truncationWarning
-	}
 	checks.add("BROKER_FENCED", Warning, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
 }
 

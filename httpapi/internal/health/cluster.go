@@ -68,8 +68,12 @@ type cluster struct {
 	overdue map[events.PartitionID]bool
 	// leadersWithFollowers has the answers of hasInSyncFollower, by broker.
 	leadersWithFollowers map[int32]bool
-	// losses has the result of recentLosses. It is nil until that is called.
+	// losses has the result of possibleLosses. It is nil until that is called.
 	losses []events.Event
+	// copies has the result of findLastCopies. It is nil until that is called.
+	copies *lastCopies
+	// absentReplicas has the results of absentReplicasOf. It is nil until that is called.
+	absentReplicas *brokerTable[absentReplicas]
 	// outOfSyncPairs has the result of outOfSyncFollowers. It is nil until that is called.
 	outOfSyncPairs map[followerOfLeader]bool
 }

@@ -24,9 +24,13 @@ type Facts struct {
 	LeaderEnd records.SnapshotID
 	// History looks up past events. It is nil if there is no history.
 	History History
+	// HistoryOff says that the node keeps no history, so that it cannot rule out any event.
+	HistoryOff bool
 	// AddedPartitions returns the event that last added partitions to a topic, or nil if it knows none. It is nil
 	// if there is no history.
 	AddedPartitions func(*image.Topic) *events.Event
+	// LastUnfencings returns the event that last unfenced each of some brokers. It is nil if there is no history.
+	LastUnfencings func(brokers []int32) events.Found[int32]
 
 	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
 	// needed if the leader runs an earlier release, which does not fill Node.Brokers.

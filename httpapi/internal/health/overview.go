@@ -13,7 +13,7 @@ import (
 
 // Overview is a report as `yakt status` and the web page show it.
 type Overview struct {
-	Headline        []string  `json:"headline" doc:"What is wrong, starting with the cause."`
+	Headline        []string  `json:"headline" doc:"What is wrong, starting with the cause. If the return of a broker could destroy records, that comes first."`
 	DownControllers []int32   `json:"downControllers,omitempty" doc:"The voters that are unreachable."`
 	DownBrokers     []int32   `json:"downBrokers,omitempty" doc:"The brokers that are fenced, silent or crashed."`
 	DownRacks       []string  `json:"downRacks,omitempty" doc:"The racks with several brokers, all of which are down."`
@@ -53,15 +53,36 @@ func (c *cluster) overview(report *Report, checks checkList, needs *brokerNeeds)
 	default:
 		o.Headline = outage
 	}
+	o.Headline = c.withLossFirst(o.Headline, report)
 	return o
+}
+
+// withLossFirst adds a possible loss of records to a headline, and puts the caution above any advice to start a broker.
+func (c *cluster) withLossFirst(headline []string, report *Report) []string {
+	copies := c.findLastCopies()
+	_, caution := c.cautionFor(c.absentBrokers()).stepsAndText()
+	if len(copies.missedLoss) > 0 || len(copies.besideUnelected) > 0 {
+		return slices.Insert(headline, 0, caution)
+	}
+
+	// A loss that is only conceivable, or beyond help, must not displace a present outage. The first line never asks for a start.
+	var lines []string
+	if loss := describeLoss(report.Checks); loss != "" && report.Verdict != OK {
+		lines = append(lines, loss) // With the verdict OK, the summary has it.
+	}
+	if caution != "" {
+		lines = append(lines, caution)
+	}
+	return slices.Insert(headline, min(1, len(headline)), lines...)
 }
 
 // explains reports whether a check is due to the outage: its remedy begins with the return of a node that is down.
 func (o *Overview) explains(check Check) bool {
-	if len(check.Steps) == 0 {
+	steps := slices.DeleteFunc(slices.Clone(check.Steps), Step.isCaution)
+	if len(steps) == 0 {
 		return false
 	}
-	first := check.Steps[0]
+	first := steps[0]
 	down := o.DownBrokers
 	if first.Kind == kindController {
 		down = o.DownControllers

@@ -83,10 +83,21 @@ func describeRisk(risk query.StopRisk) string {
 	return joined(clauses, "and")
 }
 
-// checkUncleanElections lists the recent elections whose winner may lack acknowledged records, the newest first.
-// It is only a note, and has no remedy, because nothing brings those records back.
+// lossCode is the code of checkUncleanElections.
+const lossCode = "RECORDS_MAY_BE_LOST"
+
+// checkUncleanElections lists the elections whose winner may lack acknowledged records, the newest first: the recent ones,
+// and older ones while a broker may still have those records. It is only a note, because no request fails.
 func (c *cluster) checkUncleanElections(checks *checkList) {
-	elections := c.recentLosses()
+	copies := c.findLastCopies()
+	since := c.facts.Time.Add(-lossReportPeriod)
+	period := fmt.Sprintf("within the last %.0f hours", lossReportPeriod.Hours())
+	if len(copies.missedLoss) > 0 && copies.oldestLoss.Before(since) {
+		since = copies.oldestLoss
+		period = "since " + timeText(since)
+	}
+
+	elections := slices.DeleteFunc(slices.Clone(c.possibleLosses()), func(e events.Event) bool { return e.Time.Before(since) })
 	if len(elections) == 0 {
 		return
 	}
@@ -116,9 +127,18 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 	if replaced > 0 {
 		causes = append(causes, "from "+counted(replaced, "replica")+" with a new log directory")
 	}
-	summary := fmt.Sprintf("Acknowledged records may have been lost %s within the last %.0f hours; "+
-		"see `yakt events --type partitions.unclean`.",
-		joined(causes, "and"), lossReportPeriod.Hours())
+	summary := fmt.Sprintf("Acknowledged records may have been lost %s %s; see `yakt events --type partitions.unclean`.",
+		joined(causes, "and"), period)
 	summary += describeComparisons(elections)
-	checks.add("RECORDS_MAY_BE_LOST", Note, found, summary, remedy{})
+	checks.add(lossCode, Note, found, summary, newRemedy(CopyLogs, kindBroker, copies.missedLoss...))
+}
+
+// describeLoss returns the summary of checkUncleanElections, or "" if that is not among some checks.
+func describeLoss(checks []Check) string {
+	for _, check := range checks {
+		if check.Code == lossCode {
+			return check.Summary
+		}
+	}
+	return ""
 }

@@ -14,6 +14,9 @@ type Action string
 
 // The actions. The table sentences says what each of them means.
 const (
+	CopyLogs         Action = "copy-logs"
+	InterruptStart   Action = "interrupt-start"
+	RuleOutLoss      Action = "rule-out-loss"
 	SaveMetadata     Action = "save-metadata"
 	RestoreQuorum    Action = "restore-quorum"
 	RecoverQuorum    Action = "recover-quorum"
@@ -97,6 +100,15 @@ var sentences = []struct {
 	action Action
 	text   string
 }{
+	// The cautions come first. After another step, they would be too late for an operator who works from the top.
+	{CopyLogs, "After an unclean election or a disk replacement, acknowledged records may exist only on NODES. " +
+		"Copy the log directories there before any start or repair: a returning broker deletes the records that the new leader lacks."},
+	{InterruptStart, "Unless you have that copy, stop NODES now, before the start finishes."},
+	{RuleOutLoss, "The event history does not show what has happened since NODES went down. Unless you can rule out an unclean " +
+		"election, copy the log directories there before any start: a returning broker deletes the records that the new leader lacks."},
+	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
+		"if an empty replica is elected, the other replicas delete their records."},
+
 	{SaveMetadata, "Do not stop NODES: the only copy of the metadata may be in memory. Save it with `yakt backup`, " +
 		`and then see "A controller has lost files" in docs/recovery.md.`},
 	{RestoreQuorum, "Stop all controllers, back up each data directory, and run `yakt quorum recover` on the " +
@@ -170,8 +182,6 @@ var sentences = []struct {
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the static and dynamic configs of NODES. " +
 		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise it with kafka-features.sh."},
-	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
-		"if an empty replica is elected, the other replicas delete their records."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
 		"that disk may have all records. Restart it even though `yakt can-stop` lists the partitions that are already offline. " +
 		"Accept an unclean election only if the disk is gone or did not help."},

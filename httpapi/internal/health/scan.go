@@ -120,9 +120,6 @@ func (c *cluster) describeGroup(g *stateGroup, state State) string {
 		names, _ := c.nameBrokers(awaited)
 		text += ", waiting for " + names
 	}
-	if step, needed := g.remedy.step(CopyReplicas, kindBroker); needed {
-		text += ". An empty replica may be elected: copy the replicas on " + nameAll(kindBroker, step.IDs) + " before you start any broker"
-	}
 	return text + "."
 }
 

@@ -172,15 +172,8 @@ var kafkaHints = map[string]string{
 	"NO_QUORUM":       "The controllers' logs show why no election succeeds.",
 }
 
-// withKafkasTools returns a shadow's checks with remedies that its operator can follow. Other checks stay as they are.
-func (c *cluster) withKafkasTools(checks checkList) checkList {
-	for i, check := range checks {
-		checks[i].fix = c.forKafkasTools(check.fix, kafkaHints[check.Code])
-	}
-	return checks
-}
-
-// forKafkasTools does that for one remedy. kafkaHint replaces its hint, if set.
+// forKafkasTools returns a shadow's remedy in words that its operator can follow. kafkaHint replaces its hint, if set.
+// Other remedies stay as they are.
 func (c *cluster) forKafkasTools(fix remedy, kafkaHint string) remedy {
 	if c.facts.Shadow {
 		fix.ownSentences = kafkaSentences

@@ -130,7 +130,8 @@ func TestShadowSavesTheOtherReplicaBeforeAnEmptyOneIsElected(t *testing.T) {
 	w.History = past{&events.Event{Time: now, Type: events.PartitionsUnclean, Cause: events.DirectoryReplaced, Count: 1}}
 
 	why := w.why()
-	const want = "[{copy-replicas broker [101]} {return-disk broker [102]} {elect-unclean  []}]"
+	const cautions = "[{copy-logs broker [101]} {copy-replicas broker [101]} {return-disk broker [102]}"
+	const want = cautions + " {elect-unclean  []}]"
 	if fmt.Sprint(why.Steps) != want || len(why.WaitsFor) > 0 || why.UncleanElection == "" {
 		t.Errorf("expected the steps %s, and nothing to wait for, in %+v", want, why)
 	}
@@ -139,7 +140,7 @@ func TestShadowSavesTheOtherReplicaBeforeAnEmptyOneIsElected(t *testing.T) {
 	for _, check := range report.Checks {
 		switch check.Code {
 		case "PARTITIONS_OFFLINE", "BROKER_FENCED":
-			if steps := fmt.Sprint(check.Steps); !strings.HasPrefix(steps, "[{copy-replicas broker [101]} {return-disk broker [102]}") {
+			if steps := fmt.Sprint(check.Steps); !strings.HasPrefix(steps, cautions) {
 				t.Errorf("the steps of %s are %s", check.Code, steps)
 			}
 		case "RECORDS_MAY_BE_LOST":

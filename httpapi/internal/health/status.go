@@ -48,6 +48,9 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 			counted(len(f.Members), "controller"),
 			counted(report.Counts.Brokers, "broker"),
 			counted(report.Counts.Partitions, "partition"))
+		if loss := describeLoss(report.Checks); loss != "" {
+			report.Summary = "The cluster is healthy now, but " + asClause(loss) + "."
+		}
 		if c.allAreCordoned() {
 			report.Summary += " " + allCordonedSummary
 		}
@@ -154,8 +157,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
-	saveReplicasFirst(checks, partitions.groups.of(Offline).remedy)
-	return c.withKafkasTools(checks)
+	return c.completeRemedies(checks)
 }
 
 // canJudgeMembers reports whether it means something if a member is missing or behind. Without a leader, NO_QUORUM

@@ -100,7 +100,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 
 	c.checkShadowBlind(&checks)
 
-	sorted, verdict := c.withKafkasTools(checks).sorted().render()
+	sorted, verdict := c.completeRemedies(checks).sorted().render()
 	answers := map[Severity]Answer{OK: Yes, Warning: Unknown, Failure: No}
 	return sorted, answers[verdict]
 }

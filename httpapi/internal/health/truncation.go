@@ -1,62 +1,263 @@
 package health
 
-// This file keeps a remedy from destroying the only copy of some records. A broker that was down while a replica with fewer
-// records became the leader truncates its log to the new leader's when it starts.
+// This file has the one rule that keeps advice from destroying the last copy of acknowledged records.
+//
+// A replica that was absent while another one with fewer records became the leader truncates its log as soon as it returns.
+// So each remedy with a step for such a broker begins with a copy of its logs, and so does the headline. No check asks
+// for that itself: every remedy passes through completeRemedy.
 
 import (
+	"maps"
 	"slices"
+	"time"
 
 	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/records"
 )
 
-// truncationWarning begins such a remedy. After the steps, it would come too late for an operator who works from the top.
-const truncationWarning = "If a broker has been down since an unclean election or a disk replacement, " +
-	"copy its log directories before you start it: on startup it deletes any records that the new leader does not have."
+// deathBeforeFencing is how long a broker may have been dead when it is fenced. It covers a session with room to spare.
+const deathBeforeFencing = 30 * time.Second
 
-// recentLosses returns the events within the lossReportPeriod that may have lost records. Besides unclean elections, those are
-// replicas with a new disk, whose election looks like a clean one.
+// lastCopies has the brokers whose return may destroy records.
+type lastCopies struct {
+	// missedLoss has the brokers that have been absent since an event that may have lost records.
+	missedLoss []int32
+	// oldestLoss is the time of the first such event.
+	oldestLoss time.Time
+	// beyondHistory has the other brokers that have been fenced for longer than the history can tell.
+	beyondHistory []int32
+
+	// unelected has the replicas that Apache's controller may elect although they are empty, and besideUnelected the other
+	// replicas of their partitions. The start of any broker can cause that election; see unelectedReplicas.
+	unelected, besideUnelected []int32
+}
+
+// completeRemedy returns a remedy as an answer shows it. alsoNamed has the brokers that only its hint may ask for.
+func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int32) remedy {
+	// Any step for an absent broker can bring it back, even a wait. A list of the dangerous actions would miss a new one.
+	brokers := slices.Clone(alsoNamed)
+	for t := range fix.tasks {
+		if t.kind == kindBroker {
+			brokers = append(brokers, t.id)
+		}
+	}
+
+	if len(brokers) > 0 {
+		caution := c.cautionFor(brokers)
+		if len(caution.tasks) > 0 {
+			maps.Copy(caution.tasks, fix.tasks)
+			fix.tasks = caution.tasks
+		}
+	}
+	if fix.has(func(t task) bool { return t.action == CopyReplicas }) {
+		fix.add(ReturnDisk, kindBroker, c.findLastCopies().unelected...)
+	}
+	return c.forKafkasTools(fix, kafkaHint)
+}
+
+// completeRemedies does that for each of some checks.
+func (c *cluster) completeRemedies(checks checkList) checkList {
+	for i, check := range checks {
+		checks[i].fix = c.completeRemedy(check.fix, kafkaHints[check.Code])
+	}
+	return checks
+}
+
+// cautionFor returns the steps that must precede the return of some brokers.
+func (c *cluster) cautionFor(brokers []int32) remedy {
+	copies := c.findLastCopies()
+
+	var caution remedy
+	for _, broker := range brokers {
+		if slices.Contains(copies.beyondHistory, broker) {
+			caution.add(RuleOutLoss, kindBroker, broker)
+		}
+		if slices.Contains(copies.missedLoss, broker) {
+			caution.add(CopyLogs, kindBroker, broker)
+			if c.isStarting(broker) {
+				caution.add(InterruptStart, kindBroker, broker)
+			}
+		}
+	}
+	if len(copies.besideUnelected) > 0 {
+		caution.add(CopyReplicas, kindBroker, copies.besideUnelected...)
+	}
+	return caution
+}
+
+// isCaution reports whether a step is one of those of cautionFor.
+func (s Step) isCaution() bool {
+	return slices.Contains([]Action{CopyLogs, InterruptStart, RuleOutLoss, CopyReplicas}, s.Action)
+}
+
+// findLastCopies searches the history and the offline partitions. It caches the answer.
+func (c *cluster) findLastCopies() *lastCopies {
+	if c.copies == nil {
+		c.copies = new(lastCopies)
+		c.findMissedLosses(c.copies)
+		c.findUnelected(c.copies)
+	}
+	return c.copies
+}
+
+// absentBrokers returns the brokers with replicas that may be unable to follow their leaders.
+func (c *cluster) absentBrokers() []int32 {
+	var absent []int32
+	for b := range c.img.Brokers() {
+		if !c.hosts.at(b.ID).usable || c.hasFailedDisk(b.ID) {
+			absent = append(absent, b.ID)
+		}
+	}
+	return absent
+}
+
+// possibleLosses returns the events that may have lost records, the oldest first. Besides unclean elections, those are replicas
+// with a new disk, whose election looks like a clean one. Their age matters only while no broker is absent.
 //
-// It caches the answer. A second search could run out of time, and the warning would then be missing beside the reported loss.
-func (c *cluster) recentLosses() []events.Event {
+// It caches the answer. A second search could run out of time, and the caution would then be missing beside the reported loss.
+func (c *cluster) possibleLosses() []events.Event {
 	if c.losses == nil && c.facts.History != nil {
-		since := c.facts.Time.Add(-lossReportPeriod)
+		var since time.Time
+		if len(c.absentBrokers()) == 0 {
+			since = c.facts.Time.Add(-lossReportPeriod)
+		}
 		c.losses = append([]events.Event{}, c.facts.History.UncleanElections(since)...)
 	}
 	return c.losses
 }
 
-// warnOfTruncation adds the warning to the remedy of a partition, if the remedy starts a broker and records may have been lost.
-// cause is the event that has led to the partition's state, however long ago, or the zero value.
-func (c *cluster) warnOfTruncation(p *Partition, cause events.Event) {
-	startsBroker := func(step Step) bool {
-		return step.Kind == kindBroker && (step.Action == Start || step.Action == FixLogin)
-	}
-	if !slices.ContainsFunc(p.Steps, startsBroker) {
-		return // This spares most answers a search of the history.
+// findMissedLosses compares the absence of each broker with the possibleLosses.
+func (c *cluster) findMissedLosses(copies *lastCopies) {
+	absent := c.absentBrokers()
+	if len(absent) == 0 || (c.facts.History == nil && !c.facts.HistoryOff) {
+		return
 	}
 
-	concernsTopic := func(loss events.Event) bool {
-		return loss.Topic == p.Topic || loss.Topic == "" // An event without a topic stands for many topics.
+	// The fencings come second. If the time for the history runs out, they are missing too, and that raises a caution.
+	losses := c.possibleLosses()
+	var fencings, unfencings events.Found[int32]
+	fenced := filter(absent, func(id int32) bool { return c.hosts.at(id).registration.Fenced })
+	if c.facts.History != nil && len(fenced) > 0 {
+		fencings = c.facts.History.LastFencings(fenced)
 	}
-	if cause.Type == events.PartitionsUnclean || slices.ContainsFunc(c.recentLosses(), concernsTopic) {
-		p.Remedy = truncationWarning + " " + p.Remedy
+	if c.facts.LastUnfencings != nil && len(losses) > 0 {
+		unfencings = c.facts.LastUnfencings(absent)
+	}
+
+	for _, id := range absent {
+		a := absence{Broker: c.hosts.at(id).registration, fenced: fencings.Events[id].Time, unfenced: unfencings.Events[id].Time}
+		missed := func(loss events.Event) bool { return c.hasMissed(a, loss, c.absentReplicasOf(id).stuck) }
+		startIsUnknown := a.Fenced && a.fenced.IsZero() && !fencings.Whole
+
+		if i := slices.IndexFunc(losses, missed); i >= 0 {
+			copies.missedLoss = append(copies.missedLoss, id)
+			if copies.oldestLoss.IsZero() || losses[i].Time.Before(copies.oldestLoss) {
+				copies.oldestLoss = losses[i].Time
+			}
+		} else if startIsUnknown && c.absentReplicasOf(id).superseded {
+			copies.beyondHistory = append(copies.beyondHistory, id)
+		}
 	}
 }
 
-// saveReplicasFirst repeats the steps that save the replicas of offline partitions in each remedy that starts a broker.
-// Under Apache's controller, the start of any broker can elect an empty replica; see unelectedReplicas.
-func saveReplicasFirst(checks checkList, offline remedy) {
-	copyStep, needed := offline.step(CopyReplicas, kindBroker)
-	if !needed {
+// absence is an absent broker with the times of its last fencing and unfencing. A time is zero if the history lacks it.
+type absence struct {
+	*image.Broker
+	fenced, unfenced time.Time
+}
+
+// covers reports whether the broker as a whole has been away since an event.
+func (a absence) covers(loss events.Event) bool {
+	if !loss.Time.After(a.unfenced) {
+		return false // It has returned, and has truncated its logs already.
+	}
+
+	// A controlled shutdown holds its elections first, and the fencing may follow minutes later.
+	causedByIt := loss.Broker != nil && *loss.Broker == a.ID
+	wasDown := a.Fenced && !loss.Time.Before(a.fenced.Add(-deathBeforeFencing))
+	return wasDown || (causedByIt && !a.Active())
+}
+
+// hasMissed reports whether an event has left out a replica of a broker, which has been absent ever since.
+func (c *cluster) hasMissed(a absence, loss events.Event, hasStuckReplica bool) bool {
+	wasAway := a.covers(loss)
+	if !wasAway && !hasStuckReplica {
+		return false
+	}
+	if len(loss.Partitions) == 0 {
+		return true // The event stands for many topics, or the caller may not see it.
+	}
+	topic, exists := c.img.TopicByName(loss.Topic)
+	if !exists {
+		return false
+	}
+
+	// The replicas at that time count, because a broker also deletes a log that has since been reassigned.
+	return slices.ContainsFunc(loss.Partitions, func(change events.Partition) bool {
+		wasLeftOut := slices.Contains(change.Before.Replicas, a.ID) && !slices.Contains(change.After.ISR, a.ID)
+		if !wasLeftOut {
+			return false
+		}
+		stored, exists := topic.Partition(change.ID)
+		return wasAway || (exists && c.isStuck(&partition{Partition: &stored}, a.ID))
+	})
+}
+
+// isStuck reports whether a replica cannot follow its leader for another reason than a fencing, such as a failed or hung disk.
+// Nothing says since when, so each loss in its partition counts.
+func (c *cluster) isStuck(p *partition, broker int32) bool {
+	host := c.hosts.at(broker)
+	if host.registration == nil || p.InISR(broker) || !slices.Contains(p.Replicas, broker) {
+		return false
+	}
+	return (host.registration.Active() && !host.usable) || c.onFailedDisk(p, broker)
+}
+
+// absentReplicas says which kinds of replicas a broker has outside the ISRs.
+type absentReplicas struct {
+	// stuck is set for one that isStuck.
+	stuck bool
+	// superseded is set for one that is not in the ELR either. An unclean election leaves each loser in that state.
+	superseded bool
+}
+
+// absentReplicasOf returns that for a broker. The first call passes over all partitions, and caches the result.
+func (c *cluster) absentReplicasOf(id int32) absentReplicas {
+	if c.absentReplicas != nil {
+		return *c.absentReplicas.at(id)
+	}
+
+	c.absentReplicas = new(brokerTable[absentReplicas])
+	var p partition
+	c.img.EachPartition(func(_ *image.Topic, _ int32, stored *image.Partition) bool {
+		p.Partition = stored
+		for _, broker := range p.Replicas {
+			if isOutOfSync(stored, broker) {
+				kinds := c.absentReplicas.at(broker)
+				kinds.stuck = kinds.stuck || c.isStuck(&p, broker)
+				kinds.superseded = kinds.superseded || !slices.Contains(p.ELR, broker)
+			}
+		}
+		return true
+	})
+	return *c.absentReplicas.at(id)
+}
+
+// findUnelected collects the unelectedReplicas of all offline partitions.
+func (c *cluster) findUnelected(copies *lastCopies) {
+	if !c.facts.Shadow || c.img.NumLeaderless() == 0 {
 		return
 	}
-	diskStep, _ := offline.step(ReturnDisk, kindBroker)
-
-	startsBroker := func(t task) bool { return t.action == Start && t.kind == kindBroker }
-	for i := range checks {
-		if fix := &checks[i].fix; fix.has(startsBroker) {
-			fix.add(CopyReplicas, kindBroker, copyStep.IDs...)
-			fix.add(ReturnDisk, kindBroker, diskStep.IDs...)
+	c.img.EachPartitionOfBroker(records.NoLeader, func(_ *image.Topic, _ int32, stored *image.Partition) bool {
+		unelected := c.unelectedReplicas(&partition{Partition: stored})
+		for _, broker := range stored.Replicas {
+			if slices.Contains(unelected, broker) {
+				copies.unelected = with(copies.unelected, broker)
+			} else if len(unelected) > 0 {
+				copies.besideUnelected = with(copies.besideUnelected, broker)
+			}
 		}
-	}
+		return true
+	})
 }

@@ -8,84 +8,163 @@ import (
 	"time"
 
 	"yakt/controller/events"
+	"yakt/controller/query"
+	"yakt/records"
 )
 
-// pastWithLoss is a history whose last change is a fencing, and in which a topic may have lost records.
-type pastWithLoss struct {
+const (
+	week   = 7 * 24 * time.Hour
+	copyOf = "{copy-logs broker [101]}"
+)
+
+// lossHistory is a history with one loss, and with the last fencing and unfencing of broker 101. A zero age means no event.
+type lossHistory struct {
 	past
-	loss events.Event
+	loss                   events.Event
+	fencedAgo, unfencedAgo time.Duration
+	whole                  bool
+	// searchesLeft limits the searches for losses, as if they used up the time for the history.
+	searchesLeft int
 }
 
-func (h pastWithLoss) UncleanElections(since time.Time) []events.Event {
+func (h *lossHistory) UncleanElections(since time.Time) []events.Event {
+	if h.searchesLeft == 0 {
+		return nil
+	}
+	h.searchesLeft--
 	return past{&h.loss}.UncleanElections(since)
 }
 
-func TestRemedySavesTheLogsThatABrokerWouldTruncate(t *testing.T) {
-	fencing := past{&events.Event{Time: now, Type: events.PartitionsChanged}}
-	lostAgo := func(age time.Duration, topic string) events.Event {
-		return events.Event{Time: now.Add(-age), Type: events.PartitionsUnclean, Topic: topic, Count: 1}
+func (h *lossHistory) eventAgo(age time.Duration) events.Found[int32] {
+	if age == 0 {
+		return events.Found[int32]{Whole: h.whole}
 	}
-	oldLoss := lostAgo(2*lossReportPeriod, "t")
+	return events.Found[int32]{Events: map[int32]events.Event{101: {Time: now.Add(-age)}}}
+}
 
+func (h *lossHistory) LastFencings([]int32) events.Found[int32] { return h.eventAgo(h.fencedAgo) }
+
+// worldAfterLoss has a partition that went on without broker 101 a week ago. That broker has been fenced for two weeks.
+func worldAfterLoss() (*world, *lossHistory) {
+	w := newWorld(true)
+	w.add(allThree, []int32{103})
+	w.fence(true, 101)
+
+	h := &lossHistory{fencedAgo: 2 * week, unfencedAgo: 3 * week, searchesLeft: 1}
+	h.loss = events.Event{Time: now.Add(-week), Type: events.PartitionsUnclean, Topic: "t", Count: 1, Partitions: []events.Partition{{
+		Before: events.PartitionState{Replicas: allThree},
+		After:  events.PartitionState{Replicas: allThree, ISR: []int32{103}},
+	}}}
+	w.History = h
+	w.LastUnfencings = func([]int32) events.Found[int32] { return h.eventAgo(h.unfencedAgo) }
+	return w, h
+}
+
+func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
+	const ruleOut = "{rule-out-loss broker [101]}"
+	failDisk := func(w *world) {
+		w.fence(false, 101)
+		w.replay(&records.BrokerRegistrationChange{BrokerID: 101, LogDirs: dirsOf(101)[1:]})
+	}
 	for name, test := range map[string]struct {
-		history         History
-		inWhy, inStatus bool
+		change func(*world, *lossHistory)
+		want   string
 	}{
-		"no history":               {nil, false, false},
-		"no loss":                  {fencing, false, false},
-		"a recent loss":            {pastWithLoss{fencing, lostAgo(time.Minute, "t")}, true, true},
-		"a loss in many topics":    {pastWithLoss{fencing, lostAgo(time.Minute, "")}, true, true},
-		"a loss in another topic":  {pastWithLoss{fencing, lostAgo(time.Minute, "other")}, false, true},
-		"an old, unrelated loss":   {pastWithLoss{fencing, oldLoss}, false, false},
-		"an old loss as the cause": {past{&oldLoss}, true, false},
+		"down since an old loss": {func(*world, *lossHistory) {}, copyOf},
+		"in a shadow":            {func(w *world, _ *lossHistory) { w.Shadow = true }, copyOf},
+		"a loss in many topics":  {func(_ *world, h *lossHistory) { h.loss.Topic, h.loss.Partitions = "", nil }, copyOf},
+		"fenced just after it":   {func(_ *world, h *lossHistory) { h.fencedAgo = week - time.Second }, copyOf},
+		"its slow shutdown caused it": {func(_ *world, h *lossHistory) {
+			h.fencedAgo, h.loss.Broker = week-time.Hour, new(int32(101))
+		}, copyOf},
+		"starting": {func(w *world, _ *lossHistory) {
+			w.Members[0].Node.Brokers[101] = query.Account{Condition: query.Starting, Fetching: true}
+		}, copyOf + " {interrupt-start broker [101]}"},
+		"a failed disk": {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
+		"a hung disk":   {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(query.Lagging, 101) }, copyOf},
+
+		"down for longer than the history": {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo = 0, 0 }, ruleOut},
+		"the history is off":               {func(w *world, _ *lossHistory) { w.History, w.HistoryOff = nil, true }, ruleOut},
+
+		"no loss":                {func(_ *world, h *lossHistory) { h.loss.Count = 0 }, ""},
+		"it has never served":    {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo, h.whole = 0, 0, true }, ""},
+		"it ran on after it":     {func(_ *world, h *lossHistory) { h.fencedAgo = time.Hour }, ""},
+		"it returned in between": {func(_ *world, h *lossHistory) { h.unfencedAgo, h.fencedAgo = week-time.Second, week-2*time.Second }, ""},
+		"it has returned":        {func(w *world, _ *lossHistory) { w.fence(false, 101) }, ""},
+		"it had no replica":      {func(_ *world, h *lossHistory) { h.loss.Partitions[0].Before.Replicas = allThree[1:] }, ""},
+		"it won the election":    {func(_ *world, h *lossHistory) { h.loss.Partitions[0].After.ISR = allThree[:1] }, ""},
+		"the topic is deleted":   {func(_ *world, h *lossHistory) { h.loss.Topic = "deleted" }, ""},
+		"a failed disk without that partition": {func(w *world, h *lossHistory) {
+			w.add(allThree, allThree[1:])
+			w.replay(&records.PartitionChange{
+				TopicID: topicID, PartitionID: 1, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1,
+				Directories: []records.UUID{dirsOf(101)[1], dirsOf(102)[0], dirsOf(103)[0]},
+			})
+			failDisk(w)
+			h.loss.Partitions[0].ID = 1
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(true)
-			w.add(allThree, allThree)
-			w.fence(true, 101)
-			w.History = test.history
+			w, h := worldAfterLoss()
+			test.change(w, h)
+			report := w.Status(w.img)
+			h.searchesLeft = 1
+			why := w.Why(w.img, w.topic(), 0)
 
-			why := w.why()
-			checks := w.Status(w.img).Checks
-			fenced := checks[slices.IndexFunc(checks, func(check Check) bool { return check.Code == "BROKER_FENCED" })]
-			for _, steps := range [][]Step{why.Steps, fenced.Steps} {
-				if fmt.Sprint(steps) != "[{start broker [101]}]" {
-					t.Errorf("the steps are %v", steps)
+			remedies := []Check{{Code: "why", Steps: why.Partitions[0].Steps}}
+			for _, check := range report.Checks {
+				concerns101 := func(s Step) bool { return s.Kind == kindBroker && slices.Contains(s.IDs, 101) }
+				if check.Code != lossCode && slices.ContainsFunc(check.Steps, concerns101) {
+					remedies = append(remedies, check)
+				}
+			}
+			for _, check := range remedies {
+				end := slices.IndexFunc(check.Steps, func(s Step) bool { return !s.isCaution() })
+				if got := fmt.Sprint(check.Steps[:end]); got != "["+test.want+"]" {
+					t.Errorf("expected the steps of %s to begin with [%s], got %v", check.Code, test.want, check.Steps)
 				}
 			}
 
-			if strings.HasPrefix(why.Remedy, truncationWarning) != test.inWhy {
-				t.Errorf("the remedy of the partition is: %s", why.Remedy)
+			caution := describeCautions(why.Partitions)
+			line := slices.Index(report.Overview.Headline, caution)
+			if want := map[string]int{"": -1, ruleOut: 1}[test.want]; line != want || !strings.HasSuffix(why.Summary, caution) {
+				t.Errorf("expected %q in line %d of %q, and in %q", caution, want, report.Overview.Headline, why.Summary)
 			}
-			if strings.HasPrefix(fenced.Remedy, truncationWarning) != test.inStatus {
-				t.Errorf("the remedy of the fenced broker is: %s", fenced.Remedy)
+			if reported := describeLoss(report.Checks) != ""; reported != strings.HasPrefix(test.want, copyOf) {
+				t.Errorf("the checks are %s", codes(report.Checks))
 			}
 		})
 	}
 }
 
-// pastThatTimesOut finds its loss only in the first search, as if that had used up the time for the history.
-type pastThatTimesOut struct {
-	past
-	searches int
-}
-
-func (h *pastThatTimesOut) UncleanElections(since time.Time) []events.Event {
-	h.searches++
-	if h.searches > 1 {
-		return nil
+func TestCautionOutlastsTheReassignmentOfTheReplica(t *testing.T) {
+	w, _ := worldAfterLoss()
+	w.replay(&records.PartitionChange{
+		TopicID: topicID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1,
+		Replicas: []int32{103}, Directories: dirsOf(103)[:1],
+	})
+	if steps := firstSteps(w.Status(w.img).Checks); steps != "["+copyOf+" {start broker [101]}]" {
+		t.Errorf("the steps are %s", steps)
 	}
-	return h.past.UncleanElections(since)
 }
 
-func TestSlowHistoryDoesNotHideTheWarningOfAReportedLoss(t *testing.T) {
+func TestBrokerInTheELRNeedsNoHistory(t *testing.T) {
 	w := newWorld(true)
-	w.add(allThree, allThree)
+	w.add(allThree[:2], allThree[:2])
 	w.fence(true, 101)
-	w.History = &pastThatTimesOut{past: past{&events.Event{Time: now, Type: events.PartitionsUnclean, Count: 1}}}
+	w.HistoryOff = true
+	if steps := fmt.Sprint(w.why().Steps); steps != "[{start broker [101]}]" {
+		t.Errorf("the steps are %s", steps)
+	}
+}
 
-	checks := w.Status(w.img).Checks
-	if !strings.Contains(codes(checks), "RECORDS_MAY_BE_LOST") || !strings.HasPrefix(checks[0].Remedy, truncationWarning) {
-		t.Errorf("the checks are %s, and the first remedy is: %s", codes(checks), checks[0].Remedy)
+func TestHeadlineNamesALossThatIsBeyondHelp(t *testing.T) {
+	for _, isr := range [][]int32{allThree, allThree[:2]} {
+		w := newWorld(true)
+		w.add(allThree, isr)
+		w.History = past{&events.Event{Time: now, Type: events.PartitionsUnclean, Count: 1}}
+		if headline := w.Status(w.img).Overview.Headline; strings.Count(fmt.Sprint(headline), "may have been lost") != 1 {
+			t.Errorf("with the ISR %v, the headline is %q", isr, headline)
+		}
 	}
 }

@@ -51,7 +51,26 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	case c.facts.Stale:
 		why.Summary += fmt.Sprintf(" This may be out of date; ask the active controller, node %d.", c.facts.LeaderID)
 	}
+
+	// A reason can advise a start too, and is shown above its remedy.
+	if caution := describeCautions(why.Partitions); caution != "" {
+		why.Summary += " " + caution
+	}
 	return why
+}
+
+// describeCautions joins the cautions in the remedies of some partitions. It returns "" if there are none.
+func describeCautions(partitions []Partition) string {
+	var cautions remedy
+	for _, p := range partitions {
+		for _, step := range p.Steps {
+			if step.isCaution() {
+				cautions.add(step.Action, step.Kind, step.IDs...)
+			}
+		}
+	}
+	_, text := cautions.stepsAndText()
+	return text
 }
 
 // partitionsOf iterates over one partition of a topic, or over AllPartitions.
@@ -149,7 +168,6 @@ func (c *cluster) addLastChanges(why *Why) {
 	}
 
 	// Each state needs a lookup of its own, because other changes count for it.
-	causes := map[int32]events.Event{}
 	for _, state := range AllStates {
 		ids := idsInState(why.Partitions, state)
 		if len(ids) == 0 {
@@ -161,15 +179,10 @@ func (c *cluster) addLastChanges(why *Why) {
 			p := &why.Partitions[i]
 			if event, ok := changes.Events[p.Partition]; ok {
 				p.LastChange = changeOf(event)
-				causes[p.Partition] = event
 			} else if p.State == state {
 				why.HistoryBegins = changes.Since
 			}
 		}
-	}
-
-	for i, p := range why.Partitions {
-		c.warnOfTruncation(&why.Partitions[i], causes[p.Partition])
 	}
 }
 
@@ -232,7 +245,13 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Offline {
 		fix.hint = c.otherReplicasHint(p, awaited, fix)
 	}
-	explained.Steps, explained.Remedy = c.forKafkasTools(fix, "").stepsAndText()
+
+	// The reason and the hint of an offline partition can ask for the start of any replica.
+	var alsoNamed []int32
+	if p.state == Offline {
+		alsoNamed = p.Replicas
+	}
+	explained.Steps, explained.Remedy = c.completeRemedy(fix, "", alsoNamed...).stepsAndText()
 	return explained
 }
 

@@ -80,7 +80,12 @@ function judge(report, problem) {
   if (report.leaderId < 0 && !report.shadow) return { tone: 'failure', word: 'No majority', title: 'This node cannot reach a quorum', text };
   switch (report.verdict) {
     case 'ok':
-      return { tone: 'ok', word: 'Healthy', title: 'The cluster is healthy', text: 'Nothing needs your attention.' };
+      if (report.checks.some(({ code }) => code === 'RECORDS_MAY_BE_LOST')) {
+        return { tone: 'warning', word: 'Possible loss', title: 'Records may have been lost', text };
+      }
+      // A note may need attention. A shadow always has one, and may list an older loss among its incidents.
+      return { tone: 'ok', word: 'Healthy', title: 'The cluster is healthy',
+        text: report.checks.length > 0 ? 'No check reports a warning or a failure. See the notes below.' : 'Nothing needs your attention.' };
     case 'warning':
       return { tone: 'warning', word: 'Warning', title: 'The cluster needs attention', text };
     default:
