@@ -210,7 +210,12 @@ func (c *Controller) TryPolicies(
 	if balancer == nil || cluster.Accounts == nil {
 		return query.PolicyTrial{}, errNotController
 	}
-	return balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
+	trial, refusal := balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
+	if refusal != nil {
+		return query.PolicyTrial{}, refusal
+	}
+	trial.Notes = append(trial.Notes, c.tryShutdownDelay(cluster.Image, assumed)...)
+	return trial, nil
 }
 
 // storeOperatorChange runs an operator's change of the goals or the policies on the writer. respond gets the refusal, or

@@ -41,6 +41,7 @@ func (c *Controller) leadershipChanged() {
 // activate begins to make this node the active controller of the term for which it is elected.
 func (c *Controller) activate(term int32) {
 	c.logger.Info("elected; preparing to become active", "epoch", term)
+	c.brokers.Elected(c.Image().Timestamp())
 	c.writer.Activate(term, c.openingRecords, func(err error) {
 		if err != nil {
 			c.activationFailed(term, err)

@@ -51,7 +51,7 @@ func describeQuorum(
 		return a, nil
 	}
 
-	faults := query.BrokerFaults{Gone: c.SilentBrokers(), FailedDirectory: c.brokersWithFailedDirs()}
+	faults := query.BrokerFaults{Gone: c.brokersNotToRelyOn(), FailedDirectory: c.brokersWithFailedDirs()}
 	risks := faults.StopRisks(c.Image())
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(query.StopRisksTag, encoded)

@@ -98,6 +98,8 @@ const (
 	BrokerUnfenced     Type = "broker.unfenced"
 	BrokerStopping     Type = "broker.stopping"
 	BrokerChanged      Type = "broker.changed"
+	// BrokerDelayed says that the policy max.shutdown.delay has begun to delay the broker's controlled shutdown.
+	BrokerDelayed Type = "broker.delayed"
 	// BrokerConfigured is about the default configs of all brokers if the event has no Broker.
 	BrokerConfigured Type = "broker.configured"
 

@@ -33,6 +33,8 @@ const (
 	protectName = "protect"
 	// exemptName is the same for topics that are exempt from automatic moves.
 	exemptName = "exempt"
+	// awaitedName is the name of the value that has the broker that has to catch up, in a BrokerDelayed.
+	awaitedName = "awaitedBroker"
 )
 
 // limitNames has the limits that apply to all goals. It maps each key, without the prefix, to its name in requests.
@@ -54,6 +56,10 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	}
 	if value, ok := policyValue(before, r, request); ok {
 		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
+	}
+	if broker, delay, ok := goals.BeginsShutdownDelay(before, r); ok {
+		awaited := Value{Name: awaitedName, After: new(strconv.Itoa(int(delay.Awaited)))}
+		return &Event{Type: BrokerDelayed, Broker: &broker, Values: []Value{awaited}}, true
 	}
 	if r.Value != nil {
 		return eventOfSetKey(before, r, later), true

@@ -104,7 +104,7 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 var allTypes = []Type{
 	TopicCreated, TopicDeleted, TopicConfigured, PartitionsAdded, PartitionsChanged, PartitionsUnclean,
 	ReassignmentStarted, ReassignmentEnded,
-	BrokerRegistered, BrokerUnregistered, BrokerFenced, BrokerUnfenced, BrokerStopping,
+	BrokerRegistered, BrokerUnregistered, BrokerFenced, BrokerUnfenced, BrokerStopping, BrokerDelayed,
 	BrokerChanged, BrokerConfigured, ControllerRegistered, ControllerUnregistered, ControllerElected, VotersChanged,
 	ClusterContinued, FeatureChanged, ACLCreated, ACLDeleted, UserChanged, TokenChanged, QuotaChanged,
 	GroupConfigured, MetricsConfigured, Gap,

@@ -54,6 +54,9 @@ func (e *Event) Sentence() string {
 		return e.brokerUnfencedSentence()
 	case BrokerStopping:
 		return e.brokerSentence(" began a controlled shutdown")
+	case BrokerDelayed:
+		return fmt.Sprintf("Broker %s asked to shut down, and the policy max.shutdown.delay made it wait for broker %s to catch up.",
+			e.brokerText(), e.valueAfter(awaitedName))
 	case BrokerChanged:
 		return e.brokerChangedSentence()
 	case BrokerConfigured:

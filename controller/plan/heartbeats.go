@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -49,12 +50,16 @@ const (
 //	controlled shutdown  leads nothing, and every active    shutdown now
 //	                     broker has seen that
 //
-// In all other cases the state stays. A controlled shutdown cannot be cancelled.
+// In all other cases the state stays. A controlled shutdown cannot be cancelled, but a policy may delay its
+// beginning (shutdowndelays.go).
 //
 // A broker may stop, be fenced or lose a directory in several steps. The response
 // leaves after the last step. Brokers wait two seconds between heartbeats, so one step for each
 // heartbeat would be too slow.
 func Heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) Result {
+	if result, delayed := v.delayedShutdown(req); delayed {
+		return result
+	}
 	return heartbeat(v, req, image.Place{})
 }
 
@@ -101,6 +106,11 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 		recs = append(recs, &records.BrokerRegistrationChange{
 			BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: uuids(req.CordonedLogDirs),
 		})
+	}
+
+	// A stored delay ends with the broker's next change of state, which for a killed broker is its next start.
+	if newState != oldState && len(recs) < maxRecords {
+		recs = append(recs, goals.ForgetShutdownDelay(v.Image, b.ID)...)
 	}
 
 	resp := heartbeatResponse(b, req, newState)

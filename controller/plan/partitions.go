@@ -215,7 +215,7 @@ func (v *View) checkAlterPartition(
 	}
 
 	for _, member := range isr {
-		if !v.mayBeInISR(member.BrokerID, member.BrokerEpoch) {
+		if !v.mayBeInISR(member.BrokerID, member.BrokerEpoch) || v.joinsWhileDelayed(p, member.BrokerID) {
 			return kerr.IneligibleReplica
 		}
 	}

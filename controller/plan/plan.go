@@ -95,6 +95,9 @@ type View struct {
 	// ShutdownsWait reports whether a broker has outlasted its session, and must be fenced before another one begins to
 	// shut down. It may be nil.
 	ShutdownsWait func() bool
+	// DelayShutdown reports whether the policy max.shutdown.delay holds back an active broker that asks to shut down, and
+	// returns the state to store. Nil means that no shutdown is delayed.
+	DelayShutdown func(*image.Image, *image.Broker) (goals.ShutdownDelay, bool)
 
 	// Awaited reports whether unclean elections must wait for a broker. That is so if the controller may have taken it
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.

@@ -26,6 +26,12 @@ type Account struct {
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
 	NewDirectory bool `json:"newDirectory,omitzero"`
+
+	// ShutdownDelaySeconds is the longest time for which the policy max.shutdown.delay will still delay the broker's
+	// shutdown, or 0 if it does not. The broker keeps serving meanwhile.
+	ShutdownDelaySeconds int64 `json:"shutdownDelaySeconds,omitzero"`
+	// ShutdownAwaits is one of the brokers that have to catch up during that delay.
+	ShutdownAwaits int32 `json:"shutdownAwaits,omitzero"`
 }
 
 // BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
@@ -50,7 +56,7 @@ const (
 	Fenced Condition = "fenced"
 	// Starting means that the broker is fenced, but sends heartbeats. The health checks also use it for Account.Fetching.
 	Starting Condition = "starting"
-	// Stopping means that the broker is in a controlled shutdown, or has asked for one.
+	// Stopping means that the broker is in a controlled shutdown, or has asked for one that is not delayed.
 	Stopping Condition = "stopping"
 	// Crashed means that the broker's process has ended.
 	Crashed Condition = "crashed"

@@ -72,6 +72,11 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 		notes = append(notes, "A broker that takes longer than repair.after to restart has its replicas moved to other brokers.")
 	}
 
+	if turnedOn(goals.MaxShutdownDelay) {
+		notes = append(notes, "Let each broker's supervisor wait for max.shutdown.delay plus the time of a normal shutdown, or it kills "+
+			"a delayed broker. Set TimeoutStopSec in systemd, or terminationGracePeriodSeconds in Kubernetes.")
+	}
+
 	if turnedOn(goals.MinFactor) {
 		minFactor := values[goals.MinFactor]
 		if minFactor > int64(img.NumBrokers()) {

@@ -46,6 +46,8 @@ package goals
 //   - policy.confirmed: like "confirmed", for the policies that move replicas.
 //   - policy.confirmed.exempting: takes the place of policy.confirmed while there are exemptions, so that a release without
 //     exemptions finds the policies paused.
+//   - policy.shutdown.BROKER: a delayed shutdown. The parts are the broker epoch; the milliseconds that the broker has waited;
+//     when that was measured, in milliseconds since 1970; a broker that it waits for. It applies only to that broker epoch.
 //
 // A controller whose release knows goals registers the feature yakt.balance. Its level is 2 if the release knows even.in,
 // return and moves in two steps, 3 if it knows policies, 4 if it knows exemptions, and 5 if it knows demote.after and

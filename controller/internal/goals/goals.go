@@ -10,6 +10,7 @@
 //	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
 //	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
 //	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
+//	shutdowns.go the controlled shutdowns that a policy delays
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
 package goals

@@ -51,7 +51,7 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 		return query.Unheard
 	case t.silent(s, now):
 		return query.Silent
-	case s.activity.wantsShutdown:
+	case s.isLeaving(b):
 		return query.Stopping
 	case s.activity.lagging:
 		return query.Lagging
@@ -76,6 +76,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	s := t.sessionOf(b.ID, b.Epoch)
 	if s != nil {
 		account.FailedDirs = len(s.failedDirs)
+		t.describeDelay(&account, b, s, now)
 	}
 
 	p := t.processOf(b.ID, b.Epoch)

@@ -1,8 +1,8 @@
 package liveness
 
 // This file tells whether a fenced broker still follows the metadata log. During log recovery, its fetches may be its only
-// sign of life. They are evidence for operators alone: a Fetch names no broker epoch, so no automatic election, fencing or
-// policy relies on them.
+// sign of life. A Fetch names no broker epoch, so no automatic election, fencing or move relies on them. They are evidence
+// for operators, and for the delay of another broker's shutdown.
 
 import (
 	"cmp"

@@ -17,6 +17,7 @@
 //	fencing.go       fences a broker after its session
 //	earlyfencing.go  fences it at once after a crash
 //	searching.go     more time for a running broker whose silence is this node's fault
+//	shutdowns.go     delays a shutdown that would block writes, while the replicas of catchingup.go return
 //	refused.go       the brokers that cannot join
 //
 // Most tests need a running controller, so they are in package controller.
@@ -34,6 +35,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
@@ -78,7 +80,7 @@ type Tracker struct {
 	// refused lists the brokers that could not join. It has a lock of its own.
 	refused refusedBrokers
 
-	// mu protects the next five fields, and everything in the brokers' records.
+	// mu protects the next seven fields, and everything in the brokers' records.
 	mu sync.Mutex
 	// brokers has a record for each broker id about which something is known.
 	brokers map[int32]*brokerRecord
@@ -90,6 +92,10 @@ type Tracker struct {
 	awaitingProof map[int32]bool
 	// nextStartingTurn is the earliest time for another response to a broker that is starting.
 	nextStartingTurn time.Time
+	// previousTermEnd is the last time at which an earlier active controller is known to have worked.
+	previousTermEnd time.Time
+	// activatedAt is when the term began.
+	activatedAt time.Time
 
 	// Only the run loop uses the remaining fields.
 
@@ -192,6 +198,7 @@ func (t *Tracker) Activate(now time.Time) (unfenced int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	t.activatedAt = now
 	t.lastTick = now
 	t.behindUntil = time.Time{}
 	t.noEvidenceBefore = time.Time{}
@@ -213,6 +220,9 @@ func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 		Awaited:            t.isAwaited,
 		Impaired:           t.cachedImpaired(head, now),
 		ShutdownsWait:      func() bool { return t.anyFencingOwed(head, now) },
+		DelayShutdown: func(img *image.Image, b *image.Broker) (goals.ShutdownDelay, bool) {
+			return t.delayShutdown(img, b, now)
+		},
 	}
 	if t.earlyFencingEnabled() {
 		view.Crashed = t.crashed

@@ -111,11 +111,11 @@ func (t *Tracker) stillSearching(s *session, now time.Time) bool {
 	return t.inSearchPeriod(s, now) && t.isRecentAnswer(s.pings.answered, now)
 }
 
-// shutdownWanted reports whether an unfenced broker is asking to shut down. The caller holds mu.
+// shutdownWanted reports whether an unfenced broker is asking to shut down, and is not delayed. The caller holds mu.
 func (t *Tracker) shutdownWanted(head *image.Image, now time.Time) bool {
 	for b := range head.Brokers() {
 		s := t.sessionOf(b.ID, b.Epoch)
-		if !b.Fenced && t.sessionValid(s, now) && s.activity.wantsShutdown {
+		if !b.Fenced && t.sessionValid(s, now) && s.isLeaving(b) {
 			return true
 		}
 	}

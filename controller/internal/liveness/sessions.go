@@ -32,6 +32,8 @@ type session struct {
 	expired bool
 	// wasUnfenced says that a tick has found the broker unfenced.
 	wasUnfenced bool
+	// lastFencedHeartbeat is the time of the latest heartbeat that arrived while the broker was fenced, or zero.
+	lastFencedHeartbeat time.Time
 	// host is the IP address that sent the latest heartbeat.
 	host string
 	// unanswered counts the heartbeats that wait in the writer, and that the broker has sent while it was fenced.
@@ -52,6 +54,8 @@ type session struct {
 	pings pings
 	// activity shows whether the broker serves.
 	activity activity
+	// shutdown has the state of the policy max.shutdown.delay.
+	shutdown shutdownRequest
 }
 
 // sessionOf returns the session of a broker in this epoch, or nil. The caller holds mu.
@@ -119,6 +123,12 @@ func (t *Tracker) Heartbeat(
 		t.brokers[b.ID].callOffExpiry(b.Epoch)
 	}
 	s.pings.excused = false
+	if b.Fenced {
+		s.lastFencedHeartbeat = now
+	}
+	if !req.WantShutdown {
+		s.shutdown = shutdownRequest{notAskedAt: now}
+	}
 	if published >= 0 {
 		s.metadataOffset = published
 		s.publishedAllFetched = progress.fetchedEnd >= 0 && published >= progress.fetchedEnd-1

@@ -139,6 +139,12 @@ var policyCodes = []codeEntry{
 		action: `Fix the reported cause, and the policy resumes automatically.`,
 	},
 	{
+		code: "SHUTDOWN_DELAYED", severity: Note,
+		meaning: `A broker has asked to shut down, but its partitions would be left with too few in-sync replicas. The policy
+			{max.shutdown.delay} [keeps it serving](reference/policies.md#delayed-shutdowns) while other replicas catch up.`,
+		action: `Wait, and do not kill the broker. {yakt policy set max.shutdown.delay=off} lets it stop now, but writes may then fail.`,
+	},
+	{
 		code: "POLICIES_PAUSED", severity: Note,
 		meaning: `The policies start no moves, because of a maintenance window, {yakt goals --pause}, or a restore, recovery or migration.`,
 		action:  `End a maintenance window early with {yakt policy hold off}. End a pause with {yakt goals --resume}.`,

@@ -31,6 +31,7 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 	checkDisksFilling(checks, watch)
 	checkDisksUnchecked(checks, watch)
 	checkPoliciesUnknown(checks, watch)
+	c.checkShutdownsDelayed(checks)
 	checkRepairPending(checks, watch)
 	checkReliefPending(checks, watch)
 	checkPolicyHeldBack(checks, watch)

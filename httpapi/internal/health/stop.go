@@ -119,7 +119,7 @@ type stopHarm struct {
 
 // brokerFaults returns the faults of the brokers that a stop has to allow for.
 func (c *cluster) brokerFaults() query.BrokerFaults {
-	faults := query.BrokerFaults{Gone: c.unusableBrokers, FailedDirectory: map[int32]bool{}}
+	faults := query.BrokerFaults{Gone: c.brokersNotToRelyOn(), FailedDirectory: map[int32]bool{}}
 	for broker, account := range c.active.Brokers {
 		if account.FailedDirs > 0 {
 			faults.FailedDirectory[broker] = true

@@ -15,7 +15,7 @@ const kinds = {
   deletions: 'topic.deleted',
   partitions: 'partitions.added,partitions.changed,partitions.unclean,reassignment.started,reassignment.ended',
   unclean: 'partitions.unclean',
-  brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.changed',
+  brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.delayed,broker.changed',
   goals: 'goal,policy',
   quorum: 'controller.registered,controller.unregistered,controller.elected,voters.changed,cluster.continued,' +
     'feature.changed',

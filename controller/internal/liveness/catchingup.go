@@ -1,0 +1,173 @@
+package liveness
+
+// This file decides whether a partition should keep a broker that wants to shut down, until another replica has caught up.
+// That needs both of these:
+//
+//   - Without the broker, the partition has too few in-sync replicas for writes with acks=all, or no leader.
+//   - Other replicas run outside the ISR, and their return would prevent that.
+//
+// A broker that has asked to shut down is never awaited. So no two brokers wait for each other, and when a whole cluster
+// shuts down, nothing is left to wait for.
+
+import (
+	"slices"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// restartPeriod is for how long a broker counts as restarted after it was unfenced.
+const restartPeriod = 10 * time.Minute
+
+// prospect says whether the replicas that a broker has outside their ISRs can be expected to catch up.
+type prospect int8
+
+const (
+	// away means that the broker is down, leaving or stalled.
+	away prospect = iota
+	// running means that it works, although it is unknown why a replica has fallen behind.
+	running
+	// restarted means that it works, and is behind because it is starting or was fenced a short time ago.
+	restarted
+)
+
+// catchUpWait is a reason to delay a shutdown.
+type catchUpWait struct {
+	partition image.Place
+	// awaited is a broker whose replica of that partition is catching up.
+	awaited int32
+}
+
+// catchUpRule judges the partitions of one image, for one goroutine.
+type catchUpRule struct {
+	img       *image.Image
+	prospects map[int32]prospect
+	faults    query.BrokerFaults
+	marginOf  func(*image.Topic, *image.Partition) query.Margin
+}
+
+// newCatchUpRule collects the evidence about all brokers. The brokers in dead count as stopped. With awaitsUnheard, a fenced
+// broker counts as starting until this node has been active for long enough to have heard it.
+func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard bool, now time.Time) *catchUpRule {
+	rule := &catchUpRule{
+		img:       img,
+		prospects: map[int32]prospect{},
+		faults:    query.BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}},
+	}
+	for b := range img.Brokers() {
+		isDead := slices.Contains(dead, b.ID)
+		if !isDead {
+			rule.prospects[b.ID] = t.prospectOf(b, awaitsUnheard, now)
+		}
+		rule.faults.Gone[b.ID] = isDead || t.impaired(img, b.ID, now)
+		rule.faults.FailedDirectory[b.ID] = t.AnyDirectoryFailed(b.ID, b.Epoch)
+	}
+	rule.marginOf = rule.faults.Margins(img)
+	return rule
+}
+
+// prospectOf judges one broker. A shutdown that has begun cannot be taken back, so a short lag or silence is not enough to
+// give up on a broker: both are normal just after a start.
+func (t *Tracker) prospectOf(b *image.Broker, awaitsUnheard bool, now time.Time) prospect {
+	if b.Manual() || b.InControlledShutdown || t.cfg.Observers.IsWaiting(b.ID, now) {
+		return away
+	}
+	if t.keepsFetching(b, now) {
+		return restarted // It is recovering its logs, perhaps without heartbeats.
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := t.sessionOf(b.ID, b.Epoch)
+	if s == nil || !s.activity.heartbeatSeen {
+		termIsNew := now.Sub(t.activatedAt) < t.cfg.SessionTimeout
+		switch {
+		case !b.Fenced:
+			return running // It is fenced soon unless it finds this node.
+		case awaitsUnheard && termIsNew:
+			return restarted
+		}
+		return away
+	}
+
+	hasEnded := !t.sessionValid(s, now) || t.processOf(b.ID, b.Epoch).hasCrashed() || s.activity.disconnected()
+	isStalled := t.stalledFor(s, now) >= t.cfg.SessionTimeout
+	switch {
+	case s.activity.wantsShutdown || hasEnded || isStalled:
+		return away
+	case now.Sub(s.lastFencedHeartbeat) < restartPeriod:
+		return restarted
+	}
+	return running
+}
+
+// findWait returns a reason to delay the shutdown of a broker, if there is one. It searches from a place on.
+func (r *catchUpRule) findWait(broker int32, from image.Place) (wait catchUpWait, found bool) {
+	r.img.EachPartitionOfBrokerFrom(from, broker, func(t *image.Topic, id int32, p *image.Partition) bool {
+		if awaited, waits := r.awaitedBy(t, p, broker); waits {
+			wait = catchUpWait{partition: image.Place{Topic: t.Name, Partition: id}, awaited: awaited}
+			found = true
+		}
+		return !found
+	})
+	return wait, found
+}
+
+// neededBrokers returns all brokers for which findWait would find a reason, in one pass over the partitions.
+func (r *catchUpRule) neededBrokers() map[int32]bool {
+	needed := map[int32]bool{}
+	r.img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
+		for _, broker := range p.ISR {
+			if _, waits := r.awaitedBy(t, p, broker); waits {
+				needed[broker] = true
+			}
+		}
+		return true
+	})
+	return needed
+}
+
+// awaitedBy returns a replica that should catch up before a broker leaves the partition, if there is one.
+func (r *catchUpRule) awaitedBy(t *image.Topic, p *image.Partition, leaving int32) (awaited int32, waits bool) {
+	if len(p.ISR) == len(p.Replicas) || !p.HasLeader() {
+		return 0, false
+	}
+	margin := r.marginOf(t, p)
+	if !slices.Contains(margin.Serving, leaving) {
+		return 0, false
+	}
+
+	// If writes are refused already, a delay prolongs that, unless the replicas do return. They never will if they cannot
+	// reach the leader that wants to restart. So only a restart of their own is then a reason to expect them.
+	least := running
+	if len(margin.Serving) < margin.Needed {
+		least = restarted
+	}
+
+	returning := 0
+	for _, id := range p.Replicas {
+		if !p.InISR(id) && r.prospects[id] >= least && r.hasWorkingDisk(p, id) {
+			returning++
+			awaited = id
+		}
+	}
+
+	switch margin.Harm(p, leaving) {
+	case query.GoesOffline, query.MayFallBelowMinISR:
+		return awaited, returning > 0
+	case query.FallsBelowMinISR:
+		remaining := len(margin.Serving) - 1
+		return awaited, remaining+returning >= margin.Needed
+	}
+	return 0, false
+}
+
+// hasWorkingDisk reports whether the replica of a registered broker is not known or suspected to be on a failed disk.
+func (r *catchUpRule) hasWorkingDisk(p *image.Partition, broker int32) bool {
+	b, _ := r.img.Broker(broker)
+	dir, _ := p.Directory(broker)
+	hasFailedDir := func(id int32) bool { return r.faults.FailedDirectory[id] }
+	return b.HasOnlineDir(dir) && !p.MayBeOnFailedDisk(broker, hasFailedDir)
+}
