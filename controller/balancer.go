@@ -243,6 +243,11 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()
 	}
+	if policy := c.demoting.term.Load(); policy != nil {
+		v.LeaderUnreachable = func(head *image.Image, leader int32, followers []int32) bool {
+			return policy.LeaderUnreachable(head, now, leader, followers)
+		}
+	}
 	return v
 }
 

@@ -78,6 +78,8 @@ type Controller struct {
 	balancing balancing
 	// recovering connects the elections that go by the replicas' logs to the writer.
 	recovering recovering
+	// demoting connects the policy that demotes a sick broker to the writer.
+	demoting demoting
 	// producerIDs has the ids that this node can give to idempotent producers.
 	producerIDs producerIDs
 	// timeline finds the changes since a time in the log.

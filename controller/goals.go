@@ -214,6 +214,9 @@ func (c *Controller) TryPolicies(
 	if refusal != nil {
 		return query.PolicyTrial{}, refusal
 	}
+	if policy := c.demoting.term.Load(); policy != nil {
+		policy.Try(cluster.Image, c.clock(), assumed, &trial)
+	}
 	trial.Notes = append(trial.Notes, c.tryShutdownDelay(cluster.Image, assumed)...)
 	return trial, nil
 }
@@ -251,6 +254,9 @@ func (c *Controller) Watched() *query.Watch {
 	}
 	img := c.Image()
 	watch := balancer.Watched(img, c.votersBelow(img, goals.PoliciesLevel))
+	if policy := c.demoting.term.Load(); policy != nil {
+		watch.Sick = policy.SickBrokers()
+	}
 
 	older := c.votersBelow(img, goals.ExemptionsLevel)
 	if len(older) > 0 && goals.Read(img).Exemptions != nil {

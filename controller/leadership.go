@@ -119,6 +119,7 @@ func (c *Controller) activated() {
 	}
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
 	c.beginRecovery(now)
+	c.demoting.beginTerm(c.brokers, &c.balancing.collector)
 	c.tasks = c.periodicTasks(now)
 	c.hostDummies()
 
@@ -137,6 +138,7 @@ func (c *Controller) standDown() {
 	c.activeTerm.Store(0)
 	c.balancing.balancer.Store(nil)
 	c.endRecovery()
+	c.demoting.term.Store(nil)
 	c.writer.StandDown()
 }
 

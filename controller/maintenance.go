@@ -1,7 +1,8 @@
 package controller
 
 // This file has what the active controller does by itself as time passes: it fences brokers whose session has ended,
-// runs unclean recovery and the balancer, and queues periodic tasks for the writer. The run loop calls maintain at each tick.
+// runs unclean recovery, demotions and the balancer, and queues periodic tasks for the writer. The run loop calls maintain
+// at each tick.
 
 import (
 	"time"
@@ -45,6 +46,7 @@ func (c *Controller) maintain() {
 
 	c.brokers.FenceDue(now)
 	c.recoverPartitions(now)
+	c.demoteSickBrokers(now)
 	c.balance(now)
 	for _, task := range c.tasks {
 		c.scheduleIfDue(task, now)

@@ -171,6 +171,11 @@ var mayImport = map[string][]string{
 		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
 		"controller/internal/clients", "controller/internal/dummies", "controller/internal/deferred",
 		"controller/internal/bestlog", "controller/internal/recovery", "controller/internal/lastknown",
+		"controller/internal/demotion",
+	},
+	"controller/internal/demotion": {
+		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/brokerinfo",
+		"controller/internal/goals", "controller/internal/printed",
 	},
 	"controller/internal/recovery": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/bestlog",

@@ -173,6 +173,8 @@ const (
 	Reassignment Cause = "reassignment"
 	// ForGoal is the work of the balancer.
 	ForGoal Cause = "goal"
+	// Demotion is the work of the policy demote.after.
+	Demotion Cause = "demotion"
 )
 
 // The causes of PartitionsUnclean. They say why the next leader may lack records.

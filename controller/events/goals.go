@@ -35,6 +35,8 @@ const (
 	exemptName = "exempt"
 	// awaitedName is the name of the value that has the broker that has to catch up, in a BrokerDelayed.
 	awaitedName = "awaitedBroker"
+	// evidenceName is the name of the value that says why a policy has demoted a broker, in a GoalSet.
+	evidenceName = "evidence"
 )
 
 // limitNames has the limits that apply to all goals. It maps each key, without the prefix, to its name in requests.
@@ -53,6 +55,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 
 	if goal != nil {
 		return goalEvent(typeOfGoalChange(goal, r, request), *goal), true
+	}
+	if e := demotionEvent(before, r); e != nil {
+		return e, true
 	}
 	if value, ok := policyValue(before, r, request); ok {
 		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
@@ -79,6 +84,26 @@ func typeOfGoalChange(goal *query.Goal, r *records.Config, request string) Type 
 		return GoalReached
 	}
 	return GoalEnded
+}
+
+// demotionEvent returns the event of a record with which the policy demote.after begins or ends a demotion, or nil.
+func demotionEvent(before *image.Image, r *records.Config) *Event {
+	stored, wasStored := before.Config(r.ResourceType, r.ResourceName, r.Name)
+	eventType, value := GoalEnded, stored
+	if r.Value != nil {
+		eventType, value = GoalSet, *r.Value
+	}
+	demotion, isDemotion := goals.DecodeDemotion(r.Name, value)
+	onlyAdvances := wasStored && r.Value != nil
+	if !isDemotion || onlyAdvances {
+		return nil
+	}
+
+	e := goalEvent(eventType, query.Goal{Kind: query.GoalDemote, Broker: &demotion.Broker, Policy: goals.DemoteAfter.String()})
+	if eventType == GoalSet {
+		e.Values = append(e.Values, Value{Name: evidenceName, After: new(string(demotion.Cause))})
+	}
+	return e
 }
 
 // eventOfSetKey returns the event of a record that sets something other than a goal or a policy, or nil.
@@ -254,5 +279,9 @@ func (e *Event) byPolicy() string {
 	if policy == "" {
 		return ""
 	}
-	return " by the policy " + quoteIfUnusual(policy)
+	text := " by the policy " + quoteIfUnusual(policy)
+	if evidence := e.valueAfter(evidenceName); evidence != "" {
+		text += ", because " + goals.Sickness(evidence).Symptom()
+	}
+	return text
 }

@@ -128,6 +128,7 @@ var causeClauses = map[Cause]string{
 	Balancing:       " to balance the leaders",
 	Reassignment:    " in a reassignment",
 	ForGoal:         " for a goal of the balancer",
+	Demotion:        " to demote a sick broker",
 
 	OutOfSync:         " in an unclean election of a replica that was out of sync",
 	LastKnownLeader:   " in an unclean election of the last known leader",

@@ -256,7 +256,7 @@ func (c *partitionChange) bestReplica(brokers []int32, mayWin func(int32) bool) 
 
 // These weights rank the brokers that may lead. The lowest sum wins, and each weight exceeds all smaller ones together.
 const (
-	// demotedWeight is for a broker that an operator has demoted. That weighs less than any doubt.
+	// demotedWeight is for a broker that is demoted. That weighs less than any doubt.
 	demotedWeight = 1
 	// impairedWeight is for a broker that would be a bad leader, for example because it is silent.
 	impairedWeight = 2
@@ -312,9 +312,9 @@ type electionGoals struct {
 // cachedGoals reads the goals once for each image.
 func (v *View) cachedGoals() electionGoals {
 	return v.goals.get(v.Image, func(img *image.Image) electionGoals {
-		return electionGoals{demoted: goals.OfBrokers(img).Demote, hasMoves: goals.HasMoves(img)}
+		return electionGoals{demoted: goals.Demoted(img), hasMoves: goals.HasMoves(img)}
 	})
 }
 
-// isDemoted reports whether an operator wants a broker to lead only where no other can.
+// isDemoted reports whether an operator or a policy wants a broker to lead only where no other can.
 func (v *View) isDemoted(broker int32) bool { return v.cachedGoals().demoted[broker] }

@@ -325,10 +325,14 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 
 	preferred := c.old.Preferred()
 	_, registered := e.view.Image.Broker(preferred)
+	demotion, isDemoting := goals.DemotionIn(e.view.Image)
 	switch {
 	case !registered:
 		return refuse(kerr.PreferredLeaderNotAvailable,
 			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", preferred)
+	case isDemoting && demotion.Broker == preferred:
+		return refuse(kerr.PreferredLeaderNotAvailable,
+			"The policy %s has demoted the preferred leader, broker %d; `yakt status` shows when it leads again.", goals.DemoteAfter, preferred)
 	case e.view.isDemoted(preferred):
 		return refuse(kerr.PreferredLeaderNotAvailable,
 			"The preferred leader, broker %d, is demoted, so it must not lead; to allow that, run `yakt demote %[1]d --undo`.", preferred)

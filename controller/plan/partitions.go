@@ -52,6 +52,7 @@ func AlterPartition(v *View, req *kmsg.AlterPartitionRequest) Result {
 			resp.Topics = append(resp.Topics, respTopic)
 		}
 	}
+	a.appendDemotion()
 	return Result{Response: resp, Records: a.recs}
 }
 
@@ -62,6 +63,8 @@ type alteration struct {
 	// recs has the records so far, and changed has their partitions.
 	recs    []records.Record
 	changed map[topicPartition]bool
+	// demotesSender says that the sender has lost a partition, because its followers cannot reach it (demotions.go).
+	demotesSender bool
 
 	// present and change are the memory for the current partition. A request can have thousands.
 	present image.Partition
@@ -151,6 +154,7 @@ func (a *alteration) alterPartition(
 	for i, member := range isr {
 		c.isr[i] = member.BrokerID
 	}
+	a.replaceUnreachableLeader(c)
 	c.recovery = proposal.LeaderRecoveryState
 	if joinersCanLead := c.locateInSyncReplicas(); !joinersCanLead {
 		return partitionError(kerr.IneligibleReplica), nil
@@ -158,7 +162,7 @@ func (a *alteration) alterPartition(
 	c.repeatDirectories = slices.ContainsFunc(c.isr, c.joinsUnassigned)
 	r := c.buildRecord()
 
-	// The end of a reassignment may remove the sender from the replicas. The change is valid,
+	// A demotion or the end of a reassignment may replace the sender. The change is valid,
 	// but the sender gets an error, because it must wait for the new metadata.
 	replacesSender := r != nil && r.Leader != records.LeaderUnchanged && r.Leader != sender
 	if replacesSender {

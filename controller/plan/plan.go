@@ -92,6 +92,9 @@ type View struct {
 	// Impaired reports whether an unfenced broker would be a bad leader, for example because it is
 	// silent or lacks current metadata. Nil means that none would.
 	Impaired func(broker int32) bool
+	// LeaderUnreachable reports whether a leader is at fault for dropping some live followers from an ISR, and the policy
+	// demote.after may replace it (demotions.go). head is Image. Nil means that no leader is.
+	LeaderUnreachable func(head *image.Image, leader int32, followers []int32) bool
 	// ShutdownsWait reports whether a broker has outlasted its session, and must be fenced before another one begins to
 	// shut down. It may be nil.
 	ShutdownsWait func() bool

@@ -85,6 +85,11 @@ func (v *View) partitionsFrom(from image.Place, broker int32, filter func(p *ima
 	}
 }
 
+// precedes reports whether a comes before b in the order of an iteration from the beginning.
+func precedes(a, b image.Place) bool {
+	return a.Topic < b.Topic || (a.Topic == b.Topic && a.Partition < b.Partition)
+}
+
 // leaderlessOf iterates over the partitions without a leader that have a replica on the broker.
 func (v *View) leaderlessOf(broker int32) partitionIterator {
 	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
@@ -213,8 +218,7 @@ func (v *View) appendElectionsAfter(recs []records.Record) []records.Record {
 func (v *View) appendElectionStep(recs []records.Record, from image.Place) (_ []records.Record, next *image.Place) {
 	leaderless := func(yield func(*image.Topic, int32, *image.Partition) bool) {
 		visit := func(t *image.Topic, id int32, p *image.Partition) bool {
-			wrappedAround := t.Name < from.Topic || (t.Name == from.Topic && id < from.Partition)
-			if wrappedAround {
+			if precedes(image.Place{Topic: t.Name, Partition: id}, from) {
 				return false // The earlier steps have tried these partitions.
 			}
 			return yield(t, id, p)

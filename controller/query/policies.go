@@ -77,6 +77,10 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 			"a delayed broker. Set TimeoutStopSec in systemd, or terminationGracePeriodSeconds in Kubernetes.")
 	}
 
+	if turnedOn(goals.DemoteAfter) {
+		notes = append(notes, "The demotion of a sick broker can lose messages that were written with acks=1.")
+	}
+
 	if turnedOn(goals.MinFactor) {
 		minFactor := values[goals.MinFactor]
 		if minFactor > int64(img.NumBrokers()) {
@@ -110,12 +114,24 @@ type Watch struct {
 	Threshold int `json:"threshold"`
 	// Intents are the moves that policies have yet to begin, or cannot go on with.
 	Intents []Intent `json:"intents"`
+	// Sick has the broker that demote.after has demoted, and those that it suspects.
+	Sick []SickBroker `json:"sick,omitempty"`
 	// Outdated has the voters that would not enforce the stored policies as the active controller.
 	Outdated []int32 `json:"outdated"`
 	// WithoutExemptions has the other voters that do not know the stored exemptions, and so would pause automatic moves.
 	WithoutExemptions []int32 `json:"withoutExemptions"`
 	// WithoutAvailabilityPolicies has the voters that know neither demote.after nor max.shutdown.delay, while one of them is on.
 	WithoutAvailabilityPolicies []int32 `json:"withoutAvailabilityPolicies"`
+}
+
+// SickBroker is a broker that the policy demote.after has demoted, or against which it has evidence.
+type SickBroker struct {
+	Broker  int32 `json:"broker"`
+	Demoted bool  `json:"demoted"`
+	// Blocked says that the policy does not act on its evidence.
+	Blocked bool `json:"blocked"`
+	// Detail says what the policy waits for.
+	Detail string `json:"detail"`
 }
 
 // Disk is the file system of a broker's log directory.

@@ -76,7 +76,7 @@ func Drained(img *image.Image) map[int32]bool { return goals.OfBrokers(img).Drai
 
 // Demoted returns the brokers that lead only where no other can. It is no fault that the partitions
 // which prefer them have another leader.
-func Demoted(img *image.Image) map[int32]bool { return goals.OfBrokers(img).Demote }
+func Demoted(img *image.Image) map[int32]bool { return goals.Demoted(img) }
 
 // GoalsContinued reports whether the goals are from before a restore, a recovery or a migration.
 func GoalsContinued(img *image.Image) bool { return goals.Read(img).Continued(img) }

@@ -16,13 +16,13 @@ type TrialAssumptions struct {
 
 // PolicyTrial is what the policies would do now, if the countdown of each dead broker had ended.
 type PolicyTrial struct {
-	Goals   []Goal          `json:"goals" doc:"The drains and disk balancing that the policies would run, including running ones."`
+	Goals   []Goal          `json:"goals" doc:"The drains, disk balancing and demotions that the policies would run, including running ones."`
 	Moves   int             `json:"moves" doc:"Replicas that would begin to move."`
 	Bytes   int64           `json:"bytes" doc:"The bytes that the moves would copy."`
 	Rate    int64           `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`
 	First   []PlannedMove   `json:"first" doc:"The first 1,000 moves, in the order in which they would start."`
 	Blocked NamedPartitions `json:"blocked" doc:"The partitions that a repair could not move."`
-	Waits   []Intent        `json:"waits" doc:"The repairs and disk balancing that would wait, each with the reason."`
+	Waits   []Intent        `json:"waits" doc:"The repairs, disk balancing and demotions that would wait, each with the reason."`
 	Brokers []BrokerLoad    `json:"brokers" doc:"Each broker's replicas, leaders and bytes, now and after the moves."`
 	Notes   []string        `json:"notes" doc:"Remarks on the dry run, such as that partitions would go offline."`
 	Offset  int64           `json:"offset" doc:"The dry run used the metadata up to this offset."`

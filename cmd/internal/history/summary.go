@@ -40,6 +40,7 @@ var otherCauses = map[string]events.Cause{
 	"BalanceLeaders":            events.Balancing,
 	"Balancer":                  events.ForGoal,
 	"ChangeGoals":               events.ForGoal,
+	"Demotion":                  events.Demotion,
 	"ElectLeaders":              events.Election,
 	"ElectLeaderless":           events.Election,
 	"RestoreLastKnownLeaders":   events.Election,

@@ -267,6 +267,10 @@ func undoDrain(s *goals.State, broker int32) *plan.Refusal {
 
 // undoDemotion removes the demotion of a broker, and notes that the broker is to get its leaders back.
 func undoDemotion(s *goals.State, broker int32) *plan.Refusal {
+	if s.Sick[broker] && !s.Demote[broker] {
+		return refuse(kerr.PolicyViolation, "The policy %s has demoted this broker, and returns its leaders once it has been healthy "+
+			"for a while. To return them now, run `yakt policy set %[1]s=off`.", goals.DemoteAfter)
+	}
 	if !s.Demote[broker] {
 		return refuseNotStored()
 	}

@@ -135,6 +135,11 @@ func (s *State) Decode(key, value string) {
 		return
 	}
 
+	if demotion, ok := DecodeDemotion(key, value); ok {
+		Put(&s.Sick, demotion.Broker, true)
+		return
+	}
+
 	_, isProtection := ProtectionOf(key)
 	name, ours := strings.CutPrefix(key, prefix)
 	if !ours || isProtection {

@@ -43,7 +43,10 @@ package goals
 //   - policy.NAME: a policy, in milliseconds, percent, bytes a second or as a count.
 //   - policy.hold.until: the end of a maintenance window, in milliseconds since 1970.
 //   - policy.protect.PATTERN, policy.exempt.PATTERN: "true".
-//   - policy.confirmed: like "confirmed", for the policies that move replicas.
+//   - policy.demoted: the broker that demote.after has demoted; "stalled" or "unreachable"; "true" once all its partitions
+//     have had their elections.
+//   - policy.demotions.BROKER: the number of its recent demotions that have ended.
+//   - policy.confirmed: like "confirmed", for the policies that move replicas or leaders.
 //   - policy.confirmed.exempting: takes the place of policy.confirmed while there are exemptions, so that a release without
 //     exemptions finds the policies paused.
 //   - policy.shutdown.BROKER: a delayed shutdown. The parts are the broker epoch; the milliseconds that the broker has waited;

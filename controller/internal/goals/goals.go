@@ -11,17 +11,21 @@
 //	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
 //	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
 //	shutdowns.go the controlled shutdowns that a policy delays
+//	demotion.go  the broker that a policy has demoted because it is sick
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
 package goals
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/printed"
 	"yakt/records"
 )
 
@@ -73,6 +77,9 @@ type State struct {
 	Relieve map[int32]Relief
 	// Relieved has the reliefs that have ended. Each stays until its disk is clearly below the threshold.
 	Relieved map[int32]Relief
+
+	// Sick has the broker that the policy demote.after has demoted. Records does not write it; Demotion.Record does.
+	Sick map[int32]bool
 
 	// Policies has the cluster's policies. Records does not write them; Policy.Record does.
 	Policies Policies
@@ -223,6 +230,18 @@ func (s State) PoliciesPaused(img *image.Image) bool {
 	}
 	confirmed := s.PolicyConfirmed != 0 && img.ContinuationAfter(s.PolicyConfirmed) == nil
 	return !confirmed || s.Paused(img)
+}
+
+// WhyPoliciesWait says why the policies may start nothing now, if they are paused or held off. Otherwise it returns "".
+func (s State) WhyPoliciesWait(img *image.Image, now time.Time) string {
+	if s.PoliciesPaused(img) {
+		return "Automatic moves are paused, for example by an operator, a restore or a migration; run `yakt goals --resume`."
+	}
+	if left := s.Policies.HoldLeft(now); left > 0 {
+		return fmt.Sprintf("A maintenance window blocks automatic moves for another %s; to end it, run `yakt policy hold off`.",
+			printed.Roughly(int64(left/time.Second)))
+	}
+	return ""
 }
 
 // OperatorDrains reports whether an operator has drained a broker. Only such a drain is a reason to refuse a request for

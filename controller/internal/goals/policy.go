@@ -192,8 +192,8 @@ func HasPolicies(img *image.Image) bool {
 	return all != Policies{} || Protections(img) != nil || Read(img).Exemptions != nil
 }
 
-// Automatic reports whether a policy is on that moves replicas.
-func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove] > 0 }
+// Automatic reports whether a policy is on that moves replicas or leaders.
+func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove]+p[DemoteAfter] > 0 }
 
 // Level returns the first level of Feature that knows all policies that are on.
 func (p Policies) Level() int16 {

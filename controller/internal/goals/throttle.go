@@ -5,6 +5,8 @@ package goals
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"yakt/controller/image"
@@ -36,6 +38,21 @@ func Listed(img *image.Image, topic, config string) []string {
 	list, _ := img.Config(image.ConfigTopic, topic, config)
 	isSeparator := func(r rune) bool { return r == ',' || r <= ' ' }
 	return strings.FieldsFunc(list, isSeparator)
+}
+
+// IsThrottled reports whether a throttle on either side applies to a follower of a partition.
+func IsThrottled(img *image.Image, topic string, partition, leader, follower int32) bool {
+	applies := func(side string, broker int32) bool {
+		list := Listed(img, topic, side+".replication.throttled.replicas")
+		if len(list) == 0 || !(slices.Contains(list, "*") || slices.Contains(list, Entry(partition, broker))) {
+			return false
+		}
+		rate := side + ".replication.throttled.rate"
+		_, hasOwnRate := img.Config(image.ConfigBroker, strconv.Itoa(int(broker)), rate)
+		_, hasDefaultRate := img.Config(image.ConfigBroker, "", rate)
+		return hasOwnRate || hasDefaultRate
+	}
+	return applies("leader", leader) || applies("follower", follower)
 }
 
 // Entry returns the entry for a replica in such a list.

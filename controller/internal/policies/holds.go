@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
 	"yakt/controller/internal/workplan"
 )
 
@@ -50,7 +48,7 @@ func whyNoRelief(c *workplan.Cluster, s goals.State, v *workplan.Scan) string {
 // v may be nil, which saves a scan. The check then misses brokers that are no longer registered, and sizes that are
 // incomplete.
 func whyNoAutomaticMove(c *workplan.Cluster, s goals.State, dead int32, v *workplan.Scan) string {
-	if reason := whyOperatorHolds(c, s); reason != "" {
+	if reason := s.WhyPoliciesWait(c.Image, c.Now); reason != "" {
 		return reason
 	}
 	if reason := whyQuorumIsUnfit(c); reason != "" {
@@ -72,18 +70,6 @@ func whySizesAreUnfit(v *workplan.Scan) string {
 		return ""
 	}
 	return fmt.Sprintf("Automatic moves need the brokers' disk usage, but %s.", v.Sizes.WhyIncomplete())
-}
-
-// whyOperatorHolds checks that the policies are neither paused nor held off.
-func whyOperatorHolds(c *workplan.Cluster, s goals.State) string {
-	if s.PoliciesPaused(c.Image) {
-		return "Automatic replica moves are paused, for example by an operator, a restore or a migration; run `yakt goals --resume`."
-	}
-	if left := s.Policies.HoldLeft(c.Now); left > 0 {
-		return fmt.Sprintf("A maintenance window blocks automatic moves for another %s; to end it, run `yakt policy hold off`.",
-			printed.Roughly(int64(left/time.Second)))
-	}
-	return ""
 }
 
 // whyQuorumIsUnfit checks that each voter could continue the goal after a failover, and that few are missing.

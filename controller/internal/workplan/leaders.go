@@ -20,7 +20,7 @@ func (c *Cluster) BestLeader(s goals.State, replicas []int32, p *image.Partition
 	}
 
 	for _, id := range replicas {
-		if isFit(id) && !s.Demote[id] {
+		if isFit(id) && !s.IsDemoted(id) {
 			return id
 		}
 	}

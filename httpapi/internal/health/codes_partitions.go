@@ -145,6 +145,22 @@ var policyCodes = []codeEntry{
 		action: `Wait, and do not kill the broker. {yakt policy set max.shutdown.delay=off} lets it stop now, but writes may then fail.`,
 	},
 	{
+		code: "BROKER_DEMOTED", severity: Warning,
+		meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policies.md#demotions).`,
+		action: `Repair the broker's disk or network. It leads again once it has been healthy for a while. If the repair takes longer,
+			keep it demoted with {yakt demote}.`,
+	},
+	{
+		code: "DEMOTION_PENDING", severity: Note,
+		meaning: `A broker looks sick, and the policy {demote.after} will demote it unless it recovers.`,
+		action:  `No action is needed. To prevent the demotion, open a maintenance window with {yakt policy hold}.`,
+	},
+	{
+		code: "DEMOTION_BLOCKED", severity: Note,
+		meaning: `A broker looks sick, but the policy {demote.after} [does not act](reference/policies.md#when-no-broker-is-demoted).`,
+		action:  `Follow the remedies of the other checks.`,
+	},
+	{
 		code: "POLICIES_PAUSED", severity: Note,
 		meaning: `The policies start no moves, because of a maintenance window, {yakt goals --pause}, or a restore, recovery or migration.`,
 		action:  `End a maintenance window early with {yakt policy hold off}. End a pause with {yakt goals --resume}.`,

@@ -35,6 +35,7 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 	checkRepairPending(checks, watch)
 	checkReliefPending(checks, watch)
 	checkPolicyHeldBack(checks, watch)
+	checkDemotions(checks, watch)
 	c.checkPoliciesPaused(checks)
 }
 
@@ -164,5 +165,5 @@ func (c *cluster) checkPoliciesPaused(checks *checkList) {
 		found.add("goal", "automatic moves", detail)
 	}
 
-	checks.add("POLICIES_PAUSED", Note, found, "Automatic repairs and disk balancing are paused.", remedy{})
+	checks.add("POLICIES_PAUSED", Note, found, "Automatic repairs, disk balancing and demotions are paused.", remedy{})
 }

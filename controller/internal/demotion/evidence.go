@@ -1,0 +1,162 @@
+package demotion
+
+// This file judges the evidence against a broker. A wrong demotion loses messages with acks=1, and can give partitions to a
+// broker that is worse off. So the policy acts only if one broker differs from all others.
+
+import (
+	"fmt"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+const (
+	// normalPause is how long another broker may apply no metadata, or a follower copy nothing, without looking sick itself.
+	normalPause = 2 * Interval
+	// maxAdvanceAge is how long ago a follower may have been seen to advance. It is half of Kafka's default for
+	// replica.lag.time.max.ms, so the advance falls into the time in which the follower got nothing from the suspect.
+	maxAdvanceAge = 15 * time.Second
+	// minLead is by how much a follower's advance under another leader must be later than any under the suspect. It
+	// exceeds one interval, so that a fault of the follower, which stops both at once, is not blamed on a leader.
+	minLead = Interval * 3 / 2
+)
+
+// cluster is all evidence at one moment.
+type cluster struct {
+	img      *image.Image
+	now      time.Time
+	liveness Liveness
+	links    *links
+
+	demoteAfter time.Duration
+	// demotion is the stored one, if isDemoting is set.
+	demotion   goals.Demotion
+	isDemoting bool
+}
+
+func (p *Policy) cluster(img *image.Image, now time.Time) *cluster {
+	c := &cluster{img: img, now: now, liveness: p.liveness, links: p.links.Load()}
+	c.demoteAfter = time.Duration(goals.DemoteAfter.In(img)) * time.Millisecond
+	c.demotion, c.isDemoting = goals.DemotionIn(img)
+	return c
+}
+
+// isWatched reports whether a broker has a process that is expected to work.
+func isWatched(b *image.Broker) bool { return b.Active() && !b.Manual() }
+
+// stall is the time in which one broker has applied no metadata.
+type stall struct {
+	// offset is the last one that it has applied.
+	offset int64
+	// aloneFor counts only the time in which all other brokers were further, and well. During a change of very many
+	// partitions they all pause, and the one that finishes last is not sick.
+	aloneFor time.Duration
+	// acted says that the policy has asked for the broker's demotion.
+	acted bool
+}
+
+// measureStalls adds some elapsed time to the stalls that go on, and drops those that have ended.
+func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
+	earlier := p.stalls
+	p.stalls = nil
+	for _, b := range c.stalledBrokers() {
+		offset := c.liveness.MetadataOffset(b.ID, b.Epoch)
+		s, goesOn := earlier[b.ID]
+		switch {
+		case !goesOn || s.offset != offset:
+			s = stall{offset: offset}
+		case c.whyStallIsShared(b) == "" && c.otherSickBroker(b.ID) == "":
+			s.aloneFor += elapsed
+		}
+		goals.Put(&p.stalls, b.ID, s)
+	}
+}
+
+// stalledBrokers returns the brokers that apply no metadata, in the order of their ids.
+func (c *cluster) stalledBrokers() (stalled []*image.Broker) {
+	for b := range c.img.Brokers() {
+		if isWatched(b) && c.liveness.StalledFor(b, c.now) > 0 {
+			stalled = append(stalled, b)
+		}
+	}
+	return stalled
+}
+
+// whyStallIsShared returns "" if all other brokers have applied the record at which a broker has stopped. That shows
+// that neither the controller nor the record is the cause.
+func (c *cluster) whyStallIsShared(suspect *image.Broker) string {
+	offset := c.liveness.MetadataOffset(suspect.ID, suspect.Epoch)
+	hasWitness := false
+	for b := range c.img.Brokers() {
+		if b.ID == suspect.ID || !isWatched(b) {
+			continue
+		}
+		if c.liveness.MetadataOffset(b.ID, b.Epoch) <= offset {
+			return fmt.Sprintf("Broker %d is no further in the metadata log, so the cause may be the controller or a large change.", b.ID)
+		}
+		hasWitness = true
+	}
+
+	if !hasWitness {
+		return "No other broker is running that could take over."
+	}
+	return ""
+}
+
+// LeaderUnreachable reports whether a leader is at fault for dropping some live followers from an ISR, and may be demoted.
+// Plans call it as plan.View.LeaderUnreachable.
+func (p *Policy) LeaderUnreachable(head *image.Image, now time.Time, leader int32, followers []int32) bool {
+	c := p.cluster(head, now)
+	return c.whyFollowersAreSuspect(leader, followers) == "" && c.objection(leader) == ""
+}
+
+// whyFollowersAreSuspect returns "" if each of some followers has lately advanced under another leader, while nobody has under
+// this one. If anybody has, the leader is only busy, or the network is split, and other leaders would fare no better.
+func (c *cluster) whyFollowersAreSuspect(leader int32, followers []int32) string {
+	lastUnderLeader := c.links.lastAdvanceUnder(leader)
+	for _, id := range followers {
+		elsewhere := c.links.lastAdvanceElsewhere(id, leader)
+		if c.now.Sub(elsewhere).Abs() > maxAdvanceAge {
+			return fmt.Sprintf("Its follower %d has not been seen to replicate from another leader, so it may be the cause.", id)
+		}
+		if elsewhere.Before(lastUnderLeader.Add(minLead)) {
+			return "Some followers still replicate from it, so the cause may be its load or a single link."
+		}
+	}
+	return ""
+}
+
+// objection says why the policy may not demote a broker now, whatever the evidence against that broker is, or returns "".
+func (c *cluster) objection(suspect int32) string {
+	if hold := goals.Read(c.img).WhyPoliciesWait(c.img, c.now); hold != "" {
+		return hold
+	}
+	if c.isDemoting && c.demotion.Broker != suspect {
+		return fmt.Sprintf("Broker %d is still demoted, and the policy handles one broker at a time.", c.demotion.Broker)
+	}
+	return c.otherSickBroker(suspect)
+}
+
+// otherSickBroker names a sign that the suspect is not the only one with a fault, or returns "".
+func (c *cluster) otherSickBroker(suspect int32) string {
+	for b := range c.img.Brokers() {
+		if b.ID != suspect && isWatched(b) && c.looksSick(b) {
+			return fmt.Sprintf("Broker %d is not known to be healthy either, so the cause may lie elsewhere.", b.ID)
+		}
+	}
+	for _, l := range c.links.stuck {
+		if l.leader != suspect && l.follower != suspect {
+			return fmt.Sprintf("Broker %d cannot replicate from broker %d either, so the cause may be the network.", l.follower, l.leader)
+		}
+	}
+	return ""
+}
+
+// looksSick reports whether a broker's heartbeats leave a doubt that it works. One whose shutdown is delayed still works.
+func (c *cluster) looksSick(b *image.Broker) bool {
+	condition := c.liveness.Condition(b, c.now)
+	works := condition.Serves() || condition == query.Stopping
+	return !works || c.liveness.StalledFor(b, c.now) > normalPause
+}

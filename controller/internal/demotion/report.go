@@ -1,0 +1,128 @@
+package demotion
+
+// This file tells operators what the policy has done, what it is about to do, and why it waits.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
+	"yakt/controller/query"
+)
+
+// suspect is a broker against which there is evidence now.
+type suspect struct {
+	broker int32
+	cause  goals.Sickness
+	// objection says why the policy does not act. It is empty if the policy only waits for its moment.
+	objection string
+}
+
+// suspects returns the brokers that look sick, apart from the demoted one.
+func (c *cluster) suspects() (all []suspect) {
+	for _, b := range c.stalledBrokers() {
+		if c.liveness.StalledFor(b, c.now) > normalPause {
+			all = append(all, suspect{b.ID, goals.Stalled, cmp.Or(c.objection(b.ID), c.whyStallIsShared(b))})
+		}
+	}
+
+	stuckFollowers := map[int32][]int32{}
+	for _, l := range c.links.stuck {
+		stuckFollowers[l.leader] = append(stuckFollowers[l.leader], l.follower)
+	}
+	for b := range c.img.Brokers() {
+		followers := stuckFollowers[b.ID]
+		isListed := slices.ContainsFunc(all, func(s suspect) bool { return s.broker == b.ID })
+		if len(followers) >= 2 && !isListed {
+			objection := cmp.Or(c.whyTooLate(b.ID), c.objection(b.ID), c.whyFollowersAreSuspect(b.ID, followers))
+			all = append(all, suspect{b.ID, goals.Unreachable, objection})
+		}
+	}
+	return slices.DeleteFunc(all, func(s suspect) bool { return c.isDemoting && s.broker == c.demotion.Broker })
+}
+
+// whyTooLate returns "" unless a leader is already alone in an ISR that other running replicas have left.
+func (c *cluster) whyTooLate(leader int32) (reason string) {
+	c.img.EachPartitionOfBroker(leader, func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		isBehind := func(replica int32) bool { return c.isBehind(p, replica) }
+		if p.Leader == leader && len(p.ISR) == 1 && slices.ContainsFunc(p.Replicas, isBehind) {
+			reason = "Its followers have already left the ISR, and the policy never elects a replica from outside it."
+		}
+		return reason == ""
+	})
+	return reason
+}
+
+// SickBrokers returns what the latest round has found. The caller must not change the result.
+func (p *Policy) SickBrokers() []query.SickBroker { return *p.sick.Load() }
+
+// describe returns the demoted broker, and then the suspects.
+func (p *Policy) describe(c *cluster) (all []query.SickBroker) {
+	if c.isDemoting {
+		all = append(all, query.SickBroker{Broker: c.demotion.Broker, Demoted: true, Detail: p.describeDemotion(c)})
+	}
+	for _, s := range c.suspects() {
+		all = append(all, query.SickBroker{Broker: s.broker, Blocked: s.objection != "", Detail: p.describeSuspect(c, s)})
+	}
+	return all
+}
+
+func (p *Policy) describeDemotion(c *cluster) string {
+	cause := c.demotion.Cause.Symptom()
+	required := c.requiredHealth()
+	if reason := c.whyUnhealthy(c.demotion.Broker); reason != "" {
+		return fmt.Sprintf("%s; it leads again once it has been healthy for %s, but %s", cause, roughly(required), reason)
+	}
+	if p.healthyFor >= required {
+		return cause + "; it is healthy now, and leads again once automatic moves are no longer paused"
+	}
+	return fmt.Sprintf("%s; it leads again if it shows no fault for another %s", cause, roughly(required-p.healthyFor))
+}
+
+func (p *Policy) describeSuspect(c *cluster, s suspect) string {
+	switch {
+	case s.objection != "":
+		return s.objection
+	case s.cause == goals.Unreachable:
+		return "its followers copy nothing from it; it is demoted if it tries to drop them from an ISR and so blocks writes"
+	}
+	return "it applies no metadata, and is demoted in " + roughly(c.demoteAfter-p.stalls[s.broker].aloneFor)
+}
+
+func roughly(d time.Duration) string {
+	return printed.Roughly(int64(max(d, time.Second) / time.Second))
+}
+
+// Try adds to a dry run what the policy would do, if it were on and had waited long enough.
+func (p *Policy) Try(img *image.Image, now time.Time, assumed query.TrialAssumptions, trial *query.PolicyTrial) {
+	name := goals.DemoteAfter.String()
+	value, isNamed := assumed.Set[name]
+	if isNamed && strings.EqualFold(strings.TrimSpace(value), "off") {
+		return
+	}
+
+	c := p.cluster(img, now)
+	addGoal := func(broker int32) {
+		trial.Goals = append(trial.Goals, query.Goal{Kind: query.GoalDemote, Broker: &broker, Policy: name})
+	}
+
+	if c.isDemoting {
+		addGoal(c.demotion.Broker)
+	}
+	for _, s := range c.suspects() {
+		if s.objection == "" {
+			addGoal(s.broker)
+		} else {
+			trial.Waits = append(trial.Waits, query.Intent{Policy: name, Broker: s.broker, Reason: s.objection, Held: true})
+		}
+	}
+	if c.demoteAfter == 0 && (isNamed || len(c.suspects()) > 0) {
+		trial.Notes = append(trial.Notes, fmt.Sprintf("The policy %s is off; this dry run shows whether it would demote a stalled broker. "+
+			"Only while it is on does the controller watch for leaders that their followers cannot reach.", name))
+	}
+}

@@ -1,0 +1,165 @@
+package plan
+
+// This file plans what the policy demote.after does to a sick broker: one that sends heartbeats, but keeps clients from
+// writing. Package demotion decides when.
+//
+// No change here can lose a message that was acknowledged with acks=all. A new leader always comes from the ISR, and the sick
+// leader cannot acknowledge anything further, even if it never learns of the change: its own ISR still has the new leader,
+// which no longer fetches from it. Messages that only the sick leader has, those with acks=1, are lost.
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// DemoteSickBroker stores a demotion, and gives the broker's partitions other leaders. A stalled broker also leaves the ISRs
+// in which it follows, since each leader would otherwise wait replica.lag.time.max.ms for it. Many partitions take several
+// steps. Only the controller calls it.
+func DemoteSickBroker(v *View, d goals.Demotion) Result { return demoteFrom(v, d, image.Place{}) }
+
+// demoteFrom plans the step of DemoteSickBroker that begins at a place.
+func demoteFrom(v *View, d goals.Demotion, from image.Place) Result {
+	stored, isStored := goals.DemotionIn(v.Image)
+	turnedOff := goals.DemoteAfter.In(v.Image) == 0
+	if turnedOff || (isStored && stored.Broker != d.Broker) {
+		return Result{} // An operator or an AlterPartition request has overtaken the decision.
+	}
+
+	changes, next := v.handOverStep(d, from)
+	d.HandedOver = next == nil
+
+	var result Result
+	if !isStored || stored != d {
+		result.Records = append(result.Records, d.Record())
+	}
+	result.Records = append(result.Records, changes...)
+	if next != nil {
+		result.Rest = func(v *View) Result { return demoteFrom(v, d, *next) }
+	}
+	return result
+}
+
+// handOverStep returns one step of the changes of a demoted broker's partitions, and the place of the next step or nil.
+func (v *View) handOverStep(d goals.Demotion, from image.Place) (recs []records.Record, next *image.Place) {
+	isAffected := func(p *image.Partition) bool {
+		return p.Leader == d.Broker || (d.Cause == goals.Stalled && p.HasLeader() && p.InISR(d.Broker))
+	}
+
+	v.eachChange(noTransition, v.partitionsFrom(from, d.Broker, isAffected), func(t *image.Topic, c *partitionChange) bool {
+		// The steps visit each partition once. Leaders may return the broker to their ISRs in between, for ever.
+		here := image.Place{Topic: t.Name, Partition: c.partition}
+		if precedes(here, from) {
+			return false
+		}
+		if len(recs) == v.stepRecords() {
+			next = &here
+			return false
+		}
+
+		if !c.sideline(d.Broker) {
+			return true
+		}
+		if r := c.buildRecord(); r != nil {
+			recs = append(recs, r)
+		}
+		return true
+	})
+	return recs, next
+}
+
+// sideline takes the leadership from a sick broker, if a healthy member of the ISR can have it. It also removes the broker
+// from the ISR, if min.insync.replicas healthy members remain. It reports whether it has done either.
+func (c *partitionChange) sideline(sick int32) bool {
+	// A member that may be dead does not count. The sick broker could be the only one that still has all records then.
+	isHealthy := func(id int32) bool {
+		v := c.view
+		return id != sick && c.old.InISR(id) && c.canLead(id) && v.doubtWeight(id) == 0 && !v.mayBeOnFailedDisk(c.old, id)
+	}
+	healthy := 0
+	for _, id := range c.old.ISR {
+		if isHealthy(id) {
+			healthy++
+		}
+	}
+
+	handsOver := c.old.Leader == sick && healthy > 0
+	leavesISR := healthy >= max(c.rules.minISR, 1)
+	switch {
+	case leavesISR:
+		c.isr = without(c.old.ISR, sick)
+	case handsOver:
+		c.isr = c.old.ISR
+	}
+	if handsOver {
+		c.chosenLeader = c.bestReplica(c.replicas, isHealthy)
+	}
+	return handsOver || leavesISR
+}
+
+// replaceUnreachableLeader turns the shrinking of an ISR into an election, if the leader is at fault and not the followers.
+// That must happen at this request: once the followers have left the ISR, none of them is known to have all records.
+func (a *alteration) replaceUnreachableLeader(c *partitionChange) {
+	blocksWrites := len(c.isr) < c.rules.minISR && len(c.old.ISR) >= c.rules.minISR
+	if !blocksWrites {
+		return
+	}
+	if a.senderIsUnreachable(c) && c.sideline(c.old.Leader) {
+		a.demotesSender = true
+	}
+}
+
+// senderIsUnreachable reports whether the leader that wants to shrink an ISR is to be replaced instead.
+func (a *alteration) senderIsUnreachable(c *partitionChange) bool {
+	v := a.view
+	sender := a.req.BrokerID
+	if goals.DemoteAfter.In(v.Image) == 0 {
+		return false
+	}
+
+	// This partition was about to get another leader anyway.
+	stored, isStored := goals.DemotionIn(v.Image)
+	if a.demotesSender || (isStored && stored.Broker == sender && !stored.HandedOver) {
+		return true
+	}
+
+	// A single follower may just as well be the one that is sick, and a throttled one falls behind without any fault.
+	isDown := func(id int32) bool { return !v.mayBeInISR(id, anyBrokerEpoch) }
+	dropped := slices.DeleteFunc(without(c.old.ISR, c.isr...), isDown)
+	t, _ := v.Image.Topic(c.topic)
+	isThrottled := func(id int32) bool { return goals.IsThrottled(v.Image, t.Name, c.partition, sender, id) }
+	if len(dropped) < 2 || slices.ContainsFunc(dropped, isThrottled) {
+		return false
+	}
+	return v.LeaderUnreachable != nil && v.LeaderUnreachable(v.Image, sender, dropped)
+}
+
+// appendDemotion appends the record that demotes the sender, if the request has cost it a partition. Package demotion then
+// hands over its other partitions.
+func (a *alteration) appendDemotion() {
+	if !a.demotesSender {
+		return
+	}
+	stored, isStored := goals.DemotionIn(a.view.Image)
+	if !isStored || stored.HandedOver {
+		a.recs = append(a.recs, goals.Demotion{Broker: a.req.BrokerID, Cause: goals.Unreachable}.Record())
+	}
+}
+
+// EndDemotion deletes the policy's demotion of a broker, and counts it. The balancer then returns the broker's leaders, each
+// once the broker has all its records. Only the controller calls it.
+func EndDemotion(v *View, broker int32) Result {
+	stored, isStored := goals.DemotionIn(v.Image)
+	if !isStored || stored.Broker != broker {
+		return Result{}
+	}
+	recs := []records.Record{goals.NoDemotion(), goals.DemotionCount(broker, goals.DemotionCounts(v.Image)[broker]+1)}
+
+	state := goals.Read(v.Image)
+	if _, registered := v.Image.Broker(broker); registered && !state.Demote[broker] {
+		goals.Put(&state.Return, broker, true)
+	}
+	return Result{Records: append(recs, state.Records(v.Image)...)}
+}
