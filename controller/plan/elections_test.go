@@ -166,6 +166,10 @@ func (c electionCase) reference() image.Partition {
 			out.LastKnownELR = nil
 		}
 	}
+	// Somebody must be able to lead later: the broker that has just lost the last claim stands in as the last known leader.
+	if c.elr && len(isr)+len(elr)+len(out.LastKnownELR) == 0 && len(old.ISR)+len(old.EligibleLeaderReplicas) > 0 {
+		out.LastKnownELR = slices.Concat(old.ISR, old.EligibleLeaderReplicas)[:1]
+	}
 	if len(isr) == 0 && !c.elr {
 		isr = old.ISR // without ELR the last member stays
 	}
