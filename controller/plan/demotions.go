@@ -126,8 +126,8 @@ func (a *alteration) senderIsUnreachable(c *partitionChange) bool {
 	}
 
 	// A single follower may just as well be the one that is sick, and a throttled one falls behind without any fault.
-	isDown := func(id int32) bool { return !v.mayBeInISR(id, anyBrokerEpoch) }
-	dropped := slices.DeleteFunc(without(c.old.ISR, c.isr...), isDown)
+	staysOrIsDown := func(id int32) bool { return slices.Contains(c.isr, id) || !v.mayBeInISR(id, anyBrokerEpoch) }
+	dropped := slices.DeleteFunc(slices.Clone(c.old.ISR), staysOrIsDown)
 	t, _ := v.Image.Topic(c.topic)
 	isThrottled := func(id int32) bool { return goals.IsThrottled(v.Image, t.Name, c.partition, sender, id) }
 	if len(dropped) < 2 || slices.ContainsFunc(dropped, isThrottled) {
