@@ -227,8 +227,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/liveness": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/observers",
-		"controller/internal/writer",
-		"controller/internal/goals",
+		"controller/internal/writer", "controller/internal/goals",
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests

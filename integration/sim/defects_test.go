@@ -277,6 +277,12 @@ var defects = []struct {
 		Old:  "continues := op.continuesAfter(step)",
 		New:  "continues := false",
 	}, "steps-keep-the-order-of-deaths"},
+	{harness.Defect{
+		Name: "restart-the-delay", // a new active controller delays a shutdown for the whole time again
+		File: "controller/internal/liveness/shutdowns.go",
+		Old:  "now.Add(-stored.WaitedUntil(now))",
+		New:  "now",
+	}, "delayed-shutdowns-end"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -292,7 +298,7 @@ var testOf = map[string]string{
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
 	"steps-keep-the-order-of-deaths": tests[Elections], "marks-are-cleared": tests[Outages],
-	"fetching-brokers-are-not-down": tests[Outages],
+	"fetching-brokers-are-not-down": tests[Outages], "delayed-shutdowns-end": tests[Restarts],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

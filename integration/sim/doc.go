@@ -42,6 +42,7 @@
 //	troubles.go    the faults of that scenario; policyfacts.go passes its truth to package policycheck
 //	disks.go       the scenario Disks: brokers that return with empty disks
 //	elections.go   the scenario Elections: all replicas go down, and return in any order
+//	restarts.go    the scenario Restarts: shutdowns that the policy max.shutdown.delay holds back
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
 //	bestlogs.go    elections by the logs are no worse than those by the metadata
@@ -227,6 +228,12 @@
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
 //     minutes, and no partition returns to a broker.
 //   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
+//
+// # Invariants of delayed shutdowns
+//
+//   - rolling-restarts-refuse-no-writes: While a tool restarts the brokers without waiting for their replicas, each
+//     partition that can spare a replica keeps a leader and min.insync.replicas.
+//   - delayed-shutdowns-end: A broker begins its shutdown within max.shutdown.delay, also across failovers.
 //
 // # Limits
 //

@@ -44,6 +44,7 @@ const (
 	Policies                   // see policies.go
 	Disks                      // see disks.go
 	Elections                  // see elections.go
+	Restarts                   // see restarts.go
 )
 
 // Report is the result of a run.
@@ -185,6 +186,8 @@ func run(o Options) (report Report) {
 		w.runDisks()
 	case Elections:
 		w.runElections()
+	case Restarts:
+		w.runRestarts()
 	}
 	w.histories.finish()
 	return

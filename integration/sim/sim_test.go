@@ -81,10 +81,16 @@ func TestElections(t *testing.T) {
 	runSeeds(t, Elections)
 }
 
+// TestRestarts restarts brokers while the policy max.shutdown.delay is on.
+func TestRestarts(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Restarts)
+}
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
-	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections",
+	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
 }
 
 // seeds returns the seeds that the flags select.
@@ -243,6 +249,7 @@ var mustHappen = map[Scenario][]string{
 		"log recoveries without heartbeats", "clean restarts during a wait", "unclean restarts during a wait",
 		"waits of over two timeouts", "statuses during a start without heartbeats",
 	},
+	Restarts:   {"shutdowns delayed", "delays that ran out", "failovers during a delay", "records acknowledged"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 
