@@ -79,6 +79,7 @@ func (b *balancing) runInline() {
 func (b *balancing) runInBackground(ctx context.Context, running *sync.WaitGroup) {
 	b.rounds = running
 	b.collector.Runner = backgroundRunner{ctx: ctx}
+	b.collector.ProbesLogs = true
 }
 
 // inlineRunner is the brokerinfo.Runner that runs each function before it returns.
@@ -207,6 +208,16 @@ func (c *Controller) cluster() balance.Cluster {
 		AbsentVoters:   c.absentVoters(),
 		DummiesCatchUp: c.dummyCatchUp != nil,
 	}
+}
+
+// logActivity returns what the questions for its logs have shown about a broker in this term.
+func (c *Controller) logActivity(b *image.Broker, now time.Time) (hungFor time.Duration, changedAt time.Time) {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return 0, time.Time{}
+	}
+	activity := balancer.LogActivity(b, now)
+	return activity.HungFor, activity.ChangedAt
 }
 
 // absentVoters counts the voters that have not had the whole log for some seconds.

@@ -95,7 +95,8 @@ type Config struct {
 	CutOff func() bool
 
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
-	// With nil, the balancer knows no sizes, and works by counts of replicas.
+	// With nil, the balancer knows no sizes, and works by counts of replicas. If a request times out after the broker has
+	// accepted its connection, the error should have a method Unanswered(). Only such errors count as a sign of a hung disk.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
 	// not watched.

@@ -198,6 +198,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Probe:          cfg.ProbeBroker,
 		Ping:           cfg.ping(),
 		CutOff:         cfg.CutOff,
+		LogActivity:    c.logActivity,
 	})
 }
 

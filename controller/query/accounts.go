@@ -22,6 +22,8 @@ type Account struct {
 	// Unreachable is set if no listener of the broker accepts a connection of the controller, which therefore would not
 	// notice a crash.
 	Unreachable bool `json:"unreachable,omitzero"`
+	// StalledSeconds is how long the broker has applied no metadata, although its heartbeats go on. It is 0 during a normal pause.
+	StalledSeconds int `json:"stalledSeconds,omitzero"`
 
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
@@ -33,6 +35,9 @@ type Account struct {
 	// ShutdownAwaits is one of the brokers that have to catch up during that delay.
 	ShutdownAwaits int32 `json:"shutdownAwaits,omitzero"`
 }
+
+// Stalled reports whether the broker keeps its session, but has stopped working.
+func (a Account) Stalled() bool { return a.Condition == Hung || a.StalledSeconds > 0 }
 
 // BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
 // do not name until they have a leader (decision 36). A broker stays in the result for some seconds after that.
@@ -64,6 +69,8 @@ const (
 	Silent Condition = "silent"
 	// Lagging means that the broker sends heartbeats, but lacks current metadata.
 	Lagging Condition = "lagging"
+	// Hung means that the broker sends heartbeats, but leaves requests about its logs unanswered, as when a disk hangs.
+	Hung Condition = "hung"
 	// KnowsLostRecords means that the broker has metadata that the controllers lack, as after a restore.
 	KnowsLostRecords Condition = "knows-lost-records"
 )
@@ -74,7 +81,7 @@ func (c Condition) Serves() bool { return c == Serving }
 // Known reports whether there is evidence either way. A condition of a later version is unknown.
 func (c Condition) Known() bool {
 	switch c {
-	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, KnowsLostRecords:
+	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, Hung, KnowsLostRecords:
 		return true
 	}
 	return false

@@ -110,6 +110,8 @@ type Watch struct {
 	Disks []Disk `json:"disks"`
 	// Unchecked says, by broker id, why a broker does not tell its disks.
 	Unchecked map[int32]string `json:"unchecked"`
+	// FailedDirs has the paths of the failed log directories, by broker id.
+	FailedDirs map[int32][]string `json:"failedDirs,omitempty"`
 	// Threshold is the percentage from which on a disk counts as filling up.
 	Threshold int `json:"threshold"`
 	// Intents are the moves that policies have yet to begin, or cannot go on with.

@@ -103,6 +103,7 @@ func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthChec
 func (w *world) do(action string, ids []int32) {
 	switch action {
 	case "wait":
+	case "demote", "restart-leader": // This operator repairs the cause at once, which the same remedy asks for.
 	case "return-disk": // This operator has no old disk to bring back.
 	case "start", "reconnect", "check-leader":
 		for _, id := range ids {

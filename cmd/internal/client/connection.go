@@ -50,7 +50,7 @@ func dialListener(ctx context.Context, dial link.Dialer, at address) (*connectio
 		return nil, err
 	}
 
-	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
+	resp, err := exchange(ctx, conn, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -75,7 +75,23 @@ func (c *connection) offers(key kmsg.Key, minVersion int16) bool { return c.vers
 // request sends a request that the other end offers, in the highest version that both sides know.
 func (c *connection) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	req.SetVersion(c.version(kmsg.Key(req.Key())))
-	return wire.Ask(ctx, c.Conn, peers.ClientID, req)
+	return exchange(ctx, c.Conn, req)
+}
+
+// unansweredError is the error of a request that has timed out on an open connection. Unlike a failure to connect, it
+// shows a fault of the broker; see controller.Config.AskLogDirs.
+type unansweredError struct{ error }
+
+func (e unansweredError) Unwrap() error { return e.error }
+func (unansweredError) Unanswered()     {}
+
+// exchange sends a request on a connection, and returns its response.
+func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := wire.Ask(ctx, conn, peers.ClientID, req)
+	if err != nil && ctx.Err() != nil {
+		return nil, unansweredError{err}
+	}
+	return resp, err
 }
 
 // allowsListener reports whether the settings allow requests at a listener, and with them the credentials. The
@@ -131,7 +147,10 @@ func (bc *BrokerClient) connectToAny(ctx context.Context, broker int32, addresse
 		case errors.As(a.err, new(wrongBrokerError)):
 			wrongBroker = a.err
 		case a.err != nil:
-			unreachable = a.err
+			// An address that accepts connections says more about the broker than one that is closed to this node.
+			if !errors.As(unreachable, new(unansweredError)) {
+				unreachable = a.err
+			}
 		case first == nil:
 			first = a.conn
 			cancel()

@@ -140,6 +140,12 @@ func (r *round) requestHandover(p partition, leader int32, replicas, replacement
 	if r.cluster.AnyUnheard(h.successors...) {
 		return outcome{status: awaitingBroker}
 	}
+
+	// A leader that has stopped working may never tell its log end, or let a follower reach it. So the ISR alone decides, as
+	// after a crash. That keeps all records that were written with acks=all.
+	if r.cluster.OustsLeader(r.state, p.Partition) && slices.Equal(replicas, p.Replicas) {
+		h.successors = nil
+	}
 	r.changed[p.at] = true
 	r.handovers = append(r.handovers, h)
 	return outcome{status: proceeding}

@@ -203,6 +203,8 @@ func (w *world) offsets(_ context.Context, b *image.Broker, req *kmsg.ListOffset
 			switch {
 			case slices.Contains(w.shy, b.ID):
 				one.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			case slices.Contains(w.outOfDate, b.ID):
+				one.ErrorCode = kerr.UnknownLeaderEpoch.Code
 			case !p.HasReplica(b.ID) || offline(&p, b.ID):
 				one.ErrorCode = kerr.NotLeaderForPartition.Code
 			case asked.Timestamp == brokerinfo.LogStart:

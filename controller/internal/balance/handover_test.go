@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // eachAccess runs a test with brokers that tell their offsets, and with some that do not. The world
@@ -313,5 +314,34 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	const want = "It is unknown whether broker 3 has all records, because it is busy."
 	if got := h.finding.blockedReason; got != want {
 		t.Errorf("the handover is blocked with %q, expected %q", got, want)
+	}
+}
+
+func TestDemotionDoesNotWaitForALeaderThatHasStoppedWorking(t *testing.T) {
+	for name, fault := range map[string]func(*world){
+		"hung": func(w *world) { w.conditions[1] = query.Hung },
+		"hung, with a demoted follower": func(w *world) {
+			w.store(add(demote(2)))
+			w.conditions[1] = query.Hung
+		},
+		"failed disk": func(w *world) {
+			topic, _ := w.img.TopicByName("orders")
+			change := records.NewPartitionChange(topic.ID, 0)
+			change.Directories = []records.UUID{records.DirectoryUnassigned, w.partition("orders", 0).Directories[1]}
+			w.write(change)
+			w.failedDisk = []int32{1}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, brokers(2)...)
+			w.topic("orders", mib, []int32{1, 2})
+			w.outOfDate = []int32{1}
+			w.store(add(demote(1)))
+			w.pass(time.Minute)
+			w.wantPartition("orders", 1, 1, 2)
+
+			fault(w)
+			w.until("the follower leads", func() bool { return w.partition("orders", 0).Leader == 2 })
+		})
 	}
 }

@@ -4,6 +4,8 @@ package balance
 // policies decide whether to set a goal or to remove one.
 
 import (
+	"time"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
@@ -49,6 +51,7 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
 	watch := &query.Watch{Threshold: goals.ReadPolicies(img).Threshold()}
 	watch.Disks, watch.Unchecked = b.disks.Report(watch.Threshold)
+	watch.FailedDirs = b.disks.FailedDirs()
 
 	if intents := b.intents.Load(); intents != nil {
 		watch.Intents = *intents
@@ -57,6 +60,11 @@ func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
 		watch.Outdated = outdated
 	}
 	return watch
+}
+
+// LogActivity returns what the questions for its logs show about a broker.
+func (b *Balancer) LogActivity(broker *image.Broker, now time.Time) brokerinfo.LogActivity {
+	return b.disks.LogActivity(broker, now)
 }
 
 // Filling returns the brokers that new partitions should avoid, because a disk of theirs is filling up. The caller must

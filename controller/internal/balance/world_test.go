@@ -52,6 +52,7 @@ type world struct {
 	slow       map[int32]int64           // bytes a second that a broker can fetch, if it is slow
 	extra      map[int32]int64           // bytes in each replica of a broker that the others have cleaned
 	shy        []int32                   // brokers that refuse ListOffsets
+	outOfDate  []int32                   // brokers that do not know the leader epochs in ListOffsets
 	autoReturn bool                      // preferred leaders are elected after each step
 	outdated   []int32                   // voters
 	arrivals   map[goals.Partition]int   // replicas that have been copied whole

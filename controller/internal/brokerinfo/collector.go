@@ -13,6 +13,7 @@
 //	offsets.go    asks where logs start and end
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
+//	hangs.go      finds a broker whose disk hangs
 //	logdirs.go    the limits on what a broker may claim about its log directories
 package brokerinfo
 
@@ -64,6 +65,8 @@ type Collector struct {
 	Runner Runner
 	// Configs has the brokers' static min.insync.replicas. With nil, the controller's own setting is trusted.
 	Configs *ConfigCache
+	// ProbesLogs lets a DiskMonitor look for hung disks. Its questions wait for minutes, so the Runner must not.
+	ProbesLogs bool
 
 	// mu guards the fields below.
 	mu sync.Mutex

@@ -77,6 +77,10 @@ type brokerDisks struct {
 	err      error
 	// disks has the working log directories, sorted by path.
 	disks []trackedDisk
+	// failedDirs has the paths of the directories that the latest answer has called failed.
+	failedDirs []string
+	// probe shows whether a disk hangs.
+	probe logProbe
 
 	// replicaBytes has the bytes of the replicas in each directory, by its path. It is nil unless other files may
 	// fill a disk. Only the goroutine that asks changes it, so that one may read it without the lock.
@@ -87,13 +91,17 @@ type brokerDisks struct {
 
 // isDue reports whether it is time to ask the broker again.
 func (d *brokerDisks) isDue(img *image.Image, now time.Time) bool {
-	interval := DiskPollInterval(img)
-	if d.failures > 0 {
-		// Each refusal may be a line in the broker's log, so the questions back off.
-		backoff := time.Second << min(d.failures, maxDoublings)
-		interval = min(backoff, MaxDiskBackoff)
+	return !d.asking && now.Sub(d.askedAt).Abs() >= d.pollInterval(img)
+}
+
+// pollInterval returns the time between two questions to the broker.
+func (d *brokerDisks) pollInterval(img *image.Image) time.Duration {
+	if d.failures == 0 {
+		return DiskPollInterval(img)
 	}
-	return !d.asking && now.Sub(d.askedAt).Abs() >= interval
+	// Each refusal may be a line in the broker's log, so the questions back off.
+	backoff := time.Second << min(d.failures, maxDoublings)
+	return min(backoff, MaxDiskBackoff)
 }
 
 // unchecked reports whether the broker has failed so often that its earlier answers no longer count.
@@ -125,6 +133,10 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 	due := m.beginQuestions(poll)
 	m.markFilling(poll.Threshold)
 	m.mu.Unlock()
+
+	if collector.ProbesLogs && collector.Client.CanDescribeReplicas() {
+		m.probeLogs(collector, poll)
+	}
 	if len(due) == 0 {
 		return
 	}
@@ -167,7 +179,8 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, th
 	ctx, cancel := minrate.WithTimeout(collector.Runner.Context(), describeTimeout)
 	defer cancel()
 	state := due.state
-	dirs, err := workingDirs(collector.Client.DescribeDisks(ctx, due.broker))
+	resp, err := collector.Client.DescribeDisks(ctx, due.broker)
+	dirs, err := workingDirs(resp, err)
 
 	// Listing all replicas costs the broker much more. So it is done only if the answer can make a difference, and rarely.
 	replicaBytes := state.replicaBytes
@@ -190,6 +203,8 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, th
 		return
 	}
 	state.noteAnswer(due.broker.ID, now, dirs)
+	state.failedDirs = failedDirs(resp)
+	state.probe.permitted = true
 }
 
 // askReplicaBytes returns the bytes of a broker's replicas in each of its directories. Without an answer the result is
@@ -284,6 +299,18 @@ func (m *DiskMonitor) Report(threshold int) (all []query.Disk, unchecked map[int
 		}
 	}
 	return all, unchecked
+}
+
+// FailedDirs returns the paths of the failed log directories, by broker.
+func (m *DiskMonitor) FailedDirs() (paths map[int32][]string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, broker := range m.brokers {
+		if len(broker.failedDirs) > 0 {
+			goals.Put(&paths, id, broker.failedDirs)
+		}
+	}
+	return paths
 }
 
 // FreePercent returns for each broker that has told its disks how much is free of the fullest one that may get a new

@@ -134,3 +134,14 @@ func workingDirs(resp *kmsg.DescribeLogDirsResponse, err error) ([]kmsg.Describe
 	}
 	return dirs, nil
 }
+
+// failedDirs returns the paths of the directories that an answer calls failed, sorted.
+func failedDirs(resp *kmsg.DescribeLogDirsResponse) (paths []string) {
+	for _, dir := range resp.Dirs {
+		if dir.ErrorCode == kerr.KafkaStorageError.Code && len(paths) < maxDirs {
+			paths = append(paths, pathOf(&dir))
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}

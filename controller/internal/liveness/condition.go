@@ -37,6 +37,7 @@ func (t *Tracker) Condition(b *image.Broker, now time.Time) query.Condition {
 // The first case that applies wins, so a broker serves only if nothing speaks against that.
 func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condition {
 	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
+	hangs := t.HungFor(b, now) > 0
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,6 +54,8 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 		return query.Silent
 	case s.isLeaving(b):
 		return query.Stopping
+	case hangs:
+		return query.Hung
 	case s.activity.lagging:
 		return query.Lagging
 	case s.activity.disconnected():
@@ -69,6 +72,8 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 // Describe returns the condition of a broker with the other facts that operators see.
 func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	account := query.Account{Condition: t.Condition(b, now), Fetching: t.keepsFetching(b, now)}
+	replicas, _ := t.writer.Image().NumReplicas(b.ID)
+	account.StalledSeconds = int(t.abnormalStall(b, replicas, now).Seconds())
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,7 +100,7 @@ func (t *Tracker) impaired(head *image.Image, id int32, now time.Time) bool {
 	}
 
 	switch t.Condition(b, now) {
-	case query.Crashed, query.Disconnected, query.Silent, query.Lagging, query.KnowsLostRecords:
+	case query.Crashed, query.Disconnected, query.Silent, query.Lagging, query.Hung, query.KnowsLostRecords:
 		return true
 	}
 	return false

@@ -9,6 +9,13 @@ import (
 	"yakt/controller/image"
 )
 
+const (
+	// normalPause is how long any broker may apply nothing. Clients give up a request after the same time.
+	normalPause = 30 * time.Second
+	// pausePerReplica lengthens that, because a broker reports no progress within one batch, which may change all its replicas.
+	pausePerReplica = 10 * time.Millisecond
+)
+
 // standstill is the measurement of one session.
 type standstill struct {
 	// applied is the offset that the latest heartbeat has reported.
@@ -62,4 +69,30 @@ func (t *Tracker) stalledFor(s *session, now time.Time) time.Duration {
 		return 0
 	}
 	return max(s.lastContact.Sub(s.activity.standstill.since), 0)
+}
+
+// abnormalStall is StalledFor, or 0 as long as a mass change of the broker's replicas can explain that.
+func (t *Tracker) abnormalStall(b *image.Broker, replicas int, now time.Time) time.Duration {
+	stall := t.StalledFor(b, now)
+	longestPause := normalPause + time.Duration(replicas)*pausePerReplica
+	_, logsChangedAt := t.logActivity(b, now)
+	if stall < longestPause || now.Sub(logsChangedAt) < longestPause {
+		return 0
+	}
+	return stall
+}
+
+// HungFor returns for how long an unfenced broker has left the questions for its logs unanswered, or 0 as long as its load
+// can explain that. It shows a hung disk even if no change of the metadata concerns the broker.
+func (t *Tracker) HungFor(b *image.Broker, now time.Time) time.Duration {
+	hungFor, _ := t.logActivity(b, now)
+	return hungFor
+}
+
+// logActivity calls Config.LogActivity for an unfenced broker. The caller must not hold mu.
+func (t *Tracker) logActivity(b *image.Broker, now time.Time) (hungFor time.Duration, changedAt time.Time) {
+	if t.cfg.LogActivity == nil || b.Fenced {
+		return 0, time.Time{}
+	}
+	return t.cfg.LogActivity(b, now)
 }

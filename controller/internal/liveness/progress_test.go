@@ -18,6 +18,13 @@ type beatingBroker struct {
 	now     time.Time
 }
 
+func newBeatingBroker() *beatingBroker {
+	b := &beatingBroker{now: time.UnixMilli(0)}
+	b.tracker = New(Config{SessionTimeout: 10 * time.Second, Observers: observers.New(observers.Config{})})
+	b.tracker.lastTick = b.now
+	return b
+}
+
 // wait lets time pass with timely ticks.
 func (b *beatingBroker) wait(d time.Duration) {
 	for range d / timelyGap {
@@ -77,13 +84,39 @@ func TestStalledFor(t *testing.T) {
 			b.beats(50, 50)
 		}, 2 * time.Second},
 	} {
-		b := &beatingBroker{now: time.UnixMilli(0)}
-		b.tracker = New(Config{SessionTimeout: 10 * time.Second, Observers: observers.New(observers.Config{})})
-		b.tracker.lastTick = b.now
-
+		b := newBeatingBroker()
 		test.story(b)
 		if got := b.tracker.StalledFor(&b.broker, b.now); got != test.want {
 			t.Errorf("%s: stalled for %v, expected %v", name, got, test.want)
+		}
+	}
+}
+
+func TestMassChangeIsANormalPause(t *testing.T) {
+	for name, test := range map[string]struct {
+		replicas    int
+		createsLogs bool
+		seconds     int
+		stalled     bool
+	}{
+		"a short pause":        {seconds: 20},
+		"a long pause":         {seconds: 40, stalled: true},
+		"many replicas":        {replicas: 2000, seconds: 40},
+		"too long for so many": {replicas: 2000, seconds: 60, stalled: true},
+		"it creates logs":      {createsLogs: true, seconds: 600},
+	} {
+		b := newBeatingBroker()
+		b.tracker.cfg.LogActivity = func(_ *image.Broker, now time.Time) (_ time.Duration, changedAt time.Time) {
+			if test.createsLogs {
+				changedAt = now.Add(-10 * time.Second)
+			}
+			return 0, changedAt
+		}
+		for range test.seconds / 2 {
+			b.beats(50)
+		}
+		if stall := b.tracker.abnormalStall(&b.broker, test.replicas, b.now); (stall > 0) != test.stalled {
+			t.Errorf("%s: the stall is %v", name, stall)
 		}
 	}
 }

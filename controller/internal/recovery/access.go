@@ -60,7 +60,7 @@ func (a *access) observe(img *image.Image, b *image.Broker, condition query.Cond
 	}
 
 	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
-	sendsHeartbeats := !b.Fenced && (condition == query.Serving || condition == query.Lagging)
+	sendsHeartbeats := !b.Fenced && (condition == query.Serving || condition == query.Lagging || condition == query.Hung)
 	if !sendsHeartbeats {
 		a.failingSince = time.Time{}
 	}

@@ -20,7 +20,7 @@ import (
 func (cfg *Config) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 	status := bestlog.BrokerStatus{Askable: !b.Manual() && cfg.CanAsk(b) == nil}
 	switch cfg.Condition(b, now) {
-	case query.Serving, query.Starting, query.Lagging, query.Unheard, query.Disconnected:
+	case query.Serving, query.Starting, query.Lagging, query.Hung, query.Unheard, query.Disconnected:
 		status.Runs = true
 	}
 	return status

@@ -11,8 +11,8 @@ import (
 )
 
 // BestLeader returns the broker that should lead a partition once it has these replicas. That is the first one that
-// is fit to lead and is not demoted. A demoted one only takes over from a leader that loses its replica. If neither
-// exists, the result is the present leader.
+// is fit to lead and is not demoted. A demoted one only takes over from a leader that loses its replica, or is being
+// ousted. If neither exists, the result is the present leader.
 func (c *Cluster) BestLeader(s goals.State, replicas []int32, p *image.Partition) int32 {
 	isFit := func(id int32) bool {
 		// A replica that the partition has yet to get will be in sync when the list applies.
@@ -24,15 +24,25 @@ func (c *Cluster) BestLeader(s goals.State, replicas []int32, p *image.Partition
 			return id
 		}
 	}
-	if slices.Contains(replicas, p.Leader) {
+	if slices.Contains(replicas, p.Leader) && !c.OustsLeader(s, p) {
 		return p.Leader
 	}
 	for _, id := range replicas {
-		if isFit(id) {
+		if isFit(id) && id != p.Leader {
 			return id
 		}
 	}
 	return p.Leader
+}
+
+// OustsLeader reports whether the leader of a partition is demoted, and has stopped working for it: its broker is stalled,
+// or its replica may be on a failed disk.
+func (c *Cluster) OustsLeader(s goals.State, p *image.Partition) bool {
+	if !s.Demote[p.Leader] {
+		return false
+	}
+	account := c.Accounts[p.Leader]
+	return account.Stalled() || (account.FailedDirs > 0 && !c.DirectoryOnline(p, p.Leader))
 }
 
 // HasWrongLeader reports whether a goal gives a partition another leader among its present replicas. rebalances says

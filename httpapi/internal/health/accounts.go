@@ -64,6 +64,7 @@ var brokerMeanings = map[query.Condition]meaning{
 	query.Crashed:          {"has crashed", Start},
 	query.Silent:           {"has stopped sending heartbeats", Reconnect},
 	query.Lagging:          {"sends heartbeats, but is behind on metadata", Reconnect},
+	query.Hung:             {"sends heartbeats, but does not answer requests about its logs", CheckDisk},
 	query.KnowsLostRecords: {"has a metadata log that is ahead of the quorum's", ResetMetadata},
 }
 
@@ -103,7 +104,8 @@ func (c *cluster) classifyBrokers() {
 		if !condition.Known() {
 			c.hasUnknownBroker = true
 		}
-		if condition == query.Lagging && !b.Fenced {
+		account := c.active.Brokers[b.ID]
+		if (condition == query.Lagging || account.StalledSeconds > 0) && !b.Fenced {
 			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
 		usable := condition.Serves() || !condition.Known()
@@ -111,12 +113,14 @@ func (c *cluster) classifyBrokers() {
 			c.unusableBrokers[b.ID] = true
 		}
 		*c.hosts.at(b.ID) = replicaHost{
-			registration:    b,
-			serves:          condition.Serves(),
-			usable:          usable,
-			lifeless:        condition == query.Fenced || condition == query.Crashed || condition == query.Silent,
-			hasNewDirectory: c.active.Brokers[b.ID].NewDirectory,
-			action:          brokerMeanings[condition].action,
+			registration:     b,
+			serves:           condition.Serves(),
+			usable:           usable,
+			lifeless:         condition == query.Fenced || condition == query.Crashed || condition == query.Silent,
+			hasNewDirectory:  account.NewDirectory,
+			reportsFailedDir: account.FailedDirs > 0,
+			stalled:          account.Stalled() && b.Active(),
+			action:           brokerMeanings[condition].action,
 		}
 	}
 }
@@ -251,7 +255,7 @@ func (c *cluster) isCrashedLeader(broker int32) bool {
 // hasFailedDisk reports whether the replicas of a broker, or its heartbeats, show a failed log directory. The replicas
 // only count after a scan.
 func (c *cluster) hasFailedDisk(broker int32) bool {
-	return c.hasLostReplica[broker] || c.active.Brokers[broker].FailedDirs > 0
+	return len(c.lostDirs[broker]) > 0 || c.active.Brokers[broker].FailedDirs > 0
 }
 
 // brokerAccount returns a broker's condition as an answer shows it. It only knows of all failed disks after a scan of

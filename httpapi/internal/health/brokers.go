@@ -115,7 +115,7 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 			if condition == query.Unheard && !c.hasLeader() {
 				return false
 			}
-			return !b.Fenced && slices.Contains(check.conditions, condition)
+			return !b.Fenced && slices.Contains(check.conditions, condition) && !c.isStalledLeader(b.ID)
 		})
 
 		severity := Warning
@@ -133,15 +133,6 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 func (c *cluster) makesRequestsFail(broker int32) bool {
 	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
 	return noneIsLeft || c.isCrashedLeader(broker)
-}
-
-// checkFailedDisks warns of unfenced brokers with a failed log directory. It must run after the scan of the
-// partitions, which finds the replicas in such directories.
-func (c *cluster) checkFailedDisks(checks *checkList) {
-	found := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })
-
-	summary := found.subjectWith("has", "have") + " a failed log directory."
-	checks.add("BROKER_DISK_FAILED", Warning, found, summary, found.remedyForAll(RepairDisk))
 }
 
 // earlyFencingKey is the controller's setting that turns early fencing on or off.

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // cluster joins the metadata image with the facts that the controllers have reported. It is made for one answer, and
@@ -56,8 +57,8 @@ type cluster struct {
 	scanned partitionIterator
 	// scansAll says that the scan is that of scanAll.
 	scansAll bool
-	// hasLostReplica has the brokers with a replica in a failed log directory.
-	hasLostReplica map[int32]bool
+	// lostDirs has for each broker the failed log directories in which it has replicas.
+	lostDirs map[int32][]records.UUID
 
 	// The following fields are caches, which are filled on demand.
 
@@ -68,6 +69,8 @@ type cluster struct {
 	overdue map[events.PartitionID]bool
 	// leadersWithFollowers has the answers of hasInSyncFollower, by broker.
 	leadersWithFollowers map[int32]bool
+	// droppedByLeader has the answers of droppedFollowers.
+	droppedByLeader map[int32][]int32
 	// losses has the result of possibleLosses. It is nil until that is called.
 	losses []events.Event
 	// copies has the result of findLastCopies. It is nil until that is called.
@@ -87,6 +90,10 @@ type replicaHost struct {
 	lifeless bool
 	// hasNewDirectory says that it has started replicas again in another log directory.
 	hasNewDirectory bool
+	// reportsFailedDir says that its heartbeats name a failed log directory.
+	reportsFailedDir bool
+	// stalled says that it keeps its session, but has stopped working.
+	stalled bool
 	// action is what it needs in order to serve.
 	action Action
 	// hasFollower says that the scan has met a partition which it leads, and whose ISR has a follower.
@@ -103,7 +110,8 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 		facts:                facts,
 		sight:                sight,
 		scanned:              img.EachPartition,
-		hasLostReplica:       map[int32]bool{},
+		lostDirs:             map[int32][]records.UUID{},
+		droppedByLeader:      map[int32][]int32{},
 		leadersWithFollowers: map[int32]bool{},
 	}
 	c.facts.Offset = img.EndOffset()

@@ -30,9 +30,33 @@ var brokerCodes = []codeEntry{
 			{controller.quorum.bootstrap.servers} lists every controller.`,
 	},
 	{
+		code: "BROKER_STALLED", severity: Failure, except: exception{Warning, "if it leads no partition"},
+		meaning: `A broker still sends heartbeats, so it is not fenced, but it has
+			[stopped working](reference/failures.md#when-a-broker-is-sick). For at least 30 seconds it has applied no metadata, or has
+			not answered the controller's requests about its logs. The usual cause is a disk that hangs.`,
+		action: `Run {yakt demote ID --yes}. In-sync replicas take over, and {acks=all} writes resume once they have dropped the broker
+			from the ISR, after about {replica.lag.time.max.ms}. No {acks=all} message is lost, but recent {acks=1} messages can be.
+			If the remedy begins with a restart, do that first; see {LEADER_ISOLATED}.
+
+			Then check the broker's disks, its kernel log and its network path to the controllers. Once it is healthy, run
+			{yakt demote ID --undo}.`,
+	},
+	{
+		code: "LEADER_ISOLATED", severity: Failure,
+		meaning: `A leader has removed its followers from the ISR, although they are healthy and no other leader misses them.
+			They probably cannot connect to it. Its partitions are below {min.insync.replicas}, so producers with {acks=all} fail.`,
+		action: `If the remedy says so, restart the broker, and run {yakt demote ID --yes} so that it does not lead again. A demotion
+			alone does not help, because it elects only from the ISR. The stop lets an eligible leader replica take over, which has all
+			{acks=all} messages. The {acks=1} messages since the followers last fetched are lost.
+
+			Without eligible leader replicas, no election is safe. In either case, repair the leader's listener, certificate or firewall,
+			and then run {yakt demote ID --undo}.`,
+	},
+	{
 		code: "BROKER_LAGGING", severity: Warning,
 		meaning: `A broker does not fetch or apply the metadata log, so its new partitions accept no messages and other brokers
-			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced for its metadata lag.`,
+			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced for its metadata lag.
+			A leader that stops altogether is reported as {BROKER_STALLED} instead.`,
 		action: `Read its log. Look for a wrong MTU that drops large packets, a slow disk or an overloaded process.`,
 	},
 	{
@@ -53,8 +77,9 @@ var brokerCodes = []codeEntry{
 		action: `Give each broker its own {advertised.listeners}, and restart the changed brokers.`,
 	},
 	{
-		code: "BROKER_DISK_FAILED", severity: Warning,
-		meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.`,
+		code: "BROKER_DISK_FAILED", severity: Warning, except: exception{Failure, "if a leader's replica is or may be on that disk"},
+		meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.
+			The check shows the directory's path, or its {directory.id} from {meta.properties} if the controller cannot ask the broker.`,
 		action: `Repair or replace the disk, and restart the broker. If
 			{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
 			[those partitions stay offline](offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.

@@ -5,6 +5,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -92,6 +93,8 @@ const (
 	EnableFencing    Action = "enable-early-fencing"
 	HoldPolicies     Action = "hold-policies"
 	SaveOffsets      Action = "save-offsets"
+	RestartLeader    Action = "restart-leader"
+	Demote           Action = "demote"
 )
 
 // sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
@@ -150,6 +153,11 @@ var sentences = []struct {
 		"and correct the side that is wrong. A new password needs a restart."},
 	{RepairCalls, "Check credentials, DNS and firewalls between NODES and the other controllers, in both directions. " +
 		"Do not stop another controller until this is fixed."},
+	{RestartLeader, "Restart NODES, even though `yakt can-stop` objects, and kill the process if it does not stop. " +
+		"Eligible replicas then take over with all acks=all messages; acks=1 messages that they lack are lost. " +
+		"Partitions that need this broker are unavailable until it is back."},
+	{Demote, "Move leadership off NODES with `yakt demote ID --yes`. " +
+		"That keeps all acks=all messages, but can lose recent acks=1 messages."},
 	{CheckDisk, "Check the disk and the load of NODES."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
 		`see "Change the brokers' password" in docs/security.md.`},
@@ -204,7 +212,7 @@ var sentences = []struct {
 		"Restart the node if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart each changed broker."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
-	{CheckLeader, "Check that followers can fetch from NODES: no partition with this leader has an in-sync follower."},
+	{CheckLeader, "Check that followers can fetch from NODES: look at the listener, its certificate and the firewall."},
 	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID`."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
@@ -332,7 +340,7 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 				continue
 			}
 			steps = append(steps, step)
-			parts = append(parts, strings.Replace(words, "NODES", nameAll(kind, step.IDs), 1))
+			parts = append(parts, fillIn(words, step))
 		}
 	}
 
@@ -340,6 +348,14 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 		parts = append(parts, r.hint)
 	}
 	return steps, strings.Join(parts, " ")
+}
+
+// fillIn puts the nodes of a step into its sentence. The demotion of one broker is urgent, so its command is complete.
+func fillIn(sentence string, step Step) string {
+	if step.Action == Demote && len(step.IDs) == 1 {
+		sentence = strings.Replace(sentence, " ID ", fmt.Sprintf(" %d ", step.IDs[0]), 1)
+	}
+	return strings.Replace(sentence, "NODES", nameAll(step.Kind, step.IDs), 1)
 }
 
 // step joins all tasks with one action and one kind of node. It returns false if the remedy has none.

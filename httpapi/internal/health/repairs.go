@@ -20,6 +20,9 @@ func (c *cluster) addStepsToHeal(fix *remedy, p *partition, awaited []int32) {
 		return
 	}
 
+	if fault := c.faultOfLeader(p); fault != noLeaderFault {
+		c.addStepsToReplaceLeader(fix, p, fault)
+	}
 	if c.hasDoubtfulISR(p) {
 		for _, broker := range p.ISR {
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
@@ -168,7 +171,9 @@ func (c *cluster) hasInSyncFollower(leader int32) bool {
 
 // clearLeaders removes from a remedy the suspicion of each leader that has turned out to have a follower.
 func (c *cluster) clearLeaders(fix *remedy) {
-	maps.DeleteFunc(fix.tasks, func(t task, _ bool) bool { return t.action == CheckLeader && c.hasInSyncFollower(t.id) })
+	maps.DeleteFunc(fix.tasks, func(t task, _ bool) bool {
+		return t.action == CheckLeader && c.hasInSyncFollower(t.id) && len(c.droppedByLeader[t.id]) == 0
+	})
 }
 
 // filter returns a new list with the brokers that meet a condition.

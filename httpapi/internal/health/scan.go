@@ -18,6 +18,8 @@ type scanResult struct {
 	nextFailure nextFailure
 	// needs says which brokers have to return for the partitions that fail.
 	needs brokerNeeds
+	// blocked has the partitions that accept no writes because of their leaders, by fault.
+	blocked [numLeaderFaults]blockedWrites
 }
 
 // scan classifies some partitions. It also notes in the cluster which brokers have a replica on a failed disk.
@@ -47,6 +49,7 @@ func (c *cluster) addToScan(result *scanResult, topic *image.Topic, id int32, st
 	if p.state.severity() == Failure {
 		c.addNeeds(&result.needs, &p, count)
 	}
+	c.addBlockedWrites(result, &p, count)
 	c.addRisk(&result.nextFailure, &p, count)
 }
 
@@ -55,7 +58,9 @@ func (c *cluster) noteFailedDisks(p *partition) {
 	for _, broker := range p.Replicas {
 		serves := slices.Contains(p.margin.Serving, broker) // This is much cheaper than a look at the disk.
 		if !serves && c.onFailedDisk(p, broker) {
-			c.hasLostReplica[broker] = true
+			if dir, _ := p.Directory(broker); !slices.Contains(c.lostDirs[broker], dir) {
+				c.lostDirs[broker] = append(c.lostDirs[broker], dir)
+			}
 		}
 	}
 }

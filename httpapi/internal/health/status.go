@@ -96,9 +96,11 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkClientLoginsFail(&checks)
 
 	// Do the brokers serve?
+	c.checkStalledBrokers(&checks, &partitions.blocked[leaderStalled])
+	c.checkIsolatedLeaders(&checks, &partitions.blocked[leaderIsolated])
 	c.checkFencedBrokers(&checks)
 	c.checkUnfencedBrokers(&checks)
-	c.checkFailedDisks(&checks)
+	c.checkFailedDisks(&checks, &partitions.blocked[leaderOnFailedDisk])
 	c.checkEarlyFencing(&checks)
 	c.checkELROff(&checks)
 	c.checkLogsUnchecked(&checks)

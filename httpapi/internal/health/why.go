@@ -226,8 +226,8 @@ func (c *cluster) explain(p *partition) Partition {
 		explained.MinISR = p.margin.Needed
 	}
 
-	// A partition whose leader has crashed is not offline yet, but it serves nobody.
-	if c.isCrashedLeader(p.Leader) {
+	// A partition whose leader has crashed or is sick is not offline, but it takes no writes.
+	if c.isCrashedLeader(p.Leader) || c.faultOfLeader(p) != noLeaderFault {
 		explained.Severity = Failure
 	}
 

@@ -55,6 +55,7 @@ function controllerBadge(c) {
 
 // names has the reasons that would not read well as they are.
 const names = {
+  hung: 'Requests hang',
   unheard: 'No heartbeat yet', unreachable: 'No answer', lagging: 'Metadata lag', 'knows-lost-records': 'Metadata ahead',
   'set-aside': 'Quarantined',
 };

@@ -1,0 +1,292 @@
+package health
+
+// This file finds the partitions that accept no writes because of their leader, although its heartbeats go on. Nothing
+// fences such a broker, so the outage lasts until somebody replaces it. See "When a broker is sick" in
+// docs/reference/failures.md.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// leaderFault is the reason why a leader that runs accepts no writes for a partition.
+type leaderFault int8
+
+const (
+	noLeaderFault leaderFault = iota
+	// leaderStalled means that the broker's requests hang, or that it has stopped applying metadata.
+	leaderStalled
+	// leaderOnFailedDisk means that the leader's replica is, or may be, in a failed log directory.
+	leaderOnFailedDisk
+	// leaderIsolated means that the leader has dropped followers that are healthy, and so has too few in-sync replicas.
+	leaderIsolated
+	numLeaderFaults
+)
+
+// faultOfLeader returns what keeps the leader of a partition from accepting writes.
+func (c *cluster) faultOfLeader(p *partition) leaderFault {
+	if !p.HasLeader() {
+		return noLeaderFault
+	}
+
+	host := c.hosts.at(p.Leader)
+	hasFailedDir := func(int32) bool { return true }
+	switch {
+	case host.stalled:
+		return leaderStalled
+	case host.reportsFailedDir && (c.onFailedDisk(p, p.Leader) || p.MayBeOnFailedDisk(p.Leader, hasFailedDir)):
+		return leaderOnFailedDisk
+	case c.lacksHealthyFollowers(p) && len(c.droppedFollowers(p.Leader)) > 0:
+		return leaderIsolated
+	}
+	return noLeaderFault
+}
+
+// lacksHealthyFollowers reports whether a partition rejects writes, and its leader is alone in the ISR although both it
+// and a follower serve.
+func (c *cluster) lacksHealthyFollowers(p *partition) bool {
+	if p.state != BelowMinISR || len(p.ISR) != 1 || !c.hosts.at(p.Leader).serves {
+		return false
+	}
+	return slices.ContainsFunc(p.Replicas, func(broker int32) bool { return c.isHealthyOutsider(p, broker) })
+}
+
+// isHealthyOutsider reports whether a replica is missing from the ISR, although its broker and its disk work.
+func (c *cluster) isHealthyOutsider(p *partition, broker int32) bool {
+	return isOutOfSync(p.Partition, broker) && c.hosts.at(broker).serves && !c.inMissingDirectory(p, broker)
+}
+
+// droppedFollowers returns the followers that seem unable to fetch from a leader, in the order of their ids. It caches the
+// answer. The leader's other ISRs show nothing, because an idle partition keeps a follower that has stopped fetching.
+func (c *cluster) droppedFollowers(leader int32) []int32 {
+	if cached, ok := c.droppedByLeader[leader]; ok {
+		return cached
+	}
+
+	var followers []int32
+	var example image.Place
+	c.img.EachPartitionOfBroker(leader, func(topic *image.Topic, id int32, stored *image.Partition) bool {
+		if stored.Leader != leader || len(stored.ISR) != 1 {
+			return true
+		}
+		p := partition{Partition: stored, topic: topic, id: id}
+		for _, broker := range p.Replicas {
+			if c.isHealthyOutsider(&p, broker) && !slices.Contains(followers, broker) {
+				followers = append(followers, broker)
+				example = image.Place{Topic: topic.Name, Partition: id}
+			}
+		}
+		return true
+	})
+
+	// A follower that other leaders miss too is at fault itself. One that left at a restart only has to catch up.
+	for pair := range c.outOfSyncFollowers() {
+		if pair.leader != leader && c.hosts.at(pair.leader).serves {
+			followers = without(followers, pair.follower)
+		}
+	}
+	if len(followers) > 0 && !c.wasShrunkByLeader(example) {
+		followers = nil
+	}
+
+	slices.Sort(followers)
+	c.droppedByLeader[leader] = followers
+	return followers
+}
+
+// wasShrunkByLeader reports whether the history shows that a partition's leader has asked for the latest shrinking of its ISR.
+func (c *cluster) wasShrunkByLeader(at image.Place) bool {
+	if c.facts.History == nil {
+		return false
+	}
+	changes := c.facts.History.LastChanges(at.Topic, []int32{at.Partition}, shrinksISR)
+	return changes.Events[at.Partition].Cause == events.LeaderRequest
+}
+
+// addStepsToReplaceLeader adds to a remedy what ends the fault of a partition's leader. It reports whether another replica
+// can take over and restore writes, with all records that were written with acks=all.
+func (c *cluster) addStepsToReplaceLeader(fix *remedy, p *partition, fault leaderFault) (restoresWrites bool) {
+	switch fault {
+	case leaderStalled:
+		c.addBrokerStep(fix, c.actionForStalled(p.Leader), p.Leader)
+	case leaderOnFailedDisk:
+		fix.add(RepairDisk, kindBroker, p.Leader)
+	case leaderIsolated:
+		fix.add(CheckLeader, kindBroker, p.Leader)
+		// A single follower may be the one that is slow, and would make a worse leader.
+		if len(c.droppedFollowers(p.Leader)) == 1 {
+			return false
+		}
+	}
+
+	canTakeOver := func(broker int32) bool { return broker != p.Leader && c.canServe(p, broker) }
+	switch {
+	case slices.ContainsFunc(p.ISR, canTakeOver):
+	case len(p.ISR) == 1 && slices.ContainsFunc(p.ELR, canTakeOver) && !c.active.BrokerMinISRs[p.Leader].TooLow:
+		// An eligible replica is elected only once the ISR is empty. It would lack acknowledged records if the leader
+		// applied too low a min.insync.replicas.
+		fix.add(RestartLeader, kindBroker, p.Leader)
+	default:
+		return false
+	}
+	if !c.facts.Shadow {
+		fix.add(Demote, kindBroker, p.Leader)
+	}
+
+	// The old leader can still follow if only the way to it is broken.
+	remaining := len(filter(p.Replicas, canTakeOver))
+	if fault == leaderIsolated {
+		remaining++
+	}
+	return remaining >= p.replicasNeeded()
+}
+
+// actionForStalled returns what a stalled broker needs. Only one that still answers may suffer from its way to the controllers.
+func (c *cluster) actionForStalled(broker int32) Action {
+	if c.brokerConditions[broker] == query.Hung {
+		return CheckDisk
+	}
+	return Reconnect
+}
+
+// blockedWrites collects the partitions whose leaders have the same fault.
+type blockedWrites struct {
+	// byLeader counts the partitions of each such leader, and total all of them.
+	byLeader brokerTable[int]
+	total    int
+	// stranded counts those to which no other leader would restore writes.
+	stranded int
+	remedy   remedy
+}
+
+// addBlockedWrites notes count partitions like p, if their leader has a fault.
+func (c *cluster) addBlockedWrites(result *scanResult, p *partition, count int) {
+	fault := c.faultOfLeader(p)
+	if fault == noLeaderFault {
+		return
+	}
+
+	blocked := &result.blocked[fault]
+	*blocked.byLeader.at(p.Leader) += count
+	blocked.total += count
+	if !c.addStepsToReplaceLeader(&blocked.remedy, p, fault) {
+		blocked.stranded += count
+	}
+}
+
+// remedyForBlocked returns the remedy of some partitions. It says first what its steps cannot do.
+func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
+	fix := blocked.remedy
+	demotes := fix.has(func(t task) bool { return t.action == Demote })
+
+	var cautions []string
+	if blocked.stranded > 0 {
+		cautions = append(cautions, "No change of leader can safely restore writes to "+counted(blocked.stranded, "partition")+
+			", because too few other replicas are known to be healthy and complete.")
+	}
+	if demotes && c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused {
+		cautions = append(cautions, "The balancer is paused, which blocks a demotion. "+
+			"First review its goals with `yakt goals`, and undo them or run `yakt goals --resume`.")
+	}
+	fix.caution = strings.Join(cautions, " ")
+
+	if demotes {
+		fix.hint = "Once the broker is healthy again, run `yakt demote ID --undo`."
+	}
+	return fix
+}
+
+// checkStalledBrokers fails if a stalled broker leads partitions. Otherwise it only warns of one that hangs, because
+// BROKER_LAGGING has the others.
+func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites) {
+	var found finding
+	for b := range c.img.Brokers() {
+		if c.isStalledLeader(b.ID) || (!b.Fenced && c.brokerConditions[b.ID] == query.Hung) {
+			detail := fmt.Sprintf("%s; %s, and it leads %s",
+				describeLocation(b), c.describeStall(b.ID), counted(c.img.NumLed(b.ID), "partition"))
+			found.addNode(kindBroker, b.ID, detail)
+		}
+	}
+
+	summary := found.subjectWith("is", "are") + " stalled, although heartbeats still arrive"
+	if blocked.total == 0 {
+		checks.add("BROKER_STALLED", Warning, found, summary+".", found.remedyForAll(CheckDisk))
+		return
+	}
+
+	summary += ", so writes to " + counted(blocked.total, "partition") + " may hang."
+	fix := c.remedyForBlocked(blocked)
+	fix.hint = strings.TrimSpace("The usual cause is a disk that hangs. " + fix.hint)
+	checks.add("BROKER_STALLED", Failure, found, summary, fix)
+}
+
+// isStalledLeader reports whether a broker is stalled, and leads a partition.
+func (c *cluster) isStalledLeader(broker int32) bool {
+	return c.hosts.at(broker).stalled && c.img.NumLed(broker) > 0
+}
+
+// describeStall returns the evidence that a broker is stalled, as a part of a sentence.
+func (c *cluster) describeStall(broker int32) string {
+	if c.brokerConditions[broker] == query.Hung {
+		return "it " + brokerMeanings[query.Hung].words
+	}
+	return fmt.Sprintf("it has applied no metadata for %d seconds", c.active.Brokers[broker].StalledSeconds)
+}
+
+// checkIsolatedLeaders fails if partitions reject writes because healthy followers do not replicate from their leader.
+func (c *cluster) checkIsolatedLeaders(checks *checkList, blocked *blockedWrites) {
+	var found finding
+	for _, id := range blocked.byLeader.ids() {
+		b, _ := c.img.Broker(id)
+		detail := fmt.Sprintf("%s; it has dropped %s, which no other leader misses",
+			describeLocation(b), nameAll(kindBroker, c.droppedFollowers(id)))
+		found.addNode(kindBroker, id, detail)
+	}
+
+	summary := found.subjectWith("has", "have") + " lost followers that are healthy, so producers with acks=all fail on " +
+		counted(blocked.total, "partition") + "."
+	checks.add("LEADER_ISOLATED", Failure, found, summary, c.remedyForBlocked(blocked))
+}
+
+// checkFailedDisks warns of unfenced brokers with a failed log directory. It fails if one of them leads a partition from
+// there. It must run after the scan of the partitions, which finds the replicas in such directories.
+func (c *cluster) checkFailedDisks(checks *checkList, blocked *blockedWrites) {
+	var found finding
+	for b := range c.img.Brokers() {
+		if !b.Fenced && c.hasFailedDisk(b.ID) {
+			found.addNode(kindBroker, b.ID, c.describeBroker(b)+c.describeFailedDirs(b.ID))
+		}
+	}
+
+	severity := Warning
+	summary := found.subjectWith("has", "have") + " a failed log directory."
+	if blocked.total > 0 {
+		severity = Failure
+		summary += " Writes fail on " + counted(blocked.total, "partition") + " whose leader's replica is or may be there."
+	}
+	fix := c.remedyForBlocked(blocked)
+	fix.add(RepairDisk, kindBroker, found.ids...)
+	checks.add("BROKER_DISK_FAILED", severity, found, summary, fix)
+}
+
+// describeFailedDirs names the failed log directories of a broker after a semicolon, or returns "". Only the broker knows
+// their paths. The metadata has the ids, which are in each directory's meta.properties.
+func (c *cluster) describeFailedDirs(broker int32) string {
+	if c.active.Watch != nil && len(c.active.Watch.FailedDirs[broker]) > 0 {
+		return "; failed: " + joined(atMost(maxNamed, c.active.Watch.FailedDirs[broker]), "and")
+	}
+
+	var ids []string
+	for _, dir := range atMost(maxNamed, c.lostDirs[broker]) {
+		ids = append(ids, dir.String())
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return "; failed: directory.id " + joined(ids, "and")
+}

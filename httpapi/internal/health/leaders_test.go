@@ -1,0 +1,128 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+func (w *world) stall(ids ...int32) {
+	for _, id := range ids {
+		w.Members[0].Node.Brokers[id] = query.Account{Condition: query.Lagging, StalledSeconds: 40}
+	}
+}
+
+// dropFollowers leaves broker 101 alone in the ISR of partition 0, for a cause.
+func (w *world) dropFollowers(cause events.Cause, elr ...int32) {
+	change := records.NewPartitionChange(topicID, 0)
+	change.ISR, change.EligibleLeaderReplicas = []int32{101}, elr
+	w.replay(change)
+	w.History = past{&events.Event{Time: now, Cause: cause}}
+}
+
+func (w *world) failDisk(id int32) {
+	w.replay(&records.BrokerRegistrationChange{BrokerID: id, LogDirs: dirsOf(id)[1:]})
+	w.Members[0].Node.Brokers[id] = query.Account{Condition: query.Serving, FailedDirs: 1}
+}
+
+func TestSickLeaderIsTheFirstFinding(t *testing.T) {
+	const noWayOut = "No change of leader can safely restore writes to 1 partition"
+	isolate := func(w *world) { w.dropFollowers(events.LeaderRequest, 102, 103) }
+	for name, test := range map[string]struct {
+		fault func(*world)
+		// want has the verdict, and the code and the actions of the first check. begins is how its remedy begins.
+		want, begins string
+	}{
+		"stalled": {func(w *world) { w.stall(101) },
+			"failure BROKER_STALLED demote reconnect", "Move leadership off broker 101 with `yakt demote 101 --yes`"},
+		"hung":             {func(w *world) { w.seen(query.Hung, 101) }, "failure BROKER_STALLED demote check-disk", "Move"},
+		"hung follower":    {func(w *world) { w.seen(query.Hung, 102) }, "warning BROKER_STALLED check-disk", ""},
+		"stalled follower": {func(w *world) { w.stall(102) }, "warning BROKER_LAGGING reconnect", ""},
+		"only lagging":     {func(w *world) { w.seen(query.Lagging, 101) }, "warning BROKER_LAGGING reconnect", ""},
+		"all are stalled":  {func(w *world) { w.stall(allThree...) }, "failure BROKER_STALLED reconnect", "No change of leader"},
+		"stalled, with a single replica": {func(w *world) { w.add(allThree[:1], allThree[:1]); w.stall(101) },
+			"failure BROKER_STALLED demote reconnect", noWayOut},
+		"stalled, and needed for the minimum": {func(w *world) { w.add(allThree[:2], allThree[:2]); w.stall(101) },
+			"failure BROKER_STALLED demote reconnect", noWayOut},
+		"stalled and alone": {func(w *world) { isolate(w); w.stall(101) },
+			"failure BROKER_STALLED restart-leader demote reconnect", "Restart broker 101"},
+		"stalled, with paused goals": {func(w *world) {
+			w.stall(101)
+			w.Members[0].Node.Goals = &query.Progress{State: query.GoalsPaused}
+		}, "failure BROKER_STALLED demote reconnect", "The balancer is paused"},
+
+		"failed disk":               {func(w *world) { w.failDisk(101) }, "failure BROKER_DISK_FAILED demote repair-disk", "Move"},
+		"failed disk of a follower": {func(w *world) { w.failDisk(102) }, "warning BROKER_DISK_FAILED repair-disk", "Repair"},
+		"unknown directory": {func(w *world) {
+			change := records.NewPartitionChange(topicID, 0)
+			change.Directories = []records.UUID{records.DirectoryUnassigned, dirsOf(102)[0], dirsOf(103)[0]}
+			w.replay(change)
+			w.failDisk(101)
+		}, "failure BROKER_DISK_FAILED demote repair-disk", "Move"},
+
+		"isolated": {isolate, "failure LEADER_ISOLATED restart-leader demote check-leader", "Restart broker 101"},
+		"isolated, without ELR": {func(w *world) { w.dropFollowers(events.LeaderRequest) },
+			"failure LEADER_ISOLATED check-leader", noWayOut},
+		"isolated, with too low a minimum": {func(w *world) {
+			isolate(w)
+			w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {TooLow: true}}
+		}, "failure LEADER_ISOLATED check-leader", noWayOut},
+		"one follower is dropped": {func(w *world) { isolate(w); w.seen(query.Unheard, 103) },
+			"failure LEADER_ISOLATED check-leader", noWayOut},
+		"the followers have restarted": {func(w *world) { w.dropFollowers(events.Shutdown, 102, 103) },
+			"failure PARTITIONS_BELOW_MIN_ISR wait", ""},
+		"other leaders miss the followers too": {func(w *world) {
+			isolate(w)
+			w.add([]int32{104, 105, 102, 103}, []int32{104, 105})
+		}, "failure PARTITIONS_BELOW_MIN_ISR wait", ""},
+		"the leader is enough": {func(w *world) { isolate(w); w.setMinISR(image.ConfigBroker, "", 1) },
+			"warning PARTITIONS_UNDER_REPLICATED wait", ""},
+	} {
+		w := newWorld(true)
+		w.add(allThree, allThree)
+		w.add(allThree, allThree) // This one is idle, so it keeps its ISR.
+		test.fault(w)
+
+		r := w.Status(w.img)
+		first := r.Checks[0]
+		got := fmt.Sprint(r.Verdict, " ", first.Code)
+		for _, step := range first.Steps {
+			got += " " + string(step.Action)
+		}
+		if got != test.want || !strings.HasPrefix(first.Remedy, test.begins) {
+			t.Errorf("%s: %s with the remedy %q, expected %s", name, got, first.Remedy, test.want)
+		}
+		if r.Verdict != Failure || isAboutPartitions(first) {
+			continue
+		}
+
+		if !slices.ContainsFunc(r.Overview.Headline, func(line string) bool { return strings.HasPrefix(line, "Broker 101 ") }) {
+			t.Errorf("%s: the headline is %q", name, r.Overview.Headline)
+		}
+		if why := w.why(); why.Severity != Failure || why.Steps[0].Action != first.Steps[0].Action {
+			t.Errorf("%s: why says %s with %v", name, why.Severity, why.Steps)
+		}
+	}
+}
+
+func TestFailedDirectoryIsNamed(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.failDisk(102)
+	expect := func(name string) {
+		t.Helper()
+		if detail := w.Status(w.img).Checks[0].Objects[0].Detail; !strings.HasSuffix(detail, name) {
+			t.Errorf("the detail is %q, expected %s", detail, name)
+		}
+	}
+	expect(dirsOf(102)[0].String())
+
+	w.Members[0].Node.Watch = &query.Watch{FailedDirs: map[int32][]string{102: {"/data/b"}}}
+	expect("/data/b")
+}
