@@ -144,18 +144,26 @@ func (r report) Text(w io.Writer) {
 	}
 }
 
-// printIncidents prints the latest incident first. The shadow of an older release reports none, and has no summary of them.
+// printIncidents prints the most harmful incidents first, and among those the latest. The shadow of an older release may
+// report none, and then has no summary of them.
 func (r report) printIncidents(w io.Writer) {
 	if r.IncidentSummary == "" {
 		return
 	}
 	cli.Line(w, "%s\n", r.IncidentSummary)
-	for _, incident := range slices.Backward(r.Incidents) {
+
+	incidents := slices.Clone(r.Incidents)
+	slices.Reverse(incidents)
+	slices.SortStableFunc(incidents, func(a, b judge.Incident) int { return cmp.Compare(a.Rank, b.Rank) })
+	for _, incident := range incidents {
 		when := incident.Time.Format(time.RFC3339)
 		if until := incident.Until.Format(time.RFC3339); until != when {
 			when += " to " + until
 		}
 		cli.Line(w, "%s", incident.Title)
+		if incident.Harm != "" {
+			printField(w, "Harm:", incident.Harm)
+		}
 		printField(w, "Time:", when)
 		printField(w, "Topics:", incident.Scope)
 		printField(w, "Apache:", incident.Apache)

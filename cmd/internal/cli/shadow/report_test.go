@@ -34,3 +34,25 @@ func TestTextBeginsWithIncidentsAndOmitsBookkeeping(t *testing.T) {
 		t.Errorf("got\n%q", &out)
 	}
 }
+
+func TestPossibleLossComesBeforeLaterIncidents(t *testing.T) {
+	tally := judge.Tally{IncidentsSince: time.Unix(0, 0), TotalIncidents: 4, Incidents: []judge.Incident{
+		{Kind: judge.KeptOffline, Unclean: true}, {Kind: judge.NewDiskElected}, {Kind: judge.KeptOffline}, {Kind: judge.BrokerFailed},
+	}}
+	var out strings.Builder
+	report(tally.Report()).Text(&out)
+
+	const counts = "2 possible data losses, 1 longer outage with YAKt, 1 slower failover, 0 unexplained differences."
+	if first, _, _ := strings.Cut(out.String(), "\n"); !strings.HasSuffix(first, counts) {
+		t.Errorf("the first line is %q", first)
+	}
+	var order []string
+	for line := range strings.Lines(out.String()) {
+		if harm, found := strings.CutPrefix(line, "  Harm:"); found {
+			order = append(order, strings.TrimSpace(harm))
+		}
+	}
+	if got := strings.Join(order, " "); got != "possible-data-loss possible-data-loss longer-outage-with-yakt slower-failover" {
+		t.Errorf("the order is %s", got)
+	}
+}

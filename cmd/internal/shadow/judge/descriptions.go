@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Description is an incident in sentences.
 type Description struct {
+	// Harm is the code of one of the harms, and Rank its place among them, from 0 for the worst.
+	Harm  string `json:"harm"`
+	Rank  int    `json:"rank"`
 	Title string `json:"title"`
 	// Scope lists the topics, and counts the elections or requests.
 	Scope       string `json:"scope"`
@@ -51,10 +53,17 @@ var descriptions = map[IncidentKind]Description{
 	UncleanElection: {
 		Title:  "An unclean election did not compare the logs",
 		Scope:  "election",
-		Apache: "Elected {apache}, which was out of sync.",
+		Apache: "Elected {apache}, which was not known to have all acknowledged records.",
 		YAKt:   "Would first have compared the logs of the running replicas, and elected another replica if it had newer records.",
 		Consequence: "Acknowledged records may be lost with either controller. YAKt would have lost fewer if another running replica " +
 			"had more records, but the comparison delays the election.",
+	},
+	SameUncleanElection: {
+		Title:       "A replica that may lack records became the leader",
+		Scope:       "election",
+		Apache:      "Elected {apache}, which was not known to have all acknowledged records.",
+		YAKt:        "Would have elected {yakt} too, for lack of a better running replica.",
+		Consequence: "Acknowledged records may be lost with either controller.",
 	},
 	EarlierUncleanElection: {
 		Title:  "YAKt would have run an unclean election earlier",
@@ -98,7 +107,7 @@ var descriptions = map[IncidentKind]Description{
 	BrokerFailed: {
 		Title:  "A leader failed without a controlled shutdown",
 		Scope:  "election",
-		Apache: "Waited for the session of {failed} to expire, and then elected {apache}.",
+		Apache: "Elected {apache} after the fencing of {failed}, which normally takes a session timeout.",
 		YAKt: "Would also have elected {yakt}. If the broker's process had ended and its port refused connections, " +
 			"YAKt would normally have done so without waiting for the session.",
 		Consequence: "After a crash of the process, the outage would have been shorter by up to one session timeout. The ISR would also " +
@@ -129,6 +138,7 @@ var requestTexts = map[Kind]string{
 	ACLChange:           "an ACL change",
 	QuotaChange:         "a quota change",
 	CredentialChange:    "a change of a SCRAM credential",
+	TokenChange:         "a change of a delegation token",
 	ProducerIDs:         "a request for producer ids",
 	ControllerChange:    "a change of a controller's registration",
 }
@@ -137,7 +147,16 @@ var requestTexts = map[Kind]string{
 func (i Incident) describe() Description {
 	d, known := descriptions[i.Kind]
 	if !known {
-		return i.Description
+		d = i.Description
+	}
+	d.Rank = i.rank()
+	d.Harm = harms[d.Rank].code
+	if !known {
+		return d
+	}
+	if d.Rank == possibleDataLoss {
+		d.Consequence += " A broker that has been down since then may still have the records, " +
+			"so copy its log directories before you start it."
 	}
 
 	request, named := requestTexts[i.Request]
@@ -190,23 +209,6 @@ func amount(n int64, noun string) string {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// incidentSummary returns the first sentence of a report, or "" before the search for incidents has begun.
-func (t *Tally) incidentSummary() string {
-	if t.IncidentsSince.IsZero() {
-		return ""
-	}
-	since := t.IncidentsSince.Format(time.RFC3339)
-	if t.TotalIncidents == 0 {
-		return fmt.Sprintf("Since %s, the log shows no incident in which YAKt would have acted differently.", since)
-	}
-
-	summary := fmt.Sprintf("Since %s, the log shows %s in which YAKt would have acted differently.", since, amount(t.TotalIncidents, "incident"))
-	if t.TotalIncidents > int64(len(t.Incidents)) {
-		summary += fmt.Sprintf(" This report lists the latest %d of each kind.", maxIncidents)
-	}
-	return summary
 }
 
 // bookkeepingSummary returns the line about the differences that belong to no incident, or "".

@@ -18,7 +18,7 @@ import (
 // requestSize limits the partitions in a request that this package makes up. The plans refuse much larger ones.
 const requestSize = 2000
 
-// effect is one election, reassignment or request in which YAKt would have acted differently.
+// effect is one election, reassignment or request of an incident.
 type effect struct {
 	kind IncidentKind
 	// topic is empty if the effect concerns none.
@@ -27,6 +27,8 @@ type effect struct {
 	apache, yakt int32
 	// broker is the one that has failed, or noBroker.
 	broker int32
+	// unclean says that Apache's election is unclean. It is only set for the kinds that do not say so themselves.
+	unclean bool
 	// request and reason describe a refusal.
 	request Kind
 	reason  string
@@ -206,8 +208,10 @@ func (t *trial) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters
 		e.kind = NewDiskPreferred
 	case !o.yakt.HasLeader():
 		e.kind = KeptOffline
+		e.unclean = isUnclean(o.old, o.apache)
 	case o.apache.HasLeader():
 		e.kind = OtherLeader
+		e.unclean = isUnclean(o.old, o.apache)
 	case isUnclean(o.old, o.yakt):
 		e.kind = EarlierUncleanElection
 	default:
@@ -226,7 +230,8 @@ func (t *trial) keepsOnlyCopies(o outcomes) bool {
 	return len(remaining) > 0 && !slices.ContainsFunc(remaining, hasDisk)
 }
 
-// effectOfSameLeader returns the kind of incident in which a running YAKt uses more than the metadata, or "".
+// effectOfSameLeader returns the kind of incident in which records may be lost, or a running YAKt uses more than the metadata,
+// or "".
 func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) IncidentKind {
 	leader := o.apache.Leader
 	if !o.apache.HasLeader() || leader == o.old.Leader {
@@ -238,6 +243,9 @@ func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) Incident
 		unannounced := registered && b.Active() && (t.Kind == Fencing || t.Kind == Registration)
 		if unannounced && o.old.Leader == t.Broker {
 			return BrokerFailed
+		}
+		if o.onNewDisk {
+			return SameUncleanElection
 		}
 		return ""
 	}
@@ -254,7 +262,7 @@ func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) Incident
 	case slices.ContainsFunc(others, runs): // An unclean election compares only the logs of running brokers.
 		return UncleanElection
 	}
-	return ""
+	return SameUncleanElection
 }
 
 // isUnclean reports whether a change elects a leader that is not known to have all acknowledged records.

@@ -16,7 +16,7 @@ const (
 	maxNames = 5
 )
 
-// IncidentKind says how YAKt would have acted differently. The values are stored, and appear in JSON.
+// IncidentKind says what has happened, and what YAKt would have done. The values are stored, and appear in JSON.
 type IncidentKind string
 
 // The kinds of incidents.
@@ -25,6 +25,7 @@ const (
 	NewDiskPreferred       IncidentKind = "new-disk-preferred"
 	LastLeaderElected      IncidentKind = "last-known-leader-elected"
 	UncleanElection        IncidentKind = "unclean-election"
+	SameUncleanElection    IncidentKind = "same-unclean-election"
 	EarlierUncleanElection IncidentKind = "earlier-unclean-election"
 	KeptOnline             IncidentKind = "kept-online"
 	KeptOffline            IncidentKind = "kept-offline"
@@ -34,7 +35,7 @@ const (
 	Refused                IncidentKind = "request-refused"
 )
 
-// Incident is a series of decisions in which YAKt would have acted differently, in the same way and with an effect on users.
+// Incident is a series of like decisions with an effect on users: they may have lost records, or YAKt would have acted differently.
 type Incident struct {
 	Kind IncidentKind `json:"kind"`
 	// Offset and Time are those of the first decision, and Until is the time of the last.
@@ -48,6 +49,8 @@ type Incident struct {
 	ApacheLeaders Sample[int32] `json:"apacheLeaders"`
 	YAKtLeaders   Sample[int32] `json:"yaktLeaders"`
 	FailedBrokers Sample[int32] `json:"failedBrokers,omitzero"`
+	// Unclean says that Apache's leaders were not known to have all acknowledged records, if the kind leaves that open.
+	Unclean bool `json:"unclean,omitzero"`
 	// Request and Reason say what YAKt would have refused, and why.
 	Request Kind   `json:"request,omitempty"`
 	Reason  string `json:"reason,omitempty"`
@@ -76,7 +79,8 @@ func (s *Sample[T]) add(member T) {
 // addEffect adds an effect to the incident that it continues, or begins one.
 func (t *Tally) addEffect(e effect, offset int64, at time.Time) {
 	continues := func(i Incident) bool {
-		return i.Kind == e.kind && i.Request == e.request && i.Reason == e.reason && at.Sub(i.Until) <= incidentPause
+		isAlike := i.Kind == e.kind && i.Unclean == e.unclean && i.Request == e.request && i.Reason == e.reason
+		return isAlike && at.Sub(i.Until) <= incidentPause
 	}
 	i := len(t.Incidents) - 1
 	for i >= 0 && !continues(t.Incidents[i]) {
@@ -86,7 +90,7 @@ func (t *Tally) addEffect(e effect, offset int64, at time.Time) {
 		t.makeRoomFor(e.kind)
 		i = len(t.Incidents)
 		t.Incidents = append(t.Incidents, Incident{
-			Kind: e.kind, Offset: offset, Time: at, Request: e.request, Reason: e.reason,
+			Kind: e.kind, Offset: offset, Time: at, Unclean: e.unclean, Request: e.request, Reason: e.reason,
 			Topics: Sample[string]{First: []string{}}, ApacheLeaders: Sample[int32]{First: []int32{}}, YAKtLeaders: Sample[int32]{First: []int32{}},
 		})
 		t.TotalIncidents++

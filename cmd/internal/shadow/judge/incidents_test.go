@@ -188,7 +188,7 @@ func TestOutageOfTenThousandPartitionsIsOneIncident(t *testing.T) {
 	c.expectIncident(NewDiskElected, n, []int32{1}, nil)
 }
 
-func TestLeaderOfTheNextStepIsNoIncident(t *testing.T) {
+func TestUncleanElectionThatYAKtWouldHoldTooIsAPossibleLoss(t *testing.T) {
 	c := stoppedCluster(t, 1)
 	c.settings.Properties = map[string]string{uncleanKey: "true"}
 	c.write(setFenced(3, 1)...)
@@ -199,9 +199,19 @@ func TestLeaderOfTheNextStepIsNoIncident(t *testing.T) {
 
 	// Broker 4 has no replica, so only YAKt's next step looks at the partition.
 	c.unfence(4, 0, changeOf(0, func(r *change) { r.Leader, r.ISR, r.LeaderRecoveryState = 3, []int32{3}, image.Recovering })...)
-	if r := c.tally.Report(); len(r.Incidents) > 0 || r.Bookkeeping != 1 ||
-		!strings.HasSuffix(r.Deliberate[0].Differences[0].YAKt, "elects broker 3") {
+	if got := c.expectIncident(SameUncleanElection, 1, []int32{3}, []int32{3}); got.Rank != possibleDataLoss {
+		t.Errorf("the harm is %s", got.Harm)
+	}
+	if r := c.tally.Report(); !strings.HasSuffix(r.Deliberate[0].Differences[0].YAKt, "elects broker 3") {
 		t.Errorf("got %+v", r)
+	}
+}
+
+func TestEachKindOfIncidentHasAHarm(t *testing.T) {
+	for kind := range descriptions {
+		if !slices.Contains(harms[Incident{Kind: kind}.rank()].kinds, kind) {
+			t.Errorf("%s has no harm", kind)
+		}
 	}
 }
 

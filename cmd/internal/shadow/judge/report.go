@@ -223,7 +223,9 @@ type Report struct {
 	// IncidentSummary and BookkeepingSummary are empty if there is nothing to say.
 	IncidentSummary    string `json:"incidentSummary"`
 	BookkeepingSummary string `json:"bookkeepingSummary"`
-	Summary            string `json:"summary"`
+	// HarmSummary is the part of IncidentSummary with the counts.
+	HarmSummary string `json:"harmSummary"`
+	Summary     string `json:"summary"`
 	Tally
 	NeverSeen []Kind   `json:"neverSeen"`
 	Limits    []string `json:"limits"`
@@ -235,7 +237,11 @@ type Report struct {
 func (t *Tally) Report() Report {
 	r := Report{Summary: summaryOf(t.Total), Tally: *t, Limits: limits, Warnings: []string{}}
 	r.IncidentSummary = t.incidentSummary()
+	r.HarmSummary = t.harmSummary()
 	r.BookkeepingSummary = t.bookkeepingSummary()
+	if t.TotalIncidents > 0 && t.Total.Same > 0 {
+		r.Summary += " The same result can still be an incident, because these counts ignore timing and the replicas' logs."
+	}
 	r.Incidents = append([]Incident{}, t.Incidents...)
 	for i, incident := range r.Incidents {
 		r.Incidents[i].Description = incident.describe()

@@ -12,6 +12,7 @@ const comparison = new Poller({
   show({ value: r, problem }) {
     byId('shadow').hidden = !isShadow;
     show(byId('shadow-state'),
+      r?.incidents?.some(isLoss) && badge('warning', 'Possible data loss'),
       r?.totalIncidents > 0 && badge('note', count(r.totalIncidents, 'incident')),
       r?.total.differs > 0 && badge('warning', count(r.total.differs, 'unexplained difference')));
     show(byId('shadow-detail'), notice(problem, r), r && [warnings(r), incidents(r), summary(r), counts(r), details(r)]);
@@ -32,13 +33,15 @@ const warnings = (r) => r.warnings.map((warning) => h('p.notice', null, sentence
 
 const incidents = (r) => r.incidentsSince && [
   h('div.goals', { key: 'incidents' }, h('p', null,
-    'Since ', time(r.incidentsSince), `, the log shows ${r.totalIncidents ? count(r.totalIncidents, 'incident') : 'no incident'}`,
-    ' in which YAKt would have acted differently.',
-    r.totalIncidents > r.incidents.length && ' Only the latest of each kind are listed.')),
-  [...r.incidents].reverse().map(incident)];
+    'Since ', time(r.incidentsSince), `: ${r.harmSummary}.`,
+    r.totalIncidents > r.incidents.length && ' Only the latest incidents of each kind are counted and listed.')),
+  [...r.incidents].reverse().sort((a, b) => a.rank - b.rank).map(incident)];
 
-const incident = (i) => h('div.goals.incident', { key: `${i.kind} ${i.offset}` },
-  h('p', null, h('span.title', null, i.title), ' ', h('span.faint', null, time(i.time), lasts(i) && [' to ', time(i.until)])),
+const isLoss = (i) => i.harm === 'possible-data-loss';
+
+const incident = (i) => h('div.goals.incident', { key: `${i.kind} ${i.harm} ${i.offset}` },
+  h('p', null, isLoss(i) && [badge('warning', 'Possible data loss'), ' '], h('span.title', null, i.title), ' ',
+    h('span.faint', null, time(i.time), lasts(i) && [' to ', time(i.until)])),
   facts([['Topics', plain(i.scope)], ['Apache', prose(i.apache)], ['YAKt', prose(i.yakt)], ['Consequence', prose(i.consequence)]]));
 
 const lasts = (i) => new Date(i.until) - new Date(i.time) >= 1000;
