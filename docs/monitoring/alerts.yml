@@ -17,6 +17,31 @@ groups:
       # 1 while any check fails, and otherwise 0.
       - record: job:yakt_health_failing:max
         expr: max by (job) (job:yakt_health_check:max{severity="failure"}) or 0 * max by (job) (yakt_health_verdict)
+      # The jobs whose controllers are working, by implementation.
+      - record: job:kafka_controllers_working:group
+        expr: >
+          group by (job) (yakt_health_verdict unless on (job, instance) (yakt_health_report_stale == 1 or yakt_shadow_offset))
+        labels: {implementation: yakt}
+      - record: job:kafka_controllers_working:group
+        expr: >
+          group by (job) (kafka_controller_kafkacontroller_activecontrollercount == 1 unless on (job, instance) yakt_health_verdict)
+        labels: {implementation: apache}
+      # Those that have just begun, after at least 15 minutes without working controllers of that implementation.
+      - record: job:kafka_controllers_new:group
+        expr: job:kafka_controllers_working:group unless last_over_time(job:kafka_controllers_working:group[15m] offset 2m)
+      # A migration or a rollback can move a cluster to another job, and no label links the two. So a job counts as replaced
+      # if the other implementation begins within ten minutes of its end. That is less than the 15 minutes above, so that
+      # a cluster that returns from a shared outage replaces none. The latest value holds: 1 if replaced, and 0 if working.
+      - record: job:kafka_controllers_replaced:bool
+        expr: >
+          0 * group by (job) (job:kafka_controllers_working:group)
+          or (
+          group by (job) (last_over_time(job:kafka_controllers_working:group{implementation="apache"}[10m]))
+          and on () job:kafka_controllers_new:group{implementation="yakt"}
+          ) or (
+          group by (job) (last_over_time(job:kafka_controllers_working:group{implementation="yakt"}[10m]))
+          and on () job:kafka_controllers_new:group{implementation="apache"}
+          )
       # The wait is in the expression because "for" would start over each time that the code of the failure changes.
       - alert: YaktCheckFails
         expr: >
@@ -45,6 +70,7 @@ groups:
           group by (job) (last_over_time(yakt_health_verdict[1d]) unless on (job, instance) last_over_time(yakt_shadow_offset[1d]))
           unless on (job) yakt_health_verdict
           unless on (job) kafka_controller_kafkacontroller_activecontrollercount == 1
+          unless on (job) last_over_time(job:kafka_controllers_replaced:bool[1d]) == 1
           )
         for: 2m
         labels: {severity: critical}
@@ -52,6 +78,23 @@ groups:
           summary: No controller reports the health of the cluster
           description: All controllers are down, stuck or missing from Prometheus. Run yakt status, and check the scrape targets.
           runbook: docs/monitoring.md#when-a-cluster-disappears
+      # The guess above can be wrong, so somebody should confirm it.
+      - alert: YaktControllersReplaced
+        expr: last_over_time(job:kafka_controllers_replaced:bool[1h]) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The controllers of this job have stopped, and those of another job have begun
+          description: This is expected after a migration or a rollback. Otherwise the cluster is down, and no other alert says so.
+          runbook: docs/monitoring.md#during-a-migration-or-a-rollback
+      # A shadow has no counter for KafkaUncleanElections.
+      - alert: YaktShadowSeesLoss
+        expr: max by (job) (job:yakt_health_check:max{code="RECORDS_MAY_BE_LOST"}) and on (job) yakt_shadow_offset
+        labels: {severity: warning}
+        annotations:
+          summary: The shadow has seen an unclean election or a replaced disk
+          description: Acknowledged records may be lost. Run yakt status before you start a broker, which may have the last copy.
+          runbook: docs/health.md#records_may_be_lost
       - alert: YaktShadowDown
         expr: group by (job) (last_over_time(yakt_shadow_offset[1d])) unless on (job) yakt_health_verdict
         for: 2m
@@ -73,11 +116,13 @@ groups:
       # Each controller is scraped at a different moment, so after a failover the latest samples can add up to 0 or 2.
       # The three cases are: no active controller, two active controllers, and Apache's controllers have all disappeared.
       # A current health report proves that there is an active controller, even if Prometheus cannot scrape it.
+      # Combined nodes that have become plain brokers beside YAKt still answer their scrapes, so they have not disappeared.
       - alert: KafkaNoActiveController
         expr: >
           (
           max by (job) (max_over_time(kafka_controller_kafkacontroller_activecontrollercount[90s])) == 0
           unless on (job) yakt_health_report_stale == 0
+          unless on (job) last_over_time(job:kafka_controllers_replaced:bool[1d]) == 1
           ) or sum by (job) (
           min_over_time(kafka_controller_kafkacontroller_activecontrollercount[2m])
           and kafka_controller_kafkacontroller_activecontrollercount
@@ -85,6 +130,12 @@ groups:
           group by (job) (last_over_time(kafka_controller_kafkacontroller_activecontrollercount[1d]))
           unless on (job) kafka_controller_kafkacontroller_activecontrollercount
           unless on (job) last_over_time(yakt_health_verdict[1d])
+          unless on (job) last_over_time(job:kafka_controllers_replaced:bool[1d]) == 1
+          unless on (job) (
+          up == 1 and on (job, instance) last_over_time(kafka_controller_kafkacontroller_activecontrollercount[1d])
+          unless on (job, instance) jmx_scrape_error == 1
+          and on () job:kafka_controllers_working:group{implementation="yakt"}
+          )
           )
         for: 90s
         labels: {severity: critical}
@@ -123,7 +174,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers are fenced"
-          description: Another broker failure can take partitions offline. Restart the fenced brokers.
+          description: Another broker failure can take partitions offline. Run yakt status before you restart them, because after an unclean election a restart can delete records.
           runbook: docs/health.md#broker_fenced
       - alert: KafkaMetadataErrors
         expr: >
@@ -144,7 +195,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Out-of-sync replicas were elected as partition leaders
-          description: Acknowledged records may be lost. List the partitions with yakt events --type partitions.unclean.
+          description: Acknowledged records may be lost. Run yakt status before you start a broker, which may have the last copy.
           runbook: docs/health.md#records_may_be_lost
       - alert: KafkaRepeatedElections
         expr: >

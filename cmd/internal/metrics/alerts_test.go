@@ -109,6 +109,7 @@ func rollingRestart(pause int, controller func(active bool) scraped, starting sc
 // alertCases has each incident with the alerts that it must raise. No other critical alert may fire at any time.
 func alertCases() map[string]alertCase {
 	yakt, apache, shadow := incident(healthy), incident(healthyApache), incident(healthyShadow)
+	absent := incident(func(int, int) scraped { return undiscovered })
 	active, standby := yaktController(true), yaktController(false)
 	offline := scraped{offlineCount: 3}.failing("PARTITIONS_OFFLINE")
 	cases := map[string]alertCase{
@@ -142,7 +143,28 @@ func alertCases() map[string]alertCase {
 		"a shadow is stopped":          {incident: shadow.becomes(down, undiscovered), warning: "YaktShadowDown"},
 		"a shadow leaves discovery":    {incident: shadow.becomes(undiscovered), warning: "YaktShadowDown"},
 		"a shadow is stuck":            {incident: shadow.becomes(shadow(0, 0).with(scraped{reportAge: 200}), undiscovered), warning: "YaktHealthReportOld"},
-		"a shadow sees a failure":      {incident: shadow.becomes(shadow(0, 0).failing("PARTITIONS_OFFLINE"), undiscovered), pages: "YaktCheckFails"},
+		"a shadow sees an unclean election": {
+			incident: shadow.becomes(shadow(0, 0).with(scraped{`yakt_health_check severity="note",code="RECORDS_MAY_BE_LOST"`: 1}), undiscovered),
+			warning:  "YaktShadowSeesLoss",
+		},
+		"a rollback to another job":                  {incident: yakt.becomes(down), otherJob: absent.then(apache), warning: "YaktControllersReplaced"},
+		"a migration to another job":                 {incident: apache.becomes(undiscovered), otherJob: absent.then(yakt), warning: "YaktControllersReplaced"},
+		"combined nodes keep their idle controllers": {incident: apache.becomes(apacheController(false)), otherJob: absent.then(yakt)},
+		"combined nodes become plain brokers":        {incident: apache.becomes(scraped{"up": 1})},
+		"only the JMX exporters are left":            {incident: apache.becomes(scraped{"up": 1, "jmx_scrape_error": 1}), pages: "KafkaNoActiveController"},
+		"an outage beside Apache's cluster":          {incident: yakt.becomes(down), otherJob: apache, pages: "YaktHealthUnknown"},
+		"an outage beside a new YAKt cluster":        {incident: yakt.becomes(down), otherJob: absent.then(yakt), pages: "YaktHealthUnknown"},
+		"only Apache's cluster returns from an outage": {
+			incident: yakt.becomes(down),
+			otherJob: func(node, now int) scraped {
+				if now >= 0 && now < 130 {
+					return down
+				}
+				return apache(node, now)
+			},
+			pages: "YaktHealthUnknown",
+		},
+		"a shadow sees a failure": {incident: shadow.becomes(shadow(0, 0).failing("PARTITIONS_OFFLINE"), undiscovered), pages: "YaktCheckFails"},
 		"a removed controller still runs": {
 			incident: yakt.becomes(active, standby, withoutQuorum().with(offline)),
 			warning:  "KafkaControllerCutOff",
@@ -157,6 +179,8 @@ func alertCases() map[string]alertCase {
 
 type alertCase struct {
 	incident incident
+	// otherJob is what happens in one more job meanwhile, whose own alerts do not count. It may be nil.
+	otherJob incident
 	// pages has the names of all critical alerts, separated by spaces.
 	pages string
 	// warning is the name of a warning that must fire, or is empty.
@@ -212,8 +236,11 @@ func (c alertCase) promtoolTest(name string, interval int) object {
 	for i, offsets := range scrapeOffsets {
 		input = append(input, inputSeries(fmt.Sprint("cluster", i), c.incident, interval, offsets)...)
 	}
+	if c.otherJob != nil {
+		input = append(input, inputSeries("other", c.otherJob, interval, scrapeOffsets[0])...)
+	}
 
-	const pages = `ALERTS{alertstate="firing",severity="critical"}`
+	const pages = `ALERTS{alertstate="firing",severity="critical",job!="other"}`
 	checks := []object{expectInEachJob(endAt, "last_over_time("+pages+"[1h])", c.pages)}
 	for at := incidentAt + pageWithin; at <= endAt; at += interval {
 		checks = append(checks, expectInEachJob(at, pages, c.pages))
