@@ -167,7 +167,12 @@ func (w *world) stopAndCheck(ids []int32, episode int) {
 	w.tell("can-stop %v: yes", ids)
 	w.stopNodes(ids)
 	stopped, change := w.now, w.beginChange()
-	w.within(2*w.pace.session, func() string { return cmp.Or(w.missingRecord(stopped), change()) })
+	isMissing := func() string { return cmp.Or(w.missingRecord(stopped), change()) }
+	stopsController := slices.Min(ids) < firstBroker
+	if w.within(2*w.pace.session, isMissing) != "" && stopsController && w.missingLeader() != "" {
+		// A failover delays the fencing of a dead leader. A stopping replica may be gone by then, and unclean recovery waits for it.
+		w.within(w.recoveryTimeout, isMissing)
+	}
 	if missing := change(); missing != "" {
 		violate("yes-means-no-harm", "can-stop %v said yes, but %s", ids, missing)
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -76,12 +77,16 @@ func (w *world) followWhy(topic string, partition int32) {
 }
 
 // follow does the steps of a finding, and waits for its end. One that says to wait may also turn into
-// another remedy, since the controller learns more meanwhile.
+// another remedy, since the controller learns more meanwhile. So may one whose broker turns out to have crashed: only
+// its registration shows that, and the election may then require another replica.
 func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthCheck, bool)) {
 	w.tell("%s %s", c.Summary, c.Remedy)
+	required := w.requiredBrokers()
 	waits := false
+	var named []int32
 	for _, s := range c.Steps {
 		w.do(string(s.Action), s.IDs)
+		named = append(named, s.IDs...)
 		waits = waits || s.Action == "wait"
 	}
 	limit := lagTime + 2*w.pace.session
@@ -89,7 +94,8 @@ func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthChec
 		limit += w.recoveryTimeout
 	}
 	still := w.within(limit, func() string {
-		if now, found := remains(); found && (!waits || now.Remedy == c.Remedy) {
+		mayChange := waits || len(without(w.requiredBrokers(), slices.Concat(required, named))) > 0
+		if now, found := remains(); found && (!mayChange || now.Remedy == c.Remedy) {
 			return now.Summary + " " + now.Remedy
 		}
 		return ""
@@ -97,6 +103,16 @@ func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthChec
 	if still != "" {
 		violate("remedies-end-their-checks", "the operator has followed %q, but: %s", c.Remedy, still)
 	}
+}
+
+// requiredBrokers returns the brokers without which some unclean recovery does not go on.
+func (w *world) requiredBrokers() []int32 {
+	if n := w.leader(); n != nil {
+		if report := n.ctl.Recoveries(); report != nil {
+			return slices.Sorted(maps.Keys(report.Required))
+		}
+	}
+	return nil
 }
 
 // do carries out one step, and nothing more.
