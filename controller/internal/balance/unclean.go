@@ -262,14 +262,16 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	case !chosen.canLead():
 		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)
 		return choice, ""
-	case choice.Leader == goals.None:
-		why = p.describeBetterLog(chosen)
-	case choice.Leader != named:
-		why = fmt.Sprintf("Without --broker, broker %d would lead.", choice.Leader)
+	}
 
+	why = p.describeBetterLog(chosen)
+	if choice.Leader != goals.None && choice.Leader != named {
 		// If a better log loses, the history must not report a complete comparison: that says that no surviving record was lost.
 		best, _ := p.candidateOn(choice.Leader)
 		choice.AllCompared = choice.AllCompared && bestlog.Compare(best.answer.Log, chosen.answer.Log) == 0
+		if why == "" && best.canLead() {
+			why = fmt.Sprintf("Without --broker, broker %d would lead.", choice.Leader)
+		}
 	}
 
 	choice.Leader = named
@@ -277,18 +279,28 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	return choice, why
 }
 
-// describeBetterLog returns a sentence on the best of the known logs that can lead, if it beats that of a candidate, or "".
+// describeBetterLog says what the election of a candidate loses if the best known log beats its own, or returns "". The
+// operator may read that before or after the election.
 func (p offlinePartition) describeBetterLog(chosen candidate) string {
-	if !chosen.known() {
+	known := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() })
+	if len(known) == 0 {
+		return ""
+	}
+	leader, doubt := bestLog(p.Partition, known)
+	best, found := p.candidateOn(leader)
+	if !found || best.broker == chosen.broker || (chosen.known() && bestlog.Compare(best.answer.Log, chosen.answer.Log) == 0) {
 		return ""
 	}
 
-	rivals := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() || !c.canLead() })
-	leader, _ := bestLog(p.Partition, rivals)
-	if best, found := p.candidateOn(leader); found && bestlog.Compare(best.answer.Log, chosen.answer.Log) != 0 {
-		return fmt.Sprintf("Broker %d has a more complete log, so prefer --broker %d.", leader, leader)
+	has := "has"
+	if doubt != "" || !chosen.known() {
+		has = "may have"
 	}
-	return ""
+	text := fmt.Sprintf("Warning: broker %d %s a more complete log than broker %d", best.broker, has, chosen.broker)
+	if best.canLead() {
+		return text + fmt.Sprintf(". With --broker %d instead of --broker %d, the additional records are lost.", chosen.broker, best.broker)
+	}
+	return text + fmt.Sprintf(", but it %s. The additional records are lost, unless you stop it and copy its log directories.", best.obstacle)
 }
 
 // candidateOn returns the running replica on a broker.

@@ -206,7 +206,7 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: replaceDirectory, named: 2, want: 2,
 		},
 		"the operator's choice": {
-			logs: logs{staleLog, completeLog, emptyLog}, named: 1, want: 1, says: "broker 2 would",
+			logs: logs{staleLog, completeLog, emptyLog}, named: 1, want: 1, says: "broker 2 has a more complete log",
 		},
 		"a broker without a replica": {
 			logs: logs{staleLog, completeLog, emptyLog}, named: 5, want: -1, says: "no running replica",
@@ -253,7 +253,17 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: onlyFetch, want: -1, says: "Broker 2 is starting",
 		},
 		"the operator gives up that broker, and overlooks a better log": {
-			logs: logs{staleLog, silentLog, completeLog}, prepare: onlyFetch, named: 1, want: 1, says: "prefer --broker 3",
+			logs: logs{staleLog, silentLog, completeLog}, prepare: onlyFetch, named: 1, want: 1, says: "instead of --broker 3",
+		},
+		"the operator gives up a fenced broker with a better log": {
+			logs: logs{staleLog, completeLog, silentLog}, prepare: fenceAs(query.Fenced), named: 1, want: 1,
+			says: "broker 2 has a more complete log than broker 1, but it runs",
+		},
+		"the operator prefers an unknown log to a known one": {
+			logs: logs{silentLog, completeLog, emptyLog}, named: 1, want: 1, says: "broker 2 may have a more complete log",
+		},
+		"the operator prefers an equal log": {
+			logs: logs{completeLog, completeLog, emptyLog}, named: 2, want: 2, says: "broker 1 would lead",
 		},
 		"a broker is starting, and nobody answers": {
 			logs: logs{silentLog, silentLog, silentLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",

@@ -187,6 +187,9 @@ func (e *elections) printTotals(w io.Writer) {
 	if e.Elected > 0 {
 		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), success)
 	}
+	if e.Elected > 0 && e.unclean && !e.DryRun {
+		fmt.Fprintln(w, "Before you start a broker that is down, copy its log directories: it deletes the records that the new leaders lack.")
+	}
 	if e.Failed > 0 {
 		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` has the details.\n", cli.Amount(e.Failed, "partition"), failure)
 	}
