@@ -118,6 +118,7 @@ func TestDoubtfulKeysGetAWarning(t *testing.T) {
 		"cluster.id=abc":                                              "use --cluster-id",
 		"broker.session.timeout.ms=3000":                              "broker.session.timeout.ms to at least 4000",
 		"broker.heartbeat.interval.ms=6000":                           "broker.session.timeout.ms to at least 12000",
+		"yakt.unclean.recovery.startup.timeout.ms=0":                  "does not mean no limit",
 		"ssl.client.auth=required":                                    "add listener.security.protocol.map=CONTROLLER:SSL",
 		cmdtest.WithAuthorizer + "super.users=User:a,User:b":          "semicolons",
 		cmdtest.WithAuthorizer + "allow.everyone.if.no.acl.found=yes": "counts as false",

@@ -22,6 +22,7 @@ func (s *Settings) likelyMistakes() []string {
 		s.ignoredKeyWarnings(),
 		s.dataDirWarnings(),
 		s.sessionTimeoutWarnings(),
+		s.recoveryLimitWarnings(),
 		s.authorizerWarnings(),
 	)
 }
@@ -100,6 +101,16 @@ func (s *Settings) sessionTimeoutWarnings() []string {
 	}
 	return []string{fmt.Sprintf("with %s=%d on the brokers, one late heartbeat fences a broker; "+
 		"set broker.session.timeout.ms to at least %d", heartbeatKey, heartbeatMs, minSessionMs)}
+}
+
+// recoveryLimitWarnings warns of the limit 0. Elsewhere that often means no limit, but here it is the riskiest value.
+func (s *Settings) recoveryLimitWarnings() []string {
+	if s.RecoveryStartupTimeout == nil || *s.RecoveryStartupTimeout > 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("yakt.unclean.recovery.startup.timeout.ms=0 does not mean no limit: after %v, an unclean recovery "+
+		"gives up a broker that may have the only copy of acknowledged records; to wait without a limit, remove the setting",
+		s.RecoveryTimeout)}
 }
 
 // authorizerWarnings warns of values that the authorizer reads differently than they look.
