@@ -6,6 +6,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/events"
 	"yakt/controller/query"
@@ -141,12 +142,27 @@ func (c *cluster) describeEarlyElection(p *partition, r recovery) string {
 // earlyElectionHint ends the remedy for offline partitions with a way out of the wait of one of them, or returns "".
 func (c *cluster) earlyElectionHint(p *partition) string {
 	r := c.recoveryOf(p)
-	if len(r.Awaited) == 0 {
+	var wait string
+	switch {
+	case len(r.Awaited) > 0:
+		wait = "Unclean recovery of " + p.name() + " " + describeWait(r)
+	case c.runsOnlyIneligibleReplicas(p):
+		wait = "Partition " + p.name() + " is waiting for " + nameAny(kindBroker, c.waitsFor(p, nil))
+	default:
 		return ""
 	}
-	return fmt.Sprintf("Unclean recovery of %s %s. If you cannot wait, an unclean election ends that, but may lose "+
-		"acknowledged records. %s `yakt why TOPIC` has the commands for other partitions.",
-		p.name(), describeWait(r), c.howToElectUncleanly(p))
+	return wait + ". If you cannot wait, an unclean election ends that, but may lose acknowledged records. " +
+		c.howToElectUncleanly(p) + " `yakt why TOPIC` has the commands for other partitions."
+}
+
+// runsOnlyIneligibleReplicas reports whether an offline partition waits for a replica that may lead, while another one runs.
+func (c *cluster) runsOnlyIneligibleReplicas(p *partition) bool {
+	runs := func(broker int32) bool { return c.canServe(p, broker) }
+	if !slices.ContainsFunc(p.Replicas, runs) {
+		return false
+	}
+	awaited := c.waitsFor(p, nil)
+	return len(awaited) > 0 && !slices.ContainsFunc(awaited, runs)
 }
 
 // mayCompareLogs reports whether the return of the replicas that may lead can begin an election by the logs. The controller
@@ -167,15 +183,25 @@ func (c *cluster) isUnaskable(broker int32) bool {
 	return c.active.Recoveries != nil && c.active.Recoveries.Unaskable[broker] != ""
 }
 
-// otherReplicasHint names the brokers for which such an election would wait, and which a remedy does not start yet.
+// otherReplicasHint names the brokers for which such an election would wait, and which a remedy does not bring back yet.
 func (c *cluster) otherReplicasHint(p *partition, candidates []int32, fix remedy) string {
-	others := filter(p.Replicas, func(broker int32) bool {
-		return c.isDown(broker) && !fix.has(func(t task) bool { return t.kind == kindBroker && t.id == broker })
-	})
-	if len(others) == 0 || !c.mayCompareLogs(p, candidates) {
+	if !c.mayCompareLogs(p, candidates) {
 		return ""
 	}
-	return "After a crash, start " + nameAll(kindBroker, others) + " too, so that all logs can be compared."
+	others := filter(p.Replicas, func(broker int32) bool {
+		return !fix.has(func(t task) bool { return t.kind == kindBroker && t.id == broker })
+	})
+
+	var sentences []string
+	if down := filter(others, c.isDown); len(down) > 0 {
+		sentences = append(sentences, "After a crash, start "+nameAll(kindBroker, down)+" too, so that all logs can be compared.")
+	}
+	getsNoMetadata := func(broker int32) bool { return c.isStarting(broker) && c.brokerConditions[broker] == query.Lagging }
+	if stalled := filter(others, getsNoMetadata); len(stalled) > 0 {
+		sentences = append(sentences, "After a crash, the election also waits for the start of "+nameAll(kindBroker, stalled)+
+			". If that makes no progress, check the broker's log and its network path to the controllers.")
+	}
+	return strings.Join(sentences, " ")
 }
 
 // announceRecovery says whether the election after a crash will compare the logs, in sentences after a space, or returns "".

@@ -55,6 +55,24 @@ func TestRemedyNamesAllBrokersThatAnElectionMayAwait(t *testing.T) {
 	if remedy := w.why().Remedy; !strings.Contains(remedy, "101") {
 		t.Errorf("the election would wait for broker 101: %s", remedy)
 	}
+
+	w.seen(query.Lagging, 101)
+	if remedy := w.why().Remedy; !strings.Contains(remedy, "the start of broker 101") {
+		t.Errorf("the election would wait for broker 101, whose start does not advance: %s", remedy)
+	}
+}
+
+func TestStatusSaysHowToEndTheWaitForAnEligibleLeader(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, allThree...)
+	for _, anotherRuns := range []bool{false, true} {
+		w.fence(!anotherRuns, 101)
+		offline := w.Status(w.img).Checks[0]
+		if offline.Code != "PARTITIONS_OFFLINE" || strings.Contains(offline.Remedy, "`yakt elect t 0 --unclean --yes`") != anotherRuns {
+			t.Errorf("if another replica runs (%t), the remedy of %s is: %s", anotherRuns, offline.Code, offline.Remedy)
+		}
+	}
 }
 
 func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {

@@ -347,16 +347,16 @@ func (c *cluster) describeUncleanElection(p *partition, holders string) string {
 		return "It would not help, because no replica is running."
 	}
 
-	how := c.howToElectUncleanly(p)
-	if c.facts.Shadow {
-		how = howToElectWithKafka(p)
-	}
 	return fmt.Sprintf("Broker %s would lead, although %s. Acknowledged records that only %s would be lost permanently. %s",
-		listIDs(winners, "or"), flaw, holders, how)
+		listIDs(winners, "or"), flaw, holders, c.howToElectUncleanly(p))
 }
 
 // howToElectUncleanly returns the sentence with the commands for an unclean election.
 func (c *cluster) howToElectUncleanly(p *partition) string {
+	if c.facts.Shadow {
+		return howToElectWithKafka(p)
+	}
+
 	flags := []string{"--unclean"}
 	choice := ""
 	if ready, unready := c.runningReplicas(p); len(ready) > 0 && len(unready) > 0 {
