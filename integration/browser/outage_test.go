@@ -68,3 +68,28 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 	c.waitFor(t, "[document.documentElement, ...document.querySelectorAll('main .table')]"+
 		".every(e => e.scrollWidth <= e.clientWidth)", "true")
 }
+
+func TestPossibleLossIsNamedFirst(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t)
+	register(t, y, 101, "north")
+	register(t, y, 102, "east")
+	y.Send(t, "POST", "/v1/topics", `{"name":"orders","replicationFactor":2}`)
+	fence := func(id int, fenced bool) {
+		y.Send(t, "PUT", "/broker_registration_change", fmt.Sprintf(`{"brokerId":%d,"fenced":%t}`, id, fenced))
+	}
+	fence(102, true)
+	fence(101, true)
+	fence(102, false)
+	y.Send(t, "POST", "/v1/elections", `{"unclean":true,"acceptLoss":true}`)
+
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitFor(t, `String(document.querySelector("#verdict-words p")?.innerText.includes("only on broker 101. Copy"))`, "true")
+
+	// Without that broker and its replica, the cluster is healthy.
+	y.Send(t, "DELETE", "/v1/topics/orders", "")
+	fence(101, false)
+	c.waitVerdict(t, "Possible loss")
+}
