@@ -172,7 +172,7 @@ func readHandBackNote(fs vfs.FS, noteDir string) (*HandBack, error) {
 
 	_, err := records.ParseUUID(h.Directory)
 	if err != nil || records.ParseHandBack(h.Entry) == nil {
-		return nil, fmt.Errorf("%s is damaged; restore it from a backup", path)
+		return nil, fmt.Errorf("%s is damaged; %s", path, adviceOnDamagedNote(handBackNote))
 	}
 	return h, nil
 }

@@ -55,11 +55,29 @@ func readNote(fs vfs.FS, path string, value any) error {
 		return err // The note may be intact, so the operator must not be told to remove it.
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged: %w; restore it from a backup, or else move it elsewhere", path, err)
+		return fmt.Errorf("%s is damaged: %w; %s", path, err, adviceOnDamagedNote(fs.PathBase(path)))
 	}
 
 	if stored.Version != noteVersion {
 		return fmt.Errorf("%s has the unsupported format version %d; use the release of YAKt that wrote it", path, stored.Version)
 	}
 	return nil
+}
+
+// adviceOnDamagedNote says what to do about the damaged note with a file name. No backup of YAKt contains a note.
+//
+// The notes of a take-over and a rollback record what the node has promised to the other controllers. Without the note,
+// or with an older one, the node could break that promise, and a second quorum could form.
+func adviceOnDamagedNote(name string) string {
+	switch name {
+	case TakeOverNote:
+		return "do not remove it or use an older copy, which could cause a split brain. Keep this node stopped until the other " +
+			"controllers have a leader, and then replace it with a node that joins them on an empty directory"
+	case handBackNote:
+		return "do not remove it, because this node could then start on a log that it has handed back to Apache's controllers. " +
+			"Once those have a leader, move this node's files elsewhere, format its directory for this cluster, " +
+			"and start Apache's controller"
+	default:
+		return "check this node's settings, and then move the file elsewhere"
+	}
 }

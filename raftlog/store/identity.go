@@ -105,8 +105,8 @@ func checkEmpty(fs vfs.FS, dir string) error {
 		// A node locks its directory before it writes anything, so the lock file is no data.
 		hasOnlyLockFile := slices.Equal(names, []string{"LOCK"})
 		if len(names) > 0 && !hasOnlyLockFile {
-			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. Restore that file, or keep this directory and "+
-				"start with another one", dir, folder, MetaFile)
+			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. Put that file back. "+
+				"If it is lost: %s", dir, folder, MetaFile, AdviceOnDamage())
 		}
 	}
 	return nil
@@ -160,7 +160,8 @@ func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, er
 	if former != id.databaseText() {
 		// The files of two directories were mixed. The node would vote under one name with the log of another.
 		return id, true, fmt.Errorf("raftlog: the database in %s was written with a different %s, with %q instead of %q. "+
-			"Restore the directory, or keep it and start with another one", dir, MetaFile, stored, id.databaseText())
+			"If the files of two directories were mixed up, put the originals back, but never an older copy of the log. Otherwise: %s",
+			dir, MetaFile, stored, id.databaseText(), AdviceOnDamage())
 	}
 
 	// The database has only the three ids. A recovery keeps Joined, and empties Listed.

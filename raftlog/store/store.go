@@ -170,7 +170,8 @@ const DamageAdvice = "This node must not vote with an incomplete log. Start it w
 // AdviceOnDamage ends each error about a damaged log. The node cannot know whether another one has its records.
 func AdviceOnDamage() string {
 	return "This node must not vote with an incomplete log. Keep its directory, which may have the last copy of some changes. " +
-		"If the other controllers have a leader, move the directory elsewhere, and let the node join them with an empty directory. " +
+		"If the other controllers have a leader, move the directory elsewhere, and start the node " +
+		"with an empty directory and with the other controllers listed, as in --peers. " +
 		"If not, first see docs/recovery.md for logs that may be newer; `yakt backup FILE --dir DIR` saves what is left for `yakt restore`"
 }
 

@@ -56,7 +56,7 @@ func TestStartRecognizesEachKindOfDirectory(t *testing.T) {
 		"of migrate out":           {datadir.Apache, files{meta: own, log: ""}, apache},
 		"sealed":                   {datadir.Sealed, files{meta + ".migrated": kafkas, meta: "version=99\n"}, apache},
 		"moved":                    {datadir.Sealed, files{meta + ".migrated": kafkas, log: "", "migrated.to": "/new\n"}, "log to /new"},
-		"without its database":     {datadir.Damaged, files{meta: own}, "no folder raft"},
+		"without its database":     {datadir.Damaged, files{meta: own}, "Never use an older copy"},
 		"unfinished":               {datadir.Unfinished, files{".yakt-part/raft/": ""}, "repeat that command"},
 		"split":                    {datadir.Unfinished, files{".yakt-whole/" + meta: own, "raft/": ""}, "repeat that command"},
 		"empty volume":             {datadir.New, files{"lost+found/": ""}, ""},

@@ -123,7 +123,9 @@ func classifyOwn(dir string, listing dirListing) (Kind, error) {
 	// A node creates the folder of its database before its identity. So this node has had a log, and must not start with
 	// an empty one under the same identity.
 	if !listing.has(store.DatabaseDir) {
-		return Damaged, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Restore that folder. If it is lost: %s",
+		return Damaged, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. "+
+			"If the folder was moved or is not mounted, put it back. Never use an older copy of it: the node would "+
+			"vote without changes that it has acknowledged, and the quorum could lose them. If the folder is lost: %s",
 			dir, store.MetaFile, store.DatabaseDir, store.AdviceOnDamage())
 	}
 

@@ -76,7 +76,8 @@ func (r *Report) nextForAnotherLog(leader Controller) string {
 	if r.Active == takeover.Running && len(r.Followed) > 0 {
 		return finding + "Stop each combined node that does not follow YAKt, and " + seeLostVolumes
 	}
-	return finding + "Restore the combined nodes' directories. To give up the old metadata and keep the cluster that they have now " +
+	return finding + "Start the combined nodes on their original directories, and never on older copies. " +
+		"To give up the old metadata and keep the cluster that they have now " +
 		"formed, stop YAKt's nodes, move YAKt's directories elsewhere, and start YAKt's nodes again; " + seeLostVolumes
 }
 
@@ -122,8 +123,8 @@ func (r *Report) nextForLostQuorum() (step string, found bool) {
 
 	if candidate, anyWaits := r.bestCandidate(); anyWaits && candidate.facts.Epoch == 0 {
 		return "None of YAKt's nodes has a log. If YAKt has not taken over, wait until the combined nodes have a leader. " +
-			"Otherwise restore the data directories of YAKt's nodes. If the directories are lost, import a broker's metadata log; " +
-			seeLostVolumes, true
+			"Otherwise start YAKt's nodes on their original data directories, and never on older copies. " +
+			"If the directories are lost, import a broker's metadata log; " + seeLostVolumes, true
 	}
 	return "", false
 }
