@@ -168,7 +168,8 @@ func (rules mappingRules) principalOf(subjectText string) (string, error) {
 		}
 		return "User:" + name, nil
 	}
-	return "", fmt.Errorf("no entry of ssl.principal.mapping.rules matches the subject %q; add DEFAULT", subjectText)
+	return "", fmt.Errorf("no entry of ssl.principal.mapping.rules matches the subject %q; "+
+		"to accept that subject add a rule for it, or to accept all subjects add DEFAULT", subjectText)
 }
 
 // apply returns the name for a subject, or false if the rule does not match it.

@@ -33,7 +33,7 @@ import (
 )
 
 // errUnrecognizable is the error for a listener that demands authentication, but offers controllers no way to pass it.
-var errUnrecognizable = errors.New("the controllers cannot authenticate each other; add ssl.truststore.location, " +
+var errUnrecognizable = errors.New("the controllers cannot authenticate each other; use SASL_SSL with ssl.truststore.location, " +
 	"or set sasl.mechanism.controller.protocol=PLAIN")
 
 // IsController reports whether the other end of a connection has proved to be a controller. Without authentication,

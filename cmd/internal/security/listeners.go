@@ -126,7 +126,7 @@ func (n *Node) checkControllerSettings() error {
 		return fmt.Errorf("%s has no effect on the listener %s; map it to SSL or SASL_SSL, or remove the key",
 			config.PlaintextKey, s.ListenerName)
 	case len(n.listedPrincipals) > 0 && !n.Authenticates():
-		return fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
+		return fmt.Errorf("%s has no effect without authentication; map the listener to SSL, and add ssl.client.auth=required",
 			config.ControllersKey)
 	case namesSeveralControllers && !n.canAdmitControllers():
 		return errUnrecognizable

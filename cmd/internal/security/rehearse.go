@@ -87,7 +87,7 @@ func (l *Listener) remedyFor(err error) string {
 	// This node has refused the voter's certificate. The last of these errors wraps the other two.
 	if wrongHost, ok := errors.AsType[x509.HostnameError](err); ok {
 		return "add " + wrongHost.Host + " to its certificate, " +
-			"or set ssl.endpoint.identification.algorithm= without a value"
+			"or set ssl.endpoint.identification.algorithm= without a value, which lets any certificate of the CA pass for that host"
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "add its CA to the store in ssl.truststore.location"

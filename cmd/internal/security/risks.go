@@ -126,7 +126,7 @@ func (n *Node) addAuthorizationRisks(risks *riskList) {
 			"limit ACLs for User:ANONYMOUS to the hosts of brokers and controllers")
 	}
 	if !hasAuthorizer && len(n.settings.TokenKey) > 0 {
-		risks.add("delegation tokens without authorization; any host can create them",
+		risks.add("delegation tokens without authorization; any client of this port can create them",
 			"set authorizer.class.name, or let only trusted hosts reach the port")
 	}
 }

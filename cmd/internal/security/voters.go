@@ -273,7 +273,7 @@ func (r provisionalRefusal) Resolve() raftlog.Sender {
 	}
 
 	// A joining node looks for the flag in this text; see raftlog/internal/phrases.
-	remedy := "start it with --wait and run `yakt quorum add`"
+	remedy := "start it with --wait and run `yakt quorum add ID/HOST:PORT`"
 	if r.sender.Unknown { // A caller without a principal cannot learn the cluster id, so that remedy would fail.
 		remedy = "list all controllers in " + config.ControllersKey
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrPassword means that a password is wrong. A damaged file looks the same.
-var ErrPassword = errors.New("the password is incorrect")
+var ErrPassword = errors.New("the password is incorrect, or the file is damaged")
 
 // errDamaged means that a file does not have the structure of its format.
 var errDamaged = errors.New("the file is cut off or damaged")
