@@ -167,8 +167,8 @@ func (l *Log) transferForSpace() {
 	}
 
 	if err := l.quorum.TransferToBest(); err != nil {
-		l.logger.Warn("raftlog: cannot transfer leadership from a full disk; this node stays the leader, and refuses changes from users",
-			"err", err, "advice", freeSpaceAdvice)
+		l.logger.Warn("raftlog: cannot transfer leadership from a full disk; this node stays the leader, and refuses changes",
+			"refuses_fencings", l.disk.full.Load(), "err", err, "advice", freeSpaceAdvice)
 		return
 	}
 	l.disk.lastTransfer = time.Now()

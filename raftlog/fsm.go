@@ -151,8 +151,11 @@ func (f *fsm) drop(entry *raft.Log, reason error) {
 	}
 
 	f.log.lastDroppedIndex.Store(entry.Index)
-	f.log.logger.Warn("raftlog: dropped a batch, so this node does not apply its changes; after a leader change this is normal",
-		"index", entry.Index, "term", entry.Term, "err", reason)
+	message := "raftlog: dropped a batch, so this node does not apply its changes; after a leader change this is normal"
+	if f.diverged {
+		message = "raftlog: dropped a batch, because this node's log has diverged from the quorum's"
+	}
+	f.log.logger.Warn(message, "index", entry.Index, "term", entry.Term, "err", reason)
 	f.log.wakeNotifier() // A batch of another term shows that leadership was lost.
 }
 

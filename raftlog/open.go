@@ -230,7 +230,8 @@ func (l *Log) openStore() error {
 	// some 16 million terms pass; see store.MaxTerm.
 	if err := store.CheckTerm(l.store.Term(), time.Now()); err != nil {
 		return fmt.Errorf("%w. A forged vote request has raised the term (leader epoch) stored in %s. Move that directory elsewhere, "+
-			"and start this node as a new member; if no quorum is left, run \"yakt quorum recover\"", err, dir)
+			"and start this node with --peers listing the other controllers; "+
+			"if no quorum is left, preview a recovery with `yakt quorum recover DIR`", err, dir)
 	}
 
 	// The database has the ids too, so this notices if the files of two directories were mixed.
@@ -434,7 +435,8 @@ func (l *Log) enterQuorum() error {
 	}
 	// A node that was just admitted has yet to learn from the log that it is a member.
 	if !justAdmitted && !l.Member() {
-		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added with `yakt quorum add`", "node", l.self.String())
+		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added with `yakt quorum add ID/HOST:PORT`",
+			"node", l.self.String())
 	}
 
 	// The only voter need not wait for an election timeout, because no other leader can exist.

@@ -32,7 +32,8 @@ const originTimeout = 2 * requestTimeout
 
 // rejoinAdvice tells an operator what to do with a node that has another log.
 const rejoinAdvice = "move its data elsewhere and keep it (only the folder named yakt, " +
-	"if it runs under Kafka's scripts or --take-over); with an empty data directory, the node replicates the log from the other controllers"
+	"if it runs under Kafka's scripts or --take-over); with an empty data directory and the other controllers listed, " +
+	"as in --peers, the node replicates their log"
 
 // errOtherLog is wrapped by the error about a node whose log has another origin.
 var errOtherLog = errors.New("has a log that has diverged from this quorum's")

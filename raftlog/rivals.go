@@ -33,8 +33,8 @@ func (l *Log) listenAndResolveRestore() error {
 	l.contacts.MarkUndecided(*l.restoreRank)
 	l.listen(l.hello())
 
-	l.config.Awaits("this node was restored from a backup, and is waiting for another configured controller that is also starting, " +
-		"so that the two do not form separate quorums")
+	l.config.Awaits("this node's log comes from a restore, a recovery or a migration, and the node is waiting for " +
+		"another configured controller that is also starting, so that the two do not form separate quorums")
 	defer l.config.Awaits("")
 	return l.contacts.ResolveRestoreConflict(l.config.Context)
 }
@@ -48,7 +48,7 @@ func (l *Log) rankRestoredLog() (beforeFirstElection bool, err error) {
 
 	origin, err := l.origin()
 	if err != nil {
-		return false, fmt.Errorf("raftlog: cannot determine whether this log was restored from a backup: %w", err)
+		return false, fmt.Errorf("raftlog: cannot determine whether this log comes from a restore, a recovery or a migration: %w", err)
 	}
 	wasRestored := origin.Epoch > 0
 	if !wasRestored {

@@ -106,7 +106,7 @@ func checkLayout(fs vfs.FS, dir string) error {
 
 	// The checkpoints of a YAKt node look like a log, but lack the newer records, which are in its database.
 	if belongsToYakt(fs, dir) {
-		return fmt.Errorf("%s belongs to YAKt; specify an Apache Kafka directory, or use `yakt migrate out`", dir)
+		return fmt.Errorf("%s belongs to YAKt; specify an Apache Kafka directory, or preview a rollback with `yakt migrate out`", dir)
 	}
 	if _, err := fs.List(fs.PathJoin(dir, store.MetadataDir)); err != nil {
 		return fmt.Errorf("%w; specify a controller's log directory, with %s in it", err, store.MetadataDir)
@@ -139,6 +139,9 @@ func readApache(fs vfs.FS, dir string) (*Apache, error) {
 	return a, err
 }
 
+// useAnotherLog ends the error about a damaged log. That may be a broker's or a backup's, when no controller is left.
+const useAnotherLog = "use the log of another controller; if none is left, see docs/recovery.md for the logs of brokers and backups"
+
 // scanLog reads the newest checkpoint and all batches after it, and stores the end of the log and its voters in a.
 // It refuses a log that is damaged, has a gap or is empty.
 func (a *Apache) scanLog() error {
@@ -156,9 +159,8 @@ func (a *Apache) scanLog() error {
 		}
 		// Without this check, the records of a missing segment would be lost unnoticed.
 		if !continuesLog(batch, a.End, a.LastEpoch) {
-			return fmt.Errorf("the log in %s has a gap: offset %d of epoch %d follows offset %d of epoch %d; "+
-				"use the directory of another controller",
-				a.logDir, batch.BaseOffset(), batch.LeaderEpoch(), a.End, a.LastEpoch)
+			return fmt.Errorf("the log in %s has a gap: offset %d of epoch %d follows offset %d of epoch %d; %s",
+				a.logDir, batch.BaseOffset(), batch.LeaderEpoch(), a.End, a.LastEpoch, useAnotherLog)
 		}
 
 		a.lastBatch = batch

@@ -161,7 +161,7 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 
 	if !written.Unused() {
 		return fmt.Errorf("a node has started on %s since the migration, so --undo could lose its changes; "+
-			"roll back with `yakt migrate out`. If it imported the wrong log, "+
+			"preview a rollback with `yakt migrate out`. If it imported the wrong log, "+
 			"see \"After a migration from the wrong directory\" in docs/recovery.md", dir)
 	}
 	return nil

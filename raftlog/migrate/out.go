@@ -177,7 +177,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		}
 		if slices.ContainsFunc(files, showsApacheStarted) {
 			return fmt.Errorf("a controller has started on %s since the migration, so --undo could lose its changes; "+
-				"return to YAKt with `yakt migrate in`", folder)
+				"preview a return to YAKt with `yakt migrate in DIR -d NEW`", folder)
 		}
 	}
 	return nil

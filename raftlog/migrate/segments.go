@@ -154,9 +154,9 @@ func explainBadBatch(file vfs.File, name string, position int64, isLastSegment b
 		return nil
 	case isLastSegment && onlyZeros(file, position):
 		return fmt.Errorf("%s ends in zeros, as after a power failure; start Apache's controller once, "+
-			"which removes them, or use the directory of another controller", name)
+			"which removes them, or %s", name, useAnotherLog)
 	default:
-		return fmt.Errorf("%s is damaged: %w; use the directory of another controller", name, readErr)
+		return fmt.Errorf("%s is damaged: %w; %s", name, readErr, useAnotherLog)
 	}
 }
 

@@ -40,7 +40,7 @@ func (q *Quorum) watchRemoval() {
 		isMember := q.IsMember(q.ownKey()) && !q.removed.Load()
 		if wasMember && !isMember {
 			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting", "node", q.ownKey().String(),
-				"advice", "stop this node, or add it again with `yakt quorum add` if the removal was a mistake")
+				"advice", "stop this node, or add it again with `yakt quorum add ID/HOST:PORT` if the removal was a mistake")
 		}
 		wasMember = isMember
 	}
