@@ -111,8 +111,8 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 
 	unclean := isTrue(body.Unclean)
 	if body.Broker != nil && !unclean {
-		return electionsJSON{}, badRequest("A broker can be chosen only for an unclean election; to move leadership off a broker, " +
-			"use `yakt demote`.")
+		return electionsJSON{}, badRequest("A broker can be chosen only for an unclean election; " +
+			"to move leadership off a broker, use `yakt demote ID --yes`.")
 	}
 
 	run := electionRun{

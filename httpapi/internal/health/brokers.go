@@ -19,7 +19,7 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	c.addFencingTimes(&found)
 
 	fix := c.remedyForBrokers(found.ids)
-	fix.hint = "If a broker will not return, decommission it with `yakt drain ID --yes` and then `yakt unregister ID`. " +
+	fix.hint = "If a broker will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`. " +
 		"The drain needs enough other brokers for all replicas."
 	if slices.ContainsFunc(found.ids, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
 		fix.hint += " It cannot move an offline partition, so recover those first."

@@ -140,7 +140,7 @@ var brokerCodes = []codeEntry{
 		code: "NEXT_BROKER_FAILURE", severity: Warning, except: exception{Note, "if only the replication factor is too low"},
 		meaning: `If one of the listed brokers fails, partitions go offline or fall below {min.insync.replicas}.`,
 		action: `Do not stop these brokers, and bring back the missing replicas. Give each topic more replicas than its
-			{min.insync.replicas}, for example with [{yakt replicas TOPIC 3}](balancing.md#change-the-replication-factor).`,
+			{min.insync.replicas}, for example with [{yakt replicas TOPIC 3 --yes}](balancing.md#change-the-replication-factor).`,
 	},
 	{
 		code: "EARLY_FENCING_OFF", severity: Note,

@@ -46,7 +46,7 @@ var controllerCodes = []codeEntry{
 		code: "LOGS_DIFFER", severity: Failure,
 		meaning: `Split brain: the committed logs of two controllers have diverged, and neither has a majority. Both keep running
 			and may give different answers. A standby that differs from the active controller fails {/readyz}.`,
-		action: `Run {yakt backup}, and start the controllers that are down so that a majority can decide. If all are running and
+		action: `Run {yakt backup FILE}, and start the controllers that are down so that a majority can decide. If all are running and
 			still disagree, stop them, copy each directory, and [recover the quorum](recovery.md#recover-from-quorum-loss) from the one you trust.`,
 	},
 	{
@@ -102,7 +102,8 @@ var controllerCodes = []codeEntry{
 		code: "CONTROLLER_COPY", severity: Note,
 		meaning: `The quorum rejected a clone of a voter, because the voter is still running or the clone is missing acknowledged
 			changes. The clone does no harm.`,
-		action: `Stop or isolate the clone. To replace the voter with it, move its directory away and start it with an empty one.`,
+		action: `Stop or isolate the clone. To replace the voter with it, move its directory away and
+			[start it with an empty one](quorum.md#replace-a-disk-or-a-machine).`,
 	},
 	{
 		code: "CREDENTIAL_REFUSED", severity: Warning, except: exception{Note, "while all other voters accept the credential"},

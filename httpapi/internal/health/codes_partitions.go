@@ -28,14 +28,14 @@ var partitionCodes = []codeEntry{
 			| has just started | Wait for it to catch up. |
 			| is running, but no follower of that leader is in sync | Check the *leader's* listener, certificate and firewall. |
 			| has lost a log directory | See {BROKER_DISK_FAILED}. |
-			| was unregistered | Run {yakt drain ID}, or start a new broker with that id. |`,
+			| was unregistered | Run {yakt drain ID --yes}, or start a new broker with that id. |`,
 	},
 	{
 		code: "REASSIGNMENT_STUCK", severity: Warning,
 		meaning: `A reassignment is waiting for a broker or disk that is down, or has run for over an hour. A large partition may
 			just be slow. The hour does not apply to the [balancer's](balancing.md) moves while it knows the partition sizes.`,
 		action: `Bring back the broker, raise the replication throttle, or run {kafka-reassign-partitions.sh --cancel}. For the
-			balancer's moves, use {yakt goals --rate} or {--undo} instead; the balancer replaces a target broker that stays down.`,
+			balancer's moves, use {yakt goals --rate RATE} or {--undo} instead; the balancer replaces a target broker that stays down.`,
 	},
 	{
 		code: "REASSIGNMENT_RUNNING", severity: Note,
@@ -78,7 +78,7 @@ var balancerCodes = []codeEntry{
 	{
 		code: "GOALS_RATE_TOO_LOW", severity: Warning,
 		meaning: `A new replica cannot catch up, because producers write faster than the replication throttle allows.`,
-		action:  `Run {yakt goals --rate} with the suggested rate, or wait for less traffic.`,
+		action:  `Run {yakt goals --rate RATE} with the suggested rate, or wait for less traffic.`,
 	},
 	{
 		code: "GOALS_PAUSED", severity: Note, except: exception{Warning, "after a restore, recovery or migration"},
@@ -111,8 +111,8 @@ var policyCodes = []codeEntry{
 		code: "BROKER_DISK_FILLING", severity: Warning,
 		meaning: `A broker's disk has reached [the warning threshold](reference/policies.md#disks), by default 85%.
 			A full log directory fails, and a broker stops when it has none left.`,
-		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance} or the policy
-			{relieve.above}. To accept the usage, raise the policy {warn.above}.`,
+		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance --yes} or the
+			policy {relieve.above}. To accept the usage, raise the policy {warn.above}.`,
 	},
 	{
 		code: "BROKER_DISKS_UNCHECKED", severity: Note,
@@ -125,7 +125,7 @@ var policyCodes = []codeEntry{
 	{
 		code: "REPAIR_PENDING", severity: Note,
 		meaning: `A broker is down, and the policy {repair.after} will drain it after [a countdown](reference/policies.md#repairs).`,
-		action:  `For planned work, open a maintenance window with {yakt policy hold}.`,
+		action:  `For planned work, open a maintenance window with {yakt policy hold 2h}.`,
 	},
 	{
 		code: "RELIEF_PENDING", severity: Note,

@@ -6,6 +6,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const (
@@ -18,9 +19,19 @@ const (
 // removeControllerHint ends the remedy for a controller that may never come back.
 const removeControllerHint = "If a controller will not return, run `yakt quorum remove ID`."
 
-// lostDiskHint is only for a quorum with a leader, from which an empty node gets all records.
-const lostDiskHint = "If a controller's disk is lost, start it on an empty directory with the same id and voter list; " +
-	`see "Replace a disk or a machine" in docs/quorum.md.`
+// lostDiskHint is only for a quorum with a leader, from which an empty node gets all records. It spells out the peers,
+// because the settings of a cluster's first controller may list none. That node would start a second cluster.
+func (c *cluster) lostDiskHint() string {
+	var peers []string
+	for _, m := range c.facts.Members {
+		if m.votes() && m.Reachable {
+			peers = append(peers, fmt.Sprint(m.ID, "/", m.Address))
+		}
+	}
+	return fmt.Sprintf("If a controller's disk is lost, start it with the same id on an empty directory. "+
+		"Unless its settings list the other controllers, add `--peers %s`, or it starts a new cluster; "+
+		`see "Replace a disk or a machine" in docs/quorum.md.`, strings.Join(peers, ","))
+}
 
 // checkControllersDown warns of voters that do not answer, while the others have a leader.
 func (c *cluster) checkControllersDown(checks *checkList) {
@@ -48,7 +59,7 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 
 	fix.hint = removeControllerHint
 	if fix.has(func(t task) bool { return t.action == Start }) {
-		fix.hint = lostDiskHint + " " + removeControllerHint
+		fix.hint = c.lostDiskHint() + " " + removeControllerHint
 	}
 	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix)
 }

@@ -52,7 +52,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "`yakt quorum add 3/new:1`"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
-			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "`yakt signpost`"},
+			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "`yakt signpost -a "},
 		{func(_ *world, n, _ *Node) { n.Unadmitted = "new:1" }, Warning, "CONTROLLER_NOT_ADMITTED", "new:1"},
 		{func(w *world, n, _ *Node) { n.Unadmitted, w.NodeID = "new:1", 1 },
 			Failure, "CONTROLLER_NOT_ADMITTED", "{list-addresses controller [1]}"},

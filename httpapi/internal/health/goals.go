@@ -56,11 +56,17 @@ func checkGoalsReached(checks *checkList, progress *query.Progress) {
 	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
 	if areAllAutomatic(progress.Goals) {
-		fix = remedy{}.withHint("An automatic drain (repair.after) ends if the broker returns. If the broker will not return, " +
-			"run `yakt unregister ID`.")
+		summary = "The balancer has reached these goals, which their policies remove automatically: " + nameGoals(progress.Goals) + "."
+		fix = remedy{}
+	}
+	if slices.ContainsFunc(progress.Goals, isAutomaticDrain) {
+		fix.hint = "An automatic drain (repair.after) cannot be undone, and ends if the broker returns. " +
+			"If the broker will not return, run `yakt unregister ID`."
 	}
 	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
+
+func isAutomaticDrain(goal query.Goal) bool { return goal.Kind == query.GoalDrain && goal.Policy != "" }
 
 // areAllAutomatic reports whether policies have set all of some goals. Those cannot be undone.
 func areAllAutomatic(goals []query.Goal) bool {
@@ -95,7 +101,8 @@ func checkRateTooLow(checks *checkList, progress *query.Progress) {
 
 	// The advice is the next whole number above the rate that is needed.
 	advisedMiB := progress.RateNeeded/mebibyte + 1
-	fix := newRemedy(RaiseRate, noNode).withHint(fmt.Sprintf("It needs about --rate %dMiB.", advisedMiB))
+	fix := newRemedy(RaiseRate, noNode)
+	fix.ownSentences = map[Action]string{RaiseRate: fmt.Sprintf("Raise the balancer's rate with `yakt goals --rate %dMiB`.", advisedMiB)}
 	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", query.BytesText(progress.Rate))
 	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
 }
@@ -227,13 +234,16 @@ func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) 
 	checks.add("BROKERS_UNEVEN", Note, found, summary, newRemedy(Rebalance, noNode))
 }
 
-// couldRebalanceNow reports whether a rebalance would not have to wait: no replica is moving, the balancer is idle,
-// and each broker serves unless it is drained.
+// couldRebalanceNow reports whether a rebalance would neither be refused nor have to wait: no replica is moving, the
+// balancer is idle, all brokers have a rack or none does, and each broker serves unless it is drained.
 func (c *cluster) couldRebalanceNow(groups *stateGroups) bool {
 	if groups.of(Reassigning).total > 0 || groups.of(Stuck).total > 0 {
 		return false
 	}
 	if c.active.Goals == nil || c.active.Goals.State != query.GoalsReached {
+		return false
+	}
+	if len(query.WithoutRack(c.img, query.Drained(c.img))) > 0 {
 		return false
 	}
 

@@ -10,7 +10,11 @@ import (
 	"yakt/records"
 )
 
-var drain103 = query.Goal{Kind: query.GoalDrain, Broker: new(int32(103))}
+var (
+	drain103   = query.Goal{Kind: query.GoalDrain, Broker: new(int32(103))}
+	repair104  = query.Goal{Kind: query.GoalDrain, Broker: new(int32(104)), Policy: "repair.after"}
+	relieve104 = query.Goal{Kind: query.GoalRelieve, Broker: new(int32(104)), Policy: "relieve.above"}
+)
 
 // balancer sets the state of the balancer, and returns its progress for further changes.
 func (w *world) balancer(state query.GoalState, goals ...query.Goal) *query.Progress {
@@ -46,6 +50,8 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 	}{
 		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
 		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
+		{func(w *world) { w.balancer(query.GoalsReached, drain103, repair104) }, OK, "GOALS_REACHED", "cannot be undone"},
+		{func(w *world) { w.balancer(query.GoalsReached, relieve104) }, OK, "GOALS_REACHED", "their policies remove"},
 		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "drain 103"},
 		{func(w *world) {
 			w.replay(&records.Config{
@@ -83,6 +89,13 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			w.replay(racked)
 			w.balancer(query.GoalsReached)
 		}, OK, "BROKER_WITHOUT_RACK", "{set-rack broker [101 102 103 104]}"},
+		{func(w *world) { // A rebalance would be refused.
+			fill(w, 40)
+			racked := registration(101, listener("", "localhost", 0))
+			racked.Rack = new("own")
+			w.replay(racked)
+			w.balancer(query.GoalsReached)
+		}, OK, "BROKER_WITHOUT_RACK", ""},
 	} {
 		w := newWorld(true)
 		test.state(w)

@@ -60,7 +60,8 @@ func (c *cluster) checkMoved(checks *checkList) {
 		}
 	}
 	fix.hint = admitHint(admitCommands) + "If it runs on a cloned disk, stop it instead. After a move, " +
-		"give the brokers the new address, or redirect them by running `yakt signpost` at the old address."
+		"give the brokers the new address, or redirect them by running " +
+		"`yakt signpost -a OLD-HOST:PORT --to HOST:PORT,...` at the old address."
 
 	checks.add("CONTROLLER_MOVED", Warning, found, describeMoves(moves), fix)
 }

@@ -138,7 +138,7 @@ func TestEmptyDirectoryIsOnlyAdvisedWhileThereIsALeader(t *testing.T) {
 	for _, id := range []int32{3, 2} {
 		w.down(id)
 		report := w.Status(w.img)
-		if advice := fmt.Sprint(report.Checks); strings.Contains(advice, lostDiskHint) != (id == 3) {
+		if advice := fmt.Sprint(report.Checks); strings.Contains(advice, "on an empty directory") != (id == 3) {
 			t.Errorf("once controller %d is down too: %s", id, advice)
 		}
 	}

@@ -117,7 +117,7 @@ func (c *cluster) shortenedVoterListHint() string {
 	for id, node := range c.reports() {
 		if 0 < node.StaticVoters && node.StaticVoters < c.numVoters() {
 			return fmt.Sprintf("Controller %d lists %d of the %d voters in controller.quorum.voters, but that setting does not "+
-				"shrink the quorum. Once the voters run again, remove them one at a time with `yakt quorum remove`.",
+				"shrink the quorum. Once the voters run again, remove them one at a time with `yakt quorum remove ID`.",
 				id, node.StaticVoters, c.numVoters())
 		}
 	}

@@ -112,14 +112,14 @@ var sentences = []struct {
 	{CopyReplicas, "Before you start or restart any broker, copy the offline partitions' directories on NODES to a safe place: " +
 		"if an empty replica is elected, the other replicas delete their records."},
 
-	{SaveMetadata, "Do not stop NODES: the only copy of the metadata may be in memory. Save it with `yakt backup`, " +
+	{SaveMetadata, "Do not stop NODES: the only copy of the metadata may be in memory. Save it with `yakt backup FILE`, " +
 		`and then see "A controller has lost files" in docs/recovery.md.`},
-	{RestoreQuorum, "Stop all controllers, back up each data directory, and run `yakt quorum recover` on the " +
-		`one that you trust; see "Resolve a split brain" in docs/recovery.md.`},
+	{RestoreQuorum, "Stop all controllers, back up each data directory, and run `yakt quorum recover DIR` on the " +
+		`one that you trust, first as a preview and then with --yes; see "Resolve a split brain" in docs/recovery.md.`},
 	{RecoverQuorum, "Leave the brokers running, and do not delete any directory. " +
 		"If the controllers' original volumes exist, start the controllers on them; nothing is lost that way. " +
-		"Otherwise stop all controllers, run `yakt quorum recover` on the newest data " +
-		`directory, and start them again; see "Recover from quorum loss" in docs/recovery.md.`},
+		"Otherwise stop all controllers, and run `yakt quorum recover DIR` on the newest data directory, first as a preview " +
+		`and then with --yes. Start the controllers as that command says; see "Recover from quorum loss" in docs/recovery.md.`},
 	{KeepBrokers, "Leave the brokers running, because one of them may have the only copy of some metadata. " +
 		"Check again once the controllers' metadata is restored."},
 	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recovery.md.`},
@@ -139,13 +139,14 @@ var sentences = []struct {
 	{Readmit, "If the data directory of NODES is the original and not a clone, " +
 		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`; upgrade the node first if it runs an older release. " +
 		"If the node runs on a cloned disk, stop it."},
-	{CompareLogs, "Do not stop any controller. Run `yakt backup`, and bring back the controllers that are down so that a majority " +
-		"can determine which metadata log is valid. If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
+	{CompareLogs, "Do not stop any controller. Run `yakt backup FILE`, and bring back the controllers that are down " +
+		"so that a majority can determine which metadata log is valid. " +
+		"If all are running and still disagree, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a cloned cluster, or if all controllers have moved, list only the new addresses in each controller's " +
 		"configuration, and restart NODES."},
 	{AdmitAddress, "If the node has moved, make the configuration change shown in this check, and restart NODES."},
 	{StopCopy, "Stop the clone, or isolate it from these controllers. If it should replace the controller with the same id, " +
-		"move its data directory elsewhere and start it with an empty one."},
+		"move its data directory elsewhere, and start it with an empty one and with --peers listing the other controllers."},
 	{RepairDNS, "Fix the host name, or DNS resolution on NODES, before you restart a controller."},
 	{FixCredential, "Correct the credential of NODES. A controller's certificate must be valid for both server and client " +
 		"authentication."},
@@ -182,8 +183,9 @@ var sentences = []struct {
 	{ReplaceConfigs, "Change or delete each config with kafka-configs.sh before you upgrade the brokers; see docs/kafka-3.9.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart each changed broker."},
-	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID` and then `yakt unregister ID`. " +
-		"Otherwise change advertised.listeners before the next start."},
+	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID --yes --wait` and then " +
+		"`yakt unregister ID`. The drain needs enough other brokers for all replicas. " +
+		"If the broker will return, change advertised.listeners before its next start."},
 	{RemoveDummies, "Remove NODES with `yakt unregister ID`. If a partition's ISR has only dummy brokers, " +
 		"no real broker can catch up, so the command fails and names the topic. Delete that topic, " +
 		"unless you need its other partitions."},
@@ -198,8 +200,8 @@ var sentences = []struct {
 	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
 	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
-	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away with " +
-		"`yakt rebalance` or the policy relieve.above."},
+	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away. " +
+		"Preview the moves with `yakt rebalance`, or set the policy relieve.above."},
 	{AllowSizes, `Fix the reported cause for each broker; ` +
 		`see "Connect the controllers to the brokers" in docs/security.md.`},
 	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
@@ -213,7 +215,8 @@ var sentences = []struct {
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart each changed broker."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
 	{CheckLeader, "Check that followers can fetch from NODES: look at the listener, its certificate and the firewall."},
-	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID`."},
+	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID --yes`. " +
+		"If too few brokers are left for all replicas, add a broker first."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
 	{Wait, "Wait for NODES to catch up."},
@@ -227,13 +230,14 @@ var sentences = []struct {
 		"request, and report the stack trace as a bug."},
 	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
-	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
+	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N --yes`. " +
+		"If the cluster has fewer than N brokers, add brokers first."},
 	{SetMinISR, "Make the value N that the brokers already use (by default 1) the dynamic cluster default: `kafka-configs.sh " +
 		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
-	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
+	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate RATE`."},
 	{Unblock, "Fix the cause, and the balancer resumes automatically. " +
 		"To cancel the work instead, repeat the command that started it with --undo, such as `yakt drain ID --undo`."},
 	{PauseGoals, "Run `yakt goals --pause`, let the running moves finish, and check again."},

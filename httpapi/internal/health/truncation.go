@@ -53,7 +53,8 @@ func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int3
 	if fix.has(func(t task) bool { return t.action == CopyReplicas }) {
 		fix.add(ReturnDisk, kindBroker, c.findLastCopies().unelected...)
 	}
-	return c.forKafkasTools(fix, kafkaHint)
+	fix = c.forKafkasTools(fix, kafkaHint)
+	return c.withPrerequisites(fix)
 }
 
 // completeRemedies does that for each of some checks.
