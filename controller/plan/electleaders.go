@@ -329,7 +329,7 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 	switch {
 	case !registered:
 		return refuse(kerr.PreferredLeaderNotAvailable,
-			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", preferred)
+			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d --yes`.", preferred)
 	case isDemoting && demotion.Broker == preferred:
 		return refuse(kerr.PreferredLeaderNotAvailable,
 			"The policy %s has demoted the preferred leader, broker %d; `yakt status` shows when it leads again.", goals.DemoteAfter, preferred)

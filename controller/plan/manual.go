@@ -137,7 +137,7 @@ func (v *View) checkRetirement(broker int32) *Refusal {
 		advice := "stop it"
 		replicas, _ := v.Image.NumReplicas(b.ID)
 		if replicas > 0 {
-			advice = fmt.Sprintf("empty it with `yakt drain %d`, stop it", b.ID)
+			advice = fmt.Sprintf("empty it with `yakt drain %d --yes --wait`, stop it", b.ID)
 		}
 		return refuse(kerr.PolicyViolation, "Broker %d is running, or its session has not ended yet; "+
 			"%s, and unregister it once it has sent no heartbeat for %v.", b.ID, advice, v.Settings.SessionTimeout)
@@ -178,7 +178,8 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 	whyCommand := shell.Command("why", []string{exampleTopic})
 	electCommand := shell.Command("elect", []string{exampleTopic}, "--unclean")
 	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync and healthy. "+
-		"Start the brokers that `%s` lists, then move the partitions with `yakt drain %[1]d`. "+
-		"If the data is permanently lost, accept the loss with `%[5]s`, or delete the topic.",
+		"Start the brokers that `%s` lists, then move the partitions with `yakt drain %[1]d --yes`. "+
+		"If the data is permanently lost, run `%[5]s` to see what an unclean election loses, "+
+		"and add --yes to accept that; or delete the topic.",
 		broker, amount(endangered, "partition"), example, whyCommand, electCommand)
 }

@@ -164,7 +164,7 @@ func (l *partitionLimits) check(topic string, existing int, partitions []*record
 func (l *partitionLimits) factorTooLow(topic string, existing, factor int) *Refusal {
 	if existing > 0 {
 		requiredFactor := goals.MinFactor.Text(int64(l.minFactor))
-		remedy := shell.Command("replicas", []string{topic, requiredFactor})
+		remedy := shell.Command("replicas", []string{topic, requiredFactor}, "--yes", "--wait")
 		return limitViolation(goals.MinFactor, l.minFactor, "the partitions of topic %s have %s; first run `%s`.",
 			topic, amount(factor, "replica"), remedy)
 	}

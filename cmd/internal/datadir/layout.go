@@ -53,7 +53,7 @@ func (d Directory) IsNested() bool { return d.Data != d.Dir }
 func (d Directory) CheckApacheDir() error {
 	if d.IsNested() {
 		return fmt.Errorf("%s belongs to YAKt, which keeps its data in %s; specify an Apache Kafka directory, "+
-			"or roll back with `yakt migrate out`",
+			"or preview a rollback with `yakt migrate out`",
 			d.Dir, d.Data)
 	}
 	return nil

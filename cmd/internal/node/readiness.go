@@ -60,7 +60,7 @@ func (n *Node) checkOwnState() error {
 	case getsSnapshot: // A new member learns only from the snapshot that it is one.
 		return errors.New("this node " + client.Snapshot(snapshot).Progress())
 	case !n.log.Member():
-		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
+		return errors.New("this node is not in the quorum; add it with `yakt quorum add ID/HOST:PORT`")
 	case n.isolated.Load():
 		return errors.New("some controllers in this node's settings belong to another cluster; see `yakt status`")
 	}

@@ -106,7 +106,7 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 		return nil
 	}
 	return refuse(kerr.InvalidRequest, "There is no goal to change; "+
-		"start a drain or a rebalance first, with `yakt drain` or `yakt rebalance`.")
+		"start a drain or a rebalance first, or add these flags to the command that starts it.")
 }
 
 // checkFields refuses a goal of an unknown kind, and one that lacks a field of its kind or has one of another.

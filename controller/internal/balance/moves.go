@@ -117,7 +117,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
 	if failure != "" && !unwanted && r.mayHaveSecondCopy(p) {
 		return block(fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
-			"that they lack; to remove it anyway, run `yakt drain %d`.", failure, m.Add))
+			"that they lack; to remove it anyway, move all replicas off that broker with `yakt drain %d --yes`.", failure, m.Add))
 	}
 	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
 		if !unwanted {
@@ -254,7 +254,7 @@ func (r *round) missingForDrop(p partition, dropped, replacement int32) int32 {
 // waitsToDrop says that a partition keeps its replicas until the one on a broker is in sync.
 func waitsToDrop(missing int32) string {
 	return fmt.Sprintf("No replica of the partition is removed until the replica on broker %d is in sync; "+
-		"wait for that, or run `yakt drain %[1]d`.", missing)
+		"wait for that. If the broker will not recover, decommission it with `yakt drain %[1]d --yes`.", missing)
 }
 
 // decideEnded returns the action for a move whose partition has its final replicas. The second step of a move elects the

@@ -90,7 +90,7 @@ func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Scan) strin
 	if v != nil {
 		unregistered := workplan.Without(v.Unregistered, dead)
 		if len(unregistered) > 0 {
-			return fmt.Sprintf("Automatic moves wait while broker %d has replicas but is not registered; run `yakt drain %[1]d`.",
+			return fmt.Sprintf("Automatic moves wait while broker %d has replicas but is not registered; run `yakt drain %[1]d --yes`.",
 				unregistered[0])
 		}
 	}
@@ -98,8 +98,8 @@ func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Scan) strin
 	for b := range c.Image.Brokers() {
 		replicas, _ := c.Image.NumReplicas(b.ID)
 		if replicas > 0 && b.ID != dead && !c.Serves(b.ID) {
-			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and is unavailable; start it, or move or delete its "+
-				"partitions.", b.ID)
+			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and is unavailable; start it. "+
+				"If it will not return, decommission it with `yakt drain %[1]d --yes`.", b.ID)
 		}
 	}
 	return ""

@@ -41,7 +41,7 @@ type Obstacle struct {
 
 const (
 	// exemptPrefix comes before the way to lift an exemption.
-	exemptPrefix = "The topic is exempt from automatic moves; move the partition with `yakt drain` or `yakt rebalance`, or "
+	exemptPrefix = "The topic is exempt from automatic moves; move the partition with a drain or a rebalance of your own, or "
 	exemptReason = exemptPrefix + "undo the exemption that `yakt policy` lists."
 )
 
@@ -303,7 +303,8 @@ func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topi
 			"config, and %s. Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(minimum.UnknownAt))
 	case len(p.Replicas) < minimum.Needed:
 		return "The partition has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. " +
-			"Automatic moves never accept that; lower that config, or add replicas with `yakt replicas`."
+			"Automatic moves never accept that; lower that config, " +
+			"or accept the failed writes and add replicas with `yakt replicas TOPIC N --accept-stalls --yes`."
 	}
 	return ""
 }

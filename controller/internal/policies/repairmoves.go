@@ -37,8 +37,8 @@ func (p *placer) repair(dead int32) {
 		topic, partition := c.Partition(lost.at)
 		reason := p.whyPinned(topic, partition)
 		if rackIsUnknown {
-			reason = fmt.Sprintf("The rack of broker %d is unknown, because the broker was unregistered; to continue, run `yakt drain "+
-				"%[1]d`.", dead)
+			reason = fmt.Sprintf("The rack of broker %d is unknown, because the broker was unregistered; to continue, "+
+				"run `yakt drain %[1]d --yes`.", dead)
 		}
 
 		if reason == "" {

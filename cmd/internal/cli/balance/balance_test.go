@@ -308,8 +308,8 @@ func TestUnregisteredBrokerIsDrainedAsAdvised(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
-	c.start(&remedy.Unregister{Flags: c.flags, Broker: 103}).ends(true, "`yakt drain 103`")
-	c.serves("/v1/health", "PARTITIONS_UNDER_REPLICATED", "`yakt drain ID`")
+	c.start(&remedy.Unregister{Flags: c.flags, Broker: 103}).ends(true, "`yakt drain 103 --yes`")
+	c.serves("/v1/health", "PARTITIONS_UNDER_REPLICATED", "`yakt drain ID --yes`")
 	c.drain(yesWait, 103).endsByCopying("All goals are reached")
 	c.serves("/v1/health", `"troubled":0`)
 }

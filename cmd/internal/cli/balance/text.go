@@ -173,7 +173,7 @@ func (p *progress) Text(w io.Writer) {
 	case reached && p.uneven != "":
 		cli.Line(w, "The balancer cannot improve the balance further, and has removed its throttles. %s", p.uneven)
 	case reached && p.waited:
-		cli.Line(w, "All goals are reached, and no throttle remains.")
+		cli.Line(w, "All goals are reached, and the balancer has removed its throttles.")
 	case reached && len(goals) == 0:
 		cli.Line(w, "There are no goals.")
 	default:
@@ -194,8 +194,8 @@ func (p *progress) Text(w io.Writer) {
 			"%s.", cli.List(ofOperators))
 	}
 	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
-		cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If the broker is permanently gone, run "+
-			"`yakt unregister`.")
+		cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If the broker is permanently gone, "+
+			"run `yakt unregister ID` once it has no replicas.")
 	}
 	printPolicyHolds(w, p.PoliciesHeldUntil, p.PoliciesPaused)
 }

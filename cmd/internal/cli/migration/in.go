@@ -47,7 +47,7 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	// Running controllers can take the place of a directory, except for an undo.
 	needsDir := len(cluster.Servers) == 0 || c.Undo
 	if needsDir && c.Dir == "" {
-		return nil, errors.New("specify the log directory of the old controller, as in `yakt migrate in DIR`")
+		return nil, errors.New("specify the log directory of the old controller, as in `yakt migrate in DIR -d NEW` for a preview")
 	}
 	if c.NodeID != nil && *c.NodeID < 0 {
 		return nil, errors.New("the id is negative; set -i to 0 or more")
@@ -226,6 +226,7 @@ func (c continued) Text(w io.Writer) {
 			"Keep the nodes' old directories until the cluster is healthy.")
 	case areOfBrokers(c.logs):
 		fmt.Fprintf(w, ".\nStart controller %d with its usual settings, and then the other controllers with empty directories.\n"+
+			"Their settings or --peers must list controller %[1]d, or they start new clusters.\n"+
 			"Keep their old directories, but never start a controller on them again.\n", c.NodeID)
 	default:
 		fmt.Fprintf(w, `.

@@ -130,7 +130,7 @@ func TestElectDoesNotAdviseWaitingForAnUnregisteredBroker(t *testing.T) {
 	c := newCluster(t, 2)
 	c.fence(102, true)
 	c.expect(&Unregister{Flags: c.flags, Broker: 102}, true, "Broker 102 is unregistered")
-	c.expect(&Elect{Flags: c.flags}, false, "broker 102, is unregistered", "`yakt drain 102`", "1 partition could not")
+	c.expect(&Elect{Flags: c.flags}, false, "broker 102, is unregistered", "`yakt drain 102 --yes`", "1 partition could not")
 }
 
 func TestUncleanElectionDoesWhatItHasShown(t *testing.T) {

@@ -41,7 +41,7 @@ type unregistered struct {
 func (u unregistered) Text(w io.Writer) {
 	fmt.Fprintf(w, "Broker %d is unregistered.\n", u.BrokerID)
 	if u.NumReplicas > 0 {
-		fmt.Fprintf(w, "It is still a replica of %s. To fix the under-replication, move the replicas with `yakt drain %d`, or start a "+
-			"new broker with this id.\n", cli.Amount(u.NumReplicas, "partition"), u.BrokerID)
+		fmt.Fprintf(w, "It is still a replica of %s. To fix the under-replication, move the replicas with `yakt drain %d --yes`, "+
+			"or start a new broker with this id.\n", cli.Amount(u.NumReplicas, "partition"), u.BrokerID)
 	}
 }

@@ -217,7 +217,8 @@ func (f *follower) choose(logs oldLogs) (choice, error) {
 	}
 	if !f.cmd.AcceptLoss {
 		return choice{}, fmt.Errorf("acknowledged changes may be missing: %w\non each controller, "+
-			"run `yakt migrate in DIR` with neither --from nor --yes, and then import the log with the highest epoch and end\n"+
+			"run `yakt migrate in DIR -d NEW` with neither --from nor --yes, "+
+			"and then import the log with the highest epoch and end\n"+
 			"if their directories are permanently lost, repeat this command with --accept-loss",
 			unproven)
 	}

@@ -41,7 +41,7 @@ func (n *Node) rehearseUntilReady(ctx context.Context) {
 		_, err := n.rehearse(ctx)
 		if err == nil {
 			n.logger.Info("ready to take over from the combined nodes",
-				"step", "run `yakt migrate take-over --server "+n.settings.Advertise+"`")
+				"step", "run `yakt migrate take-over --server "+n.settings.Advertise+"`, and then the same with --yes")
 			return
 		}
 

@@ -109,7 +109,8 @@ func (r *Report) printSteps(w io.Writer) {
 	if r.combined {
 		fmt.Fprint(w, "\nThe controllers are brokers too. They keep running, and YAKt's nodes start beside them with new ids and "+
 			"ports.\nNext, as in docs/migration-combined.md: on each host run this, with that host's own new id (here 11, 12 or 13)\n"+
-			"  yakt server --config FILE --take-over -i 11 -a HOST:9094 -d /var/lib/yakt -e 11/HOST:9094,12/…,13/…\nand then once\n"+
+			"  yakt server --config FILE --take-over -i 11 -a HOST:9094 -d /var/lib/yakt -e 11/HOST:9094,12/…,13/…\n"+
+			"and then once, first as a preview and then with --yes,\n"+
 			"  yakt migrate take-over --server HOST:9094\n")
 		return
 	}

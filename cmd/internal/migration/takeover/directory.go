@@ -177,8 +177,8 @@ func checkMayUnseal(dir string) error {
 		"command"
 	switch n.KeepsSeal(id.Node) {
 	case agreement.Left:
-		return fmt.Errorf("YAKt has taken over the log of %s; start the node with --take-over, and roll back with `yakt migrate out "+
-			"--server HOST:PORT`. %s", dir, override)
+		return fmt.Errorf("YAKt has taken over the log of %s; start the node with --take-over, and preview a rollback with "+
+			"`yakt migrate out --server HOST:PORT`. %s", dir, override)
 	case agreement.Bound:
 		return fmt.Errorf("this node has agreed that node %d imports the log in a take-over; start this node with --take-over again. "+
 			"It then joins that node, or withdraws from the take-over once Apache's controllers have a leader again. %s",

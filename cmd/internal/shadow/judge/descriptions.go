@@ -29,7 +29,7 @@ var descriptions = map[IncidentKind]Description{
 		Scope:  "election",
 		Apache: "Elected {apache}, which had returned with a new log directory.",
 		YAKt: "Would have kept {partitions} offline and compared the replicas' logs. YAKt elects a replica on a new disk only if " +
-			"no other replica has more records. Otherwise it waits for the old disk, or for `yakt elect --unclean`.",
+			"no other replica has more records. Otherwise it waits for the old disk, or for `yakt elect --unclean --yes`.",
 		Consequence: "If the new disk was empty, the other replicas delete their records to match it. " +
 			"YAKt would have kept those records, at the cost of a longer outage.",
 	},
