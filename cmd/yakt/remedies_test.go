@@ -1,0 +1,103 @@
+package main
+
+// This file follows remedies literally, with the program's parser, and then looks at the cluster.
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/integration/harness"
+)
+
+// runLine runs a command line against a controller.
+func runLine(t *testing.T, server, line string, out io.Writer) error {
+	t.Helper()
+	args := append(strings.Fields(line)[1:], "--server", server)
+	parsed, err := parse(newParser(), args)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return cmdtest.Execute(t, parsed.Selected().Target.Addr().Interface().(cli.Command), out)
+}
+
+func mustRunLine(t *testing.T, server, line string) {
+	t.Helper()
+	if err := runLine(t, server, line, io.Discard); err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+}
+
+// awaitRemedy waits until `yakt status` has a check whose remedy contains a text, and returns that remedy.
+func awaitRemedy(t *testing.T, server, code, text string) (remedy string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, code, func() error {
+		var out strings.Builder
+		_ = runLine(t, server, "yakt status --json", &out) // It fails for any warning.
+
+		var report struct {
+			Checks []struct{ Code, Remedy string }
+		}
+		if err := json.Unmarshal([]byte(out.String()), &report); err != nil {
+			return err
+		}
+		for _, check := range report.Checks {
+			if check.Code == code && strings.Contains(check.Remedy, text) {
+				remedy = check.Remedy
+				return nil
+			}
+		}
+		return fmt.Errorf("want a remedy with %q, got %v", text, report.Checks)
+	})
+	return remedy
+}
+
+// The first controller was started alone, so its own settings would start a second cluster.
+func TestFirstControllerRejoinsByTheRemedyForALostDisk(t *testing.T) {
+	harness.Slow(t)
+	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	cmdtest.StopNode(t, nodes[0])
+
+	remedy := awaitRemedy(t, nodes[1].Addr(), "CONTROLLER_DOWN", "`--peers ")
+	flags := regexp.MustCompile("`(--peers [^`]+)`").FindStringSubmatch(remedy)[1]
+	args := append([]string{"-i", "1", "-d", t.TempDir()}, strings.Fields(flags)...)
+	replacement, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "", args...))
+
+	if got, want := replacement.Log().ClusterID(), nodes[1].Log().ClusterID(); got != want {
+		t.Errorf("after %q, the controller is in cluster %s, not in %s", remedy, got, want)
+	}
+}
+
+func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testing.T) {
+	harness.Slow(t)
+	settings := cmdtest.Settings(t, "", "-d", t.TempDir(), "--dummy-brokers=3", "--dummy-catch-up=10ms")
+	n, addr := cmdtest.RunNode(t, settings)
+	mustRunLine(t, addr, "yakt topics create orders -p 3 -r 2")
+	mustRunLine(t, addr, "yakt demote 101 --yes")
+	mustRunLine(t, addr, "yakt goals --pause")
+
+	fence := strings.NewReader(`{"brokerId":103,"fenced":true}`)
+	response, err := (&harness.Yakt{Addr: addr}).Do("PUT", "/broker_registration_change", fence)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+
+	remedy := awaitRemedy(t, addr, "BROKER_FENCED", "The balancer is paused")
+	steps, prerequisites, _ := strings.Cut(remedy, "The balancer is paused")
+	for _, command := range commandsInMessage(prerequisites + " " + steps) {
+		mustRunLine(t, addr, strings.ReplaceAll(command.line, "ID", "103"))
+	}
+
+	img := n.Controller().Image()
+	_, isRegistered := img.Broker(103)
+	if replicas, _ := img.NumReplicas(103); isRegistered || replicas > 0 {
+		t.Errorf("after %q, broker 103 has %d replicas, and is registered: %t", remedy, replicas, isRegistered)
+	}
+}
