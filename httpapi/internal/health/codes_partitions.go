@@ -148,12 +148,12 @@ var policyCodes = []codeEntry{
 		code: "BROKER_DEMOTED", severity: Warning,
 		meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policies.md#demotions).`,
 		action: `Repair the broker's disk or network. It leads again once it has been healthy for a while. If the repair takes longer,
-			keep it demoted with {yakt demote}.`,
+			keep it demoted with {yakt demote ID --yes}.`,
 	},
 	{
 		code: "DEMOTION_PENDING", severity: Note,
 		meaning: `A broker looks sick, and the policy {demote.after} will demote it unless it recovers.`,
-		action:  `No action is needed. To prevent the demotion, open a maintenance window with {yakt policy hold}.`,
+		action:  `No action is needed. To prevent the demotion, open a maintenance window with {yakt policy hold 2h}.`,
 	},
 	{
 		code: "DEMOTION_BLOCKED", severity: Note,
