@@ -76,8 +76,7 @@ func (t *Transport) replaceIfEnded(server raft.ServerID) {
 	// No majority is needed, because voters of older releases refuse a pre-vote here, but grant the vote.
 	if _, isOwnTurn := t.awaitOwnTurn(leader, epoch); isOwnTurn {
 		t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
-		t.noteCandidacy()
-		t.Elect()
+		t.stand()
 	}
 }
 
@@ -94,7 +93,7 @@ func (t *Transport) drainConnections(leader raft.ServerID) bool {
 	}
 
 	// A connection is left if the packet that ended it was lost.
-	t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
+	t.conns.closeOpenedBy(leader)
 	return true
 }
 
@@ -122,17 +121,13 @@ func (t *Transport) standIfSupported(newestTerm uint64) {
 	}
 
 	// A new term would depose a voter that has stood or won meanwhile.
-	_, epoch := t.node.LastLeader()
-	_, leads := t.node.Leading()
-	hasLeader := leads || epoch != epochBefore || uint64(epoch) > newestTerm
+	hasLeader := t.knowsLeaderAfter(epochBefore) || uint64(epochBefore) > newestTerm
 	if hasLeader || t.node.Term() != termBefore {
 		return
 	}
 
 	t.logger.Info("raftlog: no voter reports that it is the leader; standing for election", "epoch", termBefore)
-	t.noteCandidacy()
-	t.becomeFollower(newestTerm + 1)
-	t.Elect()
+	t.standAfter(newestTerm)
 }
 
 // leaderProcessEnded dials the port of the leader of an epoch up to a number of times, with pauses, and reports

@@ -84,10 +84,29 @@ type candidacy struct {
 	began time.Time
 }
 
-// noteCandidacy is called before this node makes raft stand for election.
+// stand makes raft stand for election, and keeps other voters from doing so meanwhile.
+func (t *Transport) stand() {
+	t.noteCandidacy()
+	t.Elect()
+}
+
+// standAfter is stand for a node that may have lost an election up to a term, and would still be its candidate.
+func (t *Transport) standAfter(term uint64) {
+	t.noteCandidacy()
+	t.becomeFollower(term + 1)
+	t.Elect()
+}
+
 func (t *Transport) noteCandidacy() {
 	_, epoch := t.node.LastLeader()
 	t.latestCandidacy.Store(&candidacy{after: epoch, began: time.Now()})
+}
+
+// knowsLeaderAfter reports whether this node leads, or has learned of another leader than that of an epoch.
+func (t *Transport) knowsLeaderAfter(epoch int32) bool {
+	_, latestEpoch := t.node.LastLeader()
+	_, leads := t.node.Leading()
+	return leads || latestEpoch != epoch
 }
 
 // hasStoodAfter reports whether this node has stood to replace the leader of an epoch.
@@ -124,12 +143,13 @@ func (t *Transport) termStays(epoch int32, wait time.Duration) bool {
 
 // pollVoters asks all other voters except a leader for their pre-votes in the term after an epoch.
 func (t *Transport) pollVoters(leader raft.ServerID, epoch int32, ties tieRule) poll {
-	var voters, others []raft.Server
+	var others []raft.Server
+	numVoters := 0
 	for _, server := range t.node.Servers() {
 		if server.Suffrage != raft.Voter {
 			continue
 		}
-		voters = append(voters, server)
+		numVoters++
 		if server.ID != leader && server.ID != t.node.ID() {
 			others = append(others, server)
 		}
@@ -144,7 +164,7 @@ func (t *Transport) pollVoters(leader raft.ServerID, epoch int32, ties tieRule) 
 		t.goroutines.Go(func() { answers <- t.askForPreVote(voter, req) })
 	}
 
-	grantsNeeded := len(voters) / 2 // These make a majority together with this node.
+	grantsNeeded := numVoters / 2 // These make a majority together with this node.
 	result := t.collectAnswers(answers, len(others), grantsNeeded, distance)
 
 	// A candidate that this node has just supported may be one whose own answer has not arrived.

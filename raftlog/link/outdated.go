@@ -32,15 +32,10 @@ func (t *Transport) replaceOutdatedCandidate(term uint64) {
 	}
 
 	result, isOwnTurn := t.awaitOwnTurn(leader, int32(term))
-	_, latestEpoch := t.node.LastLeader()
-	_, leads := t.node.Leading()
-	hasLeader := leads || latestEpoch != epoch
-	if hasLeader || !isOwnTurn || !result.hasMajority {
+	if t.knowsLeaderAfter(epoch) || !isOwnTurn || !result.hasMajority {
 		return
 	}
 
 	t.logger.Info("raftlog: a candidate with an outdated log has not won; standing for election", "epoch", term)
-	t.noteCandidacy()
-	t.becomeFollower(term + 1) // This node may have stood in that term too.
-	t.Elect()
+	t.standAfter(term)
 }

@@ -57,29 +57,29 @@ func (u *unreachableFollowers) recovery(id raft.ServerID) chan struct{} {
 }
 
 // waitUntilMaySendTo blocks while a follower is unreachable. It returns an error as soon as this node may not send as
-// the leader of the term, and if the unreachable follower is no longer a member.
-func (t *Transport) waitUntilMaySendTo(id raft.ServerID, term uint64) error {
+// the leader of the term, and if the unreachable follower is no longer a member. After a wait, raft's request may be stale.
+func (t *Transport) waitUntilMaySendTo(id raft.ServerID, term uint64) (hasWaited bool, _ error) {
 	recovered := t.unreachable.recovery(id)
 	if recovered == nil {
-		return t.checkMaySend(term)
+		return false, t.checkMaySend(term)
 	}
 
 	ticker := time.NewTicker(blockedCheckInterval)
 	defer ticker.Stop()
 	for {
 		if err := t.checkMaySend(term); err != nil {
-			return err
+			return true, err
 		}
 		if !t.isMember(id) {
-			return errNotMember
+			return true, errNotMember
 		}
 
 		select {
 		case <-recovered:
-			return t.checkMaySend(term)
+			return true, t.checkMaySend(term)
 		case <-ticker.C:
 		case <-t.done:
-			return errClosed
+			return true, errClosed
 		}
 	}
 }

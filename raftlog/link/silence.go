@@ -105,7 +105,6 @@ func (t *Transport) replaceIfSilent() {
 	// The leader may have been heard meanwhile.
 	if _, _, silent := t.silentLeader(); silent {
 		t.logger.Warn("raftlog: leader is silent; standing for election", "leader", string(leader), "epoch", epoch)
-		t.noteCandidacy()
-		t.Elect()
+		t.stand()
 	}
 }

@@ -196,7 +196,7 @@ func (t *Transport) hangUpOnSender(s *installation) {
 	leader := raft.ServerID(s.req.ID)
 	t.logger.Warn("raftlog: snapshot stalled or too slow; closing the leader's connections, so that the leader sends the snapshot again",
 		"leader", string(leader), "received", s.received, "size", s.req.Size, "minBytesPerSecond", minrate.BytesPerSecond)
-	t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
+	t.conns.closeOpenedBy(leader)
 }
 
 // answerHeartbeats answers the postponed heartbeats of a snapshot's leader, in the snapshot's term. raft would give the same

@@ -26,8 +26,8 @@ type outgoingSnapshot struct {
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	wasUnreachable := t.unreachable.recovery(id) != nil
-	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
+	hasWaited, err := t.waitUntilMaySendTo(id, req.Term)
+	if err != nil {
 		return err
 	}
 	if t.hasInstalledMeanwhile(id, address, req) {
@@ -35,7 +35,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 		return nil
 	}
 	// raft has opened the snapshot before that wait. If the log no longer continues it, the follower would need a second one.
-	if wasUnreachable {
+	if hasWaited {
 		return errSnapshotMayBeStale
 	}
 
@@ -45,7 +45,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 
 	began := time.Now()
 	t.logger.Info("raftlog: sending a snapshot", "node", string(id), "size", req.Size)
-	err := t.inner.InstallSnapshot(id, address, req, resp, snapshot.stream)
+	err = t.inner.InstallSnapshot(id, address, req, resp, snapshot.stream)
 	took := time.Since(began).Round(time.Millisecond)
 
 	stillLeads := t.checkMaySend(req.Term) == nil

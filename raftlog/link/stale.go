@@ -88,6 +88,11 @@ func isBrokenConnection(err error) bool {
 	return endedThere || closed || errors.As(err, new(*net.OpError))
 }
 
+// closeOpenedBy closes the raft connections that a server has opened to this node.
+func (s *Connections) closeOpenedBy(id raft.ServerID) {
+	s.closeIf(func(c *conn) bool { return c.caller == id })
+}
+
 // closeDialed closes the raft connections that this node has opened to a server.
 func (s *Connections) closeDialed(id raft.ServerID) {
 	s.closeIf(func(c *conn) bool { return c.callee == id })

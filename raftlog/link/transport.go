@@ -312,13 +312,13 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 		return t.sendHeartbeat(id, address, req, resp)
 	}
 
-	wasUnreachable := t.unreachable.recovery(id) != nil
-	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
+	hasWaited, err := t.waitUntilMaySendTo(id, req.Term)
+	if err != nil {
 		return err
 	}
 	// raft has made the request before that wait. A restarted follower would take its old commit index for the present
 	// one, and report that it has caught up. With 0 it learns nothing.
-	if wasUnreachable && req.PrevLogEntry != 0 {
+	if hasWaited && req.PrevLogEntry != 0 {
 		req.LeaderCommitIndex = 0
 	}
 
