@@ -2,7 +2,8 @@
 // package plan demote it, and ends the demotion once the broker has been healthy for a while (decision 40).
 //
 //	demotion.go     the rounds of the policy
-//	evidence.go     the two kinds of evidence, and what speaks against acting on them
+//	evidence.go     blames an unreachable leader, and has what speaks against any demotion
+//	stalls.go       blames a broker that has stopped working
 //	links.go        watches whether followers advance under their leaders
 //	probes.go       chooses the partitions to watch for that
 //	recovered.go    when a demoted broker gets its leadership back
@@ -29,6 +30,7 @@ const Interval = 2 * time.Second
 // Liveness has what the brokers' heartbeats show.
 type Liveness interface {
 	Condition(b *image.Broker, now time.Time) query.Condition
+	Describe(b *image.Broker, now time.Time) query.Account
 	// StalledFor returns for how long a broker has applied no metadata, although records wait for it.
 	StalledFor(b *image.Broker, now time.Time) time.Duration
 	// MetadataOffset returns the last offset that a broker has applied in an epoch.
@@ -47,7 +49,7 @@ type Policy struct {
 	watcher linkWatcher
 	// lastRound is the time of the round before.
 	lastRound time.Time
-	// stalls has the brokers that apply no metadata.
+	// stalls has the brokers that seem to have stopped working.
 	stalls map[int32]stall
 	// healthyFor is for how long the demoted broker has been healthy without a break.
 	healthyFor time.Duration
@@ -103,7 +105,7 @@ func (p *Policy) decide(c *cluster) Change {
 		// leaders return it to their ISRs, and it would leave and join them for ever.
 		s := p.stalls[id]
 		isHandled := s.acted && c.isDemoting
-		if !isHandled && s.aloneFor >= c.demoteAfter && c.objection(id) == "" {
+		if !isHandled && s.isAbnormal && s.aloneFor >= c.demoteAfter && c.objection(id) == "" {
 			s.acted = true
 			p.stalls[id] = s
 			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled})

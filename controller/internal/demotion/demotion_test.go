@@ -171,6 +171,29 @@ func TestLastBrokerToFinishALargeChangeIsNotSick(t *testing.T) {
 	w.expectDemoted(1)
 }
 
+func TestBrokerWithManyReplicasMayPauseForLonger(t *testing.T) {
+	w := threeBrokers(t)
+	w.longestPause = 5 * demoteAfter
+	w.stall(1)
+	w.run(4 * demoteAfter)
+	w.expectDemoted(goals.None)
+	w.run(2 * demoteAfter)
+	w.expectDemoted(1)
+}
+
+func TestHungBrokerIsDemotedAlthoughItAppliesMetadata(t *testing.T) {
+	w := threeBrokers(t)
+	w.conditions[1] = query.Hung
+	w.conditions[2] = query.Hung
+	w.run(2 * demoteAfter)
+	w.expectBlocked("Broker 2 is not known to be healthy")
+
+	delete(w.conditions, 2)
+	w.run(2 * demoteAfter)
+	w.expectDemoted(1)
+	w.expectPartition(0, 2, 2, 3)
+}
+
 func TestStallNeedsOtherBrokersThatAreFurther(t *testing.T) {
 	w := threeBrokers(t)
 	w.stall(1)

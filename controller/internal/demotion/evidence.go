@@ -46,65 +46,6 @@ func (p *Policy) cluster(img *image.Image, now time.Time) *cluster {
 // isWatched reports whether a broker has a process that is expected to work.
 func isWatched(b *image.Broker) bool { return b.Active() && !b.Manual() }
 
-// stall is the time in which one broker has applied no metadata.
-type stall struct {
-	// offset is the last one that it has applied.
-	offset int64
-	// aloneFor counts only the time in which all other brokers were further, and well. During a change of very many
-	// partitions they all pause, and the one that finishes last is not sick.
-	aloneFor time.Duration
-	// acted says that the policy has asked for the broker's demotion.
-	acted bool
-}
-
-// measureStalls adds some elapsed time to the stalls that go on, and drops those that have ended.
-func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
-	earlier := p.stalls
-	p.stalls = nil
-	for _, b := range c.stalledBrokers() {
-		offset := c.liveness.MetadataOffset(b.ID, b.Epoch)
-		s, goesOn := earlier[b.ID]
-		switch {
-		case !goesOn || s.offset != offset:
-			s = stall{offset: offset}
-		case c.whyStallIsShared(b) == "" && c.otherSickBroker(b.ID) == "":
-			s.aloneFor += elapsed
-		}
-		goals.Put(&p.stalls, b.ID, s)
-	}
-}
-
-// stalledBrokers returns the brokers that apply no metadata, in the order of their ids.
-func (c *cluster) stalledBrokers() (stalled []*image.Broker) {
-	for b := range c.img.Brokers() {
-		if isWatched(b) && c.liveness.StalledFor(b, c.now) > 0 {
-			stalled = append(stalled, b)
-		}
-	}
-	return stalled
-}
-
-// whyStallIsShared returns "" if all other brokers have applied the record at which a broker has stopped. That shows
-// that neither the controller nor the record is the cause.
-func (c *cluster) whyStallIsShared(suspect *image.Broker) string {
-	offset := c.liveness.MetadataOffset(suspect.ID, suspect.Epoch)
-	hasWitness := false
-	for b := range c.img.Brokers() {
-		if b.ID == suspect.ID || !isWatched(b) {
-			continue
-		}
-		if c.liveness.MetadataOffset(b.ID, b.Epoch) <= offset {
-			return fmt.Sprintf("Broker %d is no further in the metadata log, so the cause may be the controller or a large change.", b.ID)
-		}
-		hasWitness = true
-	}
-
-	if !hasWitness {
-		return "No other broker is running that could take over."
-	}
-	return ""
-}
-
 // LeaderUnreachable reports whether a leader is at fault for dropping some live followers from an ISR, and may be demoted.
 // Plans call it as plan.View.LeaderUnreachable.
 func (p *Policy) LeaderUnreachable(head *image.Image, now time.Time, leader int32, followers []int32) bool {
@@ -154,7 +95,7 @@ func (c *cluster) otherSickBroker(suspect int32) string {
 	return ""
 }
 
-// looksSick reports whether a broker's heartbeats leave a doubt that it works. One whose shutdown is delayed still works.
+// looksSick reports whether a broker's heartbeats leave a doubt that it works. One that asks to stop is not sick.
 func (c *cluster) looksSick(b *image.Broker) bool {
 	condition := c.liveness.Condition(b, c.now)
 	works := condition.Serves() || condition == query.Stopping

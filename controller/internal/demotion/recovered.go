@@ -69,7 +69,7 @@ func (c *cluster) whyUnhealthy(id int32) (reason string) {
 		return "it is not running"
 	}
 	if c.looksSick(b) {
-		return "it does not follow the metadata"
+		return "it is not working normally yet"
 	}
 
 	c.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {

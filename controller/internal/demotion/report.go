@@ -25,10 +25,8 @@ type suspect struct {
 
 // suspects returns the brokers that look sick, apart from the demoted one.
 func (c *cluster) suspects() (all []suspect) {
-	for _, b := range c.stalledBrokers() {
-		if c.liveness.StalledFor(b, c.now) > normalPause {
-			all = append(all, suspect{b.ID, goals.Stalled, cmp.Or(c.objection(b.ID), c.whyStallIsShared(b))})
-		}
+	for _, b := range c.stalledBrokers(normalPause) {
+		all = append(all, suspect{b.ID, goals.Stalled, cmp.Or(c.objection(b.ID), c.whyStallIsShared(b))})
 	}
 
 	stuckFollowers := map[int32][]int32{}
@@ -90,8 +88,10 @@ func (p *Policy) describeSuspect(c *cluster, s suspect) string {
 		return s.objection
 	case s.cause == goals.Unreachable:
 		return "its followers copy nothing from it; it is demoted if it tries to drop them from an ISR and so blocks writes"
+	case !p.stalls[s.broker].isAbnormal:
+		return "it applies no metadata, and is demoted if that lasts longer than a large change can explain"
 	}
-	return "it applies no metadata, and is demoted in " + roughly(c.demoteAfter-p.stalls[s.broker].aloneFor)
+	return "it has stopped working, and is demoted in " + roughly(c.demoteAfter-p.stalls[s.broker].aloneFor)
 }
 
 func roughly(d time.Duration) string {

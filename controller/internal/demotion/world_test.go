@@ -42,6 +42,8 @@ type world struct {
 
 	stalls     map[int32]worldStall
 	conditions map[int32]query.Condition
+	// longestPause is the stall that a large change can explain.
+	longestPause time.Duration
 }
 
 type worldStall struct {
@@ -212,6 +214,14 @@ func (w *world) Condition(b *image.Broker, _ time.Time) query.Condition {
 		return condition
 	}
 	return query.Serving
+}
+
+func (w *world) Describe(b *image.Broker, now time.Time) query.Account {
+	account := query.Account{Condition: w.Condition(b, now)}
+	if stall := w.StalledFor(b, now); stall > w.longestPause {
+		account.StalledSeconds = int(stall.Seconds())
+	}
+	return account
 }
 
 func (w *world) StalledFor(b *image.Broker, now time.Time) time.Duration {

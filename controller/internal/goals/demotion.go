@@ -23,7 +23,7 @@ const (
 type Sickness string
 
 const (
-	// Stalled means that the broker sent heartbeats, but applied no metadata.
+	// Stalled means that the broker sent heartbeats, but applied no metadata or left requests about its logs unanswered.
 	Stalled Sickness = "stalled"
 	// Unreachable means that its followers could not replicate from it, although they could from other leaders.
 	Unreachable Sickness = "unreachable"
@@ -34,7 +34,7 @@ func (s Sickness) Symptom() string {
 	if s == Unreachable {
 		return "its followers could not replicate from it"
 	}
-	return "it had stopped applying metadata"
+	return "it sent heartbeats but had stopped working"
 }
 
 // Demotion is the demotion of a sick broker.

@@ -1,0 +1,82 @@
+package demotion
+
+// This file measures for how long one broker alone has stopped working: it applies no metadata, or leaves the requests about
+// its logs unanswered. Package liveness has both kinds of evidence, and the health checks page for the same.
+
+import (
+	"fmt"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+// stall is one period in which a broker does not work.
+type stall struct {
+	// offset is the last one that it has applied.
+	offset int64
+	// aloneFor counts only the time in which all other brokers were further, and well. During a change of very many
+	// partitions they all pause, and the one that finishes last is not sick.
+	aloneFor time.Duration
+	// isAbnormal says that no change of the broker's own replicas can explain the stall any more.
+	isAbnormal bool
+	// acted says that the policy has asked for the broker's demotion.
+	acted bool
+}
+
+// measureStalls adds some elapsed time to the stalls that go on, and drops those that have ended.
+func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
+	earlier := p.stalls
+	p.stalls = nil
+	for _, b := range c.stalledBrokers(0) {
+		offset := c.liveness.MetadataOffset(b.ID, b.Epoch)
+		s, known := earlier[b.ID]
+		goesOn := known && (s.offset == offset || c.hangs(b))
+		switch {
+		case !goesOn:
+			s = stall{}
+		case c.whyStallIsShared(b) == "" && c.otherSickBroker(b.ID) == "":
+			s.aloneFor += elapsed
+		}
+
+		s.offset = offset
+		s.isAbnormal = c.liveness.Describe(b, c.now).Stalled()
+		goals.Put(&p.stalls, b.ID, s)
+	}
+}
+
+// stalledBrokers returns the brokers that hang, or have applied no metadata for longer than some time.
+func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Broker) {
+	for b := range c.img.Brokers() {
+		if isWatched(b) && (c.hangs(b) || c.liveness.StalledFor(b, c.now) > longerThan) {
+			stalled = append(stalled, b)
+		}
+	}
+	return stalled
+}
+
+// hangs reports whether a broker leaves the requests about its logs unanswered. It may still apply metadata.
+func (c *cluster) hangs(b *image.Broker) bool { return c.liveness.Condition(b, c.now) == query.Hung }
+
+// whyStallIsShared returns "" if other brokers run, and have all applied the record at which a broker has stopped. That shows
+// that neither the controller nor the record is the cause.
+func (c *cluster) whyStallIsShared(suspect *image.Broker) string {
+	offset := c.liveness.MetadataOffset(suspect.ID, suspect.Epoch)
+	restsOnMetadata := !c.hangs(suspect)
+	hasWitness := false
+	for b := range c.img.Brokers() {
+		if b.ID == suspect.ID || !isWatched(b) {
+			continue
+		}
+		if restsOnMetadata && c.liveness.MetadataOffset(b.ID, b.Epoch) <= offset {
+			return fmt.Sprintf("Broker %d is no further in the metadata log, so the cause may be the controller or a large change.", b.ID)
+		}
+		hasWitness = true
+	}
+
+	if !hasWitness {
+		return "No other broker is running that could take over."
+	}
+	return ""
+}
