@@ -80,6 +80,22 @@ func (r *rollingSite) setPolicies(change plan.PolicyChange) {
 	}
 }
 
+// setMinISR sets or deletes min.insync.replicas.
+func (r *rollingSite) setMinISR(kind kmsg.ConfigResourceType, name string, value *string) {
+	config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "min.insync.replicas", Value: value}
+	if value == nil {
+		config.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	resp := handle[*kmsg.IncrementalAlterConfigsResponse](r.t, r.site.c, &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kind, ResourceName: name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{config}},
+		},
+	})
+	if err := kerr.ErrorForCode(resp.Resources[0].ErrorCode); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
 // runFor lets time pass, with heartbeats each second. A broker ends when it is told to.
 func (r *rollingSite) runFor(d time.Duration) {
 	for ; d > 0; d -= time.Second {
@@ -220,15 +236,25 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 		}, false},
 		"too few replicas could return": {func(r *rollingSite) {
 			r.launch(14, nil)
-			r.createTopic("wide", 13, 12, 11, 14)
+			r.terminate(r.launch(15, nil))
+			r.createTopic("wide", 13, 12, 14, 15)
 			r.alterISR("wide", 13, 12)
-			handle[*kmsg.IncrementalAlterConfigsResponse](r.t, r.site.c, &kmsg.IncrementalAlterConfigsRequest{
-				Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "wide",
-					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("4")}},
-				}},
-			})
+			r.setMinISR(kmsg.ConfigResourceTypeTopic, "wide", new("3"))
 		}, false},
+		"a member of the ISR is silent": {func(r *rollingSite) {
+			r.launch(14, nil)
+			r.createTopic("wide", 13, 12, 11, 14)
+			r.alterISR("wide", 13, 12, 11)
+			delete(r.heartbeats, r.b)
+			r.runFor(testSession - 2*time.Second)
+		}, true},
+
+		"only the brokers' files have the minimum": {restarted(func(r *rollingSite) {
+			noELR := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: "eligible.leader.replicas.version", UpgradeType: 2}
+			handle[*kmsg.UpdateFeaturesResponse](r.t, r.site.c,
+				&kmsg.UpdateFeaturesRequest{Version: 1, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{noELR}})
+			r.setMinISR(kmsg.ConfigResourceTypeBroker, "", nil)
+		}), true},
 
 		"the replica has just shut down": {func(r *rollingSite) { r.terminate(r.a) }, false},
 		"the replica has died again":     {restarted(func(r *rollingSite) { delete(r.heartbeats, r.a); r.runFor(oneSession) }), false},
@@ -259,7 +285,17 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 			r.runFor(2 * testSession)
 		}), false},
 		"the broker has a failed disk": {restarted(func(r *rollingSite) {
-			r.heartbeats[r.c] = func(req *kmsg.BrokerHeartbeatRequest) { req.Version, req.OfflineLogDirs = 1, [][16]byte{{9}} }
+			orders, _ := r.site.c.Image().TopicByName("orders")
+			onWorkingDisk := kmsg.AssignReplicasToDirsRequestDirectory{
+				ID: r.c.registration.LogDirs[0],
+				Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
+					{TopicID: orders.ID, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1)},
+				},
+			}
+			handle[*kmsg.AssignReplicasToDirsResponse](r.t, r.site.c, &kmsg.AssignReplicasToDirsRequest{
+				BrokerID: r.c.id, BrokerEpoch: r.c.epoch, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{onWorkingDisk},
+			})
+			r.heartbeats[r.c] = r.c.reportsFailedDisk
 		}), false},
 		"its followers cannot reach it": {aloneInISR, false},
 		"it is the last leader while a replica restarts": {func(r *rollingSite) {
@@ -357,6 +393,25 @@ func TestTimeWithoutAControllerCountsTowardsADelay(t *testing.T) {
 			r.wantDelayed(r.b, delayed)
 		})
 	}
+}
+
+func TestDelayedBrokerLetsAnotherSearchForTheController(t *testing.T) {
+	inPingedSite(t, func(p *pingedSite) {
+		createOn(p.t, p.site.c, "orders", 11, 12)
+		p.b.beat(recoversLogs)
+		p.b.beat(nil)
+		if refusal := changePolicies(p.t, p.site.c, plan.PolicyChange{Set: map[string]string{"max.shutdown.delay": "1m"}}); refusal != nil {
+			t.Fatal(refusal)
+		}
+
+		p.l.lead(2)
+		for range 2 * testSession / time.Second {
+			p.passHearing(time.Second, p.c)
+			p.a.beat(asksToStop)
+		}
+		p.b.wantFenced(false)
+		p.wantLeader(p.a.id)
+	})
 }
 
 func TestHandoverThatHasBegunIsNotDelayed(t *testing.T) {

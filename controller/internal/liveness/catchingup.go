@@ -92,7 +92,7 @@ func (t *Tracker) prospectOf(b *image.Broker, awaitsUnheard bool, now time.Time)
 		return away
 	}
 
-	hasEnded := !t.sessionValid(s, now) || t.processOf(b.ID, b.Epoch).hasCrashed() || s.activity.disconnected()
+	hasEnded := !t.sessionValid(s, now) || s.activity.disconnected()
 	isStalled := t.stalledFor(s, now) >= t.cfg.SessionTimeout
 	switch {
 	case s.activity.wantsShutdown || hasEnded || isStalled:
