@@ -90,8 +90,7 @@ func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testin
 	response.Body.Close()
 
 	remedy := awaitRemedy(t, addr, "BROKER_FENCED", "The balancer is paused")
-	steps, prerequisites, _ := strings.Cut(remedy, "The balancer is paused")
-	for _, command := range commandsInMessage(prerequisites + " " + steps) {
+	for _, command := range commandsInMessage(remedy) {
 		mustRunLine(t, addr, strings.ReplaceAll(command.line, "ID", "103"))
 	}
 

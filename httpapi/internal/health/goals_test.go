@@ -132,3 +132,17 @@ func TestYesDuringAMoveHoldsAfterItsEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAPausedBalancerIsResumedBeforeADrain(t *testing.T) {
+	for state, want := range map[query.GoalState]bool{query.GoalsPaused: true, query.GoalsMoving: false} {
+		w := newWorld(true)
+		w.add(allThree, allThree[:2])
+		w.replay(&records.UnregisterBroker{BrokerID: 103})
+		w.balancer(state, query.Goal{Kind: query.GoalRebalance})
+
+		beforeDrain, _, hasDrain := strings.Cut(w.why().Remedy, "`yakt drain ID --yes`")
+		if !hasDrain || strings.Contains(beforeDrain, "`yakt goals --resume`") != want {
+			t.Errorf("while the goals are %s, the remedy is %q", state, w.why().Remedy)
+		}
+	}
+}

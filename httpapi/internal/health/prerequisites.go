@@ -5,7 +5,7 @@ package health
 
 import (
 	"regexp"
-	"strings"
+	"slices"
 
 	"yakt/controller/query"
 )
@@ -13,18 +13,22 @@ import (
 // storesGoal matches a text with a command that gives the balancer a new goal.
 var storesGoal = regexp.MustCompile("`yakt (drain|demote|rebalance|replicas) [^`]*--yes")
 
-// pausedBalancerHint ends a remedy whose command the paused balancer would refuse.
-const pausedBalancerHint = "The balancer is paused, and refuses a new goal. First review its goals with `yakt goals`, " +
-	"and undo them or run `yakt goals --resume`."
+// pausedBalancerSentence precedes a command that the paused balancer would refuse.
+const pausedBalancerSentence = "The balancer is paused, so the following works only after you have reviewed `yakt goals` " +
+	"and run `yakt goals --resume`."
 
-// withPrerequisites returns a remedy that also says what its commands need in the present state.
-func (c *cluster) withPrerequisites(fix remedy) remedy {
-	isPaused := c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused
-	if !isPaused {
-		return fix
+func (c *cluster) isBalancerPaused() bool {
+	return c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused
+}
+
+// withPrerequisites returns the sentences of a remedy, with each prerequisite before the first one that needs it.
+func (r remedy) withPrerequisites(sentences []string) []string {
+	if !r.balancerIsPaused {
+		return sentences
 	}
-	if _, text := fix.stepsAndText(); storesGoal.MatchString(text) {
-		fix.hint = strings.TrimSpace(fix.hint + " " + pausedBalancerHint)
+	first := slices.IndexFunc(sentences, storesGoal.MatchString)
+	if first < 0 {
+		return sentences
 	}
-	return fix
+	return slices.Insert(sentences, first, pausedBalancerSentence)
 }

@@ -278,6 +278,8 @@ type remedy struct {
 	hint string
 	// ownSentences replaces the usual sentences of some actions.
 	ownSentences map[Action]string
+	// balancerIsPaused says that a command which stores a goal would be refused.
+	balancerIsPaused bool
 }
 
 // newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.
@@ -351,7 +353,7 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 	if r.hint != "" {
 		parts = append(parts, r.hint)
 	}
-	return steps, strings.Join(parts, " ")
+	return steps, strings.Join(r.withPrerequisites(parts), " ")
 }
 
 // fillIn puts the nodes of a step into its sentence. The demotion of one broker is urgent, so its command is complete.

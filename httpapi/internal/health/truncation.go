@@ -53,8 +53,8 @@ func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int3
 	if fix.has(func(t task) bool { return t.action == CopyReplicas }) {
 		fix.add(ReturnDisk, kindBroker, c.findLastCopies().unelected...)
 	}
-	fix = c.forKafkasTools(fix, kafkaHint)
-	return c.withPrerequisites(fix)
+	fix.balancerIsPaused = c.isBalancerPaused()
+	return c.forKafkasTools(fix, kafkaHint)
 }
 
 // completeRemedies does that for each of some checks.
