@@ -1,6 +1,7 @@
 package demotion
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -367,6 +368,49 @@ func TestOldAdvanceIsNoEvidence(t *testing.T) {
 	w.run(maxAdvanceAge + 2*Interval)
 	w.proposeISR(0, 1)
 	w.expectPartition(0, 1, 1)
+}
+
+func TestNewControllerWatchesBeforeItBlamesALeader(t *testing.T) {
+	for watched := time.Duration(0); watched < lagTime; watched += Interval {
+		w := fiveBrokers(t)
+		w.isolate(1)
+		w.isolate(4)
+		w.run(lagTime)
+		w.failOver()
+		w.run(watched)
+		w.proposeISR(0, 1)
+		w.expectDemoted(goals.None)
+	}
+}
+
+func TestEndOfAThrottleIsNoEvidence(t *testing.T) {
+	w := threeBrokers(t)
+	w.setConfig(image.ConfigBroker, "", "follower.replication.throttled.rate", "1")
+	w.setConfig(image.ConfigTopic, "t", "follower.replication.throttled.replicas", "0:2,0:3,1:2,1:3")
+	w.isolate(1) // The throttle lets nothing through.
+	w.run(lagTime)
+
+	w.setConfig(image.ConfigTopic, "t", "follower.replication.throttled.replicas", "")
+	w.proposeISR(0, 1)
+	w.expectDemoted(goals.None)
+}
+
+func TestLeaderThatDoesNotAnswerStaysWatched(t *testing.T) {
+	var partitions [][]int32
+	for range maxProbes {
+		partitions = append(partitions, []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
+	}
+	w := newWorld(t, partitions...)
+	w.isolate(1)
+	w.muteBroker = 1
+	probes := slices.Clone(w.policy.watcher.followers[2].probes)
+	w.run(lagTime)
+
+	if !slices.Equal(w.policy.watcher.followers[2].probes, probes) {
+		t.Error("partitions in which records may wait have lost their places")
+	}
+	w.proposeISR(0, 1)
+	w.expectDemoted(1)
 }
 
 func TestThrottleWithoutARateHoldsNobodyBack(t *testing.T) {

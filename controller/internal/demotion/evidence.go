@@ -56,14 +56,14 @@ func (p *Policy) LeaderUnreachable(head *image.Image, now time.Time, leader int3
 // whyFollowersAreSuspect returns "" if each of some followers has lately advanced under another leader, while nobody has under
 // this one. If anybody has, the leader is only busy, or the network is split, and other leaders would fare no better.
 func (c *cluster) whyFollowersAreSuspect(leader int32, followers []int32) string {
-	lastUnderLeader := c.links.lastAdvanceUnder(leader)
+	lastUnderLeader := c.links.lastAdvanceUnder(leader, c.now)
 	for _, id := range followers {
 		elsewhere := c.links.lastAdvanceElsewhere(id, leader)
 		if c.now.Sub(elsewhere).Abs() > maxAdvanceAge {
 			return fmt.Sprintf("Its follower %d has not been seen to replicate from another leader, so it may be the cause.", id)
 		}
 		if elsewhere.Before(lastUnderLeader.Add(minLead)) {
-			return "Some followers still replicate from it, so the cause may be its load or a single link."
+			return "Some followers may still replicate from it, so the cause may be its load or a single link."
 		}
 	}
 	return ""

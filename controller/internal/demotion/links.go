@@ -28,12 +28,22 @@ type period struct{ from, to time.Time }
 type links struct {
 	// advanced has the latest period in which a follower's log has grown under a leader.
 	advanced map[link]period
+	// watched has, for each leader, the period in which an advance of its followers would have been seen.
+	watched map[int32]period
 	// stuck has the links on which records have waited for longer than normalPause while nothing was copied, in order.
 	stuck []link
 }
 
-// lastAdvanceUnder returns the latest time at which any follower may have copied from a leader.
-func (ls *links) lastAdvanceUnder(leader int32) (last time.Time) {
+// lastAdvanceUnder returns the latest time at which any follower may have copied from a leader. That is at least the
+// time at which the watch began. Otherwise any leader would look unreachable just after a failover or the end of a throttle,
+// when stuck links between other brokers are not known yet either.
+func (ls *links) lastAdvanceUnder(leader int32, now time.Time) time.Time {
+	watch, exists := ls.watched[leader]
+	if !exists {
+		return now
+	}
+
+	last := watch.from
 	for l, during := range ls.advanced {
 		if l.leader == leader && during.to.After(last) {
 			last = during.to
@@ -62,6 +72,7 @@ type linkWatcher struct {
 	askedAt time.Time
 
 	advanced map[link]period
+	watched  map[int32]period
 	// waitingSince is since when records wait on a link while nothing is copied.
 	waitingSince map[link]time.Time
 }
@@ -86,12 +97,16 @@ func (w *linkWatcher) poll(img *image.Image, clock func() time.Time) *links {
 		if !answered || !answeredBefore {
 			continue
 		}
+		w.noteWatch(p.leader, during.to)
 
+		leaderEnd, leaderAnswered := w.ends[p.logOf(p.leader)]
 		switch {
 		case followerEnd > earlierEnd:
 			goals.Put(&w.advanced, p.link, during)
 			p.activeAt = askedAt
-		case followerEnd < w.ends[p.logOf(p.leader)]:
+		case !leaderAnswered:
+			p.activeAt = askedAt // Records may wait, so the probe keeps its place.
+		case followerEnd < leaderEnd:
 			waits[p.link] = true
 			p.activeAt = askedAt
 		}
@@ -101,6 +116,16 @@ func (w *linkWatcher) poll(img *image.Image, clock func() time.Time) *links {
 	w.askedAt = askedAt
 	w.noteWaits(waits, during)
 	return w.summary(during.to)
+}
+
+// noteWatch notes that two log ends of one of a leader's followers have been compared.
+func (w *linkWatcher) noteWatch(leader int32, now time.Time) {
+	watch, goesOn := w.watched[leader]
+	if !goesOn {
+		watch.from = now
+	}
+	watch.to = now
+	goals.Put(&w.watched, leader, watch)
 }
 
 // askLogEnds returns the log ends of the probes' followers and leaders, as far as the brokers tell them.
@@ -142,11 +167,12 @@ func (w *linkWatcher) noteWaits(waits map[link]bool, during period) {
 	}
 }
 
-// summary drops the advances that no longer count, and returns a copy of what is known.
+// summary drops the advances and watches that no longer count, and returns a copy of what is known.
 func (w *linkWatcher) summary(now time.Time) *links {
 	maps.DeleteFunc(w.advanced, func(_ link, during period) bool { return now.Sub(during.to).Abs() > 2*maxAdvanceAge })
+	maps.DeleteFunc(w.watched, func(_ int32, watch period) bool { return now.Sub(watch.to).Abs() > maxAdvanceAge })
 
-	ls := &links{advanced: maps.Clone(w.advanced)}
+	ls := &links{advanced: maps.Clone(w.advanced), watched: maps.Clone(w.watched)}
 	for l, since := range w.waitingSince {
 		if now.Sub(since) >= normalPause {
 			ls.stuck = append(ls.stuck, l)

@@ -39,6 +39,8 @@ type world struct {
 	isIdle func(id int32, p *image.Partition) bool
 	// mute says that the brokers do not answer the controller.
 	mute bool
+	// muteBroker is a single broker that does not, or 0.
+	muteBroker int32
 
 	stalls     map[int32]worldStall
 	conditions map[int32]query.Condition
@@ -241,7 +243,7 @@ func (w *world) MetadataOffset(id int32, _ int64) int64 {
 // The methods below implement brokerinfo.Client and brokerinfo.Runner.
 
 func (w *world) ListOffsets(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	if w.mute {
+	if w.mute || b.ID == w.muteBroker {
 		return nil, errors.New("connection refused")
 	}
 	answer := kmsg.ListOffsetsResponseTopic{Topic: "t"}
