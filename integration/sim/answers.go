@@ -60,7 +60,7 @@ func (b *broker) opened() bool { return b.listensFrom > 0 && b.w.now >= b.listen
 
 // listens reports whether a request of a controller gets a response.
 func (b *broker) listens() bool {
-	return b.serves() && b.opened() && !b.refusesControllers() && !b.lacksRoute()
+	return b.serves() && b.opened() && !b.refusesControllers() && !b.lacksRoute() && !b.sickness.threadsBlocked
 }
 
 // pinger returns controller.Config.PingRegistered.

@@ -39,6 +39,10 @@ type broker struct {
 	// cannotLoadLogs keeps each process from asking to be unfenced. It still registers and sends heartbeats.
 	cannotLoadLogs bool
 
+	// applyingUntil is the end of a large change of the metadata. Until then the broker applies nothing else, and no new
+	// process finishes its start.
+	applyingUntil time.Duration
+
 	// Of the machine and its network.
 	powerless bool
 	starved   bool          // responses with records of the metadata log do not arrive, as with a wrong MTU
@@ -72,6 +76,7 @@ type broker struct {
 	busy        bool        // a request on changes has no response yet
 	node        int32
 
+	sickness  sickness
 	handicaps handicaps
 	// recoversUntil is the end of a slow recovery of its logs, or 0. Until then it applies no metadata beyond recoversAtOffset.
 	recoversUntil    time.Duration
@@ -175,6 +180,7 @@ func (b *broker) stop(clean bool, down time.Duration) {
 		b.disconnect()
 	}
 	b.connection, b.frozen = nil, false
+	b.sickness = sickness{}
 	b.incarnation++
 	b.state = brokerDown
 	b.after(down, b.start)
@@ -239,7 +245,7 @@ func (b *broker) heartbeat() {
 		req := kmsg.NewBrokerHeartbeatRequest()
 		req.Version = 2
 		req.BrokerID, req.BrokerEpoch = b.id, b.reportedEpoch()
-		req.CurrentMetadataOffset = b.follower.image.EndOffset() - 1
+		req.CurrentMetadataOffset = b.appliedOffset()
 		if b.recoversLogs() {
 			req.CurrentMetadataOffset = b.recoversAtOffset
 		}
@@ -271,7 +277,7 @@ func (b *broker) heartbeat() {
 		if !b.fenced && b.listensFrom == 0 {
 			b.listensFrom = w.now + listenDelay
 		}
-		if r.IsCaughtUp && !b.cannotLoadLogs && b.recoverLogs() {
+		if r.IsCaughtUp && !b.cannotLoadLogs && w.now >= b.applyingUntil && b.recoverLogs() {
 			b.caughtUp = true
 		}
 		waits := b.fenced && !b.cannotLoadLogs && !b.recoversLogs()

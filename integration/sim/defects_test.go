@@ -283,6 +283,24 @@ var defects = []struct {
 		Old:  "now.Add(-stored.WaitedUntil(now))",
 		New:  "now",
 	}, "delayed-shutdowns-end"},
+	{harness.Defect{
+		Name: "blame-busy-leaders", // a leader is replaced although its followers still copy from it
+		File: "controller/internal/demotion/evidence.go",
+		Old:  "if elsewhere.Before(",
+		New:  "if false && elsewhere.Before(",
+	}, "only-sick-brokers-are-demoted"},
+	{harness.Defect{
+		Name: "ignore-other-suspects", // one of several sick brokers is demoted
+		File: "controller/internal/demotion/evidence.go",
+		Old:  "return c.otherSickBroker(suspect)",
+		New:  `return ""`,
+	}, "several-suspects-stop-demotions"},
+	{harness.Defect{
+		Name: "forget-relapses", // a broker leads again as soon as the first time
+		File: "controller/internal/demotion/recovered.go",
+		Old:  "wait *= 2",
+		New:  "wait *= 1",
+	}, "relapses-wait-longer"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -299,6 +317,8 @@ var testOf = map[string]string{
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
 	"steps-keep-the-order-of-deaths": tests[Elections], "marks-are-cleared": tests[Outages],
 	"fetching-brokers-are-not-down": tests[Outages], "delayed-shutdowns-end": tests[Restarts],
+	"only-sick-brokers-are-demoted": tests[Sickness], "several-suspects-stop-demotions": tests[Sickness],
+	"relapses-wait-longer": tests[Sickness],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

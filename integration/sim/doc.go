@@ -43,6 +43,8 @@
 //	disks.go       the scenario Disks: brokers that return with empty disks
 //	elections.go   the scenario Elections: all replicas go down, and return in any order
 //	restarts.go    the scenario Restarts: shutdowns that the policy max.shutdown.delay holds back
+//	sickbrokers.go the scenario Sickness, for the policy demote.after; sickness.go has its faults
+//	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
 //	bestlogs.go    elections by the logs are no worse than those by the metadata
@@ -234,6 +236,29 @@
 //   - rolling-restarts-refuse-no-writes: While a tool restarts the brokers without waiting for their replicas, each
 //     partition that can spare a replica keeps a leader and min.insync.replicas.
 //   - delayed-shutdowns-end: A broker begins its shutdown within max.shutdown.delay, also across failovers.
+//
+// # Invariants of demotions
+//
+// TestSickness runs three to five brokers with demote.after and max.shutdown.delay. A broker is sick if its data disk or its
+// metadata log hangs, or if no follower can reach it. A split between groups of brokers, two followers that reach nobody, an
+// overloaded leader and throttled followers only look like that. The seed adds idle partitions, maintenance windows, slow
+// controllers, failovers, rolling restarts and the faults of TestOutages. Leaders check for lagging followers every 15 seconds.
+// The invariants of the guarantee and delayed-shutdowns-end apply too.
+//
+//   - only-sick-brokers-are-demoted: The broker was sick within the last 15 seconds.
+//   - several-suspects-stop-demotions: No other broker has shown a sickness for longer than that. An unreachable leader shows
+//     it only until its followers leave the ISR.
+//   - one-broker-is-demoted, windows-stop-demotions: The policy acts on one broker at a time, and begins no demotion during a
+//     maintenance window.
+//   - demotions-elect-from-the-isr, demotions-keep-the-minimum: A new leader comes from the ISR, and the sick broker stays in
+//     an ISR that needs it.
+//   - demotions-outlast-the-sickness: A demotion ends only after ten times demote.after without a symptom.
+//
+// A quarter of the seeds have a single sick broker, and no other fault than a failover during its demotion:
+//
+//   - sick-brokers-are-demoted, writes-resume: Partitions with enough other replicas take records within two minutes of a
+//     hang, or one minute of a cut. A hung leader that is alone in its ISR is the exception.
+//   - leadership-returns, relapses-wait-longer: The recovered broker leads its partitions again, and later after a relapse.
 //
 // # Limits
 //

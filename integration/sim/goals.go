@@ -134,8 +134,11 @@ func drained(img *image.Image) (brokers []int32) {
 }
 
 // clientConfigs returns the configs of a resource without the balancer's, which no request has set.
-func clientConfigs(img *image.Image, kind int8, name string) map[string]string {
+func (w *world) clientConfigs(img *image.Image, kind int8, name string) map[string]string {
 	all := maps.Collect(img.Configs(kind, name))
+	if w.sick != nil { // There, clients throttle followers, and the balancer moves nothing.
+		return all
+	}
 	delete(all, throttledRate)
 	delete(all, throttledReplicas)
 	return all

@@ -71,7 +71,7 @@ func (h *histories) begin(k *call) {
 	for _, in := range h.inputs(k.request) {
 		current := h.current[in.Object]
 		if current == nil || current.pending == 0 && len(current.operations) == 0 {
-			current = &history{object: in.Object, initial: stateOf(h.w.oracle.head.Stable(), in.Object)}
+			current = &history{object: in.Object, initial: h.stateOf(h.w.oracle.head.Stable(), in.Object)}
 			h.current[in.Object] = current
 		}
 		current.pending++
@@ -152,7 +152,7 @@ func (h *histories) check(c *history, last bool) {
 		return
 	}
 	now := h.nextTime()
-	end := model.Output{State: stateOf(h.w.oracle.head.Stable(), c.object)}
+	end := model.Output{State: h.stateOf(h.w.oracle.head.Stable(), c.object)}
 	c.operations = append(c.operations, porcupine.Operation{
 		Input: model.Input{Kind: model.ReadState, Object: c.object}, Output: end, Call: now, Return: now,
 	})
@@ -198,7 +198,7 @@ func (h *histories) finish() {
 }
 
 // stateOf returns the state of an object in an image.
-func stateOf(img *image.Image, o model.Object) model.State {
+func (h *histories) stateOf(img *image.Image, o model.Object) model.State {
 	switch o.Type {
 	case model.Topic:
 		t, ok := img.TopicByName(o.Name)
@@ -207,10 +207,10 @@ func stateOf(img *image.Image, o model.Object) model.State {
 		}
 		return model.TopicState{
 			Exists: true, ID: t.ID, Partitions: int32(t.NumPartitions()),
-			Configs: clientConfigs(img, image.ConfigTopic, o.Name),
+			Configs: h.w.clientConfigs(img, image.ConfigTopic, o.Name),
 		}
 	case model.Configs:
-		return model.ConfigState{Set: clientConfigs(img, image.ConfigBroker, o.Name)}
+		return model.ConfigState{Set: h.w.clientConfigs(img, image.ConfigBroker, o.Name)}
 	case model.Broker:
 		id, _ := strconv.Atoi(o.Name)
 		b, ok := img.Broker(int32(id))

@@ -12,6 +12,10 @@ import (
 // fetchAndWait sends a Fetch, and the next one as soon as it has the response.
 func (b *broker) fetchAndWait() {
 	w, f := b.w, &b.follower
+	if b.sickness.metadataHung {
+		b.after(w.pace.fetch, b.fetchAndWait)
+		return
+	}
 	n := w.randomNode()
 	if f.leader.id > 0 {
 		n = w.nodes[f.leader.id-1]

@@ -194,6 +194,9 @@ func (w *world) missingMoves() string {
 // fetchLimit returns the records that a follower may fetch from its leader in a round. The throttles of
 // both apply while it is not in the ISR, and all throttled replicas of a broker share its rate.
 func (b *broker) fetchLimit(r, from *replica) int {
+	if b.w.sick != nil {
+		return b.fetchLimitAmongSick(r)
+	}
 	if b.w.moves == nil {
 		return math.MaxInt32
 	}

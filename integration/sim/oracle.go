@@ -244,6 +244,9 @@ func (o *oracle) endOperation(op *operation) {
 	if o.w.ledger != nil && strings.HasSuffix(op.api, "AlterConfigs") {
 		o.w.noteMinISR(o.head)
 	}
+	if o.w.sick != nil {
+		o.w.checkDemotions(o.head, op.api)
+	}
 	for _, t := range op.created {
 		o.checkNewTopic(t.TopicID, fmt.Sprintf("%s at %d", op.api, op.start))
 	}

@@ -117,6 +117,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	if o.w.moves != nil {
 		c.checkHandover()
 	}
+	if o.w.sick != nil {
+		c.checkSidelining()
+	}
 	if o.w.policies != nil {
 		c.checkPolicyMove(now)
 	}

@@ -81,7 +81,7 @@ func (o *oracle) checkAlterPartition(k *call, req *kmsg.AlterPartitionRequest, r
 			return p.PartitionEpoch > asked.PartitionEpoch
 		}))
 	case kerr.NewLeaderElected.Code:
-		o.checkClaim(k, "a completed reassignment removed the leader", partition.is(
+		o.checkClaim(k, "a completed reassignment or a demotion replaced the leader", partition.is(
 			func(p *image.Partition) bool {
 				return p.Leader != req.BrokerID && p.LeaderEpoch > asked.LeaderEpoch &&
 					p.PartitionEpoch == asked.PartitionEpoch+1
@@ -121,7 +121,8 @@ func checkISRResponse(
 	}
 }
 
-// ineligibleMember holds if a broker of the new ISR is not active or has another epoch, or joins without its directory.
+// ineligibleMember holds if a broker of the new ISR is not active or has another epoch, or joins without its directory
+// or during a delayed shutdown.
 func ineligibleMember(asked *kmsg.AlterPartitionRequestTopicPartition, partition findPartition) condition {
 	members := slices.Clone(asked.NewEpochISR)
 	for _, id := range asked.NewISR {
@@ -131,8 +132,9 @@ func ineligibleMember(asked *kmsg.AlterPartitionRequestTopicPartition, partition
 		return slices.ContainsFunc(members, func(m kmsg.AlterPartitionRequestTopicPartitionNewEpochISR) bool {
 			b, ok := s.Broker(m.BrokerID)
 			p, exists := partition(s)
-			joinsOffline := exists && !p.InISR(m.BrokerID) && lacksDirectory(s.Image, &p, m.BrokerID)
-			return !ok || !b.Active() || joinsOffline || m.BrokerEpoch != -1 && m.BrokerEpoch != b.Epoch
+			joins := exists && !p.InISR(m.BrokerID)
+			mayNotJoin := ok && (lacksDirectory(s.Image, &p, m.BrokerID) || hasStoredDelay(s.Image, b))
+			return !ok || !b.Active() || joins && mayNotJoin || m.BrokerEpoch != -1 && m.BrokerEpoch != b.Epoch
 		})
 	}
 }

@@ -151,7 +151,7 @@ func (w *world) replicateRecords() {
 		if rounds := int(writeback / round); number%rounds == i*rounds/len(w.brokers) {
 			if w.obstacles.shortRetention && b.serves() {
 				b.expireRecords()
-			} else {
+			} else if !b.sickness.diskHung {
 				b.storage.flush()
 			}
 		}
@@ -161,7 +161,7 @@ func (w *world) replicateRecords() {
 	w.watchOfflinePartitions()
 	each((*broker).follow)
 	each(func(b *broker, r *replica) {
-		if r.state.Leader == b.id {
+		if r.state.Leader == b.id && !b.sickness.threadsBlocked {
 			b.lead(r, number)
 		}
 	})
@@ -185,7 +185,7 @@ func (b *broker) expireRecords() {
 // applyMetadata makes the broker a leader or follower of its partitions.
 func (b *broker) applyMetadata() {
 	s, img := &b.storage, b.follower.image
-	if s.applied == img {
+	if s.applied == img || !b.beginApplying(img) {
 		return
 	}
 	s.applied = img
@@ -256,10 +256,10 @@ func (b *broker) follow(r *replica) {
 	if named, _ := r.state.Directory(b.id); b.w.changesDisks() && named != r.dir {
 		return // The promises of those scenarios cover only records in directories that the controllers know.
 	}
-	if slices.Contains(b.cannotFetchFrom, r.state.Leader) {
+	leader := b.w.broker(r.state.Leader)
+	if !b.reaches(leader) || b.sickness.diskHung || leader.sickness.diskHung {
 		return
 	}
-	leader := b.w.broker(r.state.Leader)
 	from := leader.storage.replica(r.key)
 	if !leader.serves() || from == nil || from.followers == nil || from.state.LeaderEpoch != r.state.LeaderEpoch {
 		return
@@ -305,7 +305,7 @@ func (b *broker) lead(r *replica, number int) {
 			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
 		}
 	}
-	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && !b.w.scripted {
+	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && b.getsRecord(r) {
 		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
 	}
 	if r.proposed != nil || b.w.now < b.cutUntil {
@@ -322,7 +322,7 @@ func (b *broker) inSync(r *replica) (isr []int32) {
 	for _, id := range r.state.Replicas {
 		f, fetched := r.followers[id]
 		registered, ok := b.follower.image.Broker(id)
-		stays := r.state.InISR(id) && b.w.now-f.caughtUp <= lagTime
+		stays := r.state.InISR(id) && (b.w.now-f.caughtUp <= lagTime || b.overlooksLag(r, f))
 		joins := !r.state.InISR(id) && fetched && f.at == b.w.now && f.end >= r.highWatermark &&
 			ok && registered.Active() && registered.Epoch == f.brokerEpoch
 		if joins { // it then counts as caught up

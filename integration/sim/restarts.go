@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -143,6 +144,12 @@ func (b *broker) isDelayed() bool {
 	return n != nil && n.ctl.BrokerAccounts()[b.id].ShutdownDelaySeconds > 0
 }
 
+// hasStoredDelay reports whether the metadata says that the shutdown of a broker's present process is delayed.
+func hasStoredDelay(img *image.Image, b *image.Broker) bool {
+	value, _ := img.Config(image.ConfigBroker, "2147483647", fmt.Sprint("yakt.balance.policy.shutdown.", b.ID))
+	return strings.HasPrefix(value, fmt.Sprint(b.Epoch, " "))
+}
+
 // shutdownWatch follows the requests of one broker to shut down.
 type shutdownWatch struct {
 	broker *broker
@@ -175,8 +182,7 @@ func (s *shutdownWatch) everyRound() {
 		w.count("shutdowns delayed")
 	}
 
-	n := w.leader()
-	isHeard := n != nil && n.ctl.Active() && w.now >= max(n.pausedUntil, b.cutUntil) && !b.frozen
+	isHeard := w.workingController() != nil && w.now >= b.cutUntil && !b.frozen
 	if !isHeard || w.now < s.askedAt+maxShutdownDelay {
 		s.overdue = 0
 		return

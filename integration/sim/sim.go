@@ -45,6 +45,7 @@ const (
 	Disks                      // see disks.go
 	Elections                  // see elections.go
 	Restarts                   // see restarts.go
+	Sickness                   // see sickbrokers.go
 )
 
 // Report is the result of a run.
@@ -110,10 +111,11 @@ type world struct {
 	oracle      *oracle
 	brokers     []*broker
 	admins      []*admin
-	moves       *moves    // nil outside the scenarios Moves and Policies
-	policies    *policies // nil outside that scenario
-	operator    *operator // nil without goals
-	calls       []*call   // without a response so far
+	moves       *moves       // nil outside the scenarios Moves and Policies
+	policies    *policies    // nil outside that scenario
+	sick        *sickBrokers // nil outside the scenario Sickness
+	operator    *operator    // nil without goals
+	calls       []*call      // without a response so far
 	histories   *histories
 	recovery    recovery
 	lives       map[records.UUID]*life // by incarnation id
@@ -188,6 +190,8 @@ func run(o Options) (report Report) {
 		w.runElections()
 	case Restarts:
 		w.runRestarts()
+	case Sickness:
+		w.runSickness()
 	}
 	w.histories.finish()
 	return

@@ -87,10 +87,17 @@ func TestRestarts(t *testing.T) {
 	runSeeds(t, Restarts)
 }
 
+// TestSickness lets the policies deal with sick brokers, and with faults that only look like that.
+func TestSickness(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Sickness)
+}
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
+	Sickness: "TestSickness",
 }
 
 // seeds returns the seeds that the flags select.
@@ -249,7 +256,12 @@ var mustHappen = map[Scenario][]string{
 		"log recoveries without heartbeats", "clean restarts during a wait", "unclean restarts during a wait",
 		"waits of over two timeouts", "statuses during a start without heartbeats",
 	},
-	Restarts:   {"shutdowns delayed", "delays that ran out", "failovers during a delay", "records acknowledged"},
+	Restarts: {"shutdowns delayed", "delays that ran out", "failovers during a delay", "records acknowledged"},
+	Sickness: {
+		"demotions by Demotion", "demotions by AlterPartition", "demotions ended", "outages ended", "leadership returned", "relapses",
+		"failovers during a demotion", "maintenance windows", "rolling restarts", "slow controllers", "runs with idle partitions",
+		"shutdowns delayed",
+	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

@@ -55,9 +55,9 @@ func (w *world) watchOfflinePartitions() {
 	})
 }
 
-// workingController returns the active controller, or nil if there is none or it is paused.
+// workingController returns the active controller, or nil if there is none or it stands still.
 func (w *world) workingController() *node {
-	if n := w.leader(); n != nil && n.ctl.Active() && w.now >= n.pausedUntil {
+	if n := w.leader(); n != nil && n.ctl.Active() && w.now >= max(n.pausedUntil, n.busyUntil) {
 		return n
 	}
 	return nil
