@@ -157,6 +157,7 @@ func (n *Node) addRefusals(facts *httpapi.NodeFacts) {
 	facts.Refused = append(n.controller.RefusedBrokers(), refusedRequests...)
 	facts.RefusedTopics = n.refusals.RefusedTopics()
 	facts.UnplacedTopics = n.refusals.UnplacedTopics()
+	facts.Redirected = n.refusals.Redirected()
 	facts.FailedLogins = n.refusals.FailedLogins()
 	facts.BrokerLogins = n.refusals.BrokerLogins(context.Background()) // The lookups of users do not wait.
 }

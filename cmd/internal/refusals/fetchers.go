@@ -57,6 +57,8 @@ func (r *Recorder) watchFetch(from wire.Caller, finish func() (kmsg.Response, er
 		resp, err := finish()
 		if servesLog(resp) {
 			r.noteFetch(int32(id), host, listener)
+		} else {
+			r.noteRedirect(int32(id), resp)
 		}
 		return resp, err
 	}
@@ -65,12 +67,17 @@ func (r *Recorder) watchFetch(from wire.Caller, finish func() (kmsg.Response, er
 // servesLog reports whether a response lets a broker follow the log. After any other, as from a standby, the broker has
 // no reason to send this node a heartbeat.
 func servesLog(resp kmsg.Response) bool {
+	partition := fetchedPartition(resp)
+	return partition != nil && partition.ErrorCode == 0 && partition.HighWatermark >= 0
+}
+
+// fetchedPartition returns the one partition in the response to a Fetch, or nil.
+func fetchedPartition(resp kmsg.Response) *kmsg.FetchResponseTopicPartition {
 	fetched, ok := resp.(*kmsg.FetchResponse)
 	if !ok || len(fetched.Topics) == 0 || len(fetched.Topics[0].Partitions) == 0 {
-		return false
+		return nil
 	}
-	partition := &fetched.Topics[0].Partitions[0]
-	return partition.ErrorCode == 0 && partition.HighWatermark >= 0
+	return &fetched.Topics[0].Partitions[0]
 }
 
 // noteFetch continues the series of a node's fetches, or begins one.

@@ -47,6 +47,29 @@ func TestOnlyABrokerWhoseOtherRequestsNeverArriveIsListed(t *testing.T) {
 	})
 }
 
+func TestOnlyABrokerThatKeepsComingBackIsRedirected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture()
+		expect := func(when string, seconds int, leader, epoch int32, want int) {
+			t.Helper()
+			partition := kmsg.FetchResponseTopicPartition{ErrorCode: kerr.NotLeaderForPartition.Code}
+			partition.CurrentLeader.LeaderID, partition.CurrentLeader.LeaderEpoch = leader, epoch
+			topic := kmsg.FetchResponseTopic{Partitions: []kmsg.FetchResponseTopicPartition{partition}}
+			f.exchange(seconds, "raft-client-101", new(kmsg.FetchRequest), &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}})
+			if got := f.Redirected(); len(got) != want {
+				t.Errorf("%s: %v, want %d", when, got, want)
+			}
+		}
+
+		expect("in a long election", 60, -1, 1, 0)
+		expect("after a failover", 10, 1, 2, 0)
+		expect("after another failover", 10, 2, 3, 0)
+		expect("while it is cut off", 20, 2, 3, 1)
+		time.Sleep(time.Minute) // virtual
+		expect("after its end", 0, 2, 3, 0)
+	})
+}
+
 func TestBrokerIsListedIfTheFirstACLWouldLockItOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for superUsers, endangered := range map[string]bool{"User:admin": true, "User:brokers": false} {

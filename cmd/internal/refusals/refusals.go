@@ -5,6 +5,7 @@
 //	logins.go    failed logins, and the logins with which brokers are connected
 //	requests.go  refused requests of brokers, such as heartbeats and the creation of internal topics
 //	fetchers.go  brokers from which nothing but fetches arrives
+//	redirected.go  brokers that keep asking this standby, because they cannot reach the leader
 //
 // The controller itself lists the brokers whose registration it refuses. A single refusal means nothing here: it is
 // usual after a restart, or when somebody mistypes a password.
@@ -49,6 +50,8 @@ type Recorder struct {
 	unplacedTopics repeats[string]
 	// fetchers has the nodes of Kafka that follow this node's log, by id.
 	fetchers map[int32]*Fetcher
+	// redirected has those that this node sends to the leader instead.
+	redirected map[int32]redirects
 	// brokerLogins has the connection of each broker's latest accepted heartbeat.
 	brokerLogins map[int32]brokerLogin
 }
@@ -63,6 +66,7 @@ func New(img func() *image.Image, logger *slog.Logger) *Recorder {
 		topics:         newRepeats[string](topicWindow),
 		unplacedTopics: newRepeats[string](topicWindow),
 		fetchers:       map[int32]*Fetcher{},
+		redirected:     map[int32]redirects{},
 		brokerLogins:   map[int32]brokerLogin{},
 	}
 }

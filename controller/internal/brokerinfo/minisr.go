@@ -7,7 +7,8 @@ package brokerinfo
 // refusal is no failure of the sizes.
 //
 // The health checks need the applied value. Elections rely on the stored one, so they can lose acknowledged records if a
-// leader has accepted those with fewer replicas in sync.
+// leader has accepted those with fewer replicas in sync. Without a stored value, they need the static one to see that
+// a leader rejects writes.
 
 import (
 	"context"
@@ -61,14 +62,14 @@ func (c *ConfigCache) Observe(img *image.Image, now time.Time) {
 	}
 }
 
-// Refresh asks the active brokers with a stored min.insync.replicas whose answers are missing or old. It does not wait.
+// Refresh asks the active brokers whose answers are missing or old. It does not wait.
 func (c *ConfigCache) Refresh(img *image.Image, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	for b := range img.Brokers() {
 		stored := c.stored[b.ID].value
-		if stored == 0 || !b.Active() || b.Manual() {
+		if !b.Active() || b.Manual() {
 			continue
 		}
 

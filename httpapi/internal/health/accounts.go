@@ -118,6 +118,7 @@ func (c *cluster) classifyBrokers() {
 			usable:           usable,
 			lifeless:         condition == query.Fenced || condition == query.Crashed || condition == query.Silent,
 			hasNewDirectory:  account.NewDirectory,
+			staticMinISR:     c.staticMinISR(b.ID),
 			reportsFailedDir: account.FailedDirs > 0,
 			stalled:          account.Stalled() && b.Active(),
 			action:           brokerMeanings[condition].action,

@@ -7,6 +7,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"yakt/controller/image"
@@ -132,7 +133,18 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 // either all are dead, or none can pass a change to the controllers.
 func (c *cluster) makesRequestsFail(broker int32) bool {
 	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
-	return noneIsLeft || c.isCrashedLeader(broker)
+	return noneIsLeft || c.isCrashedLeader(broker) || c.leadsAtAddressOfOtherLeader(broker)
+}
+
+// leadsAtAddressOfOtherLeader reports whether two leaders share their only address, so that clients miss one of them. With
+// several listeners, the shared one may be unused.
+func (c *cluster) leadsAtAddressOfOtherLeader(broker int32) bool {
+	leadsAtSameAddress := func(id int32) bool {
+		sameAddress := normalizeAddress(c.sharedAddresses[id]) == normalizeAddress(c.sharedAddresses[broker])
+		return c.brokerConditions[id] == sharedAddress && sameAddress && c.img.NumLed(id) > 0 &&
+			len(c.hosts.at(id).registration.EndPoints) == 1 && !c.hosts.at(id).registration.Manual()
+	}
+	return leadsAtSameAddress(broker) && len(filter(slices.Collect(maps.Keys(c.sharedAddresses)), leadsAtSameAddress)) > 1
 }
 
 // earlyFencingKey is the controller's setting that turns early fencing on or off.
@@ -209,8 +221,7 @@ func (c *cluster) findBrokers(selects func(*image.Broker) bool) finding {
 func (c *cluster) remedyForBrokers(ids []int32) remedy {
 	var fix remedy
 	for _, id := range ids {
-		condition := c.brokerConditions[id]
-		c.addBrokerStep(&fix, brokerMeanings[condition].action, id)
+		c.addBrokerStep(&fix, c.hosts.at(id).action, id)
 	}
 	return fix
 }

@@ -71,7 +71,7 @@ var brokerCodes = []codeEntry{
 		action: `If the warning persists, check the process and its network path to the controllers.`,
 	},
 	{
-		code: "BROKER_ADDRESS_SHARED", severity: Warning,
+		code: "BROKER_ADDRESS_SHARED", severity: Warning, except: exception{Failure, "if two leaders share their only address"},
 		meaning: `A broker advertises the same host and port as another node, often because of a copied properties file. Clients and
 			followers reach only one of the two.`,
 		action: `Give each broker its own {advertised.listeners}, and restart the changed brokers.`,
@@ -111,6 +111,14 @@ var brokerCodes = []codeEntry{
 		action: `Put a reachable address into the controller's {advertised.listeners} and its entry in {controller.quorum.voters}.
 			Restart the controller, then any brokers that still try the old address. If the address is correct, check DNS and firewalls
 			on the broker's machine.`,
+	},
+	{
+		code: "BROKER_CUT_OFF", severity: Warning,
+		meaning: `A broker is fenced or silent, but has kept asking a standby controller for metadata for 15 seconds. It is running, and
+			cannot reach the active controller, for example because the link between two sites is down. The check clears when the
+			broker is back, or 45 seconds after its last attempt.`,
+		action: `Repair the network, or the address that the active controller advertises. Meanwhile, {yakt quorum transfer ID} makes a
+			controller active that the broker does reach. First make sure that the other brokers reach it too, or they are fenced instead.`,
 	},
 	{
 		code: "BROKER_LOGIN_FAILED", severity: Warning,

@@ -102,3 +102,16 @@ func TestStopLeavesVotersThatCanCallEachOther(t *testing.T) {
 		}
 	}
 }
+
+func TestStopWaitsForAControllerThatIsJoining(t *testing.T) {
+	w := newWorld(true)
+	w.Members[2].Role = "observer"
+	if steps := firstSteps(w.CanStop(w.img, 2).Checks); steps != "[{wait controller [3]}]" {
+		t.Errorf("the steps are %s", steps)
+	}
+
+	w.Members = w.Members[:2]
+	if steps := firstSteps(w.CanStop(w.img, 2).Checks); steps != "[{add-controllers  []}]" {
+		t.Errorf("without that controller, the steps are %s", steps)
+	}
+}

@@ -135,6 +135,8 @@ type Node struct {
 	BrokersAhead []query.BrokerAhead `json:"brokersAhead"`
 	// Refused has the brokers that the node has lately refused.
 	Refused []query.RefusedBroker `json:"refused"`
+	// Redirected has the nodes of Kafka that keep asking the node for the metadata log, although it names the leader to them.
+	Redirected []int32 `json:"redirected,omitempty"`
 	// RefusedTopics has the internal topics that the node keeps refusing to create.
 	RefusedTopics []RefusedTopic `json:"refusedTopics"`
 	// UnplacedTopics has the other topics that the node keeps refusing, because too few brokers can take their replicas.

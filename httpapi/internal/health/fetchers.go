@@ -2,7 +2,8 @@ package health
 
 // This file checks that brokers reach the address that the active controller advertises. A broker fetches the metadata log
 // from the addresses in its own file, but sends all other requests to the advertised one. If that leads nowhere, the
-// broker never registers, and no request shows the controller that anything has failed.
+// broker never registers, and no request shows the controller that anything has failed. A broker that is
+// cut off from the active controller altogether shows only at the standbys.
 
 import (
 	"fmt"
@@ -70,4 +71,60 @@ func (c *cluster) anyRealBrokerServes() bool {
 		}
 	}
 	return false
+}
+
+// checkBrokersCutOff warns of brokers that the active controller misses, but that reach a standby.
+func (c *cluster) checkBrokersCutOff(checks *checkList) {
+	var found finding
+	reachedByAll := c.servingStandbys()
+	for b := range c.img.Brokers() {
+		if reached := c.standbysReachedBy(b.ID); len(reached) > 0 {
+			found.addNode(kindBroker, b.ID, describeLocation(b)+"; it reaches "+nameAll(kindController, reached))
+			reachedByAll = filter(reachedByAll, func(id int32) bool { return slices.Contains(reached, id) })
+		}
+	}
+
+	fix := c.remedyForBrokers(found.ids)
+	fix.hint = fmt.Sprintf("Check the link to the site of controller %d, and the address that it advertises.", c.active.ID)
+	if len(reachedByAll) > 0 {
+		fix.hint += fmt.Sprintf(" If all other brokers can reach controller %d too, make it the active one with `yakt quorum transfer %[1]d`.",
+			reachedByAll[0])
+	}
+	summary := fmt.Sprintf("%s running, but cannot reach controller %d, the active one.", found.subjectWith("is", "are"), c.active.ID)
+	checks.add("BROKER_CUT_OFF", Warning, found, summary, fix)
+}
+
+// servingStandbys returns the voters that could become the active controller now.
+func (c *cluster) servingStandbys() (ids []int32) {
+	for _, m := range c.facts.Members {
+		if m.ID != c.facts.LeaderID && c.controllerServes(m) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// standbysReachedBy returns the standbys that keep hearing from a broker of which the active controller hears nothing.
+func (c *cluster) standbysReachedBy(broker int32) (ids []int32) {
+	_, lockedOut := c.logins.lockedOut[broker]
+	if !c.hosts.at(broker).lifeless || !c.hasLeader() || lockedOut {
+		return nil
+	}
+	for id, node := range c.reports() {
+		if id != c.facts.LeaderID && slices.Contains(node.Redirected, broker) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// findCutOffBrokers marks those brokers. They run, so they need the network and not a start.
+func (c *cluster) findCutOffBrokers() {
+	for b := range c.img.Brokers() {
+		if len(c.standbysReachedBy(b.ID)) > 0 {
+			host := c.hosts.at(b.ID)
+			host.cutOff = true
+			host.action = Reconnect
+		}
+	}
 }

@@ -240,6 +240,11 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
 		{func(w *world) { w.advertise(105, "127.0.0.1", 101) },
 			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [101 105]}]"},
+		{func(w *world) {
+			w.advertise(105, "127.0.0.1", 101)
+			w.add([]int32{105, 102, 103}, []int32{105, 102, 103})
+		},
+			Failure, "BROKER_ADDRESS_SHARED", "[{fix-address broker [101 105]}]"},
 		{func(w *world) { w.advertise(105, "localhost", 101); w.fence(true, 105) },
 			Warning, "BROKER_FENCED BROKER_ADDRESS_REUSED", "[{start broker [105]}]"},
 		{func(w *world) { w.Members[1].Address = "localhost:105" },

@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // applyLowMinISR lets only these brokers apply 1 instead of the stored 2.
@@ -78,6 +79,24 @@ func TestUnreadableConfigsBlockNoRestart(t *testing.T) {
 	for _, id := range allThree {
 		if stop := w.CanStop(w.img, id); stop.Answer != Yes {
 			t.Errorf("broker %d cannot stop: %+v", id, stop)
+		}
+	}
+}
+
+func TestLeadersStaticMinISRCountsUnlessOneIsStored(t *testing.T) {
+	for _, test := range []struct {
+		static int
+		stored bool
+		want   State
+	}{{3, false, BelowMinISR}, {2, false, UnderReplicated}, {0, false, UnderReplicated}, {3, true, UnderReplicated}} {
+		w := newWorld(false)
+		if !test.stored {
+			w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+		}
+		w.add(allThree, allThree[:2])
+		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {Static: test.static}}
+		if got := w.why().State; got != test.want {
+			t.Errorf("with %+v, the state is %s", test, got)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (c *cluster) downBrokers() []int32 {
 // isDown reports whether a broker shows no sign of life. Without a leader, nobody would see one.
 func (c *cluster) isDown(broker int32) bool {
 	_, triesToLogIn := c.logins.lockedOut[broker]
-	return c.hosts.at(broker).lifeless && c.hasLeader() && !triesToLogIn
+	return c.hosts.at(broker).lifeless && c.hasLeader() && !triesToLogIn && !c.hosts.at(broker).cutOff
 }
 
 // describeDown returns a line that names all nodes that are down, or no line if there are none.
@@ -212,7 +212,8 @@ func isAboutPartitions(check Check) bool {
 
 // brokerCauses has the checks that say why a replica is missing.
 var brokerCauses = []string{
-	"BROKER_LOGIN_FAILED", "BROKER_REFUSED", "BROKER_FENCED", "BROKER_CRASHED", "BROKER_SILENT", "BROKER_DISK_FAILED",
+	"BROKER_LOGIN_FAILED", "BROKER_REFUSED", "BROKER_CUT_OFF",
+	"BROKER_FENCED", "BROKER_CRASHED", "BROKER_SILENT", "BROKER_DISK_FAILED",
 }
 
 // sectionsOf returns a section for each of some sorted checks. The worst stay first, except that the brokerCauses move

@@ -92,6 +92,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkBrokerLoginsFail(&checks)
 	c.checkRefusedBrokers(&checks)
 	c.checkOnlyFetching(&checks)
+	c.checkBrokersCutOff(&checks)
 	c.checkOutdatedLogins(&checks)
 	c.checkClientLoginsFail(&checks)
 

@@ -44,12 +44,16 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 		}
 	}
 
-	// No repair is enough if the stop would cost the majority even with all other voters well.
+	// No repair is enough if the stop would cost the majority even with all other voters well. It takes more voters.
 	stoppingVoters := c.countVoters(stops)
 	if voters-stoppingVoters < majority(voters) {
-		if stoppingVoters > 1 {
+		joining := c.joiningControllers(stopping)
+		switch {
+		case voters+len(joining)-stoppingVoters >= majority(voters+len(joining)):
+			fix.add(Wait, kindController, joining...)
+		case stoppingVoters > 1:
 			fix.add(StopFewer, noNode)
-		} else {
+		default:
 			fix.add(AddControllers, noNode)
 		}
 	}
@@ -60,6 +64,16 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 		summary = "The quorum has only one voter, and would be left without a healthy one."
 	}
 	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
+}
+
+// joiningControllers returns the members that will vote once they have copied the log, unless they are to stop.
+func (c *cluster) joiningControllers(stopping []int32) (ids []int32) {
+	for _, m := range c.facts.Members {
+		if !m.votes() && !slices.Contains(stopping, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // largestFollowing tries each remaining voter as the next leader, and counts the remaining voters that it could work
