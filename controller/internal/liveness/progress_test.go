@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/observers"
+	"yakt/controller/query"
 )
 
 // A beatingBroker sends heartbeats to a Tracker on a fake clock.
@@ -117,6 +118,19 @@ func TestMassChangeIsANormalPause(t *testing.T) {
 		}
 		if stall := b.tracker.abnormalStall(&b.broker, test.replicas, b.now); (stall > 0) != test.stalled {
 			t.Errorf("%s: the stall is %v", name, stall)
+		}
+	}
+}
+
+func TestHungBrokerIsSickAlthoughItAppliesMetadata(t *testing.T) {
+	for hungFor, want := range map[time.Duration]query.Condition{0: query.Serving, time.Minute: query.Hung} {
+		b := newBeatingBroker()
+		b.tracker.cfg.LogActivity = func(*image.Broker, time.Time) (time.Duration, time.Time) { return hungFor, time.Time{} }
+		b.beats(99, 99)
+
+		condition := b.tracker.observedCondition(&b.broker, b.now)
+		if sick := b.tracker.isSick(&b.broker, b.now); condition != want || sick != (want == query.Hung) {
+			t.Errorf("after %v without an answer, the broker is %s; sick: %v", hungFor, condition, sick)
 		}
 	}
 }

@@ -106,16 +106,17 @@ func (t *Tracker) setShutdownRequest(b *image.Broker, request shutdownRequest) {
 	t.ensureSession(b.ID, b.Epoch).shutdown = request
 }
 
-// isSick reports whether a broker lacks current metadata or has a failed disk. A restart may be its cure, and its partitions
-// are better off on other brokers. A stalled broker counts as lagging too.
+// isSick reports whether a broker lacks current metadata or has a failed or hung disk. A restart may be its cure, and its
+// partitions are better off on other brokers. A stalled broker counts as lagging too.
 func (t *Tracker) isSick(b *image.Broker, now time.Time) bool {
 	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
+	hangs := t.HungFor(b, now) > 0
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	s := t.sessionOf(b.ID, b.Epoch)
-	return s == nil || knowsLostRecords || s.activity.lagging || len(s.failedDirs) > 0
+	return s == nil || knowsLostRecords || hangs || s.activity.lagging || len(s.failedDirs) > 0
 }
 
 // isLeaving reports whether a broker has asked to shut down, and is not held back. A delayed one still serves.
