@@ -25,36 +25,57 @@ func (t *TLS) Self() (string, error) {
 // one. That may be the certificate of a CA. Like a handshake, it first loads changed files.
 func (t *TLS) Expiry() time.Time {
 	stores := t.refreshStores()
-	now := time.Now()
 	own := stores.keyStore.certificate
 	trusted := stores.trustStore.trusted
 	if own == nil {
 		return time.Time{}
 	}
-
-	earliest := own.Leaf.NotAfter
 	chain, err := parseChain(own)
 	if err != nil {
-		return earliest
+		return own.Leaf.NotAfter
 	}
 
-	validAt := func(at time.Time) bool {
-		return trusted.verifyAt(at, chain, x509.ExtKeyUsageAny, anyHostName) == nil
+	// The peers have the same trust store, so it shows whether the chain was valid up to the issuer's end.
+	return chainExpiry(chain, trusted, func(issuer *x509.Certificate) bool { return trusted.validAt(issuer.NotAfter, chain) })
+}
+
+// PeerExpiry is Expiry for the chain that a peer has sent, which must not be empty. t may be nil, and need not trust the peer.
+func (t *TLS) PeerExpiry(chain []*x509.Certificate) time.Time {
+	var trusted *trustAnchors
+	if t != nil {
+		trusted = t.refreshStores().trustStore.trusted
 	}
+
+	// The trust stores of the peer's clients are unknown. They use their own copy of a root, but need each intermediate CA.
+	return chainExpiry(chain, trusted, func(issuer *x509.Certificate) bool { return !isRoot(issuer) })
+}
+
+// chainExpiry returns the earliest expiry among a chain's first certificate and its issuers.
+//
+// An issuer that has already expired need not matter: Java accepts an expired root, and there may be another path. It counts
+// only if the chain is invalid now, and isNeeded confirms that the chain depends on that issuer.
+func chainExpiry(chain []*x509.Certificate, trusted *trustAnchors, isNeeded func(issuer *x509.Certificate) bool) time.Time {
+	now := time.Now()
+	earliest := chain[0].NotAfter
 	for _, issuer := range issuersAbove(chain, trusted) {
 		if !issuer.NotAfter.Before(earliest) {
 			continue
 		}
-
-		// An issuer that has expired need not matter: Java accepts an expired root, and there may be another path. It
-		// counts only if the chain was valid up to its end, and is no longer.
 		expiresInFuture := now.Before(issuer.NotAfter)
-		if expiresInFuture || (!validAt(now) && validAt(issuer.NotAfter)) {
+		if expiresInFuture || (!trusted.validAt(now, chain) && isNeeded(issuer)) {
 			earliest = issuer.NotAfter
 		}
 	}
 	return earliest
 }
+
+// validAt reports whether a chain is valid at a time, for any usage and host.
+func (a *trustAnchors) validAt(at time.Time, chain []*x509.Certificate) bool {
+	return a.verifyAt(at, chain, x509.ExtKeyUsageAny, anyHostName) == nil
+}
+
+// isRoot reports whether a certificate is its own issuer.
+func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 
 // parseChain returns the certificates that this side shows with a key. The key's own one comes first.
 func parseChain(own *tls.Certificate) ([]*x509.Certificate, error) {
@@ -81,8 +102,7 @@ func issuersAbove(chain []*x509.Certificate, trusted *trustAnchors) (issuers []*
 // issuerOf finds the issuer of a certificate by its name. Of several with that name it returns the one that lasts
 // longest. It returns nil for a root, and if none is known.
 func issuerOf(c *x509.Certificate, known []*x509.Certificate) (issuer *x509.Certificate) {
-	isRoot := bytes.Equal(c.RawSubject, c.RawIssuer)
-	if isRoot {
+	if isRoot(c) {
 		return nil
 	}
 

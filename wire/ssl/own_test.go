@@ -72,6 +72,33 @@ func TestExpiryIsThatOfTheWholeChain(t *testing.T) {
 	}
 }
 
+func TestPeerExpiryCountsEachCAButAnExpiredRoot(t *testing.T) {
+	for _, days := range []struct{ root, intermediate, leaf, want int }{
+		{900, 800, 300, 300}, {900, 2, 300, 2}, {3, 800, 300, 3}, {900, -1, 300, -1}, {-1, 800, 300, 300},
+	} {
+		root := issue(t, "root", nil, days.root)
+		intermediate := issue(t, "intermediate", root, days.intermediate)
+		leaf := issue(t, "broker", intermediate, days.leaf)
+
+		var withoutTrustStore *TLS
+		expiry := withoutTrustStore.PeerExpiry([]*x509.Certificate{leaf.Certificate, intermediate.Certificate, root.Certificate})
+		if got := int(time.Until(expiry).Round(24*time.Hour).Hours() / 24); got != days.want {
+			t.Errorf("%+v: it expires in %d days", days, got)
+		}
+	}
+}
+
+func TestPeerExpiryIgnoresAnExpiredCAThatNoPathNeeds(t *testing.T) {
+	root := issue(t, "root", nil, 900)
+	crossSigned := issue(t, "new root", root, -1)
+	leaf := issue(t, "broker", crossSigned, 300)
+
+	expiry := nodeWith(t, crossSigned, leaf).PeerExpiry([]*x509.Certificate{leaf.Certificate, crossSigned.Certificate})
+	if !expiry.Equal(leaf.NotAfter) {
+		t.Errorf("the chain expires at %v, want the end of the broker's own certificate", expiry)
+	}
+}
+
 func TestNodeKnowsWhetherItsLikeAcceptsItsCalls(t *testing.T) {
 	root := issue(t, "root", nil, 9)
 	for _, usages := range [][]x509.ExtKeyUsage{

@@ -5,7 +5,6 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"sync"
 	"time"
 
@@ -135,7 +134,7 @@ func (s certificateState) after(expiry, now time.Time) certificateState {
 	return certificateState{expiry: expiry, due: now.Add(interval)}
 }
 
-// certificateExpiry returns when the certificate of a listener expires, or the zero time if the listener shows none.
+// certificateExpiry returns when the first certificate in the chain of a listener expires, or the zero time if the listener shows none.
 func (bc *BrokerClient) certificateExpiry(ctx context.Context, listener records.Endpoint) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
@@ -145,7 +144,7 @@ func (bc *BrokerClient) certificateExpiry(ctx context.Context, listener records.
 	if bc.client.TLS != nil && bc.allowsListener(listener) {
 		if conn, err := security.Connect(ctx, addr, bc.client.TLS); err == nil {
 			defer conn.Close()
-			return expiryOf(conn.(*ssl.Conn).ConnectionState())
+			return bc.client.TLS.PeerExpiry(conn.(*ssl.Conn).ConnectionState().PeerCertificates)
 		}
 	}
 
@@ -154,8 +153,8 @@ func (bc *BrokerClient) certificateExpiry(ctx context.Context, listener records.
 	if conn, err := dialUnverifiedTLS(ctx, addr, &seen); err == nil {
 		conn.Close()
 	}
-	return seen.expiry
+	if len(seen.chain) == 0 {
+		return time.Time{}
+	}
+	return bc.client.TLS.PeerExpiry(seen.chain)
 }
-
-// expiryOf returns when the server's own certificate expires. crypto/tls refuses a server without one.
-func expiryOf(state tls.ConnectionState) time.Time { return state.PeerCertificates[0].NotAfter }

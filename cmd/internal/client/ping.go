@@ -9,6 +9,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"slices"
 	"time"
@@ -138,8 +139,8 @@ func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at ad
 
 // handshake has what a TLS server has shown to an anonymous client, even if it has then refused that client.
 type handshake struct {
-	// expiry is when the server's certificate expires. It is zero if the server has shown none.
-	expiry             time.Time
+	// chain has the certificates that the server has sent, if any.
+	chain              []*x509.Certificate
 	asksForCertificate bool
 }
 
@@ -148,7 +149,7 @@ func dialUnverifiedTLS(ctx context.Context, addr string, seen *handshake) (net.C
 	dialer := tls.Dialer{Config: &tls.Config{
 		InsecureSkipVerify: true, // An anonymous client sends nothing that needs protection.
 		VerifyConnection: func(state tls.ConnectionState) error {
-			seen.expiry = expiryOf(state)
+			seen.chain = state.PeerCertificates
 			return nil
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

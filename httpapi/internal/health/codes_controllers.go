@@ -185,13 +185,13 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CERTIFICATE_EXPIRED", severity: Failure,
-		meaning: `The certificate of a broker or controller, or an intermediate CA in a controller's chain, has expired. Only new
+		meaning: `The certificate of a broker or controller, or an intermediate CA in its chain, has expired. Only new
 			connections fail, so the cluster degrades as nodes reconnect.`,
 		action: `[Renew the certificate](security.md#certificate-rotation).`,
 	},
 	{
 		code: "CERTIFICATE_EXPIRING", severity: Warning,
-		meaning: `The certificate of a broker or controller, or a CA in a controller's chain, expires within a week.
+		meaning: `The certificate of a broker or controller, or a CA in its chain, expires within a week.
 
 			The active controller reads each broker's certificates with a TLS handshake on every TLS listener that it can reach: after
 			the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listener in

@@ -90,7 +90,8 @@ func renewal(found finding) remedy {
 	fix := found.remedyForAll(RenewCertificate)
 	if found.total > 0 && found.objects[0].Kind == kindBroker {
 		fix.ownSentences = map[Action]string{
-			RenewCertificate: "Renew the certificate of NODES, and load it with kafka-configs.sh or by a restart.",
+			RenewCertificate: "Renew the certificate of NODES, or the CA in its chain that expires first, and load the key store with " +
+				"kafka-configs.sh or by a restart.",
 		}
 	}
 	return fix
@@ -102,8 +103,7 @@ func (c *cluster) findBrokerCertificates(condition func(expiry time.Time) bool) 
 		expiries := c.active.BrokerCertificates[id]
 		for _, listener := range slices.Sorted(maps.Keys(expiries)) {
 			if condition(expiries[listener]) {
-				detail := fmt.Sprintf("listener %.200s, whose certificate is valid until %s", listener, timeText(expiries[listener]))
-				found.addNode(kindBroker, id, detail)
+				found.addNode(kindBroker, id, describeExpiry(listener, expiries[listener]))
 			}
 		}
 	}
@@ -115,14 +115,15 @@ func (c *cluster) addCertificates(found *finding, condition func(expiry time.Tim
 	for id, node := range c.reports() {
 		for _, listener := range slices.Sorted(maps.Keys(node.Certificates)) {
 			expiry := node.Certificates[listener]
-			if !condition(expiry) {
-				continue
+			if condition(expiry) {
+				found.addNode(kindController, id, describeExpiry(listener, expiry))
 			}
-			detail := fmt.Sprintf("listener %s, whose certificate or one of its CAs is valid until %s",
-				listener, timeText(expiry))
-			found.addNode(kindController, id, detail)
 		}
 	}
+}
+
+func describeExpiry(listener string, expiry time.Time) string {
+	return fmt.Sprintf("listener %.200s, whose certificate or one of its CAs is valid until %s", listener, timeText(expiry))
 }
 
 // hasExpired reports whether a time of expiry had passed when the facts were collected.
