@@ -124,6 +124,18 @@ func TestTopicsAreCreatedListedDescribedAndDeleted(t *testing.T) {
 	c.wantTopics(1)
 }
 
+func TestInternalTopicIsMarkedAndItsDeletionWarns(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create __consumer_offsets -p 2 -r 3")
+	c.wantRows("topics", "__consumer_offsets 2 3 ok (internal topic)")
+
+	_, err := c.run("topics", "delete", "orders", "__consumer_offsets")
+	cmdtest.CheckRefused(t, err, "committed offsets", "--yes")
+	if out := c.wantRows("topics delete __consumer_offsets --yes"); !strings.Contains(out, "committed offsets") {
+		t.Errorf("want a warning, got\n%s", out)
+	}
+}
+
 func TestRefusedTopicDoesNotStopTheOthers(t *testing.T) {
 	c := newCluster(t, config.Default())
 	out, err := c.run("topics", "create", "a", "b/c", "a", "d")

@@ -73,12 +73,17 @@ type DeleteTopics struct {
 }
 
 // Run implements cli.Command.
-func (c *DeleteTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err := checkTopicNames(c.Topics...); err != nil {
 		return nil, err
 	}
+	warnings := internalTopicWarnings(c.Topics)
 	if !c.Yes {
-		return nil, fmt.Errorf("deleting a topic permanently removes all its records; add --yes to delete %s", cli.List(c.Topics))
+		risks := append(warnings, "deleting a topic permanently removes all its records")
+		return nil, fmt.Errorf("%s; add --yes to delete %s", strings.Join(risks, "; "), cli.List(c.Topics))
+	}
+	for _, warning := range warnings {
+		cli.Line(screen, "Warning: %s.", warning)
 	}
 	cluster, err := c.HTTPClient()
 	if err != nil {
@@ -88,6 +93,16 @@ func (c *DeleteTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	return changeEach(c.Topics, "deleted", func(name string, response any) error {
 		return cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, response)
 	})
+}
+
+// internalTopicWarnings says what the deletion of each internal topic among some topics loses.
+func internalTopicWarnings(names []string) (warnings []string) {
+	for _, name := range names {
+		if contents := internalContents[name]; contents != "" {
+			warnings = append(warnings, fmt.Sprintf("%s is an internal topic of Kafka, and its deletion loses %s", name, contents))
+		}
+	}
+	return warnings
 }
 
 // changeEach sends the request for each topic. It returns the topics that have changed, and the errors of the others.

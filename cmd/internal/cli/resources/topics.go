@@ -12,9 +12,18 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/controller/image"
 )
 
 const topicsPath = "/v1/topics"
+
+// internalContents says what the brokers store in each of their own topics.
+var internalContents = map[string]string{
+	image.OffsetsTopic:      "the committed offsets of all consumer groups",
+	image.TransactionsTopic: "the state of all transactions",
+	image.ShareGroupsTopic:  "the state of all share groups",
+	image.RemoteLogTopic:    "the list of all segments in tiered storage",
+}
 
 // Topics has the subcommands of `yakt topics`.
 type Topics struct {
@@ -78,7 +87,11 @@ func (l topicList) Text(w io.Writer) {
 	cli.Line(table, "NAME\tPARTITIONS\tREPLICAS\tSTATE")
 	for _, entry := range l.Topics {
 		t := entry.fields
-		cli.Line(table, "%s\t%d\t%d\t%s", t.Name, t.NumPartitions, t.ReplicationFactor, orDash(t.State))
+		state := orDash(t.State)
+		if internalContents[t.Name] != "" {
+			state += " (internal topic)"
+		}
+		cli.Line(table, "%s\t%d\t%d\t%s", t.Name, t.NumPartitions, t.ReplicationFactor, state)
 	}
 	table.Flush()
 }
