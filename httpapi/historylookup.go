@@ -6,6 +6,7 @@ package httpapi
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"time"
 
@@ -61,6 +62,24 @@ func (l historyLookup) addTo(facts *Facts) {
 			return events.LastUnfencings(ctx, l.history, brokers)
 		})
 	}
+	facts.LastDeletion = l.lastDeletion
+}
+
+// lastDeletion returns when a topic was last deleted, or the zero time if it finds no deletion since a time.
+func (l historyLookup) lastDeletion(topic string, since time.Time) (last time.Time) {
+	ctx, cancel := context.WithDeadline(l.ctx, l.deadline)
+	defer cancel()
+
+	// With Since alone, the page would have the oldest events. Before makes it have the newest.
+	end := events.Position{Offset: math.MaxInt64}
+	q := events.Query{Topic: topic, Types: []events.Type{events.TopicDeleted}, Since: since, Before: &end, Hurry: true}
+	page, _ := l.history.Read(ctx, q) // After an error it has merely found fewer.
+	for _, event := range page.Events {
+		if event.Type == events.TopicDeleted { // A gap passes all filters.
+			last = event.Time
+		}
+	}
+	return last
 }
 
 // LastChanges returns the newest event of each of some partitions of a topic. It skips the changes for which counts

@@ -3,6 +3,7 @@ package http
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,28 +52,32 @@ func TestRulesWithoutEffectAreStoredWithAWarning(t *testing.T) {
 	}
 }
 
-func TestStatusWarnsOfPartitionsAddedToTheOffsetsTopic(t *testing.T) {
+func TestStatusWarnsOfDamageToTheOffsetsTopic(t *testing.T) {
 	t.Parallel()
 	y := startWithAuthorizer(t)
 	registerBrokers(t, y, 101)
-	type check struct{ Code string }
+	const create = `{"name": "__consumer_offsets", "numPartitions": 3, "configs": {"cleanup.policy": "compact"}}`
 
-	for _, step := range []struct {
-		method, path, body string
-		warns              bool
-	}{
-		{"POST", "/v1/topics", `{"name": "__consumer_offsets", "numPartitions": 3}`, false},
-		{"POST", "/v1/topics", `{"name": "orders", "numPartitions": 3}`, false},
-		{"PATCH", "/v1/topics/orders", `{"numPartitions": 7}`, false},
-		{"PATCH", "/v1/topics/__consumer_offsets", `{"numPartitions": 7}`, true},
-		{"DELETE", "/v1/topics/__consumer_offsets", "", false},
-		{"POST", "/v1/topics", `{"name": "__consumer_offsets", "numPartitions": 7}`, false},
+	for _, step := range []struct{ method, path, body, want string }{
+		{"POST", "/v1/topics", create, ""},
+		{"POST", "/v1/topics", `{"name": "orders", "numPartitions": 3}`, ""},
+		{"PATCH", "/v1/topics/orders", `{"numPartitions": 7}`, ""},
+		{"DELETE", "/v1/topics/orders", "", ""},
+		{"PATCH", "/v1/topics/__consumer_offsets", `{"numPartitions": 7}`, "EXPANDED"},
+		{"PATCH", "/v1/topics/__consumer_offsets", `{"configs": {"cleanup.policy": "delete"}}`, "EXPANDED MISCONFIGURED"},
+		{"DELETE", "/v1/topics/__consumer_offsets", "", "DELETED"},
+		{"POST", "/v1/topics", create, "DELETED"},
 	} {
 		must[struct{}](t, y, step.method, step.path, step.body)
 		harness.Eventually(t, time.Minute, fmt.Sprintf("the status follows %+v", step), func() error {
-			checks := must[struct{ Checks []check }](t, y, "GET", "/v1/health", "").Checks
-			if slices.Contains(checks, check{"INTERNAL_TOPIC_EXPANDED"}) != step.warns {
-				return fmt.Errorf("the checks are %v", checks)
+			var got []string
+			for _, check := range must[struct{ Checks []struct{ Code string } }](t, y, "GET", "/v1/health", "").Checks {
+				if damage, found := strings.CutPrefix(check.Code, "INTERNAL_TOPIC_"); found {
+					got = append(got, damage)
+				}
+			}
+			if !slices.Equal(got, strings.Fields(step.want)) {
+				return fmt.Errorf("the checks of internal topics are %v", got)
 			}
 			return nil
 		})

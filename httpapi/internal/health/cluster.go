@@ -71,6 +71,8 @@ type cluster struct {
 	leadersWithFollowers map[int32]bool
 	// droppedByLeader has the answers of droppedFollowers.
 	droppedByLeader map[int32][]int32
+	// throttledTopics has the results of throttledTopicOf that are not nil.
+	throttledTopics map[*image.Topic]*throttledTopic
 	// losses has the result of possibleLosses. It is nil until that is called.
 	losses []events.Event
 	// copies has the result of findLastCopies. It is nil until that is called.
@@ -117,6 +119,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 		lostDirs:             map[int32][]records.UUID{},
 		droppedByLeader:      map[int32][]int32{},
 		leadersWithFollowers: map[int32]bool{},
+		throttledTopics:      map[*image.Topic]*throttledTopic{},
 	}
 	c.facts.Offset = img.EndOffset()
 

@@ -205,6 +205,30 @@ var clientCodes = []codeEntry{
 			load the offsets with {--reset-offsets --from-file FILE --execute}.`,
 	},
 	{
+		code: "INTERNAL_TOPIC_MISCONFIGURED", severity: Warning,
+		meaning: `An internal topic lacks a config that keeps its records, so brokers can delete committed offsets or other state.
+			The loss shows when a coordinator next moves or restarts. A common cause is a tool that uses the old AlterConfigs
+			request, which drops every config that it does not repeat.
+
+			| topic | needs |
+			| --- | --- |
+			| {__consumer_offsets}, {__transaction_state} | {cleanup.policy=compact}, without {delete} |
+			| {__share_group_state} | {retention.ms=-1}, and no compaction |
+			| {__remote_log_metadata} | its own {retention.ms}, by default -1 |`,
+		action: `Run the command in the remedy. {yakt events --topic TOPIC} shows who changed the configs, and which others were dropped.
+			Before you restart a broker, save the offsets of idle groups as for {INTERNAL_TOPIC_EXPANDED}, and load them again afterwards.`,
+	},
+	{
+		code: "INTERNAL_TOPIC_DELETED", severity: Warning,
+		meaning: `An internal topic was deleted within the last 12 hours. Brokers create it again, but without its records: the
+			committed offsets, the state of transactions or share groups, or the list of segments in tiered storage. The check relies
+			on the [history](history.md).`,
+		action: `The records cannot be restored. Running consumers commit their offsets again as they consume. Before you start a stopped
+			one, set its offsets with {kafka-consumer-groups.sh --reset-offsets}; otherwise {auto.offset.reset} decides. Restart
+			transactional producers, and look for hanging transactions with {kafka-transactions.sh find-hanging}.
+			{yakt events --topic TOPIC} shows who deleted the topic, and [protection](policies.md#protect-topics-from-deletion) prevents a repeat.`,
+	},
+	{
 		code: "TOPIC_NEEDS_BROKERS", severity: Note,
 		meaning: `Clients keep requesting a topic with more replicas than there are available brokers. Producers that rely on
 			auto-creation time out. The note clears when the topic exists, or a minute after the last refusal.`,

@@ -26,6 +26,7 @@ var partitionCodes = []codeEntry{
 			| --- | --- |
 			| is down | Start it. |
 			| has just started | Wait for it to catch up. |
+			| is slowed down by a replication throttle | Run the command in the remedy, which deletes the topic's lists of throttled replicas. During a reassignment of the topic, raise the rate instead. |
 			| is running, but no follower of that leader is in sync | Check the *leader's* listener, certificate and firewall. |
 			| has lost a log directory | See {BROKER_DISK_FAILED}. |
 			| was unregistered | Run {yakt drain ID --yes}, or start a new broker with that id. |`,

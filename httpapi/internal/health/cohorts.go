@@ -52,11 +52,13 @@ func (c *cluster) scanAll(limit int) *scanResult {
 // findCohorts returns at most limit cohorts, in the order of their first partitions. rest is where the partitions begin that
 // they do not cover, or nil.
 func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
-	// A partition is a cohort by itself if the report lists it, or if the facts say something about its election.
+	// A partition is a cohort by itself if the report lists it, if the facts say something about its election, or if a
+	// throttle may be the cause of its state.
 	var numVisible [len(AllStates)]int
 	standsAlone := func(topic *image.Topic, id int32, rank int) bool {
 		_, hasRecovery := c.recoveries.listed[partitionKey{topic.ID, id}]
-		return hasRecovery || (numVisible[rank] < MaxListed && c.visible(topic))
+		mayBeThrottled := AllStates[rank] != Well && c.throttledTopicOf(topic) != nil
+		return hasRecovery || mayBeThrottled || (numVisible[rank] < MaxListed && c.visible(topic))
 	}
 
 	index := cohortIndex{img: c.img, byMinISR: map[string]map[image.Shape]int{}}

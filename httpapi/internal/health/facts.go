@@ -31,6 +31,9 @@ type Facts struct {
 	AddedPartitions func(*image.Topic) *events.Event
 	// LastUnfencings returns the event that last unfenced each of some brokers. It is nil if there is no history.
 	LastUnfencings func(brokers []int32) events.Found[int32]
+	// LastDeletion returns when a topic was last deleted, or the zero time if it knows no deletion since a time. It is nil
+	// if there is no history.
+	LastDeletion func(topic string, since time.Time) time.Time
 
 	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
 	// needed if the leader runs an earlier release, which does not fill Node.Brokers.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -224,6 +225,7 @@ func TestRefusedTopicFailsUntilItsCauseIsGone(t *testing.T) {
 
 	w := refused("__consumer_offsets")
 	w.createTopic("__consumer_offsets")
+	w.configure(image.ConfigTopic, "__consumer_offsets", "cleanup.policy=compact")
 	if r := w.Status(w.img); r.Verdict != OK {
 		t.Errorf("after the creation of the topic: %+v", r.Checks)
 	}

@@ -95,6 +95,9 @@ const (
 	SaveOffsets      Action = "save-offsets"
 	RestartLeader    Action = "restart-leader"
 	Demote           Action = "demote"
+	RestoreState     Action = "restore-state"
+	RestoreConfigs   Action = "restore-configs"
+	RemoveThrottle   Action = "remove-throttle"
 )
 
 // sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
@@ -167,6 +170,9 @@ var sentences = []struct {
 	{AllowTopic, "Fix the reported cause. The brokers then create the topic automatically."},
 	{SaveOffsets, "Export the offsets of all consumer groups before you restart a broker; " +
 		"see INTERNAL_TOPIC_EXPANDED in docs/health.md."},
+	{RestoreConfigs, "Restore the configs before you restart a broker, because the brokers' memory may have the only copy of the state."},
+	{RestoreState, "Tell the owners of the affected applications: a consumer without a committed offset skips or repeats messages. " +
+		"See INTERNAL_TOPIC_DELETED in docs/health.md."},
 	{FixAdvertised, "Give NODES an address that all brokers can reach, in advertised.listeners and in its entry of " +
 		"controller.quorum.voters, or with --advertise, and restart it."},
 	{ForgetAddress, "Then restart NODES if the problem remains, because a broker can keep using the old address."},
@@ -214,6 +220,8 @@ var sentences = []struct {
 		"Restart the node if the certificate comes from anywhere else, such as a Secret with tls.crt and tls.key."},
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart each changed broker."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
+	{RemoveThrottle, "Unless it is intended, remove the replication throttle that slows down NODES; " +
+		"a reassignment has probably left it behind."},
 	{CheckLeader, "Check that followers can fetch from NODES: look at the listener, its certificate and the firewall."},
 	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID --yes`. " +
 		"If too few brokers are left for all replicas, add a broker first."},
@@ -280,6 +288,8 @@ type remedy struct {
 	ownSentences map[Action]string
 	// balancerIsPaused says that a command which stores a goal would be refused.
 	balancerIsPaused bool
+	// commands has the commands that follow the sentences of some actions, one for each topic.
+	commands map[Action][]string
 }
 
 // newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.
@@ -304,6 +314,39 @@ func (r *remedy) add(action Action, kind string, ids ...int32) {
 	for _, id := range ids {
 		r.tasks[task{action: action, kind: kind, id: id}] = true
 	}
+}
+
+// maxCommands limits the commands that a remedy prints for one action.
+const maxCommands = 4
+
+// addCommand adds the command that carries out an action for one topic.
+func (r *remedy) addCommand(action Action, command string) {
+	if r.commands == nil {
+		r.commands = map[Action][]string{}
+	}
+	// One more than the limit is kept, which shows that there are others.
+	if len(r.commands[action]) <= maxCommands && !slices.Contains(r.commands[action], command) {
+		r.commands[action] = append(r.commands[action], command)
+	}
+}
+
+// describeCommands returns a sentence with the commands of an action, after a space. It returns "" if there are none.
+func (r remedy) describeCommands(action Action) string {
+	commands := r.commands[action]
+	if len(commands) == 0 {
+		return ""
+	}
+	text := " Run `" + strings.Join(atMost(maxCommands, commands), "` and `") + "`"
+	if len(commands) > maxCommands {
+		text += ", and do the same for the other topics"
+	}
+	return text + "."
+}
+
+// alterTopicCommand returns the command that adds or deletes configs of a topic, depending on the flag. No character of a
+// topic's name means anything to a shell.
+func alterTopicCommand(topic, flag, configs string) string {
+	return "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name=" + topic + " " + flag + " " + configs
 }
 
 // withHint returns the remedy with a hint, which replaces any earlier one.
@@ -339,7 +382,7 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 		if !actions[sentence.action] {
 			continue
 		}
-		words := cmp.Or(r.ownSentences[sentence.action], sentence.text)
+		words := cmp.Or(r.ownSentences[sentence.action], sentence.text) + r.describeCommands(sentence.action)
 		for _, kind := range []string{kindController, kindBroker, noNode} {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {

@@ -50,11 +50,14 @@ func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
 		fix.add(CheckLeader, kindBroker, p.Leader)
 	}
 
-	// The follower only needs time, unless a reassignment has had too much of that already.
+	// The follower only needs time, unless a throttle holds it back, or a reassignment has had too much time already.
+	// A replica that is being added is throttled on purpose.
 	tooSlow := p.state == Stuck && c.isOverdue(p)
 	switch {
 	case tooSlow && c.isBalancerMove(p):
 		fix.add(RaiseRate, noNode)
+	case (tooSlow || !isBeingAdded) && c.throttlesOf(p, follower) != nil:
+		c.addThrottleSteps(fix, p, follower)
 	case tooSlow:
 		c.addBrokerStep(fix, RaiseThrottle, follower)
 	default:

@@ -125,6 +125,9 @@ func (c *cluster) describeGroup(g *stateGroup, state State) string {
 		names, _ := c.nameBrokers(awaited)
 		text += ", waiting for " + names
 	}
+	if step, needed := g.remedy.step(RemoveThrottle, kindBroker); needed {
+		text += ". A replication throttle slows down " + nameAll(kindBroker, step.IDs)
+	}
 	return text + "."
 }
 

@@ -122,6 +122,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)
 	c.checkCoordinatorTopics(&checks)
+	c.checkInternalTopicConfigs(&checks)
+	c.checkInternalTopicsDeleted(&checks)
 	c.checkUnplacedTopics(&checks)
 	c.checkRacks(&checks)
 	c.checkUnevenBrokers(&checks, partitions)

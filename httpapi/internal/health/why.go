@@ -432,5 +432,5 @@ func (c *cluster) describeReplica(p *partition, broker int32) string {
 	case !condition.Serves():
 		return c.brokerWords(condition)
 	}
-	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader)
+	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader) + c.describeThrottles(p, broker)
 }

@@ -1,0 +1,100 @@
+package health
+
+// This file checks that the internal topics keep their records. Kafka treats them like any other topic: it lets an
+// administrator delete one, and the AlterConfigs request before KIP-339 drops each config that it does not repeat. Brokers
+// have the state in memory, and create a missing topic again, so the loss may show only much later.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+)
+
+// checkInternalTopicsDeleted warns of recent deletions, even if the topic exists again. The new topic lacks the old state.
+func (c *cluster) checkInternalTopicsDeleted(checks *checkList) {
+	if c.facts.LastDeletion == nil {
+		return
+	}
+
+	var found finding
+	var names, users []string
+	for _, name := range slices.Sorted(maps.Keys(internalTopics)) {
+		deletion := c.facts.LastDeletion(name, c.facts.Time.Add(-lossReportPeriod))
+		if deletion.IsZero() {
+			continue
+		}
+
+		detail := "it was deleted at " + timeText(deletion)
+		if _, exists := c.img.TopicByName(name); exists {
+			detail += ", and has been created again without its records"
+		}
+		found.add("topic", name, detail)
+		names = append(names, name)
+		users = append(users, internalTopics[name].users)
+	}
+
+	summary := fmt.Sprintf("The internal %s %s %s deleted, so the stored state of %s is lost.",
+		plural(len(names), "topic", "topics"), joined(names, "and"), plural(len(names), "was", "were"), joined(users, "and"))
+	fix := newRemedy(RestoreState, noNode)
+	fix.hint = fmt.Sprintf("The warning clears %.0f hours after the deletion.", lossReportPeriod.Hours())
+	checks.add("INTERNAL_TOPIC_DELETED", Warning, found, summary, fix)
+}
+
+// checkInternalTopicConfigs warns of internal topics whose cleanup would delete records that the brokers still need.
+func (c *cluster) checkInternalTopicConfigs(checks *checkList) {
+	var found finding
+	var names, users []string
+	fix := newRemedy(RestoreConfigs, noNode)
+	for _, name := range slices.Sorted(maps.Keys(internalTopics)) {
+		missing := c.missingCleanupConfigs(name)
+		if missing == nil {
+			continue
+		}
+		found.add("topic", name, "it needs "+joined(missing, "and"))
+		fix.addCommand(RestoreConfigs, alterTopicCommand(name, "--add-config", strings.Join(missing, ",")))
+		names = append(names, name)
+		users = append(users, internalTopics[name].users)
+	}
+
+	summary := fmt.Sprintf("The cleanup configs of %s are wrong, so the stored state of %s can be deleted.",
+		joined(names, "and"), joined(users, "and"))
+	checks.add("INTERNAL_TOPIC_MISCONFIGURED", Warning, found, summary, fix)
+}
+
+// missingCleanupConfigs returns the configs that an existing internal topic needs and lacks, as KEY=VALUE.
+func (c *cluster) missingCleanupConfigs(name string) (missing []string) {
+	if _, exists := c.img.TopicByName(name); !exists {
+		return nil
+	}
+	config := func(key string) string {
+		value, _ := c.img.Config(image.ConfigTopic, name, key)
+		return strings.Trim(value, " ,")
+	}
+	policy := config("cleanup.policy")
+	retention := config("retention.ms")
+
+	switch name {
+	case image.OffsetsTopic, image.TransactionsTopic:
+		// With "compact,delete", retention removes the latest record of a key too.
+		if policy != "compact" {
+			missing = append(missing, "cleanup.policy=compact")
+		}
+	case image.ShareGroupsTopic:
+		// The coordinator needs all updates of a key since its last snapshot, and deletes the older records itself.
+		if strings.Contains(policy, "compact") {
+			missing = append(missing, "cleanup.policy=delete")
+		}
+		if retention != "-1" {
+			missing = append(missing, "retention.ms=-1")
+		}
+	case image.RemoteLogTopic:
+		// Brokers always set a retention, which may be finite on purpose.
+		if retention == "" && policy != "compact" {
+			missing = append(missing, "retention.ms=-1")
+		}
+	}
+	return missing
+}
