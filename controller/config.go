@@ -60,6 +60,9 @@ type Config struct {
 	// request then gets UNKNOWN_SERVER_ERROR. It runs before the stack is unwound, so it can call
 	// debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
 	OnPanic func(request, principal, host string, value any)
+	// OnTask is told the outcome of each attempt at the controller's own work, such as "run BalanceLeaders". err is nil
+	// after a success. It must not block. It is optional.
+	OnTask func(task string, err error)
 
 	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
 	// [Controller.Unused]. It gets a description of that node, and must not block. It may be nil.
@@ -142,6 +145,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.OnTask == nil {
+		cfg.OnTask = func(string, error) {}
 	}
 	if cfg.MaxBatch == 0 {
 		cfg.MaxBatch = records.MaxBatchBytes

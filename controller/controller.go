@@ -54,6 +54,7 @@ type Controller struct {
 	settings          *plan.Settings
 	propertyDefaults  map[string]string
 	logger            *slog.Logger
+	onTask            func(task string, err error)
 	clock             func() time.Time
 	onPanic           func(request, principal, host string, value any)
 	log               Log
@@ -136,6 +137,7 @@ func New(cfg Config) *Controller {
 		dummyCatchUp:      cfg.DummyCatchUp,
 		clientListeners:   cfg.ClientListeners,
 		logger:            cfg.Logger,
+		onTask:            cfg.OnTask,
 		onPanic:           cfg.OnPanic,
 		clock:             cfg.Clock,
 		settings:          &cfg.Settings,
@@ -214,6 +216,7 @@ func (c *Controller) newWriter(cfg *Config) *writer.Writer {
 		Refused:       c.noteRefusal,
 		Planned:       c.noteChanges,
 		Hurry:         c.observers.Hurry,
+		OwnEnded:      c.reportOperation,
 		OnPanic:       cfg.OnPanic,
 	})
 }

@@ -79,6 +79,9 @@ func (c *Controller) openingRecords() []records.ControlRecord {
 // each attempt may leave a LeaderChange in the log.
 const maxActivationBackoff = 10 * time.Second
 
+// activationTask is the name of the activation for Config.OnTask.
+const activationTask = "become the active controller"
+
 // failedActivation describes the latest attempt to activate that has failed.
 type failedActivation struct {
 	term int32
@@ -102,6 +105,7 @@ func (c *Controller) activationFailed(term int32, err error) {
 	}
 
 	c.failedActivation = failedActivation{term: term, at: c.clock(), backoff: backoff}
+	c.onTask(activationTask, err)
 	c.logger.Warn("elected, but could not become active; trying again", "epoch", term, "pause", backoff, "err", err)
 }
 
@@ -123,6 +127,7 @@ func (c *Controller) activated() {
 	c.tasks = c.periodicTasks(now)
 	c.hostDummies()
 
+	c.onTask(activationTask, nil)
 	c.activeTerm.Store(w.Term())
 	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", numUnfenced)
 	c.reportVoters()
@@ -133,6 +138,11 @@ func (c *Controller) activated() {
 func (c *Controller) standDown() {
 	if c.writer.Active() {
 		c.logger.Info("no longer the active controller", "epoch", c.writer.Term())
+	}
+
+	// A standby does not run these tasks, so no success would end a report of their failures.
+	for _, task := range c.tasks {
+		c.reportOperation(task.name, nil)
 	}
 
 	c.activeTerm.Store(0)

@@ -84,6 +84,9 @@ func (c *Controller) scheduleIfDue(task *periodicTask, now time.Time) {
 	}
 }
 
+// reportOperation passes the outcome of one of the controller's own operations to Config.OnTask.
+func (c *Controller) reportOperation(name string, err error) { c.onTask("run "+name, err) }
+
 // periodicTasks returns the tasks of a term that begins now.
 func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	// This one returns partitions to their preferred leaders, as auto.leader.rebalance.enable asks.

@@ -254,6 +254,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/refusals":      {},
 	"cmd/internal/samelog":       {},
 	"cmd/internal/monitor":       {},
+	"cmd/internal/tasks":         {},
 	"cmd/internal/metrics":       {"monitor", "version"},
 	"cmd/internal/config/source": {},
 	"cmd/internal/config":        {"config/source", "datadir"},
@@ -262,7 +263,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/node": {
 		"client", "config", "datadir", "history", "metrics", "monitor", "refusals", "rescue", "security",
 		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
-		"survey", "version",
+		"survey", "tasks", "version",
 	},
 	"cmd/internal/client":        {"config", "config/source", "security"},
 	"cmd/internal/cli":           {},
@@ -294,8 +295,10 @@ var mayImport = map[string][]string{
 
 	"cmd/internal/survey":       {"client"},
 	"cmd/internal/shadow/judge": {"datadir", "oracle"},
-	"cmd/internal/shadow":       {"client", "config", "history", "metrics", "monitor", "samelog", "security", "shadow/judge", "survey"},
-	"cmd/internal/cli/shadow":   {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
+	"cmd/internal/shadow": {
+		"client", "config", "history", "metrics", "monitor", "samelog", "security", "shadow/judge", "survey", "tasks",
+	},
+	"cmd/internal/cli/shadow": {"cli", "client", "config", "config/source", "security", "shadow", "shadow/judge"},
 
 	"cmd/internal/migration/agreement": {},
 	"cmd/internal/migration/election":  {},

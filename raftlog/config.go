@@ -97,6 +97,9 @@ type Config struct {
 	// Fatal is called once, on its own goroutine, when the log has failed. It must end the process, as the default
 	// does. It is not called for a lost file; see Log.LostFile.
 	Fatal func(error)
+	// OnTask is told the outcome of each attempt of a periodic task, such as "take a snapshot". err is nil after a success.
+	// It must not block. It is optional.
+	OnTask func(task string, err error)
 
 	// Peers are the controllers whose quorum an empty directory joins. Without Peers and Voters, an empty directory
 	// becomes a new cluster.
@@ -173,6 +176,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Awaits == nil {
 		c.Awaits = func(string) {}
+	}
+	if c.OnTask == nil {
+		c.OnTask = func(string, error) {}
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(err error) {

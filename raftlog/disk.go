@@ -110,11 +110,13 @@ func (l *Log) checkDisk() {
 
 	l.disk.bytesSinceCheck.Store(0)
 	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	if errors.Is(err, vfs.ErrUnsupported) {
+		return
+	}
+	l.config.OnTask("check its free disk space", err)
 	if err != nil {
-		if !errors.Is(err, vfs.ErrUnsupported) {
-			l.logger.Warn("raftlog: cannot read the free disk space, so this node gets no warning before its disk is full",
-				"dir", l.config.Dir, "err", err)
-		}
+		l.logger.Warn("raftlog: cannot read the free disk space, so this node gets no warning before its disk is full",
+			"dir", l.config.Dir, "err", err)
 		return
 	}
 	low, full := l.storeFreeBytes(usage.AvailBytes)

@@ -53,7 +53,9 @@ func (l *Log) watchFiles() {
 			failedAttempts = 0
 		}
 
-		if _, err := l.store.CheckFiles(); err != nil {
+		_, err := l.store.CheckFiles()
+		l.config.OnTask("check its data files", err)
+		if err != nil {
 			l.logger.Warn("raftlog: cannot check the files of the data directory, so a deleted file may go unnoticed",
 				"dir", l.config.Dir, "err", err)
 		}

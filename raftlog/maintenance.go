@@ -17,9 +17,6 @@ const (
 	// snapshotRetryInterval is the time between attempts after a failed snapshot. The disk may be full, or a
 	// metadata transaction may be open.
 	snapshotRetryInterval = time.Second
-	// failuresBeforeError is how many snapshots must fail in a row before that is logged as an error. A single one
-	// can fail merely because a transaction is open.
-	failuresBeforeError = 3
 	// overdueChecksPerInterval is how often in each Config.SnapshotInterval a log whose snapshot is overdue looks
 	// whether it has anything new.
 	overdueChecksPerInterval = 100
@@ -43,8 +40,6 @@ type snapshotSchedule struct {
 	// inProgress has a token while a snapshot is taken, so that there is one at a time. It is no mutex, because a wait
 	// for that would stop the virtual time of tests.
 	inProgress chan struct{}
-	// failuresInARow counts the failed snapshots since the last success. Only the maintenance goroutine uses it.
-	failuresInARow int
 	// readerNeedsLogBefore has the function that KeepForReaders has set, if any.
 	readerNeedsLogBefore atomic.Pointer[func(offset int64) bool]
 }
@@ -96,6 +91,7 @@ func (l *Log) maintenance() {
 			snapshotTimer.Reset(l.untilSnapshotDue())
 		case <-diskTicker.C:
 			l.checkDisk()
+			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
 		case <-l.disk.checkDue:
 			l.checkDisk()
 		case <-l.closing:
@@ -168,17 +164,15 @@ func (l *Log) trySnapshot(why string) bool {
 	if err == nil {
 		err = l.Snapshot()
 	}
-	if err == nil || errors.Is(err, ErrClosed) {
-		l.schedule.failuresInARow = 0
-		return err == nil
+	if errors.Is(err, ErrClosed) {
+		return false
 	}
 
-	l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
-	l.schedule.failuresInARow++
-	if l.schedule.failuresInARow == failuresBeforeError {
-		l.logger.Error("raftlog: snapshots keep failing; the log grows until one succeeds", "err", err)
+	l.config.OnTask("take a snapshot", err)
+	if err != nil {
+		l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
 	}
-	return false
+	return err == nil
 }
 
 // Snapshot takes a snapshot of the applied state. It deletes the log below the older one of the two

@@ -79,6 +79,8 @@ type Store struct {
 	kept []*trackedFile
 	// removed has the snapshots that are no longer kept, but whose files still exist.
 	removed []*trackedFile
+	// deletionErr says why the latest attempt has left one of those files, or is nil.
+	deletionErr error
 }
 
 // A Snapshot describes one checkpoint file.
@@ -307,19 +309,42 @@ func (s *Store) remove(file *trackedFile) error {
 	return nil
 }
 
-// deleteUnreadFiles deletes the files of removed snapshots without readers. The caller holds writing.
-func (s *Store) deleteUnreadFiles() {
-	for _, name := range s.takeUnreadFiles() {
-		err := s.fs.Remove(s.fs.PathJoin(s.dir, name))
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.logger.Warn("raftlog: cannot remove an old snapshot",
-				"file", name, "err", err, "advice", "the file is no longer needed, and you can delete it")
-		}
+// RetryDeletions tries again to delete the files of removed snapshots. It returns the error of the latest attempt.
+func (s *Store) RetryDeletions() error {
+	// It does not wait for a writer, which may be waiting for the disk, and which deletes such files too.
+	if s.writing.TryLock() {
+		s.deleteUnreadFiles()
+		s.writing.Unlock()
 	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.deletionErr
 }
 
-// takeUnreadFiles drops the removed snapshots that have no readers, and returns the names of the files to delete.
-func (s *Store) takeUnreadFiles() (names []string) {
+// deleteUnreadFiles deletes the files of removed snapshots without readers. One that cannot be deleted stays in the list for
+// the next call. The caller holds writing.
+func (s *Store) deleteUnreadFiles() {
+	var undeleted []*trackedFile
+	var lastErr error
+	for _, file := range s.takeUnreadFiles() {
+		err := s.fs.Remove(s.path(file.ID))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			s.logger.Warn("raftlog: cannot remove an old snapshot",
+				"file", file.ID.FileName(), "err", err, "advice", "the file is no longer needed, and you can delete it")
+			undeleted = append(undeleted, file)
+			lastErr = err
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removed = append(s.removed, undeleted...)
+	s.deletionErr = lastErr
+}
+
+// takeUnreadFiles drops the removed snapshots that have no readers, and returns those whose files are to be deleted.
+func (s *Store) takeUnreadFiles() (unread []*trackedFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -331,11 +356,11 @@ func (s *Store) takeUnreadFiles() (names []string) {
 		case s.find(file.ID) != nil:
 			// The file belongs to a newer snapshot with the same name by now.
 		default:
-			names = append(names, file.ID.FileName())
+			unread = append(unread, file)
 		}
 	}
 	s.removed = stillRead
-	return names
+	return unread
 }
 
 // path returns the path of a snapshot's complete file.

@@ -23,6 +23,12 @@ const keyPollInterval = time.Second
 // until ctx ends. It keeps a copy in dir, which serves if the issuer is down after a restart. It
 // returns at once if the server has no keys to fetch.
 func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger) {
+	s.KeepKeysAndReport(ctx, dir, logger, func(string, error) {})
+}
+
+// KeepKeysAndReport is KeepKeys. It also tells onTask in each round whether the keys are fetched and stored; err is nil
+// if they are. onTask must not block.
+func (s *Server) KeepKeysAndReport(ctx context.Context, dir string, logger *slog.Logger, onTask func(task string, err error)) {
 	if s.config.Bearer == nil || s.config.Bearer.keys.url == "" {
 		return
 	}
@@ -39,6 +45,8 @@ func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger) 
 		if latest != nil && ctx.Err() == nil {
 			keeper.logOutage(latest)
 			keeper.saveIfChanged(latest.text)
+			onTask("fetch the OAuth signing keys", latest.err)
+			onTask("store a copy of the OAuth signing keys", keeper.saveErr)
 		}
 
 		select {
@@ -63,6 +71,8 @@ type keyKeeper struct {
 	file string
 	// saved is the text that was last read from the file, or was to be written to it.
 	saved []byte
+	// saveErr is the error of the last write, or nil.
+	saveErr error
 	// failing says that the last load has failed, and that the log has a warning about it.
 	failing bool
 }
@@ -79,16 +89,18 @@ func (k *keyKeeper) logOutage(latest *loadedKeys) {
 	k.failing = failing
 }
 
-// saveIfChanged writes a new text of the keys to the file. After a failure it does not try the same text again.
+// saveIfChanged writes a new text of the keys to the file. It repeats a failed write, but logs only the first failure.
 func (k *keyKeeper) saveIfChanged(text []byte) {
-	if text == nil || bytes.Equal(text, k.saved) {
+	hasFailed := k.saveErr != nil
+	if text == nil || (bytes.Equal(text, k.saved) && !hasFailed) {
 		return
 	}
 
 	k.saved = text
-	if err := replaceFile(k.file, text); err != nil {
+	k.saveErr = replaceFile(k.file, text)
+	if k.saveErr != nil && !hasFailed {
 		k.logger.Warn("cannot keep a copy of the OAuth signing keys on disk, "+
-			"so OAuth logins may fail after a restart while the issuer is down", "err", err)
+			"so OAuth logins may fail after a restart while the issuer is down", "err", k.saveErr)
 	}
 }
 

@@ -6,6 +6,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -132,6 +133,17 @@ func (bc *BrokerClient) credentialRisk(properties map[string]string) string {
 // hasCertificate reports whether the client has a certificate of its own. Without one, TLS has no time of expiry.
 func (bc *BrokerClient) hasCertificate() bool {
 	return bc.client.TLS != nil && !bc.client.TLS.Expiry().IsZero()
+}
+
+// ReloadCertificates loads a changed key store or trust store. It returns an error while the files are refused.
+func (bc *BrokerClient) ReloadCertificates() error {
+	if bc.client.TLS == nil {
+		return nil
+	}
+	if refusal := bc.client.TLS.Refusal(); refusal != "" {
+		return errors.New(refusal)
+	}
+	return nil
 }
 
 // AskLogDirs asks a broker for its log directories, with the sizes of all replicas in them. It implements

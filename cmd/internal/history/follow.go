@@ -5,6 +5,7 @@ package history
 
 import (
 	"context"
+	"fmt"
 	"runtime/debug"
 	"time"
 
@@ -136,11 +137,14 @@ func (h *History) processQueue() {
 func (h *History) record(entries []entry) {
 	// A fault in the history must not end the controller, nor end it again at each start.
 	defer func() {
+		var err error
 		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
 			h.config.Logger.Error("cannot derive events from metadata records; the event history will have a gap",
 				"advice", "only `yakt events` is affected; report this line as a bug",
 				"err", p, "stack", string(debug.Stack()))
 		}
+		h.config.OnTask("derive the event history", err)
 	}()
 
 	r := recorder{history: h, rows: h.scratch.rows}

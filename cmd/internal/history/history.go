@@ -58,6 +58,8 @@ type Config struct {
 	Image func() *image.Image
 	// Logger gets all failures, since the history returns none to the node.
 	Logger *slog.Logger
+	// OnTask is told the outcome of each attempt to derive, write or compact events. It is optional.
+	OnTask func(task string, err error)
 }
 
 // Log is the metadata log, as the history uses it.
@@ -126,11 +128,15 @@ func (e entry) size() int { return len(e.batch) + len(e.authors) }
 
 // New returns a history that collects batches until Start. It does not touch the disk.
 func New(config Config) *History {
+	if config.OnTask == nil {
+		config.OnTask = func(string, error) {}
+	}
 	h := &History{
 		config: config,
 		store: store{
 			dir:    filepath.Join(config.DataDir, Folder),
 			logger: config.Logger,
+			onTask: config.OnTask,
 			limits: limits{bytes: config.MaxBytes, age: config.MaxAge},
 		},
 		nextOffset: -1,

@@ -30,6 +30,11 @@ func (s *store) save() {
 		s.logger.Info("event history writes have recovered")
 	}
 
+	// A full disk is reported by itself.
+	if !errors.Is(err, errReserve) {
+		s.onTask("write the event history", err)
+	}
+
 	s.failing = err != nil
 	if s.failing {
 		s.tail.close() // Nobody knows what the file holds now, so the next attempt writes it from the start.

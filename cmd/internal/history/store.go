@@ -35,6 +35,7 @@ type store struct {
 	// sum computes the checksums of the frames in the files.
 	sum    checksum
 	logger *slog.Logger
+	onTask func(task string, err error)
 	// view is what readers see. Each change publishes a new one.
 	view atomic.Pointer[view]
 	// cache has the frames of the files that were read last.

@@ -63,7 +63,9 @@ func (s *store) thinOldest() bool {
 	}
 
 	thinned := thinnedSegment(s.sum, covers, kept)
-	if err := s.overwrite(thinned); err != nil {
+	err := s.overwrite(thinned)
+	s.onTask("compact the event history", err)
+	if err != nil {
 		s.logger.Warn("cannot compact the event history; deleting its oldest events instead", "err", err)
 		return false
 	}

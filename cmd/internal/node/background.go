@@ -11,6 +11,7 @@ import (
 
 	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 )
 
@@ -26,6 +27,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 		request:    registration,
 		dial:       n.security.Dial,
 		logger:     n.logger,
+		onTask:     n.tasks.Report,
 	}
 	n.background.Go(func() { selfRegistrar.run(ctx) })
 	n.background.Go(func() { n.awaitHandBack(ctx) })
@@ -44,7 +46,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	for _, listener := range n.security.All() {
 		sasl := listener.SASL
 		if sasl != nil {
-			n.background.Go(func() { sasl.KeepKeys(ctx, settings.DataDir, n.logger) })
+			n.background.Go(func() { sasl.KeepKeysAndReport(ctx, settings.DataDir, n.logger, n.taskReporterOf(listener)) })
 		}
 	}
 	if settings.Authorizer == nil {
@@ -59,9 +61,16 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	}
 }
 
-// watchBrokerCertificates polls the certificates of the brokers whenever this node is the active controller.
+// taskReporterOf reports the tasks of a listener under its name, so that the success of one listener hides no failure of another.
+func (n *Node) taskReporterOf(listener *security.Listener) func(task string, err error) {
+	return func(task string, err error) { n.tasks.Report(task+" for the listener "+listener.ListenerName, err) }
+}
+
+// watchBrokerCertificates reloads the certificates with which this node calls brokers. It also polls those of the brokers
+// whenever this node is the active controller.
 func (n *Node) watchBrokerCertificates(ctx context.Context) {
 	for peers.Pause(ctx, time.Second) {
+		n.tasks.Report("reload the certificates of its broker client", n.brokerClient.ReloadCertificates())
 		if n.controller.Active() {
 			n.brokerCertificates.Poll(ctx, n.brokerClient, time.Now())
 		}

@@ -80,8 +80,11 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 				"\"A broker's metadata log is ahead\" in docs/recovery.md")
 	}
 
+	onTask := cfg.OnTask
 	cfg.StoreWaiting = func(logEnds map[int32]records.SnapshotID) {
-		if err := migrate.WriteNote(file, logEnds); err != nil {
+		err := migrate.WriteNote(file, logEnds)
+		onTask("store the list of brokers that are ahead", err)
+		if err != nil {
 			logger.Warn("cannot store the list of brokers whose metadata log is ahead of the quorum's", "err", err,
 				"advice", "after a restart, this controller may not detect these brokers; check the data directory's disk and permissions")
 		}

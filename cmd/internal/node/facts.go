@@ -102,6 +102,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Certificates:   n.security.Expiries(),
 		OldControllers: n.oldControllers.Found(),
 		Panics:         n.panics.recent(),
+		FailingTasks:   n.tasks.Failing(),
 		Snapshots:      n.describeSnapshots(),
 	}
 	n.addImpairments(&facts)

@@ -28,6 +28,7 @@ func (n *Node) historyConfig() history.Config {
 		MaxBytes: n.settings.HistoryBytes,
 		Image:    n.controller.Image,
 		Logger:   n.logger,
+		OnTask:   n.tasks.Report,
 	}
 }
 

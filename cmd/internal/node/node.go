@@ -28,6 +28,7 @@ import (
 	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/tasks"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
@@ -111,6 +112,8 @@ type Node struct {
 	isolated atomic.Bool
 	// loggedErrors counts the log lines of level ERROR, for a metric.
 	loggedErrors atomic.Uint64
+	// tasks has the periodic tasks of all parts that keep failing.
+	tasks tasks.Tracker
 	// panics reports the panics that requests have caused.
 	panics *panicRecorder
 	// refusals has the logins and the requests of brokers that this node keeps refusing.

@@ -69,6 +69,7 @@ func (n *Node) controllerConfig(
 		PropertyDefaults:  config.PropertyDefaults(),
 		Logger:            n.logger,
 		OnPanic:           n.panics.record,
+		OnTask:            n.tasks.Report,
 	}
 	if settings.EarlyFencing {
 		// Without a probe, the controller fences a crashed broker only at the end of its session.
@@ -127,6 +128,7 @@ func (n *Node) logConfig(
 		Machine:          n.controller,
 		Logger:           n.logger,
 		Fatal:            onFatal,
+		OnTask:           n.tasks.Report,
 		Awaits:           onWait,
 		Sender:           n.identifySender,
 		Questions:        handlers,

@@ -48,6 +48,8 @@ type registrar struct {
 	// dial connects to another controller, with the credentials of this node.
 	dial   link.Dialer
 	logger *slog.Logger
+	// onTask is told the outcome of each round.
+	onTask func(task string, err error)
 }
 
 // registrationOf returns the request that registers this process under a new incarnation id.
@@ -92,9 +94,10 @@ func (r *registrar) run(ctx context.Context) {
 	for {
 		pause := registrationCheckInterval
 
+		var err error
 		leader, _ := r.controller.Leader()
 		if leader >= 0 && r.due() {
-			err := r.register(ctx, leader)
+			err = r.register(ctx, leader)
 			if err != nil && ctx.Err() == nil {
 				pause = backoff
 				r.logFailure(ctx, leader, err, backoff)
@@ -103,6 +106,7 @@ func (r *registrar) run(ctx context.Context) {
 		} else {
 			backoff = initialBackoff
 		}
+		r.onTask("register itself", err)
 
 		if !peers.Pause(ctx, pause) {
 			return

@@ -120,6 +120,7 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 	facts := found.Facts()
 	facts.ClusterID = s.ClusterID
 	facts.Shadow = true
+	facts.ShadowTasks = s.tasks.Failing()
 	facts.NodeID = noNode
 	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
 	facts.Fetches = s.withoutRestarted(ctx, found.Fetches())

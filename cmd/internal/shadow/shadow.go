@@ -33,6 +33,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/tasks"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -72,6 +73,8 @@ type Config struct {
 // shadow has the state that its goroutines share.
 type shadow struct {
 	Config
+	// tasks has the shadow's periodic tasks that keep failing.
+	tasks   tasks.Tracker
 	history *history.History
 	surveys survey.Shared[survey.Survey]
 	streaks streaks
@@ -168,7 +171,9 @@ func (s *shadow) run(ctx context.Context) error {
 	parts.Go(func() { s.watchFetches(ctx) })
 	parts.Go(func() {
 		for peers.Pause(ctx, saveInterval) {
-			if err := s.save(); err != nil {
+			err := s.save()
+			s.tasks.Report("store its results", err)
+			if err != nil {
 				s.Logger.Warn("cannot store the comparison's results", "err", err,
 					"advice", "`yakt shadow report` may be incomplete after a restart; check the disk and permissions of --data-dir")
 			}
@@ -212,7 +217,7 @@ func (s *shadow) open(maxBytes int64) error {
 	}
 
 	s.history = history.New(history.Config{
-		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: maxBytes, Image: s.Image, Logger: s.Logger,
+		DataDir: s.DataDir, MaxAge: historyAge, MaxBytes: maxBytes, Image: s.Image, Logger: s.Logger, OnTask: s.tasks.Report,
 	})
 	s.history.Start(historyLog{dir: s.DataDir}, history.Peers{Addresses: func() []string { return nil }})
 	return nil

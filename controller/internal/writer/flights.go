@@ -163,6 +163,7 @@ func (w *Writer) finishOldestFlight() {
 
 	w.Counters.observeProcessingTimes(oldest, now)
 	for _, op := range oldest.operations {
+		w.reportOwnOperation(op)
 		op.finish(oldest.err)
 	}
 }

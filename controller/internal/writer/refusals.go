@@ -100,6 +100,19 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 	return errUnwritable
 }
 
+// reportOwnOperation calls Config.OwnEnded if the step that ends now is the last one of an operation of the controller itself.
+// No client sees such a refusal. A full disk does not count, because it is reported by itself.
+func (w *Writer) reportOwnOperation(op *Operation) {
+	if w.cfg.OwnEnded == nil || op.Source != ownSource || op.unsettledSteps > 0 {
+		return
+	}
+	var err error
+	if op.refusal != nil && op.refusal != ErrDiskFull {
+		err = op.refusal
+	}
+	w.cfg.OwnEnded(op.Name, err)
+}
+
 // deniesReserve reports whether the writer refuses a planned operation, because the disk has only its
 // reserve left. The reserve is the last free space, which is kept for the changes that brokers need.
 func (w *Writer) deniesReserve(op *Operation, result plan.Result) bool {

@@ -68,6 +68,8 @@ type Config struct {
 	Planned func(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func())
 	// Hurry sends the committed records below end to all brokers at once, even under load.
 	Hurry func(end int64)
+	// OwnEnded is told when an operation of the controller itself has ended. err is the writer's refusal, or nil. It is optional.
+	OwnEnded func(name string, err error)
 	// OnPanic is told when the plan of a caller's request panics. With nil, that ends the process.
 	OnPanic func(request, principal, host string, value any)
 }

@@ -199,6 +199,26 @@ var controllerCodes = []codeEntry{
 		action: `[Renew it](security.md#certificate-rotation).`,
 	},
 	{
+		code: "TASK_FAILING", severity: Warning,
+		meaning: `Every attempt of a periodic task has failed for at least ten seconds, on a controller or on a shadow. The check
+			shows the latest error, and clears after the next success.
+
+			| the node fails to | consequence |
+			| --- | --- |
+			| take a snapshot, or delete an old one | The disk fills up. Without snapshots, restarts also take longer. |
+			| check its data files or its free disk space | {CONTROLLER_FILES_LOST} or {DISK_FULL} cannot warn you. |
+			| derive, write or compact the event history | {yakt events} loses events. |
+			| fetch the OAuth signing keys, or store their copy | Logins fail after a key rotation, or after a restart while the issuer is down. |
+			| reload the certificates of its broker client | It keeps using the previous ones until they expire. |
+			| register itself | Tools do not see its current listeners and features. |
+			| become the active controller | Metadata cannot change. |
+			| store the list of brokers that are ahead | After a restart, it may not recognize a broker that has lost metadata records. |
+			| store the shadow's results | {yakt shadow report} is incomplete after a restart. |
+			| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |`,
+		action: `Fix the reported error, usually the permissions or the disk of the data directory. The node retries automatically.
+			If an operation fails, [report the bug](troubleshooting.md#report-a-bug).`,
+	},
+	{
 		code: "OLD_CONTROLLER", severity: Warning,
 		meaning: `An Apache controller [is running after the migration](migration-by-hand.md#when-an-old-controller-starts-again).
 			Changes that reach it succeed but have no effect.`,

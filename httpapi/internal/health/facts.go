@@ -48,6 +48,8 @@ type Facts struct {
 	Led bool
 	// ShadowProblem says why a shadow is behind, if it knows.
 	ShadowProblem string
+	// ShadowTasks is Node.FailingTasks for the shadow itself.
+	ShadowTasks map[string]string
 	// QuorumUnknown says that a shadow has found no leader, but cannot rule out that there is one.
 	QuorumUnknown bool
 }
@@ -128,6 +130,8 @@ type Node struct {
 	Reload string `json:"reload"`
 	// Panics describes the latest panic of a request, if that is recent.
 	Panics string `json:"panics"`
+	// FailingTasks has the periodic tasks that keep failing, such as "take a snapshot", each with since when and why.
+	FailingTasks map[string]string `json:"failingTasks,omitempty"`
 	// Strangers has the processes that the node refuses, although they have the ids of a member.
 	Strangers []Stranger `json:"strangers"`
 	// Directory is the id of the node's data directory.

@@ -37,6 +37,7 @@ const (
 	RepairDNS        Action = "repair-dns"
 	FixCredential    Action = "fix-credential"
 	CheckDisk        Action = "check-disk"
+	FixTask          Action = "fix-task"
 	FixBroker        Action = "fix-broker"
 	FixLogin         Action = "fix-login"
 	FixLoginAtHost   Action = "fix-login-at-host"
@@ -206,6 +207,7 @@ var sentences = []struct {
 	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
 	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
+	{FixTask, "Fix the reported error on NODES. The task is retried automatically; see TASK_FAILING in docs/health.md."},
 	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away. " +
 		"Preview the moves with `yakt rebalance`, or set the policy relieve.above."},
 	{AllowSizes, `Fix the reported cause for each broker; ` +

@@ -154,6 +154,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkDiskLow(&checks)
 	c.checkCertificateExpired(&checks)
 	c.checkCertificateExpiring(&checks)
+	c.checkFailingTasks(&checks)
 	c.checkOldControllers(&checks)
 	c.checkPanics(&checks)
 	if c.canJudgeMembers() {
