@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -149,7 +150,15 @@ func TestSnapshotsAreTakenBySizeAndAge(t *testing.T) {
 // TestImpossibleSnapshotIsTakenLater fails a snapshot, as during a metadata transaction. The log
 // must try again by itself, because no later batch may trigger a snapshot.
 func TestImpossibleSnapshotIsTakenLater(t *testing.T) {
-	n := openNode(t, vfs.NewMem(), "d", func(c *Config) { c.SnapshotBytes = 5000 })
+	var hasReportedFailure atomic.Bool
+	n := openNode(t, vfs.NewMem(), "d", func(c *Config) {
+		c.SnapshotBytes = 5000
+		c.OnTask = func(task string, err error) {
+			if task == "take a snapshot" && err != nil {
+				hasReportedFailure.Store(true)
+			}
+		}
+	})
 	n.lead()
 	m := n.machine
 	m.mu.Lock()
@@ -168,6 +177,9 @@ func TestImpossibleSnapshotIsTakenLater(t *testing.T) {
 	m.checkpointErr = nil
 	m.mu.Unlock()
 	await("the second attempt")
+	if !hasReportedFailure.Load() {
+		t.Error("the failure was not reported")
+	}
 	n.schedule.inProgress <- struct{}{} // waits for the end of the snapshot
 	defer func() { <-n.schedule.inProgress }()
 	if _, ok := n.LatestSnapshot(); !ok {

@@ -160,6 +160,29 @@ func TestNewestTwoSnapshotsAreKept(t *testing.T) {
 	}
 }
 
+func TestFailedDeletionIsReportedUntilARetrySucceeds(t *testing.T) {
+	var failing atomic.Bool
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if failing.Load() && op.Kind == errorfs.OpRemove && strings.HasSuffix(op.Path, ".checkpoint") {
+			return errorfs.ErrInjected
+		}
+		return nil
+	}))
+	s, _ := openTest(t, fs)
+	mustTake(t, s, 10, 10)
+	kept := mustTake(t, s, 20, 20)
+
+	failing.Store(true)
+	newest := mustTake(t, s, 30, 30)
+	for _, fails := range []bool{true, false} {
+		failing.Store(fails)
+		if err := s.RetryDeletions(); (err != nil) != fails {
+			t.Errorf("the deletion fails: %t; %v", fails, err)
+		}
+	}
+	checkFiles(t, fs, kept, newest)
+}
+
 func TestUnfinishedFilesAreRemovedAtStart(t *testing.T) {
 	fs := vfs.NewMem()
 	s, log := openTest(t, fs)

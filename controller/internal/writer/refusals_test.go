@@ -37,3 +37,23 @@ func TestOnlyADefectivePlanIsLoggedAsABug(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheEndOfTheControllersOwnOperationIsReported(t *testing.T) {
+	for name, test := range map[string]struct {
+		op   Operation
+		want []error
+	}{
+		"a success":       {Operation{Source: ownSource}, []error{nil}},
+		"a refusal":       {Operation{Source: ownSource, refusal: errDefectivePlan}, []error{errDefectivePlan}},
+		"a full disk":     {Operation{Source: ownSource, refusal: ErrDiskFull}, []error{nil}},
+		"an earlier step": {Operation{Source: ownSource, unsettledSteps: 1}, nil},
+		"a client's":      {Operation{refusal: errTooLarge}, nil},
+	} {
+		var got []error
+		w := &Writer{cfg: Config{OwnEnded: func(_ string, err error) { got = append(got, err) }}}
+		w.reportOwnOperation(&test.op)
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package node_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/history"
+	"yakt/integration/harness"
+)
+
+func TestUnwritableHistoryIsReportedUntilItIsRepaired(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
+	cmdtest.StopNode(t, n)
+
+	// Unlike missing permissions, a file in the place of the folder stops root too.
+	folder := filepath.Join(dir, history.Folder)
+	if err := errors.Join(os.RemoveAll(folder), os.WriteFile(folder, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	n, _ = cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
+	awaitFailingTasks := func(want int) {
+		harness.Eventually(t, time.Minute, fmt.Sprint(want, " tasks are failing"), func() error {
+			if failing := n.OwnFacts().FailingTasks; len(failing) != want {
+				return fmt.Errorf("the failing tasks are %v", failing)
+			}
+			return nil
+		})
+	}
+	awaitFailingTasks(1)
+
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	awaitFailingTasks(0)
+}
