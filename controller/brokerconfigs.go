@@ -87,3 +87,9 @@ func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {
 	}
 	return c.brokerConfigs.cache.MinISRs(c.Image())
 }
+
+// AuthorizingBrokers returns the brokers that have an authorizer, each with the evidence. Only the active controller keeps
+// that up to date, and only with Config.AskConfigs.
+func (c *Controller) AuthorizingBrokers() map[int32]string {
+	return c.brokerConfigs.cache.Authorizers(c.Image())
+}

@@ -39,8 +39,17 @@ func (bc *BrokerClient) AskConfigs(
 		return nil, errors.New("the broker's DescribeConfigs response is missing its configs")
 	}
 	if resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
-		return nil, fmt.Errorf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the principal in %s "+
-			"(User:ANONYMOUS if that is unset)", listener, config.BrokerClientConfigKey)
+		return nil, configsDeniedError{listener}
 	}
 	return resources[0].Configs, kerr.ErrorForCode(resources[0].ErrorCode)
 }
+
+// configsDeniedError says that a broker's authorizer has denied DescribeConfigs at a listener.
+type configsDeniedError struct{ listener string }
+
+func (e configsDeniedError) Error() string {
+	return fmt.Sprintf("its listener %s refuses DescribeConfigs; allow DescribeConfigs on the cluster for the principal in %s "+
+		"(User:ANONYMOUS if that is unset)", e.listener, config.BrokerClientConfigKey)
+}
+
+func (e configsDeniedError) Unwrap() error { return kerr.ClusterAuthorizationFailed }

@@ -15,29 +15,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+const rolesKey = "process.roles"
+
 // expectedID finds the node id in the message with which Apache's controller refuses to describe another node.
 var expectedID = regexp.MustCompile(`expected (\d+)`)
 
 // IsAlsoBroker reports whether Apache's controller at an address, which has this node id, has the role of a broker too.
 // It needs the permission DESCRIBE_CONFIGS.
 func (c *Client) IsAlsoBroker(ctx context.Context, addr string, id int32) (bool, error) {
-	resource, err := c.describeRoles(ctx, addr, id)
+	roles, err := c.ConfigAt(ctx, addr, id, rolesKey)
 	if err != nil {
 		return false, err
 	}
-	if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
-		return false, err
-	}
-	if len(resource.Configs) != 1 || resource.Configs[0].Value == nil {
+	if len(roles) != 1 || roles[0].Value == nil {
 		return false, fmt.Errorf("the controller at %s did not report its process.roles", addr)
 	}
-	return strings.Contains(*resource.Configs[0].Value, "broker"), nil
+	return strings.Contains(*roles[0].Value, "broker"), nil
 }
 
 // NodeIDAt returns the node id of Apache's controller at an address. One that has had no leader since its start tells
 // that only when it is asked for the configs of another node. It needs the permission DESCRIBE_CONFIGS.
 func (c *Client) NodeIDAt(ctx context.Context, addr string) (int32, error) {
-	resource, err := c.describeRoles(ctx, addr, unknown)
+	resource, err := c.describeConfig(ctx, addr, unknown, rolesKey)
 	if err != nil {
 		return unknown, err
 	}
@@ -53,14 +52,24 @@ func (c *Client) NodeIDAt(ctx context.Context, addr string) (int32, error) {
 	return int32(id), err
 }
 
-// describeRoles asks the controller at an address for the process.roles of a node.
-func (c *Client) describeRoles(ctx context.Context, addr string, id int32) (*kmsg.DescribeConfigsResponseResource, error) {
+// ConfigAt asks Apache's controller at an address, which has this node id, for one of its configs. It needs the permission
+// DESCRIBE_CONFIGS.
+func (c *Client) ConfigAt(ctx context.Context, addr string, id int32, key string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	resource, err := c.describeConfig(ctx, addr, id, key)
+	if err != nil {
+		return nil, err
+	}
+	return resource.Configs, kerr.ErrorForCode(resource.ErrorCode)
+}
+
+// describeConfig asks the controller at an address for one config of a node.
+func (c *Client) describeConfig(ctx context.Context, addr string, id int32, key string) (*kmsg.DescribeConfigsResponseResource, error) {
 	req := &kmsg.DescribeConfigsRequest{
 		Version: 4,
 		Resources: []kmsg.DescribeConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeBroker,
 			ResourceName: strconv.Itoa(int(id)),
-			ConfigNames:  []string{"process.roles"},
+			ConfigNames:  []string{key},
 		}},
 	}
 	resp, err := c.Request(ctx, addr, req)

@@ -198,6 +198,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.Brokers = n.controller.BrokerAccounts()
 	facts.OnlyFetching = n.onlyFetching()
 	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)
+	facts.AuthorizingBrokers = n.controller.AuthorizingBrokers()
 	facts.BrokerMinISRs = n.controller.BrokerMinISRs()
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
 	facts.BrokerCertificates = n.brokerCertificates.Expiries()

@@ -163,5 +163,5 @@ func (n *Node) logUnenforcedACLs(ctx context.Context) {
 		}
 	}
 	n.logger.Warn("the cluster has ACLs, but this node has no authorizer and allows every request",
-		"advice", "start it with --config and authorizer.class.name, unless only the brokers should enforce the ACLs")
+		"advice", "start it with --config and authorizer.class.name; brokers do not check the requests that they forward")
 }

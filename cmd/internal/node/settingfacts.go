@@ -22,6 +22,7 @@ var ownVersion = version.Current().Short()
 // addSettings adds the settings that the health checks compare.
 func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 	facts.Version = ownVersion
+	facts.NoAuthorizer = n.settings.Authorizer == nil
 
 	// An old image would show differences that have long been mended.
 	if !n.log.Replayed() {

@@ -20,16 +20,19 @@ type Configs struct {
 	StaticMinISR int
 	// AppliedMinISR is the min.insync.replicas that the broker applies to topics without their own. It is 0 if unknown.
 	AppliedMinISR int
+	// HasAuthorizer says that the broker checks the permissions of its clients.
+	HasAuthorizer bool
 }
 
-// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, and the thread counts.
+// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, the thread counts and the
+// authorizer.
 func ConfigNames() []string {
 	definitions := slices.Collect(configs.Groups())
 	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
 		definitions = append(definitions, ofTopics.Def)
 	}
 
-	names := slices.Sorted(maps.Keys(configs.ThreadPools()))
+	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey)
 	for _, def := range definitions {
 		for _, synonym := range def.Synonyms {
 			names = append(names, synonym.Name)
@@ -42,6 +45,10 @@ func ConfigNames() []string {
 func ReadConfigs(entries []kmsg.DescribeConfigsResponseResourceConfig, names []string) Configs {
 	result := Configs{Static: map[string]string{}}
 	for _, entry := range entries {
+		if entry.Name == authorizerKey {
+			result.HasAuthorizer = entry.Value != nil && *entry.Value != ""
+			continue
+		}
 		for _, s := range entry.ConfigSynonyms {
 			if s.Source == kmsg.ConfigSourceStaticBrokerConfig && s.Value != nil && slices.Contains(names, s.Name) {
 				result.Static[s.Name] = *s.Value

@@ -119,13 +119,18 @@ func (c *ConfigCache) MinISRs(img *image.Image) map[int32]query.BrokerMinISR {
 
 // lastingError says why the applied value is unknown, or returns nil. A short series of failures does not count.
 func (e *configsEntry) lastingError() error {
-	if e.err != nil && e.askedAt.Sub(e.failingSince) >= settleTime {
+	if e.keepsFailing() {
 		return e.err
 	}
 	if e.configs != nil && e.configs.AppliedMinISR == 0 {
 		return errNoMinISR
 	}
 	return nil
+}
+
+// keepsFailing reports whether the requests have failed for longer than a broker needs to open its port.
+func (e *configsEntry) keepsFailing() bool {
+	return e.err != nil && e.askedAt.Sub(e.failingSince) >= settleTime
 }
 
 // provesLowerValue reports whether the broker applies less than the stored value, although it has had time to apply that.

@@ -3,6 +3,17 @@ package health
 // settingCodes is the part of codeTable about settings, ACLs and quotas.
 var settingCodes = []codeEntry{
 	{
+		code: "AUTHORIZER_MISSING", severity: Warning,
+		meaning: `Brokers have an authorizer, but a controller has none. Brokers do not check the requests that they forward, so
+			while that controller is active, any user can create and delete topics, and change configs, quotas and users.
+
+			The active controller [reads each broker's configs](security.md#connect-the-controllers-to-the-brokers). If it cannot,
+			a denied request or a stored ACL counts as evidence of an authorizer.`,
+		action: `[Turn on authorization](reference/security.md#authorization) on every controller. First add the principals of all
+			brokers and controllers to {super.users}, because a broker that is denied shuts down. YAKt cannot load a plug-in: if the
+			brokers use one, grant the forwarded requests with Kafka's ACLs.`,
+	},
+	{
 		code: "MIN_ISR_NOT_APPLIED", severity: Warning,
 		meaning: `A broker applies a lower {min.insync.replicas} than the cluster stores. As leader, it can acknowledge {acks=all}
 			writes with too few replicas, so one failed disk can lose them. Topics with their own value are not affected.

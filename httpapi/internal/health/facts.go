@@ -155,6 +155,8 @@ type Node struct {
 	Version string `json:"version"`
 	// Settings has the values in effect that all controllers should have in common, by key. An empty one is not set.
 	Settings map[string]string `json:"settings"`
+	// NoAuthorizer says that the node allows every request.
+	NoAuthorizer bool `json:"noAuthorizer,omitempty"`
 	// Overridden has the node's settings for which the cluster stores something else.
 	Overridden []Override `json:"overridden"`
 	// FailedLogins has the logins that keep failing at the node.
@@ -170,6 +172,8 @@ type Node struct {
 	OnlyFetching []Fetcher `json:"onlyFetching"`
 	// BrokersWithoutACL has the principals of the brokers that only allow.everyone.if.no.acl.found admits.
 	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
+	// AuthorizingBrokers has the brokers with an authorizer, each with the evidence.
+	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.

@@ -49,6 +49,7 @@ const (
 	AlignSettings    Action = "align-settings"
 	StoreSetting     Action = "store-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
+	SetAuthorizer    Action = "set-authorizer"
 	ReplaceRules     Action = "replace-rules"
 	ReplaceConfigs   Action = "replace-configs"
 	AlignListeners   Action = "align-listeners"
@@ -179,6 +180,9 @@ var sentences = []struct {
 	{ForgetAddress, "Then restart NODES if the problem remains, because a broker can keep using the old address."},
 	{FitReplicas, "Start more brokers, or lower the replication factor. An auto-created topic uses default.replication.factor " +
 		"from the broker's static config, or else from the active controller."},
+	{SetAuthorizer, "On NODES, set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and list the " +
+		"principals of all brokers, controllers and administrators in super.users; a broker that is denied shuts down. " +
+		"Then restart one controller at a time."},
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
 		"controllers one at a time. `yakt config` shows where a value comes from."},
 	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +

@@ -137,6 +137,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkFeaturesBehind(&checks)
 
 	// Does the cluster do what the settings say?
+	c.checkAuthorizerMissing(&checks)
 	c.checkMinISRNotApplied(&checks)
 	c.checkConfigsUnchecked(&checks)
 	c.checkSettingsDiffer(&checks)

@@ -8,6 +8,7 @@
 //	address.go    whether the brokers will reach the address that YAKt advertises
 //	compare.go    the comparison with Apache's own checkpoint
 //	settings.go   the settings and configs, and what YAKt will do differently with them
+//	authorizer.go whether the controllers would lose their authorizer
 //	kafka39.go    what the operator of a Kafka 3.9 cluster should know
 //	report.go     the result as text and as JSON
 package rehearsal
@@ -115,6 +116,7 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 
 	r.findFormerBrokers(ctx, from)
 	r.checkImage()
+	r.CheckAuthorizer(ctx, from)
 	r.checkVoters(ctx)
 	r.checkOnlyVoter(ctx)
 	return r, nil

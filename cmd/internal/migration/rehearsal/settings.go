@@ -143,7 +143,7 @@ func (r *Report) checkSettings() {
 		}
 	case hasACLs && s.applied.Authorizer == nil:
 		r.addProblem("the cluster has ACLs, but %s has no authorizer.class.name, so they would have no effect; "+
-			"add authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", s.file)
+			"add %s=%s", s.file, authorizerKey, standardAuthorizer)
 	case hasTokens && len(s.applied.TokenKey) == 0:
 		r.addProblem("the cluster has delegation tokens, but %s has no %s; they would stop working; "+
 			"add that key with the brokers' value", s.file, config.TokenKey)

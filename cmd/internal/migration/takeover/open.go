@@ -59,7 +59,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	}
 
 	if t.apacheLog != nil {
-		return false, t.checkApacheLog()
+		return false, t.checkApacheLog(ctx)
 	}
 
 	// Neither directory has a log, so the node can only join others.
@@ -183,7 +183,7 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 
 // checkApacheLog replays Apache's log, and notes in the facts what speaks against continuing it. Such problems keep the
 // node waiting, so that it can report them. An error ends the process.
-func (t *Takeover) checkApacheLog() error {
+func (t *Takeover) checkApacheLog(ctx context.Context) error {
 	s := t.settings
 	checkpoint := checkpointEvidence(t.apacheLog) // CheckLog may replace Apache's checkpoint by one of its own.
 
@@ -208,7 +208,7 @@ func (t *Takeover) checkApacheLog() error {
 		return nil // It is too late to refuse the log.
 	}
 
-	report := t.findProblems(unfit)
+	report := t.findProblems(ctx, unfit)
 	mayFetch := fetchPermission(s.Authorizer, t.image)
 	t.update(func(f *facts) {
 		markChecked(f)
@@ -231,8 +231,9 @@ func (t *Takeover) checkApacheLog() error {
 
 // findProblems compares Apache's log with the settings, and logs what the operator should know but may ignore.
 // unfit is the reason why YAKt cannot continue the log, or empty.
-func (t *Takeover) findProblems(unfit datadir.UnfitError) *rehearsal.Report {
+func (t *Takeover) findProblems(ctx context.Context, unfit datadir.UnfitError) *rehearsal.Report {
 	report := rehearsal.OfStopped(t.apacheLog, t.image, rehearsal.Accepted(t.settings))
+	report.CheckAuthorizer(ctx, nil) // Apache's controllers may all have stopped.
 	for _, text := range report.Notes {
 		t.logger.Info("note on the migration", "note", text)
 	}

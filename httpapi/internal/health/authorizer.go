@@ -1,0 +1,30 @@
+package health
+
+// This file checks that the controllers authorize if the brokers do. A broker forwards requests such as DeleteTopics and
+// CreateAcls unchecked (KIP-590), so its own authorizer does not protect them.
+
+// checkAuthorizerMissing warns of the controllers without an authorizer, while a broker has one. A standby counts too, because
+// it may become active at any time.
+func (c *cluster) checkAuthorizerMissing(checks *checkList) {
+	if len(c.active.AuthorizingBrokers) == 0 {
+		return
+	}
+
+	var found finding
+	for id, node := range c.reports() {
+		if node.NoAuthorizer {
+			found.addNode(kindController, id, "it has no authorizer.class.name")
+		}
+	}
+	if found.total == 0 {
+		return
+	}
+	summary := found.subjectWith("has", "have") + " no authorizer, although brokers have one. While such a controller is active, " +
+		"any user can delete topics and change configs, because brokers forward those requests unchecked."
+	fix := found.remedyForAll(SetAuthorizer)
+
+	for id, evidence := range byNode(c.active.AuthorizingBrokers) {
+		found.addNode(kindBroker, id, evidence)
+	}
+	checks.add("AUTHORIZER_MISSING", Warning, found, summary, fix)
+}
