@@ -56,9 +56,11 @@ func (c *cluster) lacksHealthyFollowers(p *partition) bool {
 	return slices.ContainsFunc(p.Replicas, func(broker int32) bool { return c.isHealthyOutsider(p, broker) })
 }
 
-// isHealthyOutsider reports whether a replica is missing from the ISR, although its broker and its disk work.
+// isHealthyOutsider reports whether a replica is missing from the ISR, although its broker and its disk work. A throttled
+// replica does not count, because a healthy leader drops it too.
 func (c *cluster) isHealthyOutsider(p *partition, broker int32) bool {
-	return isOutOfSync(p.Partition, broker) && c.hosts.at(broker).serves && !c.inMissingDirectory(p, broker)
+	works := c.hosts.at(broker).serves && !c.inMissingDirectory(p, broker)
+	return isOutOfSync(p.Partition, broker) && works && c.throttlesOf(p, broker) == nil
 }
 
 // droppedFollowers returns the followers that seem unable to fetch from a leader, in the order of their ids. It caches the

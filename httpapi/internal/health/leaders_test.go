@@ -81,6 +81,11 @@ func TestSickLeaderIsTheFirstFinding(t *testing.T) {
 			isolate(w)
 			w.add([]int32{104, 105, 102, 103}, []int32{104, 105})
 		}, "failure PARTITIONS_BELOW_MIN_ISR wait", ""},
+		"the followers are throttled": {func(w *world) {
+			isolate(w)
+			w.configure(image.ConfigTopic, "t", leaderSide.listKey+"=*")
+			w.configure(image.ConfigBroker, "101", leaderSide.rateKey+"=20000")
+		}, "failure PARTITIONS_BELOW_MIN_ISR remove-throttle", ""},
 		"the leader is enough": {func(w *world) { isolate(w); w.setMinISR(image.ConfigBroker, "", 1) },
 			"warning PARTITIONS_UNDER_REPLICATED wait", ""},
 	} {
