@@ -22,6 +22,10 @@ const kraftVersion = 1
 // leadership. It reads the log's state each time, because notifications may be lost or repeated.
 func (c *Controller) leadershipChanged() {
 	term, leading := c.log.Leading()
+	if !leading {
+		c.onTask(activationTask, nil) // It is no longer needed.
+	}
+
 	switch {
 	case leading && term != c.writer.Term():
 		if c.failedActivation.blocksRetry(term, c.clock()) {
