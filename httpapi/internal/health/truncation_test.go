@@ -94,6 +94,13 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 		"it had no replica":      {func(_ *world, h *lossHistory) { h.loss.Partitions[0].Before.Replicas = allThree[1:] }, ""},
 		"it won the election":    {func(_ *world, h *lossHistory) { h.loss.Partitions[0].After.ISR = allThree[:1] }, ""},
 		"the topic is deleted":   {func(_ *world, h *lossHistory) { h.loss.Topic = "deleted" }, ""},
+		"it caused the loss, but is back in sync": {func(w *world, h *lossHistory) {
+			w.fence(false, 101)
+			w.replay(&records.PartitionChange{TopicID: topicID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1, ISR: allThree})
+			w.add(allThree, allThree[1:])
+			w.seen(query.Silent, 101)
+			h.loss.Broker = new(int32(101))
+		}, ""},
 		"a failed disk without that partition": {func(w *world, h *lossHistory) {
 			w.add(allThree, allThree[1:])
 			w.replay(&records.PartitionChange{
@@ -144,6 +151,14 @@ func TestCautionOutlastsTheReassignmentOfTheReplica(t *testing.T) {
 		Replicas: []int32{103}, Directories: dirsOf(103)[:1],
 	})
 	if steps := firstSteps(w.Status(w.img).Checks); steps != "["+copyOf+" {start broker [101]}]" {
+		t.Errorf("the steps are %s", steps)
+	}
+}
+
+func TestCautionPrecedesAHintToStartAllReplicas(t *testing.T) {
+	w, _ := worldAfterLoss()
+	w.fence(true, 103)
+	if steps := fmt.Sprint(w.why().Steps); steps != "["+copyOf+" {start broker [103]}]" {
 		t.Errorf("the steps are %s", steps)
 	}
 }
