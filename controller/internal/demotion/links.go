@@ -24,10 +24,19 @@ func (l link) compare(o link) int {
 // period is the time between two answers. What differs between them has happened within it.
 type period struct{ from, to time.Time }
 
+// advance says that a follower's log has certainly grown under a leader after some time.
+type advance struct {
+	leader int32
+	after  time.Time
+}
+
 // links is what is known about replication after a round.
 type links struct {
-	// advanced has the latest period in which a follower's log has grown under a leader.
-	advanced map[link]period
+	// advancedUnder has, for each leader, the latest time at which a follower's log may have grown under it.
+	advancedUnder map[int32]time.Time
+	// advancesOf has, for each follower, its latest advance under each leader. The writer reads both for each partition of an
+	// AlterPartition request, so it must not have to search the links of all brokers.
+	advancesOf map[int32][]advance
 	// watched has, for each leader, the period in which an advance of its followers would have been seen.
 	watched map[int32]period
 	// stuck has the links on which records have waited for longer than normalPause while nothing was copied, in order.
@@ -43,20 +52,17 @@ func (ls *links) lastAdvanceUnder(leader int32, now time.Time) time.Time {
 		return now
 	}
 
-	last := watch.from
-	for l, during := range ls.advanced {
-		if l.leader == leader && during.to.After(last) {
-			last = during.to
-		}
+	if last := ls.advancedUnder[leader]; last.After(watch.from) {
+		return last
 	}
-	return last
+	return watch.from
 }
 
 // lastAdvanceElsewhere returns a time after which a follower has certainly copied from any leader but one.
 func (ls *links) lastAdvanceElsewhere(follower, except int32) (last time.Time) {
-	for l, during := range ls.advanced {
-		if l.follower == follower && l.leader != except && during.from.After(last) {
-			last = during.from
+	for _, a := range ls.advancesOf[follower] {
+		if a.leader != except && a.after.After(last) {
+			last = a.after
 		}
 	}
 	return last
@@ -71,6 +77,7 @@ type linkWatcher struct {
 	ends    map[logID]int64
 	askedAt time.Time
 
+	// advanced has the latest period in which a follower's log has grown under a leader.
 	advanced map[link]period
 	watched  map[int32]period
 	// waitingSince is since when records wait on a link while nothing is copied.
@@ -172,7 +179,13 @@ func (w *linkWatcher) summary(now time.Time) *links {
 	maps.DeleteFunc(w.advanced, func(_ link, during period) bool { return now.Sub(during.to).Abs() > 2*maxAdvanceAge })
 	maps.DeleteFunc(w.watched, func(_ int32, watch period) bool { return now.Sub(watch.to).Abs() > maxAdvanceAge })
 
-	ls := &links{advanced: maps.Clone(w.advanced), watched: maps.Clone(w.watched)}
+	ls := &links{advancedUnder: map[int32]time.Time{}, advancesOf: map[int32][]advance{}, watched: maps.Clone(w.watched)}
+	for l, during := range w.advanced {
+		ls.advancesOf[l.follower] = append(ls.advancesOf[l.follower], advance{leader: l.leader, after: during.from})
+		if during.to.After(ls.advancedUnder[l.leader]) {
+			ls.advancedUnder[l.leader] = during.to
+		}
+	}
 	for l, since := range w.waitingSince {
 		if now.Sub(since) >= normalPause {
 			ls.stuck = append(ls.stuck, l)
