@@ -216,6 +216,11 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 		r.runFor(11 * time.Minute)
 		r.setISR(13)
 	}
+	leadsAloneWithMinISR1 := func(r *rollingSite) {
+		r.createTopic("logs", 13, 12, 11)
+		r.setMinISR(kmsg.ConfigResourceTypeTopic, "logs", new("1"))
+		r.alterISR("logs", 13)
+	}
 
 	// Broker c asks to shut down after each story.
 	for name, test := range map[string]struct {
@@ -298,6 +303,20 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 			r.heartbeats[r.c] = r.c.reportsFailedDisk
 		}), false},
 		"its followers cannot reach it": {aloneInISR, false},
+		"its followers cannot reach it, and one topic needs no follower": {func(r *rollingSite) {
+			aloneInISR(r)
+			leadsAloneWithMinISR1(r)
+		}, false},
+		"it is alone in an ISR that takes writes": {func(r *rollingSite) {
+			r.runFor(11 * time.Minute)
+			leadsAloneWithMinISR1(r)
+		}, true},
+		"one slow follower blocks the writes of another topic": {func(r *rollingSite) {
+			r.runFor(11 * time.Minute)
+			r.setISR(13, 12)
+			r.createTopic("pair", 13, 11)
+			r.alterISR("pair", 13)
+		}, true},
 		"it is the last leader while a replica restarts": {func(r *rollingSite) {
 			aloneInISR(r)
 			r.restartA(nil)

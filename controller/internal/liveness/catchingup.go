@@ -45,6 +45,8 @@ type catchUpRule struct {
 	prospects map[int32]prospect
 	faults    query.BrokerFaults
 	marginOf  func(*image.Topic, *image.Partition) query.Margin
+	// isolated has the answers of isIsolated.
+	isolated map[int32]bool
 }
 
 // newCatchUpRule collects the evidence about all brokers. The brokers in dead count as stopped. With awaitsUnheard, a fenced
@@ -53,6 +55,7 @@ func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard b
 	rule := &catchUpRule{
 		img:       img,
 		prospects: map[int32]prospect{},
+		isolated:  map[int32]bool{},
 		faults:    query.BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}},
 	}
 	for b := range img.Brokers() {
@@ -70,7 +73,7 @@ func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard b
 // prospectOf judges one broker. A shutdown that has begun cannot be taken back, so a short lag or silence is not enough to
 // give up on a broker: both are normal just after a start.
 func (t *Tracker) prospectOf(b *image.Broker, awaitsUnheard bool, now time.Time) prospect {
-	if b.Manual() || b.InControlledShutdown || t.cfg.Observers.IsWaiting(b.ID, now) {
+	if b.Manual() || b.InControlledShutdown || t.cfg.Observers.IsWaiting(b.ID, now) || t.HungFor(b, now) > 0 {
 		return away
 	}
 	if t.keepsFetching(b, now) {
@@ -139,29 +142,61 @@ func (r *catchUpRule) awaitedBy(t *image.Topic, p *image.Partition, leaving int3
 		return 0, false
 	}
 
-	// If writes are refused already, a delay prolongs that, unless the replicas do return. They never will if they cannot
-	// reach the leader that wants to restart. So only a restart of their own is then a reason to expect them.
-	least := running
-	if len(margin.Serving) < margin.Needed {
-		least = restarted
+	// isIsolated overwrites margin.Serving, so all that depends on it comes first.
+	harm := margin.Harm(p, leaving)
+	serving := len(margin.Serving)
+
+	// If writes are refused already, here or in another partition of the broker, a delay prolongs that, unless the replicas do
+	// return. They never will if they cannot reach the leader that wants to restart. So only a restart of their own is then a
+	// reason to expect them.
+	isExpected := func(id int32) bool {
+		if r.prospects[id] == running {
+			return serving >= margin.Needed && !r.isIsolated(leaving)
+		}
+		return r.prospects[id] == restarted
 	}
 
 	returning := 0
 	for _, id := range p.Replicas {
-		if !p.InISR(id) && r.prospects[id] >= least && r.hasWorkingDisk(p, id) {
+		if !p.InISR(id) && isExpected(id) && r.hasWorkingDisk(p, id) {
 			returning++
 			awaited = id
 		}
 	}
 
-	switch margin.Harm(p, leaving) {
+	switch harm {
 	case query.GoesOffline, query.MayFallBelowMinISR:
 		return awaited, returning > 0
 	case query.FallsBelowMinISR:
-		remaining := len(margin.Serving) - 1
+		remaining := serving - 1
 		return awaited, remaining+returning >= margin.Needed
 	}
 	return 0, false
+}
+
+// isIsolated reports whether a broker leads a partition that refuses writes, and has lost at least two running followers there.
+// A single one may be slow itself. It caches the answer.
+func (r *catchUpRule) isIsolated(leader int32) bool {
+	isolated, cached := r.isolated[leader]
+	if cached {
+		return isolated
+	}
+
+	r.img.EachPartitionOfBroker(leader, func(t *image.Topic, _ int32, p *image.Partition) bool {
+		if p.Leader != leader || len(p.ISR) > 1 {
+			return true
+		}
+		lost := 0
+		for _, id := range p.Replicas {
+			if id != leader && r.prospects[id] == running {
+				lost++
+			}
+		}
+		isolated = lost >= 2 && r.marginOf(t, p).Needed > 1
+		return !isolated
+	})
+	r.isolated[leader] = isolated
+	return isolated
 }
 
 // hasWorkingDisk reports whether the replica of a registered broker is not known or suspected to be on a failed disk.

@@ -134,3 +134,16 @@ func TestHungBrokerIsSickAlthoughItAppliesMetadata(t *testing.T) {
 		}
 	}
 }
+
+func TestNoShutdownWaitsForAHungBroker(t *testing.T) {
+	for _, hungFor := range []time.Duration{0, time.Minute} {
+		b := newBeatingBroker()
+		b.broker.IncarnationID[0] = 1 // It has a process.
+		b.tracker.cfg.LogActivity = func(*image.Broker, time.Time) (time.Duration, time.Time) { return hungFor, time.Time{} }
+		b.beats(99, 99)
+
+		if isAway := b.tracker.prospectOf(&b.broker, false, b.now) == away; isAway != (hungFor > 0) {
+			t.Errorf("after %v without an answer, the broker counts as away: %v", hungFor, isAway)
+		}
+	}
+}
