@@ -250,6 +250,7 @@ func (c *Controller) votersBelow(img *image.Image, level int16) (ids []int32) {
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
 	v.Inquiry = c.inquiry(now)
+	v.StaticMinISR = func(broker int32) int { return c.brokerConfigs.cache.KnownStaticMinISR(head, broker) }
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()

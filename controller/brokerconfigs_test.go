@@ -34,3 +34,23 @@ func TestActiveControllerFindsABrokerWithALowerMinISR(t *testing.T) {
 		}
 	})
 }
+
+func TestPlansKnowTheMinISRInABrokersFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startWithOrders(t, func(cfg *Config) {
+			cfg.Clock = time.Now
+			cfg.Settings.SessionTimeout = time.Hour
+			cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+				inFile := kmsg.DescribeConfigsResponseResourceConfig{Name: configs.MinISR, Value: new("2")}
+				inFile.Source = kmsg.ConfigSourceStaticBrokerConfig
+				return []kmsg.DescribeConfigsResponseResourceConfig{inFile}, nil
+			}
+		})
+
+		time.Sleep(30 * time.Second) // in virtual time
+		view := c.viewOfBrokers(c.Image(), time.Now())
+		if known, unknown := view.StaticMinISR(101), view.StaticMinISR(999); known != 2 || unknown != 0 {
+			t.Errorf("got %d for a broker, and %d for an unregistered one; want 2 and 0", known, unknown)
+		}
+	})
+}

@@ -155,7 +155,7 @@ var mayImport = map[string][]string{
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
-		"controller/internal/lastknown",
+		"controller/internal/lastknown", "controller/internal/minisr",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",

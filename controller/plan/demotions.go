@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/minisr"
 	"yakt/records"
 )
 
@@ -28,7 +29,7 @@ func demoteFrom(v *View, d goals.Demotion, from image.Place) Result {
 		return Result{} // An operator or an AlterPartition request has overtaken the decision.
 	}
 
-	changes, next := v.handOverStep(d, from)
+	changes, next := v.handOverStep(d.Broker, d.Cause == goals.Stalled, from)
 	d.HandedOver = next == nil
 
 	var result Result
@@ -42,13 +43,25 @@ func demoteFrom(v *View, d goals.Demotion, from image.Place) Result {
 	return result
 }
 
+// HandOverRemainingLeaders gives other leaders to one step's worth of the partitions that the demoted broker still leads.
+// They had no healthy replica in sync when it was demoted. Only the controller calls it.
+func HandOverRemainingLeaders(v *View) Result {
+	d, isStored := goals.DemotionIn(v.Image)
+	if !isStored {
+		return Result{}
+	}
+	changes, _ := v.handOverStep(d.Broker, false, image.Place{})
+	return Result{Records: changes}
+}
+
 // handOverStep returns one step of the changes of a demoted broker's partitions, and the place of the next step or nil.
-func (v *View) handOverStep(d goals.Demotion, from image.Place) (recs []records.Record, next *image.Place) {
+// alsoFollowed includes the partitions in which the broker follows.
+func (v *View) handOverStep(broker int32, alsoFollowed bool, from image.Place) (recs []records.Record, next *image.Place) {
 	isAffected := func(p *image.Partition) bool {
-		return p.Leader == d.Broker || (d.Cause == goals.Stalled && p.HasLeader() && p.InISR(d.Broker))
+		return p.Leader == broker || (alsoFollowed && p.HasLeader() && p.InISR(broker))
 	}
 
-	v.eachChange(noTransition, v.partitionsFrom(from, d.Broker, isAffected), func(t *image.Topic, c *partitionChange) bool {
+	v.eachChange(noTransition, v.partitionsFrom(from, broker, isAffected), func(t *image.Topic, c *partitionChange) bool {
 		// The steps visit each partition once. Leaders may return the broker to their ISRs in between, for ever.
 		here := image.Place{Topic: t.Name, Partition: c.partition}
 		if precedes(here, from) {
@@ -59,7 +72,7 @@ func (v *View) handOverStep(d goals.Demotion, from image.Place) (recs []records.
 			return false
 		}
 
-		if !c.sideline(d.Broker) {
+		if !c.sideline(broker) {
 			return true
 		}
 		if r := c.buildRecord(); r != nil {
@@ -86,7 +99,7 @@ func (c *partitionChange) sideline(sick int32) bool {
 	}
 
 	handsOver := c.old.Leader == sick && healthy > 0
-	leavesISR := healthy >= max(c.rules.minISR, 1)
+	leavesISR := healthy >= c.neededForWrites()
 	switch {
 	case leavesISR:
 		c.isr = without(c.old.ISR, sick)
@@ -99,10 +112,32 @@ func (c *partitionChange) sideline(sick int32) bool {
 	return handsOver || leavesISR
 }
 
+// neededForWrites returns the highest min.insync.replicas that a member of the ISR would apply as the leader. Without ELR it
+// may stand only in the brokers' files, and exceed the controller's own setting.
+func (c *partitionChange) neededForWrites() int {
+	v := c.view
+	ofBroker := func(id int32) (needed int, known bool) {
+		needed = minisr.OfBroker(v.Image, id)
+		if needed == 0 && v.StaticMinISR != nil {
+			needed = v.StaticMinISR(id)
+		}
+		return needed, needed != 0
+	}
+
+	t, _ := v.Image.Topic(c.topic)
+	applied := minisr.Of(minisr.OfTopic(v.Image, t.Name), c.old.ISR, ofBroker).Needed
+	return max(min(applied, len(c.old.Replicas)), c.rules.minISR, 1)
+}
+
 // replaceUnreachableLeader turns the shrinking of an ISR into an election, if the leader is at fault and not the followers.
 // That must happen at this request: once the followers have left the ISR, none of them is known to have all records.
 func (a *alteration) replaceUnreachableLeader(c *partitionChange) {
-	blocksWrites := len(c.isr) < c.rules.minISR && len(c.old.ISR) >= c.rules.minISR
+	if len(c.isr) >= len(c.old.ISR) || goals.DemoteAfter.In(a.view.Image) == 0 {
+		return
+	}
+
+	needed := c.neededForWrites()
+	blocksWrites := len(c.isr) < needed && len(c.old.ISR) >= needed
 	if !blocksWrites {
 		return
 	}
@@ -115,9 +150,6 @@ func (a *alteration) replaceUnreachableLeader(c *partitionChange) {
 func (a *alteration) senderIsUnreachable(c *partitionChange) bool {
 	v := a.view
 	sender := a.req.BrokerID
-	if goals.DemoteAfter.In(v.Image) == 0 {
-		return false
-	}
 
 	// This partition was about to get another leader anyway.
 	stored, isStored := goals.DemotionIn(v.Image)

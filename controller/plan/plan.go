@@ -95,6 +95,8 @@ type View struct {
 	// LeaderUnreachable reports whether a leader is at fault for dropping some live followers from an ISR, and the policy
 	// demote.after may replace it (demotions.go). head is Image. Nil means that no leader is.
 	LeaderUnreachable func(head *image.Image, leader int32, followers []int32) bool
+	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown. It may be nil.
+	StaticMinISR func(broker int32) int
 	// ShutdownsWait reports whether a broker has outlasted its session, and must be fenced before another one begins to
 	// shut down. It may be nil.
 	ShutdownsWait func() bool

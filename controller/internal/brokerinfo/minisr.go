@@ -156,6 +156,21 @@ func (c *ConfigCache) staticMinISR(ctx context.Context, b *image.Broker, now tim
 	return minISRAnswer{value: answer.StaticMinISR, err: err}
 }
 
+// KnownStaticMinISR returns the min.insync.replicas in the file of a broker, or 0 if it has not told that. It does not ask.
+func (c *ConfigCache) KnownStaticMinISR(img *image.Image, broker int32) int {
+	b, registered := img.Broker(broker)
+	if !registered {
+		return 0
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[process{b.ID, b.Epoch}]; e != nil && e.configs != nil {
+		return e.configs.StaticMinISR
+	}
+	return 0
+}
+
 // hasClusterMinISR reports whether the metadata overrides the files of all brokers.
 func hasClusterMinISR(img *image.Image) bool { return minisr.OfCluster(img) != 0 }
 

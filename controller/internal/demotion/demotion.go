@@ -112,10 +112,19 @@ func (p *Policy) decide(c *cluster) Change {
 		}
 	}
 
+	if c.isDemoting && p.stillBlocksWrites(c, c.demotion.Broker) {
+		return plan.HandOverRemainingLeaders
+	}
 	if c.isDemoting && p.mayEndDemotion(c) {
 		return endDemotion(c.demotion.Broker)
 	}
 	return forgetDemotions(p.forgivenBrokers())
+}
+
+// stillBlocksWrites reports whether the stall for which a broker was demoted goes on while it leads partitions, and the
+// policy may act.
+func (p *Policy) stillBlocksWrites(c *cluster, broker int32) bool {
+	return p.stalls[broker].acted && c.img.NumLed(broker) > 0 && c.objection(broker) == ""
 }
 
 // turnOff drops what the policy has observed, and returns the next change that removes what it has stored, or nil.

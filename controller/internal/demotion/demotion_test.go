@@ -52,6 +52,54 @@ func TestMemberThatMayBeDeadNeitherLeadsNorCounts(t *testing.T) {
 	w.expectPartition(2, 1, 1, 2)
 }
 
+func TestStalledBrokerLosesALeaderOnceAnotherReplicaCanTakeOver(t *testing.T) {
+	w := newWorld(t, []int32{1, 2, 3}, []int32{2, 1, 3})
+	w.proposeISR(0, 1)
+	w.stall(1)
+	w.run(2 * demoteAfter)
+	w.expectDemoted(1)
+	w.expectPartition(0, 1, 1)
+
+	// Both requests were under way, or only the broker's metadata is stuck.
+	w.proposeISR(0, 1, 2, 3)
+	w.proposeISR(1, 2, 1, 3)
+	w.write(goals.HoldUntil.Record(w.now.Add(demoteAfter).UnixMilli()))
+	w.run(Interval)
+	w.expectPartition(0, 1, 1, 2, 3)
+
+	w.run(demoteAfter)
+	w.expectPartition(0, 2, 2, 3)
+	w.expectPartition(1, 2, 1, 2, 3)
+}
+
+func TestMinimumInTheBrokersFilesCounts(t *testing.T) {
+	newWorldWithFiles := func() *world {
+		w := newWorld(t, []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2}, []int32{2, 1})
+		w.settings.MinISR = 1
+		w.staticMinISR = 2
+		return w
+	}
+
+	w := newWorldWithFiles()
+	w.isolate(1)
+	w.run(lagTime)
+	w.proposeISR(0, 1)
+	w.expectPartition(0, 2, 2, 3)
+
+	w = newWorldWithFiles()
+	w.stall(1)
+	w.run(2 * demoteAfter)
+	w.expectPartition(3, 2, 1, 2)
+
+	for resource, name := range map[int8]string{image.ConfigTopic: "t", image.ConfigBroker: ""} {
+		w = newWorldWithFiles()
+		w.setConfig(resource, name, "min.insync.replicas", "1")
+		w.stall(1)
+		w.run(2 * demoteAfter)
+		w.expectPartition(3, 2, 2)
+	}
+}
+
 func TestDemotedBrokerIsNotPreferred(t *testing.T) {
 	w := threeBrokers(t)
 	w.stall(1)

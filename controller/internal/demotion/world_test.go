@@ -30,6 +30,8 @@ type world struct {
 	now      time.Time
 	policy   *Policy
 	settings plan.Settings
+	// staticMinISR is the min.insync.replicas in the brokers' files, or 0 if that is unknown.
+	staticMinISR int
 
 	// ends has the log end of each replica.
 	ends map[brokerinfo.Replica]int64
@@ -106,7 +108,8 @@ func (w *world) setConfig(resourceType int8, name, key, value string) {
 func (w *world) step(change Change) plan.Result {
 	result := change(&plan.View{
 		Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings,
-		Impaired: func(id int32) bool { return w.conditions[id] == query.Silent || w.conditions[id] == query.Lagging },
+		Impaired:     func(id int32) bool { return w.conditions[id] == query.Silent || w.conditions[id] == query.Lagging },
+		StaticMinISR: func(int32) int { return w.staticMinISR },
 		LeaderUnreachable: func(head *image.Image, leader int32, followers []int32) bool {
 			return w.policy.LeaderUnreachable(head, w.now, leader, followers)
 		},

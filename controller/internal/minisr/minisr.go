@@ -4,7 +4,7 @@
 // brokers, or in the broker's file. The controller cannot read those files, and only a cluster with ELR (KIP-966) always has
 // a value for all brokers.
 //
-// Package plan does not use this. To maintain the ELR it follows Kafka's controller, which goes by its own setting.
+// Package plan uses this only for demotions. To maintain the ELR it follows Kafka's controller, which goes by its own setting.
 package minisr
 
 import (
