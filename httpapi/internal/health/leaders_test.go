@@ -131,3 +131,13 @@ func TestFailedDirectoryIsNamed(t *testing.T) {
 	w.Members[0].Node.Watch = &query.Watch{FailedDirs: map[int32][]string{102: {"/data/b"}}}
 	expect("/data/b")
 }
+
+func TestRestartOfALeaderWarnsOfUncleanElections(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.dropFollowers(events.LeaderRequest, 102, 103)
+
+	if remedy := w.Status(w.img).Checks[0].Remedy; !strings.Contains(remedy, "unclean elections, turn that off before the restart") {
+		t.Errorf("the remedy is %q", remedy)
+	}
+}

@@ -161,7 +161,8 @@ var sentences = []struct {
 		"Do not stop another controller until this is fixed."},
 	{RestartLeader, "Restart NODES, even though `yakt can-stop` objects, and kill the process if it does not stop. " +
 		"Eligible replicas then take over with all acks=all messages; acks=1 messages that they lack are lost. " +
-		"Partitions that need this broker are unavailable until it is back."},
+		"Partitions that need this broker are unavailable until it is back. " +
+		"If their topics allow unclean elections, turn that off before the restart, or they can lose acks=all messages too."},
 	{Demote, "Move leadership off NODES with `yakt demote ID --yes`. " +
 		"That keeps all acks=all messages, but can lose recent acks=1 messages."},
 	{CheckDisk, "Check the disk and the load of NODES."},
