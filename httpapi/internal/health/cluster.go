@@ -71,6 +71,8 @@ type cluster struct {
 	leadersWithFollowers map[int32]bool
 	// droppedByLeader has the answers of droppedFollowers.
 	droppedByLeader map[int32][]int32
+	// missedOnlyBy has the answers of followersMissedOnlyBy. It is nil until that is called.
+	missedOnlyBy map[int32][]int32
 	// throttledTopics has the results of throttledTopicOf that are not nil.
 	throttledTopics map[*image.Topic]*throttledTopic
 	// losses has the result of possibleLosses. It is nil until that is called.

@@ -70,6 +70,12 @@ func (c *cluster) droppedFollowers(leader int32) []int32 {
 		return cached
 	}
 
+	// A follower that other leaders miss too is at fault itself.
+	candidates := c.followersMissedOnlyBy(leader)
+	if len(candidates) == 0 {
+		return nil
+	}
+
 	var followers []int32
 	var example image.Place
 	c.img.EachPartitionOfBroker(leader, func(topic *image.Topic, id int32, stored *image.Partition) bool {
@@ -78,7 +84,7 @@ func (c *cluster) droppedFollowers(leader int32) []int32 {
 		}
 		p := partition{Partition: stored, topic: topic, id: id}
 		for _, broker := range p.Replicas {
-			if c.isHealthyOutsider(&p, broker) && !slices.Contains(followers, broker) {
+			if slices.Contains(candidates, broker) && c.isHealthyOutsider(&p, broker) && !slices.Contains(followers, broker) {
 				followers = append(followers, broker)
 				example = image.Place{Topic: topic.Name, Partition: id}
 			}
@@ -86,12 +92,7 @@ func (c *cluster) droppedFollowers(leader int32) []int32 {
 		return true
 	})
 
-	// A follower that other leaders miss too is at fault itself. One that left at a restart only has to catch up.
-	for pair := range c.outOfSyncFollowers() {
-		if pair.leader != leader && c.hosts.at(pair.leader).serves {
-			followers = without(followers, pair.follower)
-		}
-	}
+	// A follower that left at a restart only has to catch up.
 	if len(followers) > 0 && !c.wasShrunkByLeader(example) {
 		followers = nil
 	}
@@ -99,6 +100,29 @@ func (c *cluster) droppedFollowers(leader int32) []int32 {
 	slices.Sort(followers)
 	c.droppedByLeader[leader] = followers
 	return followers
+}
+
+// followersMissedOnlyBy returns the followers that a serving leader lacks in an ISR, and no other serving leader does. The first
+// call finds those of all leaders.
+func (c *cluster) followersMissedOnlyBy(leader int32) []int32 {
+	if c.missedOnlyBy != nil {
+		return c.missedOnlyBy[leader]
+	}
+
+	leadersOf := map[int32][]int32{}
+	for pair := range c.outOfSyncFollowers() {
+		if c.hosts.at(pair.leader).serves {
+			leadersOf[pair.follower] = append(leadersOf[pair.follower], pair.leader)
+		}
+	}
+
+	c.missedOnlyBy = map[int32][]int32{}
+	for follower, leaders := range leadersOf {
+		if len(leaders) == 1 {
+			c.missedOnlyBy[leaders[0]] = append(c.missedOnlyBy[leaders[0]], follower)
+		}
+	}
+	return c.missedOnlyBy[leader]
 }
 
 // wasShrunkByLeader reports whether the history shows that a partition's leader has asked for the latest shrinking of its ISR.
