@@ -19,17 +19,22 @@ import (
 // DemoteSickBroker stores a demotion, and gives the broker's partitions other leaders. A stalled broker also leaves the ISRs
 // in which it follows, since each leader would otherwise wait replica.lag.time.max.ms for it. Many partitions take several
 // steps. Only the controller calls it.
-func DemoteSickBroker(v *View, d goals.Demotion) Result { return demoteFrom(v, d, image.Place{}) }
+//
+// takesWrites says that the broker still accepts writes, because only its metadata is stuck. It then keeps the partitions whose
+// ISRs need it. It would never learn of their new leaders, and so end the writes that still succeed.
+func DemoteSickBroker(v *View, d goals.Demotion, takesWrites bool) Result {
+	return demoteFrom(v, d, takesWrites, image.Place{})
+}
 
 // demoteFrom plans the step of DemoteSickBroker that begins at a place.
-func demoteFrom(v *View, d goals.Demotion, from image.Place) Result {
+func demoteFrom(v *View, d goals.Demotion, takesWrites bool, from image.Place) Result {
 	stored, isStored := goals.DemotionIn(v.Image)
 	turnedOff := goals.DemoteAfter.In(v.Image) == 0
 	if turnedOff || (isStored && stored.Broker != d.Broker) {
 		return Result{} // An operator or an AlterPartition request has overtaken the decision.
 	}
 
-	changes, next := v.handOverStep(d.Broker, d.Cause == goals.Stalled, from)
+	changes, next := v.handOverStep(handOver{broker: d.Broker, alsoFollowed: d.Cause == goals.Stalled, keepsNeeded: takesWrites}, from)
 	d.HandedOver = next == nil
 
 	var result Result
@@ -38,27 +43,36 @@ func demoteFrom(v *View, d goals.Demotion, from image.Place) Result {
 	}
 	result.Records = append(result.Records, changes...)
 	if next != nil {
-		result.Rest = func(v *View) Result { return demoteFrom(v, d, *next) }
+		result.Rest = func(v *View) Result { return demoteFrom(v, d, takesWrites, *next) }
 	}
 	return result
 }
 
 // HandOverRemainingLeaders gives other leaders to one step's worth of the partitions that the demoted broker still leads.
-// They had no healthy replica in sync when it was demoted. Only the controller calls it.
-func HandOverRemainingLeaders(v *View) Result {
+// They had too few healthy replicas in sync when it was demoted. Only the controller calls it.
+func HandOverRemainingLeaders(v *View, takesWrites bool) Result {
 	d, isStored := goals.DemotionIn(v.Image)
 	if !isStored {
 		return Result{}
 	}
-	changes, _ := v.handOverStep(d.Broker, false, image.Place{})
+	changes, _ := v.handOverStep(handOver{broker: d.Broker, keepsNeeded: takesWrites}, image.Place{})
 	return Result{Records: changes}
 }
 
+// handOver says which partitions a demoted broker gives up.
+type handOver struct {
+	broker int32
+	// alsoFollowed includes the partitions in which it follows.
+	alsoFollowed bool
+	// keepsNeeded leaves out those that would have too few in-sync replicas without it.
+	keepsNeeded bool
+}
+
 // handOverStep returns one step of the changes of a demoted broker's partitions, and the place of the next step or nil.
-// alsoFollowed includes the partitions in which the broker follows.
-func (v *View) handOverStep(broker int32, alsoFollowed bool, from image.Place) (recs []records.Record, next *image.Place) {
+func (v *View) handOverStep(h handOver, from image.Place) (recs []records.Record, next *image.Place) {
+	broker := h.broker
 	isAffected := func(p *image.Partition) bool {
-		return p.Leader == broker || (alsoFollowed && p.HasLeader() && p.InISR(broker))
+		return p.Leader == broker || (h.alsoFollowed && p.HasLeader() && p.InISR(broker))
 	}
 
 	v.eachChange(noTransition, v.partitionsFrom(from, broker, isAffected), func(t *image.Topic, c *partitionChange) bool {
@@ -73,6 +87,10 @@ func (v *View) handOverStep(broker int32, alsoFollowed bool, from image.Place) (
 		}
 
 		if !c.sideline(broker) {
+			return true
+		}
+		isNeeded := slices.Contains(c.isr, broker) && len(c.isr) >= c.neededForWrites()
+		if h.keepsNeeded && isNeeded {
 			return true
 		}
 		if r := c.buildRecord(); r != nil {

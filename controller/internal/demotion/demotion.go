@@ -97,7 +97,7 @@ func (p *Policy) countElapsed(now time.Time) time.Duration {
 // decide returns the most urgent change that is due, or nil.
 func (p *Policy) decide(c *cluster) Change {
 	if c.isDemoting && !c.demotion.HandedOver {
-		return demote(c.demotion)
+		return demote(c.demotion, c.takesWrites(c.demotion.Broker))
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(p.stalls)) {
@@ -108,12 +108,13 @@ func (p *Policy) decide(c *cluster) Change {
 		if !isHandled && s.isAbnormal && s.aloneFor >= c.demoteAfter && c.objection(id) == "" {
 			s.acted = true
 			p.stalls[id] = s
-			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled})
+			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled}, c.takesWrites(id))
 		}
 	}
 
 	if c.isDemoting && p.stillBlocksWrites(c, c.demotion.Broker) {
-		return plan.HandOverRemainingLeaders
+		takesWrites := c.takesWrites(c.demotion.Broker)
+		return func(v *plan.View) plan.Result { return plan.HandOverRemainingLeaders(v, takesWrites) }
 	}
 	if c.isDemoting && p.mayEndDemotion(c) {
 		return endDemotion(c.demotion.Broker)
@@ -141,8 +142,8 @@ func (p *Policy) turnOff(img *image.Image) Change {
 	return forgetDemotions(slices.Sorted(maps.Keys(goals.DemotionCounts(img))))
 }
 
-func demote(d goals.Demotion) Change {
-	return func(v *plan.View) plan.Result { return plan.DemoteSickBroker(v, d) }
+func demote(d goals.Demotion, takesWrites bool) Change {
+	return func(v *plan.View) plan.Result { return plan.DemoteSickBroker(v, d, takesWrites) }
 }
 
 func endDemotion(broker int32) Change {

@@ -24,6 +24,7 @@ func TestStalledBrokerLosesItsLeadersAndLeavesFullISRs(t *testing.T) {
 	w.proposeISR(5, 1)
 
 	w.stall(1)
+	w.isolate(1)
 	w.run(demoteAfter)
 	w.expectDemoted(goals.None)
 	w.run(2 * Interval)
@@ -37,9 +38,22 @@ func TestStalledBrokerLosesItsLeadersAndLeavesFullISRs(t *testing.T) {
 	w.expectPartition(5, 1, 1) // The other replicas may lack records.
 }
 
+func TestDemotionEndsNoWritesThatStillSucceed(t *testing.T) {
+	w := newWorld(t, []int32{1, 2, 3}, []int32{1, 2})
+	w.stall(1) // Its followers still copy from it.
+	w.run(3 * demoteAfter)
+	w.expectPartition(0, 2, 2, 3)
+	w.expectPartition(1, 1, 1, 2)
+
+	w.conditions[1] = query.Hung
+	w.run(Interval)
+	w.expectPartition(1, 2, 1, 2)
+}
+
 func TestMemberThatMayBeDeadNeitherLeadsNorCounts(t *testing.T) {
 	w := newWorld(t, []int32{1, 2, 3}, []int32{3, 2, 1}, []int32{1, 2})
 	w.stall(1)
+	w.isolate(1)
 	var change Change
 	for change == nil {
 		change = w.round()
@@ -308,7 +322,7 @@ func TestNextControllerFinishesADemotion(t *testing.T) {
 func TestDemotionEndsAlthoughLeadersUndoItsSteps(t *testing.T) {
 	w := threeBrokers(t)
 	w.settings.StepRecords = 1
-	change := demote(goals.Demotion{Broker: 1, Cause: goals.Stalled})
+	change := demote(goals.Demotion{Broker: 1, Cause: goals.Stalled}, false)
 	for steps := 0; change != nil; steps++ {
 		if steps > 6 {
 			t.Fatal("the demotion takes more steps than there are partitions")
@@ -325,7 +339,7 @@ func TestOvertakenDecisionChangesNothing(t *testing.T) {
 	} {
 		w := threeBrokers(t)
 		w.write(r)
-		for _, change := range []Change{demote(goals.Demotion{Broker: 1, Cause: goals.Stalled}), endDemotion(1)} {
+		for _, change := range []Change{demote(goals.Demotion{Broker: 1, Cause: goals.Stalled}, false), endDemotion(1)} {
 			if recs := w.step(change).Records; len(recs) > 0 {
 				t.Errorf("%s, but the plan has %d records", name, len(recs))
 			}

@@ -59,6 +59,13 @@ func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Bro
 // hangs reports whether a broker leaves the requests about its logs unanswered. It may still apply metadata.
 func (c *cluster) hangs(b *image.Broker) bool { return c.liveness.Condition(b, c.now) == query.Hung }
 
+// takesWrites reports whether followers still copy new records from a broker that applies no metadata.
+func (c *cluster) takesWrites(id int32) bool {
+	b, registered := c.img.Broker(id)
+	onlyMetadataIsStuck := registered && c.liveness.StalledFor(b, c.now) > 0 && !c.hangs(b)
+	return onlyMetadataIsStuck && c.now.Sub(c.links.advancedUnder[id]).Abs() <= maxAdvanceAge
+}
+
 // whyStallIsShared returns "" if other brokers run, and have all applied the record at which a broker has stopped. That shows
 // that neither the controller nor the record is the cause.
 func (c *cluster) whyStallIsShared(suspect *image.Broker) string {

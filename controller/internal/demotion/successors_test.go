@@ -21,18 +21,18 @@ func TestSuccessorIsInSyncAndAbleToLead(t *testing.T) {
 
 	w := newWorld(t, []int32{1, 2, 3})
 	w.proposeISR(0, 1, 3)
-	w.step(demote(stalled))
+	w.step(demote(stalled, false))
 	w.expectPartition(0, 3, 1, 3)
 
 	w = newWorld(t, []int32{1, 2, 3})
 	w.beginShutdown(2)
-	w.step(demote(stalled))
+	w.step(demote(stalled, false))
 	w.expectPartition(0, 3, 1, 2, 3)
 
 	w = newWorld(t, []int32{1, 2, 3})
 	w.step(func(v *plan.View) plan.Result {
 		v.AnyDirectoryFailed = func(broker int32, _ int64) bool { return broker == 2 }
-		return plan.DemoteSickBroker(v, stalled)
+		return plan.DemoteSickBroker(v, stalled, false)
 	})
 	w.expectPartition(0, 3, 1, 2, 3)
 }
