@@ -180,29 +180,53 @@ func (a absence) covers(loss events.Event) bool {
 	return wasDown || (causedByIt && !a.Active())
 }
 
-// hasMissed reports whether an event has left out a replica of a broker, which has been absent ever since.
+// hasMissed reports whether an event has left out a replica of a broker, which has not followed its leader since.
 func (c *cluster) hasMissed(a absence, loss events.Event, hasStuckReplica bool) bool {
 	wasAway := a.covers(loss)
-	if !wasAway && !hasStuckReplica {
-		return false
-	}
 	if len(loss.Partitions) == 0 {
-		return true // The event stands for many topics, or the caller may not see it.
+		return wasAway || hasStuckReplica // The event stands for many topics, or the caller may not see it.
 	}
 	topic, exists := c.img.TopicByName(loss.Topic)
 	if !exists {
 		return false
 	}
 
-	// The replicas at that time count, because a broker also deletes a log that has since been reassigned.
-	return slices.ContainsFunc(loss.Partitions, func(change events.Partition) bool {
+	var inDoubt []int32
+	for _, change := range loss.Partitions {
+		// The replicas at that time count, because a broker also deletes a log that has since been reassigned.
 		wasLeftOut := slices.Contains(change.Before.Replicas, a.ID) && !slices.Contains(change.After.ISR, a.ID)
 		if !wasLeftOut {
-			return false
+			continue
 		}
 		stored, exists := topic.Partition(change.ID)
-		return wasAway || (exists && c.isStuck(&partition{Partition: &stored}, a.ID))
-	})
+		if wasAway || (exists && c.isStuck(&partition{Partition: &stored}, a.ID)) {
+			return true
+		}
+		if exists && c.mayHaveBeenStuck(a, loss, &stored) {
+			inDoubt = append(inDoubt, change.ID)
+		}
+	}
+	return len(inDoubt) > 0 && !c.hasRejoinedAll(a.ID, loss, inDoubt)
+}
+
+// mayHaveBeenStuck reports whether a replica could have been stuck ever since an event, although it does not look so any more.
+// An operator stops a broker that hangs, and moves the replicas off a disk that has failed.
+func (c *cluster) mayHaveBeenStuck(a absence, loss events.Event, p *image.Partition) bool {
+	if !p.HasReplica(a.ID) {
+		return c.hasFailedDisk(a.ID)
+	}
+	hasClaim := p.InISR(a.ID) || slices.Contains(p.ELR, a.ID)
+	return a.Fenced && loss.Time.After(a.unfenced) && !hasClaim
+}
+
+// hasRejoinedAll reports whether the history shows a broker in the ISRs of some partitions after an event in their topic.
+func (c *cluster) hasRejoinedAll(broker int32, loss events.Event, partitions []int32) bool {
+	wasInSync := func(change events.Partition) bool {
+		return slices.Contains(change.Before.ISR, broker) || slices.Contains(change.After.ISR, broker)
+	}
+	changes := c.facts.History.LastChanges(loss.Topic, partitions, wasInSync)
+	hasNotRejoined := func(id int32) bool { return !changes.Events[id].Time.After(loss.Time) }
+	return !slices.ContainsFunc(partitions, hasNotRejoined)
 }
 
 // isStuck reports whether a replica cannot follow its leader for another reason than a fencing, such as a failed or hung disk.

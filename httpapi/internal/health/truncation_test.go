@@ -22,7 +22,9 @@ type lossHistory struct {
 	past
 	loss                   events.Event
 	fencedAgo, unfencedAgo time.Duration
-	whole                  bool
+	// inSyncAgo is the age of the last change in whose ISR that broker was.
+	inSyncAgo time.Duration
+	whole     bool
 	// searchesLeft limits the searches for losses, as if they used up the time for the history.
 	searchesLeft int
 }
@@ -43,6 +45,13 @@ func (h *lossHistory) eventAgo(age time.Duration) events.Found[int32] {
 }
 
 func (h *lossHistory) LastFencings([]int32) events.Found[int32] { return h.eventAgo(h.fencedAgo) }
+
+func (h *lossHistory) LastChanges(_ string, ids []int32, _ func(events.Partition) bool) events.Found[int32] {
+	if h.inSyncAgo == 0 {
+		return events.Found[int32]{}
+	}
+	return found(past{&events.Event{Time: now.Add(-h.inSyncAgo)}}, ids)
+}
 
 // worldAfterLoss has a partition that went on without broker 101 a week ago. That broker has been fenced for two weeks.
 func worldAfterLoss() (*world, *lossHistory) {
@@ -80,15 +89,16 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 		"starting": {func(w *world, _ *lossHistory) {
 			w.Members[0].Node.Brokers[101] = query.Account{Condition: query.Starting, Fetching: true}
 		}, copyOf + " {interrupt-start broker [101]}"},
-		"a failed disk": {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
-		"a hung disk":   {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(query.Lagging, 101) }, copyOf},
+		"a failed disk":             {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
+		"a hung disk":               {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(query.Lagging, 101) }, copyOf},
+		"stopped after a long hang": {func(_ *world, h *lossHistory) { h.fencedAgo, h.inSyncAgo = time.Hour, 2*week }, copyOf},
 
 		"down for longer than the history": {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo = 0, 0 }, ruleOut},
 		"the history is off":               {func(w *world, _ *lossHistory) { w.History, w.HistoryOff = nil, true }, ruleOut},
 
 		"no loss":                {func(_ *world, h *lossHistory) { h.loss.Count = 0 }, ""},
 		"it has never served":    {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo, h.whole = 0, 0, true }, ""},
-		"it ran on after it":     {func(_ *world, h *lossHistory) { h.fencedAgo = time.Hour }, ""},
+		"it ran on after it":     {func(_ *world, h *lossHistory) { h.fencedAgo, h.inSyncAgo = time.Hour, time.Hour }, ""},
 		"it returned in between": {func(_ *world, h *lossHistory) { h.unfencedAgo, h.fencedAgo = week-time.Second, week-2*time.Second }, ""},
 		"it has returned":        {func(w *world, _ *lossHistory) { w.fence(false, 101) }, ""},
 		"it had no replica":      {func(_ *world, h *lossHistory) { h.loss.Partitions[0].Before.Replicas = allThree[1:] }, ""},
@@ -151,6 +161,20 @@ func TestCautionOutlastsTheReassignmentOfTheReplica(t *testing.T) {
 		Replicas: []int32{103}, Directories: dirsOf(103)[:1],
 	})
 	if steps := firstSteps(w.Status(w.img).Checks); steps != "["+copyOf+" {start broker [101]}]" {
+		t.Errorf("the steps are %s", steps)
+	}
+}
+
+func TestCautionOutlastsTheReassignmentOffAFailedDisk(t *testing.T) {
+	w, h := worldAfterLoss()
+	w.fence(false, 101)
+	h.unfencedAgo = time.Hour
+	w.failDisk(101)
+	w.replay(&records.PartitionChange{
+		TopicID: topicID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1,
+		Replicas: []int32{103}, Directories: dirsOf(103)[:1],
+	})
+	if steps := firstSteps(w.Status(w.img).Checks); !strings.HasPrefix(steps, "["+copyOf) {
 		t.Errorf("the steps are %s", steps)
 	}
 }
