@@ -49,6 +49,10 @@
 //
 // The balancer and the policies:
 //
+//   - YAKT_OUTAGES=1 (WriteOutages): how long a hung disk, an unreachable leader and a careless rolling restart stop writes,
+//     under Apache's controller, with the policies, and with an operator whom the alerts page. It prints a table after 45 minutes.
+//     A subtest such as WriteOutages/policies/hung-disk runs one row. It needs root, and prometheus on the PATH or in
+//     YAKT_PROMETHEUS.
 //   - YAKT_BALANCE=all (Balancer): each of five goals with a killed controller. A number selects one, which CI takes from its
 //     seed.
 //   - YAKT_NAMESPACES=1 (NoRepairBegins): outages in which no policy may act. It needs root.

@@ -174,6 +174,13 @@ func (n *Network) Slow(i, kilobits int) error {
 		"rate", strconv.Itoa(kilobits)+"kbit", "burst", "4kb", "latency", "2s")
 }
 
+// LimitReceiving limits the rate at which a node receives, from all senders together. Heal does not remove the
+// limit. Any goroutine may call it. It returns an error if the kernel does not support that.
+func (n *Network) LimitReceiving(i, kilobits int) error {
+	return run("tc", "-n", bridgeSpace(), "qdisc", "replace", "dev", cableName(i), "root", "tbf",
+		"rate", strconv.Itoa(kilobits)+"kbit", "burst", "64kb", "latency", "1s")
+}
+
 // SetCongestionControl replaces the machine's algorithm, such as "bbr" or "cubic", for new TCP connections of all nodes.
 func (n *Network) SetCongestionControl(algorithm string) error {
 	var errs []error

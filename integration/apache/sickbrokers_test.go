@@ -1,0 +1,299 @@
+package apache
+
+// This file shows for how long a sick broker and a careless rolling restart stop writes, with and without the policies.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+)
+
+// TestPoliciesKeepWritesGoing takes one cluster with short timeouts through a broken link, a hung disk and a rolling restart.
+func TestPoliciesKeepWritesGoing(t *testing.T) {
+	c := startSickCluster(t, sickOptions{
+		controller: []string{harness.SteadyLeader},
+		// The controller needs several seconds for its evidence before a leader drops its followers.
+		broker:   []string{"replica.lag.time.max.ms=15000", "broker.heartbeat.interval.ms=500"},
+		producer: []string{"request.timeout.ms=5000"},
+	})
+
+	// A broken link does not show while the broker only follows, so only the wait after a demotion keeps it from leading.
+	// That wait is ten times demote.after. The demotion itself does not wait for an unreachable leader.
+	c.yakt(t, "policy", "set", "demote.after=1h", "max.shutdown.delay=4m")
+	heal := c.dropFollowers(t)
+	c.awaitDemotion(t)
+	c.awaitInSync(t)
+	c.checkStaysDemoted(t, 0)
+	heal()
+	t.Log("broken link:", c.writers.takeFigures(t))
+
+	c.yakt(t, "policy", "set", "demote.after=off") // ends the demotion without the wait
+	c.awaitPreferredLeaders(t)
+
+	// A hung disk must keep the broker demoted for longer than that wait.
+	c.yakt(t, "policy", "set", "demote.after=5s")
+	heal = c.hangDisk(t)
+	c.awaitDemotion(t)
+	c.checkStaysDemoted(t, 55*time.Second)
+	heal()
+	c.awaitInSync(t)
+	t.Log("hung disk:", c.writers.takeFigures(t))
+
+	c.restartWithoutRefusals(t, 5*time.Second)
+	t.Log("rolling restart:", c.writers.takeFigures(t))
+	c.checkNothingLost(t)
+}
+
+// sickFaults has the faults of a sick broker, by the names of their subtests.
+var sickFaults = []struct {
+	name  string
+	cause sickFault
+}{
+	{"hung-disk", (*sickCluster).hangDisk},
+	{"dropping-link", (*sickCluster).dropFollowers},
+	{"refusing-link", (*sickCluster).refuseFollowers},
+}
+
+const (
+	// faultLength is how long a fault lasts if nobody has to wait for a page.
+	faultLength = 150 * time.Second
+	// catchUpLength is how long a restarted broker stays behind after it has opened its port.
+	catchUpLength = 20 * time.Second
+)
+
+// TestWriteOutages measures each fault on a new cluster with the default timeouts: under Apache's controller, under YAKt
+// with the policies, and under YAKt with an operator whom the alerts page. It prints a table.
+func TestWriteOutages(t *testing.T) {
+	if os.Getenv("YAKT_OUTAGES") == "" {
+		t.Skip("runs on demand; set YAKT_OUTAGES=1")
+	}
+	table := []string{
+		"| trial | longest stall | refused batches | acknowledged, and read back | notes |",
+		"| --- | --- | --- | --- | --- |",
+	}
+	run := func(name string, trial func(*testing.T) (c *sickCluster, notes string)) {
+		t.Run(name, func(t *testing.T) {
+			c, notes := trial(t)
+			figures := c.writers.takeFigures(t)
+			t.Log(figures)
+			c.awaitInSync(t)
+			c.checkNothingLost(t)
+			table = append(table, fmt.Sprintf("| %s | %.1f s | %d | %d | %s |",
+				name, figures.longestStall().Seconds(), figures.refusals(), len(c.writers.acknowledged), notes))
+		})
+	}
+
+	for _, fault := range sickFaults {
+		run("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault.cause) })
+		run("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault.cause) })
+		run("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault.cause) })
+	}
+	run("apache/rolling-restart", restartUnderApache)
+	run("policies/rolling-restart", restartUnderPolicies)
+	t.Log("\n" + strings.Join(table, "\n"))
+}
+
+func faultUnderApache(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{apache: true})
+	heal := cause(c, t)
+	began := time.Now()
+	err := harness.Poll(faultLength, func() error { return c.writers.writtenSince(began) })
+	heal()
+	if err != nil {
+		return c, fmt.Sprintf("stalled until the fault ended after %.0f s", faultLength.Seconds())
+	}
+	return c, "resumed during the fault"
+}
+
+// startWithPolicies starts a cluster with both policies, and the default timeouts.
+func startWithPolicies(t *testing.T) *sickCluster {
+	c := startSickCluster(t, sickOptions{})
+	c.yakt(t, "policy", "set", "demote.after=20s", "max.shutdown.delay=4m")
+	return c
+}
+
+func faultUnderPolicies(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
+	c := startWithPolicies(t)
+	heal := cause(c, t)
+	began := time.Now()
+	c.awaitDemotion(t)
+	resumed := time.Since(began)
+	c.checkStaysDemoted(t, faultLength-resumed)
+	t.Log(c.status(t))
+
+	heal()
+	healed := time.Now()
+	c.awaitPreferredLeaders(t)
+	return c, fmt.Sprintf("resumed after %.0f s; the broker led again %.0f s after the fault had ended",
+		resumed.Seconds(), time.Since(healed).Seconds())
+}
+
+// awaitDemotion waits until the first broker leads nothing, and all partitions take writes.
+func (c *sickCluster) awaitDemotion(t *testing.T) {
+	t.Helper()
+	c.await(t, "the sick broker leads nothing", func() error {
+		if c.leads(t, c.brokers[0]) {
+			return fmt.Errorf("the partitions are %+v", c.partitions(t))
+		}
+		return nil
+	})
+	c.awaitWrites(t)
+}
+
+// checkStaysDemoted fails unless the first broker's demotion outlasts some time, and then an election of preferred leaders.
+func (c *sickCluster) checkStaysDemoted(t *testing.T, length time.Duration) {
+	t.Helper()
+	// A demotion that has ended is soon followed by another one, so only the history shows it.
+	demotions := func() int {
+		return strings.Count(c.yakt(t, "events", "--type", "goal"), "set by the policy demote.after")
+	}
+	before := demotions()
+	if before == 0 {
+		t.Fatalf("the history has no demotion:\n%s", c.yakt(t, "events"))
+	}
+
+	harness.Pause(t.Context(), length)
+	election := &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 60_000}
+	if _, err := c.q.Ask(t.Context(), c.q.Leader(t), election); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitWrites(t)
+
+	status := c.status(t)
+	topic, _ := c.metadata(t).Topic(sickTopic)
+	leads := slices.ContainsFunc(topic.Partitions, func(p harness.Partition) bool { return p.Leader == c.brokers[0].ID })
+	if leads || !strings.Contains(status, "BROKER_DEMOTED") || demotions() != before {
+		t.Fatalf("the demotion has ended before the fault: %+v\n%s\n%s", topic, status, c.yakt(t, "events"))
+	}
+}
+
+// faultUnderOperator waits for a page, and then follows the first remedy of `yakt status`. Its first step must restore writes.
+func faultUnderOperator(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
+	prometheus := findPrometheus(t)
+	c := startSickCluster(t, sickOptions{})
+	pager := startPager(t, prometheus, c.q)
+	c.await(t, "Prometheus sees a healthy cluster", pager.calm)
+
+	heal := cause(c, t)
+	began := time.Now()
+	var alerts []string
+	c.await(t, "an alert pages", func() (err error) {
+		alerts, err = pager.pages()
+		return err
+	})
+	paged := time.Now()
+	if c.writers.writtenSince(began) == nil {
+		t.Fatal("writes have resumed without the operator")
+	}
+
+	status := c.status(t)
+	t.Log(status)
+	if headline, _, _ := strings.Cut(status, "\n"); !strings.Contains(headline, fmt.Sprint(c.brokers[0].ID)) {
+		t.Errorf("the first line does not name the sick broker: %s", headline)
+	}
+	worst := c.worstCheck(t)
+	first := worst.Steps[0]
+	if !c.followStep(t, first, worst.Remedy) {
+		t.Fatalf("the first step, %s, does not replace the leader", first.Action)
+	}
+	c.awaitWrites(t)
+	notes = fmt.Sprintf("%s paged after %.0f s; resumed at most %.0f s later, by the step %s",
+		strings.Join(alerts, ", "), paged.Sub(began).Seconds(), time.Since(paged).Seconds(), first.Action)
+
+	for _, step := range worst.Steps[1:] {
+		c.followStep(t, step, worst.Remedy)
+	}
+	c.awaitDemotion(t)
+	t.Log(c.status(t))
+	heal()
+	return c, notes
+}
+
+// raisedCheck is a check in the response of /v1/health.
+type raisedCheck struct {
+	Remedy string
+	Steps  []remedyStep
+}
+
+type remedyStep struct {
+	Action string
+	IDs    []int32
+}
+
+// worstCheck returns the check that `yakt status` prints first. It has at least one step.
+func (c *sickCluster) worstCheck(t *testing.T) raisedCheck {
+	t.Helper()
+	var report struct{ Checks []raisedCheck }
+	body, err := c.q.Nodes[c.q.Leader(t)].Get("/v1/health")
+	if err := cmp.Or(err, json.Unmarshal(body, &report)); err != nil || len(report.Checks) == 0 || len(report.Checks[0].Steps) == 0 {
+		t.Fatalf("the health has no step: %s, %v", body, err)
+	}
+	return report.Checks[0]
+}
+
+// demoteCommand matches the command of the step demote in a remedy, and captures its arguments.
+var demoteCommand = regexp.MustCompile("`yakt (demote [^`]+)`")
+
+// followStep does what a remedy says about a step. It returns false for a step that needs a person, such as a repair.
+func (c *sickCluster) followStep(t *testing.T, step remedyStep, remedy string) bool {
+	t.Helper()
+	switch step.Action {
+	case "demote":
+		command := demoteCommand.FindStringSubmatch(remedy)
+		if command == nil {
+			t.Fatalf("the remedy has no command: %s", remedy)
+		}
+		t.Log(c.yakt(t, strings.Fields(command[1])...))
+	case "restart-leader":
+		b := c.brokers[step.IDs[0]-101]
+		if err := stopJVM(b.Process(), time.Minute); err != nil {
+			t.Log(err) // The step says to kill a process that does not stop.
+		}
+		b.Start(t)
+	default:
+		return false
+	}
+	return true
+}
+
+func restartUnderApache(t *testing.T) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{apache: true})
+	stops := c.restartInTurn(t, catchUpLength)
+	c.awaitWrites(t)
+	if c.writers.figures.refusals() == 0 {
+		t.Error("no write was refused, so this load cannot show what the policy prevents")
+	}
+	return c, fmt.Sprint("the brokers stopped after ", stops)
+}
+
+func restartUnderPolicies(t *testing.T) (_ *sickCluster, notes string) {
+	c := startWithPolicies(t)
+	return c, fmt.Sprint("the brokers stopped after ", c.restartWithoutRefusals(t, catchUpLength))
+}
+
+// restartWithoutRefusals is restartInTurn for a cluster with max.shutdown.delay.
+func (c *sickCluster) restartWithoutRefusals(t *testing.T, catchUp time.Duration) (stops []time.Duration) {
+	t.Helper()
+	stops = c.restartInTurn(t, catchUp)
+	c.awaitWrites(t)
+	if c.writers.figures.refusals() > 0 {
+		t.Errorf("writes were refused for too few replicas: %v\n%s", c.writers.figures, c.yakt(t, "events"))
+	}
+	if len(c.writers.figures.retries) == 0 {
+		t.Error("the producers have logged no retry although their leaders changed, so a refusal would go unnoticed")
+	}
+	if !strings.Contains(c.yakt(t, "events", "--type", "broker.delayed"), "max.shutdown.delay") {
+		t.Error("no shutdown was delayed, so this load shows nothing")
+	}
+	return stops
+}

@@ -1,0 +1,306 @@
+package apache
+
+// This file has a cluster under load, and the faults that stop its writes although no broker is dead.
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+)
+
+const (
+	// sickTimeout limits each wait for a state. It is longer than the five minutes for which a broker waits to shut down.
+	sickTimeout = 6 * time.Minute
+
+	sickTopic = "writes"
+	// The controllers have the first three network namespaces, and each broker has one of the next three.
+	firstBrokerNode, sickNodes = 3, 6
+	// sickPort is the port of each broker in its namespace.
+	sickPort = "9092"
+)
+
+// sickReplicas has the replicas of each partition: the three brokers in every order.
+var sickReplicas = [][]int32{
+	{101, 102, 103}, {101, 103, 102}, {102, 101, 103}, {102, 103, 101}, {103, 101, 102}, {103, 102, 101},
+}
+
+// sickCluster has three brokers, and producers that write to each partition of a topic with min.insync.replicas=2.
+type sickCluster struct {
+	// balanced has the brokers. Its quorum is nil under Apache's controller.
+	balanced
+	network *harness.Network
+	// disk is the file system with the partitions of the first broker. Its metadata log is elsewhere.
+	disk    string
+	writers *partitionWriters
+}
+
+// sickOptions describes a sickCluster. The zero value has YAKt, and the default timeouts everywhere.
+type sickOptions struct {
+	apache bool
+	// These are further properties.
+	controller, broker, producer []string
+}
+
+// startSickCluster returns when all replicas are in sync, and all partitions take writes. A process can have only one
+// network, so the test must not be parallel.
+func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
+	needJava(t)
+	network, err := harness.StartNetwork(t, sickNodes)
+	if err != nil {
+		t.Skipf("sick brokers need root with network namespaces: %v", err)
+	}
+	c := &sickCluster{network: network, disk: mountOwnDisk(t)}
+	controllers := c.startControllers(t, o)
+
+	var addrs []string
+	for i := range 3 {
+		host, prefix := network.Node(firstBrokerNode + i)
+		addr := net.JoinHostPort(host, sickPort)
+		b := newBroker(t, Current, int32(101+i), controllers.quorum, o.broker...)
+		b.Addr, b.prefix = addr, prefix
+		setProperties(t, b.file, "listeners=PLAINTEXT://"+addr, "metadata.log.dir="+harness.TempDir(t))
+		if i == 0 {
+			setProperties(t, b.file, "log.dirs="+filepath.Join(c.disk, "data"))
+		}
+		b.formatFor(t, controllers.ClusterID)
+		b.Start(t)
+		c.brokers = append(c.brokers, b)
+		addrs = append(addrs, addr)
+	}
+	for _, b := range c.brokers {
+		awaitSlowStart(t, b)
+	}
+
+	c.connect(t)
+	c.createTopic(t)
+	c.writers = startPartitionWriters(t, addrs, sickTopic, len(sickReplicas), o.producer...)
+	c.writers.takeFigures(t) // those of the start say nothing about a fault
+	c.awaitInSync(t)
+	return c
+}
+
+func (c *sickCluster) startControllers(t *testing.T, o sickOptions) *Controllers {
+	if o.apache {
+		// No fault concerns a controller, so one JVM is enough.
+		one := Apache{Version: Current, Voters: 1, Network: c.network, JVM: []string{shortLivedFlags}, Properties: o.controller}
+		controllers := one.Start(t)
+		controllers.WaitInSync(t)
+		return controllers
+	}
+	file := filepath.Join(harness.TempDir(t), "controller.properties")
+	setProperties(t, file, append(o.controller, "process.roles=controller")...)
+	c.q = c.network.StartQuorum(t, "--config", file)
+	return controllersOf(t, c.q)
+}
+
+func (c *sickCluster) createTopic(t *testing.T) {
+	topic := kmsg.CreateTopicsRequestTopic{
+		Topic: sickTopic, NumPartitions: -1, ReplicationFactor: -1,
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
+	}
+	for id, replicas := range sickReplicas {
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(id), Replicas: replicas}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, topic)
+	if resp, err := req.RequestWith(t.Context(), c.client); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+}
+
+// partitions returns the state of the topic, as the last broker knows it. Only the first broker ever gets sick.
+func (c *sickCluster) partitions(t *testing.T) []kmsg.MetadataResponseTopicPartition {
+	t.Helper()
+	conn, err := harness.DialKafka(t.Context(), c.brokers[2].Addr, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	resp, err := conn.Request(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(sickTopic)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	partitions := resp.(*kmsg.MetadataResponse).Topics[0].Partitions
+	if len(partitions) != len(sickReplicas) {
+		t.Fatalf("the topic has the partitions %+v", partitions)
+	}
+	return partitions
+}
+
+// leads reports whether a broker leads any partition.
+func (c *sickCluster) leads(t *testing.T, b *Broker) bool {
+	t.Helper()
+	return slices.ContainsFunc(c.partitions(t), func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == b.ID })
+}
+
+// await is harness.Eventually at a pace that leaves the CPU to the brokers. A failure shows YAKt's status.
+func (c *sickCluster) await(t *testing.T, name string, f func() error) {
+	t.Helper()
+	err := harness.Poll(sickTimeout, func() error {
+		harness.Pause(t.Context(), 250*time.Millisecond)
+		return f()
+	})
+	if err != nil && c.q != nil {
+		t.Log(c.status(t))
+	}
+	if err != nil {
+		t.Fatalf("%s: not within %v: %v", name, sickTimeout, err)
+	}
+}
+
+func (c *sickCluster) awaitInSync(t *testing.T) {
+	t.Helper()
+	c.await(t, "all replicas are in sync", func() error {
+		for _, p := range c.partitions(t) {
+			if len(p.ISR) < len(p.Replicas) {
+				return fmt.Errorf("partition %d has the ISR %v", p.Partition, p.ISR)
+			}
+		}
+		return nil
+	})
+}
+
+func (c *sickCluster) awaitPreferredLeaders(t *testing.T) {
+	t.Helper()
+	c.await(t, "the preferred replicas lead", func() error {
+		for _, p := range c.partitions(t) {
+			if p.Leader != sickReplicas[p.Partition][0] {
+				return fmt.Errorf("partition %d has the leader %d", p.Partition, p.Leader)
+			}
+		}
+		return nil
+	})
+	c.awaitInSync(t)
+	c.awaitWrites(t)
+}
+
+// awaitWrites waits until each partition has acknowledged a record that was sent after this call began.
+func (c *sickCluster) awaitWrites(t *testing.T) {
+	t.Helper()
+	now := time.Now()
+	c.await(t, "all partitions take writes", func() error { return c.writers.writtenSince(now) })
+}
+
+// checkNothingLost ends the load, and reads each acknowledged record.
+func (c *sickCluster) checkNothingLost(t *testing.T) {
+	t.Helper()
+	c.writers.checkStored(t, c.brokers[2].Client(t, kgo.ConsumeTopics(sickTopic)))
+}
+
+// diskKeeper mounts the file system in the file $1 at $2. It thaws and unmounts it when its input ends, so also when the test
+// process dies. Not even SIGKILL ends a broker that waits for a frozen file system.
+const diskKeeper = `trap '' INT TERM HUP PIPE
+truncate -s 2G "$1" && mkfs.ext4 -q "$1" && mount -o loop "$1" "$2" || exit
+echo mounted
+cat
+fsfreeze --unfreeze "$2"
+umount --lazy "$2"`
+
+// mountOwnDisk returns a new file system, which the test may freeze.
+func mountOwnDisk(t *testing.T) string {
+	dir := harness.TempDir(t)
+	keeper := exec.Command("sh", "-c", diskKeeper, "sh", filepath.Join(harness.TempDir(t), "disk"), dir)
+	var problems strings.Builder
+	keeper.Stderr = &problems
+	input, errInput := keeper.StdinPipe()
+	output, errOutput := keeper.StdoutPipe()
+	if err := cmp.Or(errInput, errOutput, keeper.Start()); err != nil {
+		t.Fatal(err)
+	}
+	unmount := sync.OnceFunc(func() {
+		input.Close()
+		keeper.Wait()
+	})
+	t.Cleanup(unmount)
+
+	if _, err := fmt.Fscanf(output, "mounted\n"); err != nil {
+		unmount()
+		t.Skipf("hung disks need root, a loop device and mkfs.ext4: %s", &problems)
+	}
+	return dir
+}
+
+// sickFault makes the first broker sick until heal is called.
+type sickFault func(c *sickCluster, t *testing.T) (heal func())
+
+// hangDisk blocks each write to the broker's partitions. Its metadata log and its heartbeats go on.
+func (c *sickCluster) hangDisk(t *testing.T) (heal func()) {
+	mustSucceed(t, exec.Command("fsfreeze", "--freeze", c.disk))
+	heal = sync.OnceFunc(func() { mustSucceed(t, exec.Command("fsfreeze", "--unfreeze", c.disk)) })
+	t.Cleanup(heal)
+	return heal
+}
+
+// dropFollowers loses the packets that the other brokers send to the broker's port.
+func (c *sickCluster) dropFollowers(t *testing.T) (heal func()) { return c.blockFollowers(t, "DROP") }
+
+// refuseFollowers answers those packets with a reset.
+func (c *sickCluster) refuseFollowers(t *testing.T) (heal func()) {
+	return c.blockFollowers(t, "REJECT --reject-with tcp-reset")
+}
+
+// blockFollowers keeps both other brokers from the broker's port, with a target of iptables. Clients and controllers still
+// reach that port, and the broker still fetches from the others.
+func (c *sickCluster) blockFollowers(t *testing.T, target string) (heal func()) {
+	second, _ := c.network.Node(firstBrokerNode + 1)
+	third, _ := c.network.Node(firstBrokerNode + 2)
+	iptables := func(operation string) {
+		command := fmt.Sprintf("iptables --wait %s INPUT -s %s,%s -p tcp --dport %s -j %s", operation, second, third, sickPort, target)
+		mustSucceed(t, c.network.Command(firstBrokerNode, strings.Fields(command)...))
+	}
+	iptables("--append")
+	return func() { iptables("--delete") }
+}
+
+// restartInTurn restarts each broker with SIGTERM, and waits only for its port. A restarted broker stays behind for catchUp
+// after that. It returns how long each broker took to stop.
+//
+// Writes can pause for catchUp under any controller, without being refused: a leader's high watermark waits for a follower
+// that was in sync within replica.lag.time.max.ms, as soon as that is unfenced.
+func (c *sickCluster) restartInTurn(t *testing.T, catchUp time.Duration) (stops []time.Duration) {
+	// The records come at 2.4 Mbit/s. A limit just above that would make the time to catch up depend on the machine's load.
+	const slowKilobits, fastKilobits = 1000, 1_000_000
+	var slowLinks sync.WaitGroup
+	defer slowLinks.Wait()
+
+	for i, b := range c.brokers {
+		began := time.Now()
+		if err := stopJVM(b.Process(), sickTimeout); err != nil {
+			t.Fatalf("broker %d after SIGTERM: %v", b.ID, err)
+		}
+		stops = append(stops, time.Since(began).Round(time.Second))
+
+		if err := c.network.LimitReceiving(firstBrokerNode+i, slowKilobits); err != nil {
+			t.Skipf("slow links need tc with tbf: %v", err)
+		}
+		b.Start(t)
+		awaitPort(t, b.Addr)
+		slowLinks.Go(func() {
+			harness.Pause(t.Context(), catchUp)
+			if err := c.network.LimitReceiving(firstBrokerNode+i, fastKilobits); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	return stops
+}
+
+func mustSucceed(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+}
