@@ -208,7 +208,7 @@ func (c *cluster) addBlockedWrites(result *scanResult, p *partition, count int) 
 // remedyForBlocked returns the remedy of some partitions. It says first what its steps cannot do.
 func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 	fix := blocked.remedy
-	demotes := fix.has(func(t task) bool { return t.action == Demote })
+	demotion, demotes := fix.step(Demote, kindBroker)
 
 	var cautions []string
 	if blocked.stranded > 0 {
@@ -222,7 +222,7 @@ func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 	fix.caution = strings.Join(cautions, " ")
 
 	if demotes {
-		fix.hint = "Once the broker is healthy again, run `yakt demote ID --undo`."
+		fix.hint = fillIn("Once the broker is healthy again, run `yakt demote ID --undo`.", demotion)
 	}
 	return fix
 }
@@ -247,6 +247,10 @@ func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites)
 
 	summary += ", so writes to " + counted(blocked.total, "partition") + " may hang."
 	fix := c.remedyForBlocked(blocked)
+	if _, demotes := fix.step(Demote, kindBroker); demotes {
+		fix.hint = "Writes resume once the new leaders have dropped the stalled broker from their ISRs, " +
+			"by default within 45 seconds. " + fix.hint
+	}
 	fix.hint = strings.TrimSpace("The usual cause is a disk that hangs. " + fix.hint)
 	checks.add("BROKER_STALLED", Failure, found, summary, fix)
 }
