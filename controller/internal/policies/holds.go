@@ -98,7 +98,7 @@ func whyBrokersAreUnfit(c *workplan.Cluster, dead int32, v *workplan.Scan) strin
 	for b := range c.Image.Brokers() {
 		replicas, _ := c.Image.NumReplicas(b.ID)
 		if replicas > 0 && b.ID != dead && !c.Serves(b.ID) {
-			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and is unavailable; start it. "+
+			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and is unavailable; `yakt status` says how to bring it back. "+
 				"If it will not return, decommission it with `yakt drain %[1]d --yes`.", b.ID)
 		}
 	}

@@ -219,7 +219,7 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 	// If a broker were left out that is only restarting, its share would have to move a second time.
 	for _, b := range slices.Backward(brokers) {
 		if !b.Live && !b.Drain {
-			return fmt.Sprintf("The rebalance waits for broker %d, which is unavailable; start it. "+
+			return fmt.Sprintf("The rebalance waits for broker %d, which is unavailable; `yakt status` says how to bring it back. "+
 				"If it will not return, decommission it with `yakt drain %[1]d --yes`.", b.ID)
 		}
 	}

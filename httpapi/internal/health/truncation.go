@@ -110,7 +110,24 @@ func (c *cluster) absentBrokers() []int32 {
 			absent = append(absent, b.ID)
 		}
 	}
+
+	// An unregistered broker can return with its old disk too. The partitions that have been looked at have named those.
+	for _, id := range c.hosts.ids() {
+		if replicas, _ := c.img.NumReplicas(id); replicas > 0 && c.hosts.at(id).registration == nil {
+			absent = append(absent, id)
+		}
+	}
 	return absent
+}
+
+// lastRegistration returns the registration of an absent broker. An unregistered one counts as fenced.
+func (c *cluster) lastRegistration(id int32) *image.Broker {
+	if b := c.hosts.at(id).registration; b != nil {
+		return b
+	}
+	b := new(image.Broker)
+	b.ID, b.Fenced = id, true
+	return b
 }
 
 // possibleLosses returns the events that may have lost records, the oldest first. Besides unclean elections, those are replicas
@@ -138,7 +155,7 @@ func (c *cluster) findMissedLosses(copies *lastCopies) {
 	// The fencings come second. If the time for the history runs out, they are missing too, and that raises a caution.
 	losses := c.possibleLosses()
 	var fencings, unfencings events.Found[int32]
-	fenced := filter(absent, func(id int32) bool { return c.hosts.at(id).registration.Fenced })
+	fenced := filter(absent, func(id int32) bool { return c.lastRegistration(id).Fenced })
 	if c.facts.History != nil && len(fenced) > 0 {
 		fencings = c.facts.History.LastFencings(fenced)
 	}
@@ -147,7 +164,7 @@ func (c *cluster) findMissedLosses(copies *lastCopies) {
 	}
 
 	for _, id := range absent {
-		a := absence{Broker: c.hosts.at(id).registration, fenced: fencings.Events[id].Time, unfenced: unfencings.Events[id].Time}
+		a := absence{Broker: c.lastRegistration(id), fenced: fencings.Events[id].Time, unfenced: unfencings.Events[id].Time}
 		missed := func(loss events.Event) bool { return c.hasMissed(a, loss, c.absentReplicasOf(id).stuck) }
 		startIsUnknown := a.Fenced && a.fenced.IsZero() && !fencings.Whole
 
@@ -184,7 +201,8 @@ func (a absence) covers(loss events.Event) bool {
 func (c *cluster) hasMissed(a absence, loss events.Event, hasStuckReplica bool) bool {
 	wasAway := a.covers(loss)
 	if len(loss.Partitions) == 0 {
-		return wasAway || hasStuckReplica // The event stands for many topics, or the caller may not see it.
+		// The event stands for many topics, or the caller may not see it.
+		return wasAway || (hasStuckReplica && (c.hasFailedDisk(a.ID) || loss.Time.After(a.unfenced)))
 	}
 	topic, exists := c.img.TopicByName(loss.Topic)
 	if !exists {
@@ -198,25 +216,28 @@ func (c *cluster) hasMissed(a absence, loss events.Event, hasStuckReplica bool) 
 		if !wasLeftOut {
 			continue
 		}
-		stored, exists := topic.Partition(change.ID)
-		if wasAway || (exists && c.isStuck(&partition{Partition: &stored}, a.ID)) {
+		if wasAway {
 			return true
 		}
-		if exists && c.mayHaveBeenStuck(a, loss, &stored) {
+		if stored, exists := topic.Partition(change.ID); exists && c.mayHaveBeenStuck(a, loss, &partition{Partition: &stored}) {
 			inDoubt = append(inDoubt, change.ID)
 		}
 	}
 	return len(inDoubt) > 0 && !c.hasRejoinedAll(a.ID, loss, inDoubt)
 }
 
-// mayHaveBeenStuck reports whether a replica could have been stuck ever since an event, although it does not look so any more.
-// An operator stops a broker that hangs, and moves the replicas off a disk that has failed.
-func (c *cluster) mayHaveBeenStuck(a absence, loss events.Event, p *image.Partition) bool {
-	if !p.HasReplica(a.ID) {
+// mayHaveBeenStuck reports whether a replica could have been stuck ever since an event. It need not look so any more:
+// an operator stops a broker that hangs, and moves the replicas off a disk that has failed.
+func (c *cluster) mayHaveBeenStuck(a absence, loss events.Event, p *partition) bool {
+	switch {
+	case !p.HasReplica(a.ID):
 		return c.hasFailedDisk(a.ID)
+	case p.InISR(a.ID) || slices.Contains(p.ELR, a.ID):
+		return false
+	case c.onFailedDisk(p, a.ID):
+		return true
 	}
-	hasClaim := p.InISR(a.ID) || slices.Contains(p.ELR, a.ID)
-	return a.Fenced && loss.Time.After(a.unfenced) && !hasClaim
+	return loss.Time.After(a.unfenced) && (a.Fenced || c.isStuck(p, a.ID))
 }
 
 // hasRejoinedAll reports whether the history shows a broker in the ISRs of some partitions after an event in their topic.
@@ -230,7 +251,6 @@ func (c *cluster) hasRejoinedAll(broker int32, loss events.Event, partitions []i
 }
 
 // isStuck reports whether a replica cannot follow its leader for another reason than a fencing, such as a failed or hung disk.
-// Nothing says since when, so each loss in its partition counts.
 func (c *cluster) isStuck(p *partition, broker int32) bool {
 	host := c.hosts.at(broker)
 	if host.registration == nil || p.InISR(broker) || !slices.Contains(p.Replicas, broker) {

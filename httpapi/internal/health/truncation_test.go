@@ -91,6 +91,7 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 		}, copyOf + " {interrupt-start broker [101]}"},
 		"a failed disk":             {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
 		"a hung disk":               {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(query.Lagging, 101) }, copyOf},
+		"unregistered":              {func(w *world, _ *lossHistory) { w.replay(&records.UnregisterBroker{BrokerID: 101}) }, copyOf},
 		"stopped after a long hang": {func(_ *world, h *lossHistory) { h.fencedAgo, h.inSyncAgo = time.Hour, 2*week }, copyOf},
 
 		"down for longer than the history": {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo = 0, 0 }, ruleOut},
@@ -100,10 +101,20 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 		"it has never served":    {func(_ *world, h *lossHistory) { h.loss.Count, h.fencedAgo, h.whole = 0, 0, true }, ""},
 		"it ran on after it":     {func(_ *world, h *lossHistory) { h.fencedAgo, h.inSyncAgo = time.Hour, time.Hour }, ""},
 		"it returned in between": {func(_ *world, h *lossHistory) { h.unfencedAgo, h.fencedAgo = week-time.Second, week-2*time.Second }, ""},
-		"it has returned":        {func(w *world, _ *lossHistory) { w.fence(false, 101) }, ""},
-		"it had no replica":      {func(_ *world, h *lossHistory) { h.loss.Partitions[0].Before.Replicas = allThree[1:] }, ""},
-		"it won the election":    {func(_ *world, h *lossHistory) { h.loss.Partitions[0].After.ISR = allThree[:1] }, ""},
-		"the topic is deleted":   {func(_ *world, h *lossHistory) { h.loss.Topic = "deleted" }, ""},
+		"it was in sync before its disk hung": {func(w *world, h *lossHistory) {
+			w.fence(false, 101)
+			w.seen(query.Hung, 101)
+			h.inSyncAgo = time.Hour
+		}, ""},
+		"it restarted before its disk hung": {func(w *world, h *lossHistory) {
+			w.fence(false, 101)
+			w.seen(query.Hung, 101)
+			h.unfencedAgo = time.Hour
+		}, ""},
+		"it has returned":      {func(w *world, _ *lossHistory) { w.fence(false, 101) }, ""},
+		"it had no replica":    {func(_ *world, h *lossHistory) { h.loss.Partitions[0].Before.Replicas = allThree[1:] }, ""},
+		"it won the election":  {func(_ *world, h *lossHistory) { h.loss.Partitions[0].After.ISR = allThree[:1] }, ""},
+		"the topic is deleted": {func(_ *world, h *lossHistory) { h.loss.Topic = "deleted" }, ""},
 		"it caused the loss, but is back in sync": {func(w *world, h *lossHistory) {
 			w.fence(false, 101)
 			w.replay(&records.PartitionChange{TopicID: topicID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1, ISR: allThree})

@@ -42,6 +42,7 @@ func (u unregistered) Text(w io.Writer) {
 	fmt.Fprintf(w, "Broker %d is unregistered.\n", u.BrokerID)
 	if u.NumReplicas > 0 {
 		fmt.Fprintf(w, "It is still a replica of %s. To fix the under-replication, move the replicas with `yakt drain %d --yes`, "+
-			"or start a new broker with this id.\n", cli.Amount(u.NumReplicas, "partition"), u.BrokerID)
+			"or start a new broker with this id.\n"+
+			"Before you reuse or wipe its disks, check that `yakt status` does not call them the last copy of any records.\n", cli.Amount(u.NumReplicas, "partition"), u.BrokerID)
 	}
 }
