@@ -264,13 +264,17 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 }
 
 // noteChanges shows the balancer the records that the writer has planned for a request, so that it knows which ISRs have
-// changed lately. before is the head before those records. They count once the result is called.
+// changed lately. before is the head before those records. They count once the result is called. The tracker of brokers
+// learns of dropped followers here too.
 func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func()) {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
 		return func() {}
 	}
 	_, fromLeader := req.(*kmsg.AlterPartitionRequest)
+	if fromLeader {
+		c.brokers.NoteISRChanges(recs, before)
+	}
 	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR)}
 	return balancer.PrepareNote(cluster, recs, fromLeader)
 }

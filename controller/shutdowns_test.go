@@ -213,7 +213,6 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 		}
 	}
 	aloneInISR := func(r *rollingSite) {
-		r.runFor(11 * time.Minute)
 		r.setISR(13)
 	}
 	leadsAloneWithMinISR1 := func(r *rollingSite) {
@@ -303,6 +302,11 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 			r.heartbeats[r.c] = r.c.reportsFailedDisk
 		}), false},
 		"its followers cannot reach it": {aloneInISR, false},
+		"its followers have restarted, caught up, and then lost it": {restarted(func(r *rollingSite) {
+			r.runFor(time.Second)
+			r.setISR(13, 12, 11)
+			aloneInISR(r)
+		}), false},
 		"its followers cannot reach it, and one topic needs no follower": {func(r *rollingSite) {
 			aloneInISR(r)
 			leadsAloneWithMinISR1(r)

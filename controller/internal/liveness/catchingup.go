@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // restartPeriod is for how long a broker counts as restarted after it was unfenced.
@@ -104,6 +106,40 @@ func (t *Tracker) prospectOf(b *image.Broker, awaitsUnheard bool, now time.Time)
 		return restarted
 	}
 	return running
+}
+
+// NoteISRChanges takes the records of a leader's AlterPartition request, and the image before them. A follower that is dropped
+// has been in sync, so an earlier restart does not explain why it is behind now, and does not promise that it will catch up.
+func (t *Tracker) NoteISRChanges(recs []records.Record, before *image.Image) {
+	if maxShutdownDelay(before) == 0 {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, rec := range recs {
+		change, isChange := rec.(*records.PartitionChange)
+		if !isChange || change.ISR == nil {
+			continue
+		}
+		_, p := goals.Partition{Topic: change.TopicID, ID: change.PartitionID}.Lookup(before)
+		for _, id := range p.ISR {
+			if !slices.Contains(change.ISR, id) {
+				t.forgetRestart(before, id)
+			}
+		}
+	}
+}
+
+// forgetRestart lets a broker no longer count as restarted. The caller holds mu.
+func (t *Tracker) forgetRestart(img *image.Image, id int32) {
+	b, registered := img.Broker(id)
+	if !registered {
+		return
+	}
+	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
+		s.lastFencedHeartbeat = time.Time{}
+	}
 }
 
 // findWait returns a reason to delay the shutdown of a broker, if there is one. It searches from a place on.

@@ -32,7 +32,8 @@ type session struct {
 	expired bool
 	// wasUnfenced says that a tick has found the broker unfenced.
 	wasUnfenced bool
-	// lastFencedHeartbeat is the time of the latest heartbeat that arrived while the broker was fenced, or zero.
+	// lastFencedHeartbeat is the time of the latest heartbeat that arrived while the broker was fenced. It is zero if there
+	// was none, or if a leader has dropped the broker since.
 	lastFencedHeartbeat time.Time
 	// host is the IP address that sent the latest heartbeat.
 	host string
