@@ -8,6 +8,7 @@ package plan
 // which no longer fetches from it. Messages that only the sick leader has, those with acks=1, are lost.
 
 import (
+	"maps"
 	"slices"
 
 	"yakt/controller/image"
@@ -205,11 +206,29 @@ func EndDemotion(v *View, broker int32) Result {
 	if !isStored || stored.Broker != broker {
 		return Result{}
 	}
-	recs := []records.Record{goals.NoDemotion(), goals.DemotionCount(broker, goals.DemotionCounts(v.Image)[broker]+1)}
+	count := goals.DemotionCount(broker, goals.DemotionCounts(v.Image)[broker]+1)
+	return Result{Records: append(v.undoDemotion(broker), count)}
+}
 
+// undoDemotion returns the records that delete the stored demotion of a broker, and have its leaders returned.
+func (v *View) undoDemotion(broker int32) []records.Record {
 	state := goals.Read(v.Image)
 	if _, registered := v.Image.Broker(broker); registered && !state.Demote[broker] {
 		goals.Put(&state.Return, broker, true)
 	}
-	return Result{Records: append(recs, state.Records(v.Image)...)}
+	return append(state.Records(v.Image), goals.NoDemotion())
+}
+
+// forgetDemotions returns the records that remove all that the policy has stored, if it is off.
+func (v *View) forgetDemotions() (recs []records.Record) {
+	if goals.DemoteAfter.In(v.Image) != 0 {
+		return nil
+	}
+	if d, isStored := goals.DemotionIn(v.Image); isStored {
+		recs = v.undoDemotion(d.Broker)
+	}
+	for _, broker := range slices.Sorted(maps.Keys(goals.DemotionCounts(v.Image))) {
+		recs = append(recs, goals.DemotionCount(broker, 0))
+	}
+	return recs
 }

@@ -64,7 +64,7 @@ func ChangePolicies(v *View, c PolicyChange, unenforceable *Refusal) Result {
 	if unenforceable != nil && slices.ContainsFunc(recs, setsPolicy) {
 		return Result{Refusal: unenforceable}
 	}
-	return Result{Records: recs}
+	return Result{Records: append(recs, v.afterRecords(recs).forgetDemotions()...)}
 }
 
 // setsPolicy reports whether a record of ChangePolicies stores a value. The time at which a hold ends does not count, nor

@@ -71,7 +71,8 @@ type Change func(*plan.View) plan.Result
 // Round asks the brokers how their followers advance, and returns the policy's next change or nil.
 func (p *Policy) Round(published func() *image.Image, clock func() time.Time) Change {
 	if goals.DemoteAfter.In(published()) == 0 {
-		return p.turnOff(published())
+		p.forgetObservations()
+		return nil
 	}
 	p.links.Store(p.watcher.poll(published(), clock))
 
@@ -128,18 +129,13 @@ func (p *Policy) stillBlocksWrites(c *cluster, broker int32) bool {
 	return p.stalls[broker].acted && c.img.NumLed(broker) > 0 && c.objection(broker) == ""
 }
 
-// turnOff drops what the policy has observed, and returns the next change that removes what it has stored, or nil.
-func (p *Policy) turnOff(img *image.Image) Change {
+// forgetObservations drops what the policy has observed before it was turned off.
+func (p *Policy) forgetObservations() {
 	p.links.Store(new(links))
 	p.sick.Store(new([]query.SickBroker))
 	p.watcher = linkWatcher{collector: p.watcher.collector}
 	p.stalls = nil
 	p.healthyFor = 0
-
-	if d, stored := goals.DemotionIn(img); stored {
-		return endDemotion(d.Broker)
-	}
-	return forgetDemotions(slices.Sorted(maps.Keys(goals.DemotionCounts(img))))
 }
 
 func demote(d goals.Demotion, takesWrites bool) Change {

@@ -571,6 +571,18 @@ func TestDemotionLastsAsLongAsAFault(t *testing.T) {
 	}
 }
 
+func TestSecondSickBrokerGetsItsTurn(t *testing.T) {
+	w := newWorld(t, []int32{1, 2, 3}, []int32{2, 1, 3})
+	w.write(goals.Demotion{Broker: 1, Cause: goals.Unreachable, HandedOver: true}.Record())
+	w.stall(2)
+	w.proposeISR(0, 1, 3)
+	w.proposeISR(1, 2, 3)
+	w.run(9 * demoteAfter)
+	w.expectDemoted(1)
+	w.run(2 * demoteAfter)
+	w.expectDemoted(2)
+}
+
 func TestBreakInItsHealthRestartsTheWait(t *testing.T) {
 	w := newWorld(t, []int32{2, 1, 3})
 	w.write(goals.Demotion{Broker: 1, Cause: goals.Stalled, HandedOver: true}.Record())
@@ -594,9 +606,13 @@ func TestDemotionEndsWithThePolicyOrTheBroker(t *testing.T) {
 	w.stall(2)
 	w.run(2 * demoteAfter)
 	w.expectDemoted(2)
-	w.write(goals.DemoteAfter.Record(0))
-	w.run(2 * Interval)
+	w.step(func(v *plan.View) plan.Result {
+		return plan.ChangePolicies(v, plan.PolicyChange{Set: map[string]string{"demote.after": "off"}}, &plan.Refusal{})
+	})
 	w.expectDemoted(goals.None)
+	if !goals.Read(w.img).Return[2] {
+		t.Error("the balancer is not told to return the broker's leaders")
+	}
 	if counts := goals.DemotionCounts(w.img); counts != nil {
 		t.Errorf("the policy is off, but has left the counts %v", counts)
 	}

@@ -72,12 +72,18 @@ func (c *cluster) whyUnhealthy(id int32) (reason string) {
 		return "it is not working normally yet"
 	}
 
+	// The fault of a second broker must not count, or each would wait for the other: that one is demoted only after this one.
+	isSuspect := map[int32]bool{}
+	for _, s := range c.suspects() {
+		isSuspect[s.broker] = true
+	}
+
 	c.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
-		isBehind := func(replica int32) bool { return c.isBehind(p, replica) }
+		isBehind := func(replica int32) bool { return c.isBehind(p, replica) && !isSuspect[replica] }
 		switch {
 		case p.Leader == id && slices.ContainsFunc(p.Replicas, isBehind):
 			reason = "followers are out of sync in partitions that it still leads"
-		case p.HasLeader() && p.HasReplica(id) && isBehind(id):
+		case p.HasLeader() && !isSuspect[p.Leader] && p.HasReplica(id) && isBehind(id):
 			reason = "it is not back in all ISRs"
 		}
 		return reason == ""

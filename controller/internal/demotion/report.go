@@ -122,7 +122,7 @@ func (p *Policy) Try(img *image.Image, now time.Time, assumed query.TrialAssumpt
 		}
 	}
 	if c.demoteAfter == 0 && (isNamed || len(c.suspects()) > 0) {
-		trial.Notes = append(trial.Notes, fmt.Sprintf("The policy %s is off; this dry run shows whether it would demote a stalled broker. "+
-			"Only while it is on does the controller watch for leaders that their followers cannot reach.", name))
+		trial.Notes = append(trial.Notes, fmt.Sprintf("This dry run shows whether %s would demote a stalled broker. "+
+			"The controller looks for leaders that their followers cannot reach only once the policy is stored.", name))
 	}
 }

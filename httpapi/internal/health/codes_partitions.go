@@ -152,9 +152,9 @@ var policyCodes = []codeEntry{
 			keep it demoted with {yakt demote ID --yes}.`,
 	},
 	{
-		code: "DEMOTION_PENDING", severity: Note,
+		code: "DEMOTION_PENDING", severity: Warning,
 		meaning: `A broker looks sick, and the policy {demote.after} will demote it unless it recovers.`,
-		action:  `No action is needed. To prevent the demotion, open a maintenance window with {yakt policy hold 2h}.`,
+		action:  `Check the broker's disks and its network. To prevent the demotion, open a maintenance window with {yakt policy hold 2h}.`,
 	},
 	{
 		code: "DEMOTION_BLOCKED", severity: Note,

@@ -5,7 +5,7 @@ package health
 
 import "yakt/controller/query"
 
-// checkDemotions warns of the broker that the policy has demoted, and notes the others against which it has evidence.
+// checkDemotions warns of the broker that the policy has demoted or is about to demote. It notes the other suspects.
 func checkDemotions(checks *checkList, watch *query.Watch) {
 	var demoted, blocked, pending finding
 	for _, sick := range watch.Sick {
@@ -20,9 +20,11 @@ func checkDemotions(checks *checkList, watch *query.Watch) {
 	}
 
 	checks.add("BROKER_DEMOTED", Warning, demoted,
-		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", which now leads only where no other broker can.",
-		remedy{hint: "Check the broker's disks and its network. If the fault remains, the broker blocks writes again once it leads."})
+		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", so elections choose it last.",
+		remedy{hint: "Check the broker's disks and its network. If the fault remains, the broker blocks writes again once it leads. " +
+			"To keep it demoted during a longer repair, run `yakt demote ID --yes`."})
 	checks.add("DEMOTION_BLOCKED", Note, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
-	checks.add("DEMOTION_PENDING", Note, pending,
-		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+".", remedy{})
+	checks.add("DEMOTION_PENDING", Warning, pending,
+		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+", which may be blocking writes.",
+		remedy{hint: "Check the broker's disks and its network. Wait for the demotion; a maintenance window would prevent it."})
 }

@@ -207,9 +207,9 @@ func (p *policies) Text(w io.Writer) {
 // printPolicyHolds says until when no policy starts a move, if an operator has held them off or they are paused.
 func printPolicyHolds(w io.Writer, heldUntil time.Time, paused bool) {
 	if !heldUntil.IsZero() {
-		cli.Line(w, "Maintenance window: no automatic move starts before %s.", heldUntil.Local().Format(time.RFC3339))
+		cli.Line(w, "Maintenance window: no automatic move or demotion starts before %s.", heldUntil.Local().Format(time.RFC3339))
 	}
 	if paused {
-		cli.Line(w, "No automatic move starts until you run `yakt goals --resume`.")
+		cli.Line(w, "No automatic move or demotion starts until you run `yakt goals --resume`.")
 	}
 }

@@ -38,8 +38,8 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"relieve.above=200%"}}).ends(false, "relieve.above", "200%")
 	c.start(&TryPolicies{PolicyFlags: flags, Values: []string{"103"}}).ends(false, "--dead 103")
 	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
-	c.start(&HoldPolicies{flags, "2h"}).ends(true, "no automatic move starts before 2")
-	c.start(&Goals{Flags: c.flags}).ends(true, "no automatic move starts before 2")
+	c.start(&HoldPolicies{flags, "2h"}).ends(true, "no automatic move or demotion starts before 2")
+	c.start(&Goals{Flags: c.flags}).ends(true, "no automatic move or demotion starts before 2")
 	harness.Eventually(t, patience, "the status", func() error {
 		r := c.start(&status.Status{Flags: c.flags})
 		<-r.ended
