@@ -255,7 +255,7 @@ func (c *Controller) Watched() *query.Watch {
 	img := c.Image()
 	watch := balancer.Watched(img, c.votersBelow(img, goals.PoliciesLevel))
 	if policy := c.demoting.term.Load(); policy != nil {
-		watch.Sick = policy.SickBrokers()
+		watch.Sick = policy.SickBrokers(img)
 	}
 
 	older := c.votersBelow(img, goals.ExemptionsLevel)

@@ -176,12 +176,12 @@ func (w *world) expectBlocked(reason string) {
 	if w.demoted() == 1 || w.partition(0).Leader != 1 {
 		w.t.Error("broker 1 was demoted")
 	}
-	for _, sick := range w.policy.SickBrokers() {
+	for _, sick := range w.policy.SickBrokers(w.img) {
 		if sick.Broker == 1 && sick.Blocked && strings.Contains(sick.Detail, reason) {
 			return
 		}
 	}
-	w.t.Errorf("the policy reports %+v, expected the reason %q for broker 1", w.policy.SickBrokers(), reason)
+	w.t.Errorf("the policy reports %+v, expected the reason %q for broker 1", w.policy.SickBrokers(w.img), reason)
 }
 
 func TestOtherFaultsPreventADemotion(t *testing.T) {
@@ -515,7 +515,7 @@ func (w *world) timeUntilReturn() time.Duration {
 	start := w.now
 	for w.demoted() != goals.None {
 		if w.now.Sub(start) > time.Hour {
-			w.t.Fatalf("the demotion does not end; the policy reports %+v", w.policy.SickBrokers())
+			w.t.Fatalf("the demotion does not end; the policy reports %+v", w.policy.SickBrokers(w.img))
 		}
 		w.run(Interval)
 	}
@@ -615,6 +615,22 @@ func TestDemotionEndsWithThePolicyOrTheBroker(t *testing.T) {
 	}
 	if counts := goals.DemotionCounts(w.img); counts != nil {
 		t.Errorf("the policy is off, but has left the counts %v", counts)
+	}
+}
+
+func TestReportFollowsTheMetadataBetweenTwoRounds(t *testing.T) {
+	w := threeBrokers(t)
+	w.isolate(1)
+	w.run(lagTime)
+	w.proposeISR(0, 1)
+	if sick := w.policy.SickBrokers(w.img); len(sick) != 1 || !sick[0].Demoted {
+		t.Errorf("after the demotion, the policy reports %+v", sick)
+	}
+
+	w.run(Interval)
+	w.step(endDemotion(1))
+	if sick := w.policy.SickBrokers(w.img); len(sick) != 0 {
+		t.Errorf("after its end, the policy reports %+v", sick)
 	}
 }
 

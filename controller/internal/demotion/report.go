@@ -56,8 +56,18 @@ func (c *cluster) whyTooLate(leader int32) (reason string) {
 	return reason
 }
 
-// SickBrokers returns what the latest round has found. The caller must not change the result.
-func (p *Policy) SickBrokers() []query.SickBroker { return *p.sick.Load() }
+// SickBrokers returns what the latest round has found. A demotion may have begun or ended since, so the image says who is demoted.
+func (p *Policy) SickBrokers(img *image.Image) []query.SickBroker {
+	d, isDemoting := goals.DemotionIn(img)
+	isOutdated := func(s query.SickBroker) bool { return s.Demoted != (isDemoting && s.Broker == d.Broker) }
+	all := slices.DeleteFunc(slices.Clone(*p.sick.Load()), isOutdated)
+
+	isListed := len(all) > 0 && all[0].Demoted
+	if isDemoting && !isListed {
+		all = slices.Insert(all, 0, query.SickBroker{Broker: d.Broker, Demoted: true, Detail: d.Cause.Symptom()})
+	}
+	return all
+}
 
 // describe returns the demoted broker, and then the suspects.
 func (p *Policy) describe(c *cluster) (all []query.SickBroker) {

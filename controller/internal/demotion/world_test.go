@@ -201,7 +201,7 @@ func (w *world) expectPartition(id, leader int32, isr ...int32) {
 func (w *world) expectDemoted(broker int32) {
 	w.t.Helper()
 	if got := w.demoted(); got != broker {
-		w.t.Fatalf("the demoted broker is %d, expected %d; the policy reports %+v", got, broker, w.policy.SickBrokers())
+		w.t.Fatalf("the demoted broker is %d, expected %d; the policy reports %+v", got, broker, w.policy.SickBrokers(w.img))
 	}
 }
 
