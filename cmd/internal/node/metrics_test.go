@@ -180,7 +180,9 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 	_, health := runWithTLS(t, cmdtest.SecureFile(t, harness.NewCA(t)))
 	withTLS := append(slices.Clone(pages), awaitSeries(t, health, `yakt_health_check{code="NO_BROKERS",severity="note"} 1`))
 	for name, labels := range queriedSeries(t) {
-		if !has(withTLS, name, labels) && !strings.HasPrefix(name, "yakt_broker_disk_") { // integration/apache has those
+		// integration/apache has the brokers' disks. The JMX exporter of an Apache node reports on itself.
+		comesFromElsewhere := strings.HasPrefix(name, "yakt_broker_disk_") || name == "jmx_scrape_error"
+		if !has(withTLS, name, labels) && !comesFromElsewhere {
 			t.Errorf("docs/monitoring asks for %s with the labels %v, and no node has it", name, labels)
 		}
 	}
