@@ -210,17 +210,10 @@ func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 	fix := blocked.remedy
 	demotion, demotes := fix.step(Demote, kindBroker)
 
-	var cautions []string
 	if blocked.stranded > 0 {
-		cautions = append(cautions, "No change of leader can safely restore writes to "+counted(blocked.stranded, "partition")+
-			", because too few other replicas are known to be healthy and complete.")
+		fix.caution = "No change of leader can safely restore writes to " + counted(blocked.stranded, "partition") +
+			", because too few other replicas are known to be healthy and complete."
 	}
-	if demotes && c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused {
-		cautions = append(cautions, "The balancer is paused, which blocks a demotion. "+
-			"First review its goals with `yakt goals`, and undo them or run `yakt goals --resume`.")
-	}
-	fix.caution = strings.Join(cautions, " ")
-
 	if demotes {
 		fix.hint = fillIn("Once the broker is healthy again, run `yakt demote ID --undo`.", demotion)
 	}
