@@ -17,7 +17,6 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
-	"yakt/controller/internal/goals"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
@@ -222,20 +221,7 @@ func (c *Controller) SilentBrokers() map[int32]bool {
 	now := c.clock()
 	silent := map[int32]bool{}
 	for broker := range c.Image().Brokers() {
-		silent[broker.ID] = broker.Active() && !c.brokers.Condition(broker, now).Serves()
+		silent[broker.ID] = broker.Active() && !c.brokers.Describe(broker, now).Condition.Serves()
 	}
 	return silent
-}
-
-// brokersNotToRelyOn returns the brokers that a stop of other brokers cannot count on, although they are active in the
-// metadata. They are silent, or only stay until the delay of their own shutdown ends.
-func (c *Controller) brokersNotToRelyOn() map[int32]bool {
-	gone := c.SilentBrokers()
-	img := c.Image()
-	for b := range img.Brokers() {
-		if _, delayed := goals.ShutdownDelayOf(img, b); delayed {
-			gone[b.ID] = true
-		}
-	}
-	return gone
 }

@@ -148,8 +148,8 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.balancing.configure(&cfg, c.brokerConfigs.cache)
-	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) query.Condition {
-		return c.brokers.Condition(b, now)
+	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) query.Account {
+		return c.brokers.Describe(b, now)
 	})
 
 	// The order matters: each part may use those before it.

@@ -47,11 +47,15 @@ func describeQuorum(
 	wantsRisks := asksForStopRisks(req)
 	resp, notLeader := c.observers.DescribeQuorum(req)
 	a := answer{response: resp, notController: notLeader}
-	if !wantsRisks || notLeader || !c.Active() {
+	if !wantsRisks || notLeader {
 		return a, nil
 	}
+	accounts := c.BrokerAccounts()
+	if accounts == nil {
+		return a, nil // This node is not the active controller.
+	}
 
-	faults := query.BrokerFaults{Gone: c.brokersNotToRelyOn(), FailedDirectory: c.brokersWithFailedDirs()}
+	faults := query.FaultsOf(accounts, func(account query.Account) bool { return !account.CanTakeOver() })
 	risks := faults.StopRisks(c.Image())
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(query.StopRisksTag, encoded)

@@ -44,7 +44,7 @@ type recovering struct {
 
 // configure turns unclean recovery on, if the config allows it.
 func (r *recovering) configure(
-	cfg *Config, collector *brokerinfo.Collector, condition func(*image.Broker, time.Time) query.Condition,
+	cfg *Config, collector *brokerinfo.Collector, account func(*image.Broker, time.Time) query.Account,
 ) {
 	if cfg.AskOffsets == nil || cfg.RecoveryTimeout <= 0 {
 		return
@@ -58,7 +58,7 @@ func (r *recovering) configure(
 		Timeout:   cfg.RecoveryTimeout,
 		Limit:     cfg.RecoveryStartupTimeout,
 		Collector: collector,
-		Condition: condition,
+		Account:   account,
 		CanAsk:    canAsk,
 	}
 }

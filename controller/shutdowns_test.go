@@ -185,7 +185,7 @@ func TestShutdownWaitsUntilAReplicaHasCaughtUp(t *testing.T) {
 		if account := r.site.c.BrokerAccounts()[r.b.id]; !account.Condition.Serves() || account.ShutdownAwaits != r.a.id {
 			t.Errorf("the delayed broker has the account %+v", account)
 		}
-		if !r.site.c.brokersNotToRelyOn()[r.b.id] {
+		if !r.site.c.BrokerAccounts()[r.b.id].CountsAsStopped() {
 			t.Error("the stop of another broker would rely on the delayed one")
 		}
 
@@ -261,15 +261,16 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 		}), true},
 
 		"the replica has just shut down": {func(r *rollingSite) { r.terminate(r.a) }, false},
-		"the replica has died again":     {restarted(func(r *rollingSite) { delete(r.heartbeats, r.a); r.runFor(oneSession) }), false},
+		"the replica has died again":     {restarted(func(r *rollingSite) { delete(r.heartbeats, r.a); r.runFor(query.LongPause) }), false},
 		"the replica's start has failed": {func(r *rollingSite) {
 			r.restartA(recoversLogs)
 			delete(r.heartbeats, r.a)
 			r.a.endBeats()
+			r.runFor(query.LongPause)
 		}, false},
 		"the replica is stalled": {restarted(func(r *rollingSite) {
 			r.heartbeats[r.a] = r.stalled()
-			r.runFor(2 * testSession)
+			r.runFor(query.LongPause + testSession)
 		}), false},
 		"the replica lags briefly": {restarted(func(r *rollingSite) {
 			r.heartbeats[r.a] = r.stalled()

@@ -10,8 +10,8 @@ import (
 	"yakt/controller/internal/deferred"
 )
 
-// Account is what the active controller knows about a broker, from all evidence. Controllers
-// exchange it as JSON.
+// Account is what the active controller knows about the registered process of a broker, from all evidence. Each feature
+// judges a broker by one of the methods in predicates.go. Controllers exchange it as JSON.
 type Account struct {
 	Condition Condition `json:"condition"`
 	// Fetching is set if the broker is fenced and keeps fetching metadata. It is then starting, even if it sends no heartbeats.
@@ -34,10 +34,18 @@ type Account struct {
 	ShutdownDelaySeconds int64 `json:"shutdownDelaySeconds,omitzero"`
 	// ShutdownAwaits is one of the brokers that have to catch up during that delay.
 	ShutdownAwaits int32 `json:"shutdownAwaits,omitzero"`
-}
 
-// Stalled reports whether the broker keeps its session, but has stopped working.
-func (a Account) Stalled() bool { return a.Condition == Hung || a.StalledSeconds > 0 }
+	// The remaining fields are for the active controller's own decisions, and do not leave it.
+
+	// Fault is Crashed, KnowsLostRecords, Hung, Lagging or empty. Unlike Condition, it also shows while the broker is stopping.
+	Fault Condition `json:"-"`
+	// Paused is how long the broker has applied no metadata, although its heartbeats go on, even if that is still normal.
+	Paused time.Duration `json:"-"`
+	// Present is set if the process has not asked to stop, and has not been quiet for longer than load can explain.
+	Present bool `json:"-"`
+	// Restarted is set if the broker is fenced or lately was, which explains why its replicas are behind.
+	Restarted bool `json:"-"`
+}
 
 // BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
 // do not name until they have a leader (decision 36). A broker stays in the result for some seconds after that.
@@ -74,24 +82,6 @@ const (
 	// KnowsLostRecords means that the broker has metadata that the controllers lack, as after a restore.
 	KnowsLostRecords Condition = "knows-lost-records"
 )
-
-// Serves reports whether there is evidence that the broker serves.
-func (c Condition) Serves() bool { return c == Serving }
-
-// Known reports whether there is evidence either way. A condition of a later version is unknown.
-func (c Condition) Known() bool {
-	switch c {
-	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, Hung, KnowsLostRecords:
-		return true
-	}
-	return false
-}
-
-// IsRecoveringLogs reports whether a broker sends heartbeats and stays fenced. It applies no metadata while it recovers its
-// logs, so it may count as lagging.
-func IsRecoveringLogs(b *image.Broker, condition Condition) bool {
-	return b.Fenced && (condition == Starting || condition == Lagging)
-}
 
 // RefusedBroker is a broker that a controller has lately refused. Controllers exchange it as JSON.
 type RefusedBroker struct {

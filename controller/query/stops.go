@@ -42,6 +42,16 @@ type BrokerFaults struct {
 	FailedDirectory map[int32]bool
 }
 
+// FaultsOf returns the faults in the brokers' accounts. isGone is the predicate by which a broker counts as stopped.
+func FaultsOf(accounts map[int32]Account, isGone func(Account) bool) BrokerFaults {
+	faults := BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}}
+	for id, account := range accounts {
+		faults.Gone[id] = isGone(account)
+		faults.FailedDirectory[id] = account.FailedDirs > 0
+	}
+	return faults
+}
+
 // StopRisks is [BrokerFaults.StopRisks] for a cluster whose only faults are the brokers in gone.
 func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
 	return BrokerFaults{Gone: gone}.StopRisks(img)

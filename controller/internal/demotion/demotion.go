@@ -29,10 +29,7 @@ const Interval = 2 * time.Second
 
 // Liveness has what the brokers' heartbeats show.
 type Liveness interface {
-	Condition(b *image.Broker, now time.Time) query.Condition
 	Describe(b *image.Broker, now time.Time) query.Account
-	// StalledFor returns for how long a broker has applied no metadata, although records wait for it.
-	StalledFor(b *image.Broker, now time.Time) time.Duration
 	// MetadataOffset returns the last offset that a broker has applied in an epoch.
 	MetadataOffset(id int32, epoch int64) int64
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// normalPause is how long another broker may apply no metadata, or a follower copy nothing, without looking sick itself.
-	normalPause = 2 * Interval
+	// stuckAfter is how long a follower may copy nothing before its link counts as stuck.
+	stuckAfter = 2 * Interval
 	// maxAdvanceAge is how long ago a follower may have been seen to advance. It is half of Kafka's default for
 	// replica.lag.time.max.ms, so the advance falls into the time in which the follower got nothing from the suspect.
 	maxAdvanceAge = 15 * time.Second
@@ -99,7 +99,7 @@ func (c *cluster) objection(suspect int32) string {
 // otherSickBroker names a sign that the suspect is not the only one with a fault, or returns "".
 func (c *cluster) otherSickBroker(suspect int32) string {
 	for b := range c.img.Brokers() {
-		if b.ID != suspect && isWatched(b) && c.looksSick(b) {
+		if b.ID != suspect && isWatched(b) && c.account(b).LooksSick() {
 			return fmt.Sprintf("Broker %d is not known to be healthy either, so the cause may lie elsewhere.", b.ID)
 		}
 	}
@@ -111,9 +111,5 @@ func (c *cluster) otherSickBroker(suspect int32) string {
 	return ""
 }
 
-// looksSick reports whether a broker's heartbeats leave a doubt that it works. One that asks to stop is not sick.
-func (c *cluster) looksSick(b *image.Broker) bool {
-	condition := c.liveness.Condition(b, c.now)
-	works := condition.Serves() || condition == query.Stopping
-	return !works || c.liveness.StalledFor(b, c.now) > normalPause
-}
+// account returns what the controller knows about a broker.
+func (c *cluster) account(b *image.Broker) query.Account { return c.liveness.Describe(b, c.now) }

@@ -39,7 +39,7 @@ type links struct {
 	advancesOf map[int32][]advance
 	// watched has, for each leader, the period in which an advance of its followers would have been seen.
 	watched map[int32]period
-	// stuck has the links on which records have waited for longer than normalPause while nothing was copied, in order.
+	// stuck has the links on which records have waited for longer than stuckAfter while nothing was copied, in order.
 	stuck []link
 }
 
@@ -187,7 +187,7 @@ func (w *linkWatcher) summary(now time.Time) *links {
 		}
 	}
 	for l, since := range w.waitingSince {
-		if now.Sub(since) >= normalPause {
+		if now.Sub(since) >= stuckAfter {
 			ls.stuck = append(ls.stuck, l)
 		}
 	}

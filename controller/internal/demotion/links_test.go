@@ -50,9 +50,9 @@ func TestLinkIsStuckOnlyIfNothingIsCopiedForAWhile(t *testing.T) {
 	clear(w.slow)
 	w.run(Interval)
 	w.cut[link{follower: 3, leader: 2}] = true
-	w.run(normalPause)
+	w.run(stuckAfter)
 	expectStuck()
-	w.run(2 * normalPause)
+	w.run(2 * stuckAfter)
 	expectStuck(link{follower: 3, leader: 2})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/collections"
-	"yakt/controller/query"
 )
 
 // stall is one period in which a broker does not work.
@@ -32,7 +31,7 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 	for _, b := range c.stalledBrokers(0) {
 		offset := c.liveness.MetadataOffset(b.ID, b.Epoch)
 		s, known := earlier[b.ID]
-		goesOn := known && (s.offset == offset || c.hangs(b))
+		goesOn := known && (s.offset == offset || c.account(b).Hangs())
 		switch {
 		case !goesOn:
 			s = stall{}
@@ -41,7 +40,7 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 		}
 
 		s.offset = offset
-		s.isAbnormal = c.liveness.Describe(b, c.now).Stalled()
+		s.isAbnormal = c.account(b).Stalled()
 		collections.Put(&p.stalls, b.ID, s)
 	}
 }
@@ -49,20 +48,18 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 // stalledBrokers returns the brokers that hang, or have applied no metadata for longer than some time.
 func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Broker) {
 	for b := range c.img.Brokers() {
-		if isWatched(b) && (c.hangs(b) || c.liveness.StalledFor(b, c.now) > longerThan) {
+		account := c.account(b)
+		if isWatched(b) && (account.Hangs() || account.Paused > longerThan) {
 			stalled = append(stalled, b)
 		}
 	}
 	return stalled
 }
 
-// hangs reports whether a broker leaves the requests about its logs unanswered. It may still apply metadata.
-func (c *cluster) hangs(b *image.Broker) bool { return c.liveness.Condition(b, c.now) == query.Hung }
-
 // takesWrites reports whether followers still copy new records from a broker that applies no metadata.
 func (c *cluster) takesWrites(id int32) bool {
 	b, registered := c.img.Broker(id)
-	onlyMetadataIsStuck := registered && c.liveness.StalledFor(b, c.now) > 0 && !c.hangs(b)
+	onlyMetadataIsStuck := registered && c.account(b).Paused > 0 && !c.account(b).Hangs()
 	return onlyMetadataIsStuck && c.now.Sub(c.links.advancedUnder[id]).Abs() <= maxAdvanceAge
 }
 
@@ -70,7 +67,7 @@ func (c *cluster) takesWrites(id int32) bool {
 // that neither the controller nor the record is the cause.
 func (c *cluster) whyStallIsShared(suspect *image.Broker) string {
 	offset := c.liveness.MetadataOffset(suspect.ID, suspect.Epoch)
-	restsOnMetadata := !c.hangs(suspect)
+	restsOnMetadata := !c.account(suspect).Hangs()
 	hasWitness := false
 	for b := range c.img.Brokers() {
 		if b.ID == suspect.ID || !isWatched(b) {

@@ -214,26 +214,18 @@ func (w *world) demoted() int32 {
 
 // The methods below implement Liveness.
 
-func (w *world) Condition(b *image.Broker, _ time.Time) query.Condition {
-	if condition, set := w.conditions[b.ID]; set {
-		return condition
-	}
-	return query.Serving
-}
-
 func (w *world) Describe(b *image.Broker, now time.Time) query.Account {
-	account := query.Account{Condition: w.Condition(b, now)}
-	if stall := w.StalledFor(b, now); stall > w.longestPause {
-		account.StalledSeconds = int(stall.Seconds())
+	account := query.Account{Condition: query.Serving}
+	if condition, set := w.conditions[b.ID]; set {
+		account.Condition = condition
+	}
+	if s, stalled := w.stalls[b.ID]; stalled {
+		account.Paused = now.Sub(s.since)
+	}
+	if account.Paused > w.longestPause {
+		account.StalledSeconds = int(account.Paused.Seconds())
 	}
 	return account
-}
-
-func (w *world) StalledFor(b *image.Broker, now time.Time) time.Duration {
-	if s, stalled := w.stalls[b.ID]; stalled {
-		return now.Sub(s.since)
-	}
-	return 0
 }
 
 func (w *world) MetadataOffset(id int32, _ int64) int64 {

@@ -18,9 +18,6 @@ import (
 	"yakt/records"
 )
 
-// restartPeriod is for how long a broker counts as restarted after it was unfenced.
-const restartPeriod = 10 * time.Minute
-
 // prospect says whether the replicas that a broker has outside their ISRs can be expected to catch up.
 type prospect int8
 
@@ -53,55 +50,40 @@ type catchUpRule struct {
 // newCatchUpRule collects the evidence about all brokers. The brokers in dead count as stopped. With awaitsUnheard, a fenced
 // broker counts as starting until this node has been active for long enough to have heard it.
 func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard bool, now time.Time) *catchUpRule {
-	rule := &catchUpRule{
-		img:       img,
-		prospects: map[int32]prospect{},
-		isolated:  map[int32]bool{},
-		faults:    query.BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}},
-	}
+	rule := &catchUpRule{img: img, prospects: map[int32]prospect{}, isolated: map[int32]bool{}}
+	accounts := map[int32]query.Account{}
 	for b := range img.Brokers() {
-		isDead := slices.Contains(dead, b.ID)
-		if !isDead {
-			rule.prospects[b.ID] = t.prospectOf(b, awaitsUnheard, now)
+		account := t.Describe(b, now)
+		if slices.Contains(dead, b.ID) {
+			account = query.Account{Condition: query.Crashed}
+		} else if awaitsUnheard && t.mayStartUnheard(b, now) {
+			account.Present = true
 		}
-		rule.faults.Gone[b.ID] = isDead || t.impaired(img, b.ID, now)
-		rule.faults.FailedDirectory[b.ID] = t.AnyDirectoryFailed(b.ID, b.Epoch)
+		accounts[b.ID] = account
+		rule.prospects[b.ID] = prospectOf(account)
 	}
+
+	rule.faults = query.FaultsOf(accounts, query.Account.Impaired)
 	rule.marginOf = rule.faults.Margins(img)
 	return rule
 }
 
-// prospectOf judges one broker. A shutdown that has begun cannot be taken back, so a short lag or silence is not enough to
-// give up on a broker: both are normal just after a start.
-func (t *Tracker) prospectOf(b *image.Broker, awaitsUnheard bool, now time.Time) prospect {
-	if b.Manual() || b.InControlledShutdown || t.cfg.Observers.IsWaiting(b.ID, now) || t.HungFor(b, now) > 0 {
-		return away
-	}
-	if t.keepsFetching(b, now) {
-		return restarted // It is recovering its logs, perhaps without heartbeats.
+// mayStartUnheard reports whether a broker may be starting, and has not had the time to find this node since the failover.
+func (t *Tracker) mayStartUnheard(b *image.Broker, now time.Time) bool {
+	if b.Manual() || b.InControlledShutdown {
+		return false
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.latestSessionOf(b) == nil && now.Sub(t.activatedAt) < t.startingTimeout()
+}
 
-	s := t.sessionOf(b.ID, b.Epoch)
-	if s == nil || !s.activity.heartbeatSeen {
-		termIsNew := now.Sub(t.activatedAt) < t.cfg.SessionTimeout
-		switch {
-		case !b.Fenced:
-			return running // It is fenced soon unless it finds this node.
-		case awaitsUnheard && termIsNew:
-			return restarted
-		}
-		return away
-	}
-
-	hasEnded := !t.sessionValid(s, now) || s.activity.disconnected()
-	isStalled := t.stalledFor(s, now) >= t.cfg.SessionTimeout
+func prospectOf(account query.Account) prospect {
 	switch {
-	case s.activity.wantsShutdown || hasEnded || isStalled:
+	case !account.MayCatchUp():
 		return away
-	case now.Sub(s.lastFencedHeartbeat) < restartPeriod:
+	case account.Restarted:
 		return restarted
 	}
 	return running

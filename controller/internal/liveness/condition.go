@@ -11,13 +11,65 @@ import (
 	"yakt/controller/query"
 )
 
-// Condition says whether a broker serves, from its registration and from the evidence. It means something only on
-// the active controller.
-func (t *Tracker) Condition(b *image.Broker, now time.Time) query.Condition {
+// restartPeriod is for how long a broker counts as restarted after it was unfenced.
+const restartPeriod = 10 * time.Minute
+
+// Describe returns the account of a broker, by which all features judge it. It means something only on the active controller.
+func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
+	replicas, _ := t.writer.Image().NumReplicas(b.ID)
+	fencedFetch := t.fetchWhileStarting(b)
+	account := query.Account{
+		Fault:          t.faultOf(b, now),
+		Fetching:       t.keepsFetching(fencedFetch, now),
+		Paused:         t.pausedFor(b, now),
+		StalledSeconds: int(t.stalledFor(b, replicas, now).Seconds()),
+		Restarted:      b.Fenced,
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	account.Condition = t.conditionOf(b, account.Fault, now)
+	account.Present = t.isPresent(b, fencedFetch, now)
+	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
+		account.FailedDirs = len(s.failedDirs)
+		account.Restarted = b.Fenced || now.Sub(s.lastFencedHeartbeat) < restartPeriod
+		t.describeDelay(&account, b, s, now)
+	}
+	if p := t.processOf(b.ID, b.Epoch); p != nil {
+		account.Unreachable = p.unreachable
+	}
+	return account
+}
+
+// faultOf returns the worst fault of a broker's process, or "".
+func (t *Tracker) faultOf(b *image.Broker, now time.Time) query.Condition {
+	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
+	hangs := t.HungFor(b, now) > 0
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := t.sessionOf(b.ID, b.Epoch)
+	switch {
+	case t.processOf(b.ID, b.Epoch).hasCrashed():
+		return query.Crashed
+	case knowsLostRecords:
+		return query.KnowsLostRecords
+	case hangs:
+		return query.Hung
+	case s != nil && s.activity.lagging:
+		return query.Lagging
+	}
+	return ""
+}
+
+// conditionOf says whether a broker serves, from its registration and from the evidence. The caller holds mu.
+func (t *Tracker) conditionOf(b *image.Broker, fault query.Condition, now time.Time) query.Condition {
 	// A broker that was registered over HTTP has no process to watch. It serves while it is unfenced.
 	observed := query.Serving
 	if !b.Manual() {
-		observed = t.observedCondition(b, now)
+		observed = t.observedCondition(b, fault, now)
 	}
 
 	if b.Fenced {
@@ -34,30 +86,20 @@ func (t *Tracker) Condition(b *image.Broker, now time.Time) query.Condition {
 }
 
 // observedCondition returns what the evidence shows about a broker, even if the image has it as fenced or stopping.
-// The first case that applies wins, so a broker serves only if nothing speaks against that.
-func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condition {
-	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
-	hangs := t.HungFor(b, now) > 0
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
+// The first case that applies wins, so a broker serves only if nothing speaks against that. The caller holds mu.
+func (t *Tracker) observedCondition(b *image.Broker, fault query.Condition, now time.Time) query.Condition {
 	s := t.sessionOf(b.ID, b.Epoch)
 	switch {
-	case t.processOf(b.ID, b.Epoch).hasCrashed():
-		return query.Crashed
-	case knowsLostRecords:
-		return query.KnowsLostRecords
+	case fault == query.Crashed || fault == query.KnowsLostRecords: // These hold without heartbeats.
+		return fault
 	case !s.begun():
 		return query.Unheard
 	case t.silent(s, now):
 		return query.Silent
 	case s.isLeaving(b):
 		return query.Stopping
-	case hangs:
-		return query.Hung
-	case s.activity.lagging:
-		return query.Lagging
+	case fault != "":
+		return fault
 	case s.activity.disconnected():
 		return query.Disconnected
 	case s.activity.heartbeatSeen && b.Fenced:
@@ -69,39 +111,27 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 	return query.Serving
 }
 
-// Describe returns the condition of a broker with the other facts that operators see.
-func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
-	account := query.Account{Condition: t.Condition(b, now), Fetching: t.keepsFetching(b, now)}
-	replicas, _ := t.writer.Image().NumReplicas(b.ID)
-	account.StalledSeconds = int(t.abnormalStall(b, replicas, now).Seconds())
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	s := t.sessionOf(b.ID, b.Epoch)
-	if s != nil {
-		account.FailedDirs = len(s.failedDirs)
-		t.describeDelay(&account, b, s, now)
-	}
-
-	p := t.processOf(b.ID, b.Epoch)
-	if p != nil {
-		account.Unreachable = p.unreachable
-	}
-	return account
-}
-
-// impaired reports whether a broker would be a bad leader. One that this node has merely not heard yet, as after a
-// failover, is not impaired. Plans call it as plan.View.Impaired.
-func (t *Tracker) impaired(head *image.Image, id int32, now time.Time) bool {
-	b, registered := head.Broker(id)
-	if !registered {
+// isPresent returns query.Account.Present. The caller holds mu.
+func (t *Tracker) isPresent(b *image.Broker, fencedFetch lastFetch, now time.Time) bool {
+	s := t.latestSessionOf(b)
+	heard := s != nil && s.activity.heartbeatSeen
+	askedToStop := b.InControlledShutdown || (heard && s.activity.wantsShutdown)
+	if b.Manual() || askedToStop {
 		return false
 	}
-
-	switch t.Condition(b, now) {
-	case query.Crashed, query.Disconnected, query.Silent, query.Lagging, query.Hung, query.KnowsLostRecords:
-		return true
+	if !b.Fenced {
+		return !heard || t.sessionValid(s, now) // An unheard one is fenced soon unless it finds this node.
 	}
-	return false
+
+	isRecent := func(sign time.Time) bool { return now.Sub(sign) < t.startingTimeout() }
+	return isRecent(fencedFetch.at) || (heard && isRecent(s.lastFencedHeartbeat))
+}
+
+// startingTimeout returns for how long a broker that is starting may send neither a heartbeat nor a Fetch.
+func (t *Tracker) startingTimeout() time.Duration { return max(query.LongPause, t.cfg.SessionTimeout) }
+
+// impaired reports whether a broker would be a bad leader. Plans call it as plan.View.Impaired.
+func (t *Tracker) impaired(head *image.Image, id int32, now time.Time) bool {
+	b, registered := head.Broker(id)
+	return registered && t.Describe(b, now).Impaired()
 }

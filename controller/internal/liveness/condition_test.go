@@ -131,10 +131,10 @@ func TestBrokerThatKnowsLostRecordsNeitherLeadsNorHoldsUpAShutdown(t *testing.T)
 	if b.condition() != query.KnowsLostRecords || !c.impaired(c.writer.Head(), 1, c.now) {
 		t.Errorf("the condition is %v", b.condition())
 	}
-	if c.prospectOf(b.registered(), false, c.now) != away || !c.isSick(b.registered(), c.now) {
+	if account := c.Describe(b.registered(), c.now); account.MayCatchUp() || !account.MayNeedRestart() {
 		t.Error("the broker is expected to catch up, or its shutdown may be delayed")
 	}
-	if stall := c.StalledFor(b.registered(), c.now); stall != 0 {
+	if stall := c.pausedFor(b.registered(), c.now); stall != 0 {
 		t.Errorf("the broker is stalled for %v, although it has nothing to apply", stall)
 	}
 	b.beat(appliesNothing)
@@ -157,8 +157,8 @@ func TestStallOfThisNodeCountsAgainstNoBroker(t *testing.T) {
 		t.Error("unclean elections wait for a broker that has not crashed")
 	}
 	b.beat(appliesNothing)
-	if b.condition() != query.Serving || c.StalledFor(b.registered(), c.now) > 2*time.Second {
-		t.Errorf("the condition is %v, and the broker stalled for %v", b.condition(), c.StalledFor(b.registered(), c.now))
+	if b.condition() != query.Serving || c.pausedFor(b.registered(), c.now) > 2*time.Second {
+		t.Errorf("the condition is %v, and the broker stalled for %v", b.condition(), c.pausedFor(b.registered(), c.now))
 	}
 
 	c, b, _, _ = serving(t)

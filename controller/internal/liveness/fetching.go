@@ -48,15 +48,15 @@ func (t *Tracker) latestSessionOf(b *image.Broker) *session {
 	return s
 }
 
-// keepsFetching reports whether a broker is fenced, and its fetches show that it is starting.
-func (t *Tracker) keepsFetching(b *image.Broker, now time.Time) bool {
+// fetchWhileStarting returns the latest Fetch of a fenced broker, if that was a sign of its start, or else the zero value.
+func (t *Tracker) fetchWhileStarting(b *image.Broker) lastFetch {
 	// A broker that shuts down ends its heartbeats long before its fetches.
 	if !b.Fenced || b.Manual() || b.InControlledShutdown {
-		return false
+		return lastFetch{}
 	}
 	// A process that is refused fetches too, but it is not the registered one, and waiting for it would not help.
 	if slices.ContainsFunc(t.RefusedBrokers(), func(refused query.RefusedBroker) bool { return refused.ID == b.ID }) {
-		return false
+		return lastFetch{}
 	}
 
 	t.mu.Lock()
@@ -66,14 +66,18 @@ func (t *Tracker) keepsFetching(b *image.Broker, now time.Time) bool {
 		// A broker that is late to read even its own registration gets nothing from its fetches, as with a wrong MTU.
 		getsNoMetadata := s.activity.lagging && s.metadataOffset < b.Epoch
 		if s.activity.wantsShutdown || getsNoMetadata {
-			return false
+			return lastFetch{}
 		}
 	}
 
 	record := t.brokers[b.ID]
 	if record == nil || record.fencedFetch.epoch != b.Epoch {
-		return false
+		return lastFetch{}
 	}
-	fetch := record.fencedFetch
+	return record.fencedFetch.lastFetch
+}
+
+// keepsFetching reports whether a Fetch shows that its broker follows the log now.
+func (t *Tracker) keepsFetching(fetch lastFetch, now time.Time) bool {
 	return !ended(fetch.conn) && now.Sub(fetch.at) <= t.fetchTimeout()
 }

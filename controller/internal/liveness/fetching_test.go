@@ -56,7 +56,7 @@ func TestOnlyFetchesOfTheRegisteredProcessShowThatItIsStarting(t *testing.T) {
 		c, b, _, _ := serving(t)
 		b.setFenced(true)
 		test.story(b)
-		if got := c.keepsFetching(b.registered(), c.now); got != test.starting {
+		if got := c.Describe(b.registered(), c.now).Fetching; got != test.starting {
 			t.Errorf("%s: the broker counts as starting: %v", name, got)
 		}
 	}

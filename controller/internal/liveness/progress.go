@@ -7,13 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-)
-
-const (
-	// normalPause is how long any broker may apply nothing. Clients give up a request after the same time.
-	normalPause = 30 * time.Second
-	// pausePerReplica lengthens that, because a broker reports no progress within one batch, which may change all its replicas.
-	pausePerReplica = 10 * time.Millisecond
+	"yakt/controller/query"
 )
 
 // standstill is the measurement of one session.
@@ -49,10 +43,10 @@ func (t *Tracker) overdueSilence(s *session, now time.Time) time.Duration {
 	return silence
 }
 
-// StalledFor returns for how long an unfenced broker that keeps sending heartbeats has applied no metadata at all, although
+// pausedFor returns for how long an unfenced broker that keeps sending heartbeats has applied no metadata at all, although
 // committed records wait for it. It is 0 for any other broker. The time ends at the latest heartbeat, and leaves out any
 // time in which the broker was silent or this node was stalled. It begins again in each term.
-func (t *Tracker) StalledFor(b *image.Broker, now time.Time) time.Duration {
+func (t *Tracker) pausedFor(b *image.Broker, now time.Time) time.Duration {
 	// A broker that knows records which this log has lost is not sick, but has nothing that it could apply.
 	if b.Fenced || t.cfg.Observers.IsWaiting(b.ID, now) {
 		return 0
@@ -60,21 +54,18 @@ func (t *Tracker) StalledFor(b *image.Broker, now time.Time) time.Duration {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.stalledFor(t.sessionOf(b.ID, b.Epoch), now)
-}
 
-// stalledFor is StalledFor for a session, which may be nil. The caller holds mu.
-func (t *Tracker) stalledFor(s *session, now time.Time) time.Duration {
+	s := t.sessionOf(b.ID, b.Epoch)
 	if s == nil || s.activity.standstill.since.IsZero() || t.overdueSilence(s, now) > 0 {
 		return 0
 	}
 	return max(s.lastContact.Sub(s.activity.standstill.since), 0)
 }
 
-// abnormalStall is StalledFor, or 0 as long as a mass change of the broker's replicas can explain that.
-func (t *Tracker) abnormalStall(b *image.Broker, replicas int, now time.Time) time.Duration {
-	stall := t.StalledFor(b, now)
-	longestPause := normalPause + time.Duration(replicas)*pausePerReplica
+// stalledFor is pausedFor, or 0 as long as a mass change of the broker's replicas can explain that.
+func (t *Tracker) stalledFor(b *image.Broker, replicas int, now time.Time) time.Duration {
+	stall := t.pausedFor(b, now)
+	longestPause := query.StallThreshold(replicas)
 	_, logsChangedAt := t.logActivity(b, now)
 	if stall < longestPause || now.Sub(logsChangedAt) < longestPause {
 		return 0

@@ -50,7 +50,7 @@ func (b *beatingBroker) beats(offsets ...int64) {
 	}
 }
 
-func TestStalledFor(t *testing.T) {
+func TestPausedFor(t *testing.T) {
 	for name, test := range map[string]struct {
 		story func(b *beatingBroker)
 		want  time.Duration
@@ -87,7 +87,7 @@ func TestStalledFor(t *testing.T) {
 	} {
 		b := newBeatingBroker()
 		test.story(b)
-		if got := b.tracker.StalledFor(&b.broker, b.now); got != test.want {
+		if got := b.tracker.pausedFor(&b.broker, b.now); got != test.want {
 			t.Errorf("%s: stalled for %v, expected %v", name, got, test.want)
 		}
 	}
@@ -116,34 +116,16 @@ func TestMassChangeIsANormalPause(t *testing.T) {
 		for range test.seconds / 2 {
 			b.beats(50)
 		}
-		if stall := b.tracker.abnormalStall(&b.broker, test.replicas, b.now); (stall > 0) != test.stalled {
+		if stall := b.tracker.stalledFor(&b.broker, test.replicas, b.now); (stall > 0) != test.stalled {
 			t.Errorf("%s: the stall is %v", name, stall)
 		}
 	}
 }
 
-func TestHungBrokerIsSickAlthoughItAppliesMetadata(t *testing.T) {
-	for hungFor, want := range map[time.Duration]query.Condition{0: query.Serving, time.Minute: query.Hung} {
-		b := newBeatingBroker()
-		b.tracker.cfg.LogActivity = func(*image.Broker, time.Time) (time.Duration, time.Time) { return hungFor, time.Time{} }
-		b.beats(99, 99)
-
-		condition := b.tracker.observedCondition(&b.broker, b.now)
-		if sick := b.tracker.isSick(&b.broker, b.now); condition != want || sick != (want == query.Hung) {
-			t.Errorf("after %v without an answer, the broker is %s; sick: %v", hungFor, condition, sick)
-		}
-	}
-}
-
-func TestNoShutdownWaitsForAHungBroker(t *testing.T) {
-	for _, hungFor := range []time.Duration{0, time.Minute} {
-		b := newBeatingBroker()
-		b.broker.IncarnationID[0] = 1 // It has a process.
-		b.tracker.cfg.LogActivity = func(*image.Broker, time.Time) (time.Duration, time.Time) { return hungFor, time.Time{} }
-		b.beats(99, 99)
-
-		if isAway := b.tracker.prospectOf(&b.broker, false, b.now) == away; isAway != (hungFor > 0) {
-			t.Errorf("after %v without an answer, the broker counts as away: %v", hungFor, isAway)
-		}
+func TestBrokerIsHungAlthoughItAppliesMetadata(t *testing.T) {
+	_, b, _, _ := serving(t)
+	b.hangs = true
+	if condition := b.condition(); condition != query.Hung {
+		t.Errorf("the broker is %s", condition)
 	}
 }

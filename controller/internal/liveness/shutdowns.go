@@ -49,7 +49,7 @@ func (t *Tracker) delayShutdown(head *image.Image, b *image.Broker, now time.Tim
 		whyNot = "the policy is off"
 	case waited >= limit || waited < 0: // A clock that has gone back must not prolong the delay.
 		whyNot = "the time of max.shutdown.delay is over"
-	case t.isSick(b, now):
+	case t.Describe(b, now).MayNeedRestart():
 		whyNot = "the broker is not healthy"
 	default:
 		// A delay outlasts the seconds after a failover in which a starting broker has not found this node yet.
@@ -109,19 +109,6 @@ func (t *Tracker) setShutdownRequest(b *image.Broker, request shutdownRequest) {
 	t.ensureSession(b.ID, b.Epoch).shutdown = request
 }
 
-// isSick reports whether a broker lacks current metadata or has a failed or hung disk. A restart may be its cure, and its
-// partitions are better off on other brokers. A stalled broker counts as lagging too.
-func (t *Tracker) isSick(b *image.Broker, now time.Time) bool {
-	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
-	hangs := t.HungFor(b, now) > 0
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	s := t.sessionOf(b.ID, b.Epoch)
-	return s == nil || knowsLostRecords || hangs || s.activity.lagging || len(s.failedDirs) > 0
-}
-
 // isLeaving reports whether a broker has asked to shut down, and is not held back. A delayed one still serves.
 func (s *session) isLeaving(b *image.Broker) bool { return s.activity.wantsShutdown && !s.isDelayed(b) }
 
@@ -142,7 +129,7 @@ func (t *Tracker) describeDelay(account *query.Account, b *image.Broker, s *sess
 func (t *Tracker) wouldDelay(img *image.Image, dead []int32, now time.Time) (ids []int32) {
 	needed := t.newCatchUpRule(img, dead, false, now).neededBrokers()
 	for b := range img.Brokers() {
-		if needed[b.ID] && !b.Manual() && !t.isSick(b, now) {
+		if needed[b.ID] && !b.Manual() && !t.Describe(b, now).MayNeedRestart() {
 			ids = append(ids, b.ID)
 		}
 	}

@@ -39,13 +39,15 @@ func TestShutdownWaitsOnlyForAReplicaThatCanReturn(t *testing.T) {
 		"it is down":           {func(_, b *broker) { b.setFenced(true); b.Activate(b.now) }, nil, nil},
 		"it asks to stop":      {func(_, b *broker) { b.beat(wantsShutdown) }, nil, nil},
 		"it is stopping":       {func(_, b *broker) { b.beginShutdown() }, nil, nil},
-		"it is disconnected":   {func(_, b *broker) { b.disconnect() }, nil, nil},
+		"it is disconnected":   {func(_, b *broker) { b.disconnect() }, nil, both},
+		"it has crashed":       {func(a, b *broker) { b.crash(); b.pass(time.Second, a, b.processes[2]) }, nil, nil},
+		"it hangs":             {func(_, b *broker) { b.hangs = true }, nil, nil},
 		"it has no process":    {func(_, b *broker) { b.register(3, withoutProcess) }, nil, nil},
 		"it has another disk":  {func(_, b *broker) { b.register(3, func(r *records.RegisterBroker) { r.LogDirs[0][0]++ }) }, nil, nil},
 		"its session is over":  {func(a, b *broker) { b.blocked = true; b.pass(testSession, a, b.processes[2]) }, nil, nil},
 		"its fencing waits":    {func(a, b *broker) { b.fillWriter(); b.pass(testSession, a, b.processes[2]) }, nil, nil},
 		"it applies nothing": {func(a, b *broker) {
-			for range testSession/tick + 2 {
+			for range query.StallThreshold(1)/tick + 2 {
 				b.pass(tick, a, b.processes[2])
 				b.fetch()
 				b.beat(appliesNothing)
@@ -64,7 +66,6 @@ func TestShutdownWaitsOnlyForAReplicaThatCanReturn(t *testing.T) {
 			b.beat(failDisk)
 		}, nil, both},
 		"the leader is sick":                       {func(a, _ *broker) { a.beat(failDisk) }, nil, []int32{2}},
-		"the leader is new":                        {func(a, _ *broker) { a.register(1, nil) }, nil, []int32{2}},
 		"the leader has no process":                {func(a, _ *broker) { a.register(1, withoutProcess); a.Activate(a.now) }, nil, []int32{2}},
 		"the leader is cut off from two followers": {func(a, _ *broker) { a.createTopic("other", 1, 1) }, nil, []int32{2}},
 		"the leader has lost one running follower": {func(a, _ *broker) {
@@ -167,12 +168,12 @@ func TestDelayEndsWithItsTime(t *testing.T) {
 	}
 }
 
-func TestStoredDelayAwaitsAnUnheardBrokerForOneSessionAfterAFailover(t *testing.T) {
+func TestStoredDelayAwaitsAnUnheardBrokerForAWhileAfterAFailover(t *testing.T) {
 	c, leader, lagging := withLaggingReplica(t)
 	lagging.setFenced(true)
 	c.write(goals.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
 	c.Activate(c.now)
-	for _, step := range []time.Duration{testSession - tick, tick} {
+	for _, step := range []time.Duration{query.LongPause - tick, tick} {
 		c.pass(step, leader, c.processes[2])
 		if _, delayed := c.delayShutdown(c.writer.Head(), leader.registered(), c.now); delayed != (step > tick) {
 			t.Errorf("%v after the failover, delayed is %v", c.now.Sub(c.activatedAt), delayed)
@@ -215,7 +216,7 @@ func TestEndOfADelayIsLoggedWithItsReason(t *testing.T) {
 		"the policy is off":          func(a, _ *broker) { a.write(goals.MaxShutdownDelay.Record(0)) },
 		"max.shutdown.delay is over": func(a, _ *broker) { a.now = a.now.Add(time.Minute) },
 		"the broker is not healthy":  func(a, _ *broker) { a.hangs = true },
-		"no partition that needs":    func(_, b *broker) { b.disconnect() },
+		"no partition that needs":    func(_, b *broker) { b.beat(wantsShutdown) },
 	} {
 		c, leader, lagging := withLaggingReplica(t)
 		c.delayShutdown(c.writer.Head(), leader.registered(), c.now)
@@ -249,6 +250,64 @@ func TestDryRunSaysWhoseShutdownWouldBeDelayed(t *testing.T) {
 		got := strings.Join(c.TryShutdownDelay(c.writer.Head(), c.now, test.assumed), " ")
 		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%s: the note is %q, expected %q in it", name, got, test.want)
+		}
+	}
+}
+
+// asksToStop sends a heartbeat that asks to shut down, and reports whether that is delayed.
+func (b *broker) asksToStop(change func(*kmsg.BrokerHeartbeatRequest)) (delayed bool) {
+	b.beat(func(req *kmsg.BrokerHeartbeatRequest) {
+		wantsShutdown(req)
+		if change != nil {
+			change(req)
+		}
+	})
+	_, delayed = b.delayShutdown(b.writer.Head(), b.registered(), b.now)
+	return delayed
+}
+
+// TestDelayOutlastsAPauseOfTheStartingBroker prevents refused writes on a busy machine, and a wait for a start that has failed.
+func TestDelayOutlastsAPauseOfTheStartingBroker(t *testing.T) {
+	nothing := func(*broker) {}
+	unfence := func(b *broker) { b.beat(nil); b.setFenced(false); b.beat(nil) }
+	for name, test := range map[string]struct{ before, during func(*broker) }{
+		"its fetches pause":     {(*broker).fetch, nothing},
+		"a Fetch has timed out": {func(b *broker) { b.fetch(); b.disconnect() }, nothing},
+		"its heartbeats pause":  {func(b *broker) { b.beat(nil) }, nothing},
+		"it is fenced again":    {func(b *broker) { unfence(b); b.setFenced(true) }, nothing},
+		"it applies nothing":    {unfence, func(b *broker) { b.fetch(); b.beat(appliesNothing) }},
+	} {
+		c, leader, _ := withLaggingReplica(t)
+		starting := c.register(3, asFenced)
+		test.before(starting)
+
+		var waited time.Duration
+		for ; waited < time.Minute && leader.asksToStop(nil); waited += tick {
+			c.pass(tick, c.processes[2])
+			leader.fetch()
+			test.during(starting)
+		}
+		if waited.Truncate(time.Second) != query.LongPause {
+			t.Errorf("%s: the delay has ended after %v, expected %v", name, waited, query.LongPause)
+		}
+	}
+}
+
+// TestSickBrokerStopsAtOnce prevents a delay that keeps clients on a broker which cannot serve them.
+func TestSickBrokerStopsAtOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		heartbeat      func(*kmsg.BrokerHeartbeatRequest)
+		hangs, delayed bool
+	}{"healthy": {delayed: true}, "hung": {hangs: true}, "stalled": {heartbeat: appliesNothing}} {
+		c, leader, lagging := withLaggingReplica(t)
+		leader.hangs = test.hangs
+		for range time.Minute / tick {
+			c.pass(tick, c.processes[2], lagging)
+			leader.fetch()
+			leader.beat(test.heartbeat)
+		}
+		if delayed := leader.asksToStop(test.heartbeat); delayed != test.delayed {
+			t.Errorf("the shutdown of a %s broker is delayed: %v", name, delayed)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/workplan"
-	"yakt/controller/query"
 )
 
 const (
@@ -41,7 +40,7 @@ type countdown struct {
 // isDead reports whether a broker is fenced and sends no heartbeats, or has been unregistered.
 func isDead(c *workplan.Cluster, broker int32) bool {
 	account, registered := c.Accounts[broker]
-	return !registered || account.Condition == query.Fenced
+	return !registered || account.Dead()
 }
 
 func repairAfter(s goals.State) time.Duration {

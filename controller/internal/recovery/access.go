@@ -54,18 +54,17 @@ type access struct {
 }
 
 // observe takes the state of the broker into account. Each round calls it.
-func (a *access) observe(img *image.Image, b *image.Broker, condition query.Condition, now time.Time) {
+func (a *access) observe(img *image.Image, b *image.Broker, account query.Account, now time.Time) {
 	if a.epoch != b.Epoch {
 		*a = access{reached: a.reached, unreachable: a.unreachable, obstacle: a.obstacle, partial: a.partial, epoch: b.Epoch}
 	}
 
 	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
-	sendsHeartbeats := !b.Fenced && (condition == query.Serving || condition == query.Lagging || condition == query.Hung)
-	if !sendsHeartbeats {
+	if b.Fenced || !account.SendsHeartbeats() {
 		a.failingSince = time.Time{}
 	}
 
-	isCalm := condition == query.Serving && img.NumLeaderlessOfBroker(b.ID) == 0
+	isCalm := account.Condition.Serves() && img.NumLeaderlessOfBroker(b.ID) == 0
 	if !isCalm {
 		a.triedSince = time.Time{}
 	}

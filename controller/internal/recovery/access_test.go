@@ -28,8 +28,8 @@ type watchedBroker struct {
 func newWatchedBroker() *watchedBroker {
 	w := &watchedBroker{edit: new(image.Image).Edit(), now: time.Unix(1000, 0), condition: query.Serving}
 	w.Recovery = New(Config{
-		Condition: func(*image.Broker, time.Time) query.Condition { return w.condition },
-		CanAsk:    func(*image.Broker) error { return nil },
+		Account: func(*image.Broker, time.Time) query.Account { return query.Account{Condition: w.condition} },
+		CanAsk:  func(*image.Broker) error { return nil },
 	}, w.now)
 	w.replay(registration(1, 1), registration(2, 2), &records.Topic{Name: "calm", TopicID: records.UUID{9}},
 		&records.Partition{TopicID: records.UUID{9}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})

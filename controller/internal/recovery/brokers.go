@@ -13,17 +13,14 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/collections"
-	"yakt/controller/query"
 )
 
 // Status says what an election may expect of a broker, without the evidence that a term gathers.
 func (cfg *Config) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
-	status := bestlog.BrokerStatus{Askable: !b.Manual() && cfg.CanAsk(b) == nil}
-	switch cfg.Condition(b, now) {
-	case query.Serving, query.Starting, query.Lagging, query.Hung, query.Unheard, query.Disconnected:
-		status.Runs = true
+	return bestlog.BrokerStatus{
+		Runs:    cfg.Account(b, now).MayRun(),
+		Askable: !b.Manual() && cfg.CanAsk(b) == nil,
 	}
-	return status
 }
 
 // Status says what an election may expect of a broker.
@@ -41,13 +38,13 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 // observeBrokers updates what the term knows about the brokers of an image.
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
-		condition := r.cfg.Condition(b, now)
+		account := r.cfg.Account(b, now)
 
 		r.mu.Lock()
 		if r.access[b.ID] == nil {
 			r.access[b.ID] = new(access)
 		}
-		r.access[b.ID].observe(img, b, condition, now)
+		r.access[b.ID].observe(img, b, account, now)
 		r.mu.Unlock()
 	}
 

@@ -34,8 +34,8 @@ type Config struct {
 	Limit time.Duration
 
 	Collector *brokerinfo.Collector
-	// Condition says whether a broker serves.
-	Condition func(*image.Broker, time.Time) query.Condition
+	// Account returns what the controller knows about a broker.
+	Account func(*image.Broker, time.Time) query.Account
 	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
 }

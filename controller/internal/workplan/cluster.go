@@ -48,10 +48,7 @@ type Cluster struct {
 func (c *Cluster) Serves(broker int32) bool { return c.Accounts[broker].Condition.Serves() }
 
 // Live reports whether nothing speaks against a broker: it serves, or has yet to report to this active controller.
-// That is enough for a plan, which would otherwise change with each failover.
-func (c *Cluster) Live(broker int32) bool {
-	return c.Serves(broker) || c.Accounts[broker].Condition == query.Unheard
-}
+func (c *Cluster) Live(broker int32) bool { return c.Accounts[broker].Live() }
 
 // AnyUnheard reports whether one of some brokers is live, but has yet to show that it serves.
 func (c *Cluster) AnyUnheard(brokers ...int32) bool {

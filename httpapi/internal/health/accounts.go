@@ -104,19 +104,18 @@ func (c *cluster) classifyBrokers() {
 		if !condition.Known() {
 			c.hasUnknownBroker = true
 		}
-		account := c.active.Brokers[b.ID]
-		if (condition == query.Lagging || account.StalledSeconds > 0) && !b.Fenced {
+		account := c.accountOf(b.ID)
+		if account.LacksMetadata() && !b.Fenced {
 			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
-		usable := condition.Serves() || !condition.Known()
-		if !usable {
+		if account.Unusable() {
 			c.unusableBrokers[b.ID] = true
 		}
 		*c.hosts.at(b.ID) = replicaHost{
 			registration:     b,
 			serves:           condition.Serves(),
-			usable:           usable,
-			lifeless:         condition == query.Fenced || condition == query.Crashed || condition == query.Silent,
+			usable:           !account.Unusable(),
+			lifeless:         account.Lifeless(),
 			hasNewDirectory:  account.NewDirectory,
 			staticMinISR:     c.staticMinISR(b.ID),
 			reportsFailedDir: account.FailedDirs > 0,
@@ -124,6 +123,13 @@ func (c *cluster) classifyBrokers() {
 			action:           brokerMeanings[condition].action,
 		}
 	}
+}
+
+// accountOf returns the active controller's account of a broker, with the condition that this package has decided on.
+func (c *cluster) accountOf(broker int32) query.Account {
+	account := c.active.Brokers[broker]
+	account.Condition = c.brokerConditions[broker]
+	return account
 }
 
 // decideBrokerCondition says whether a broker serves. The image decides whether the broker is fenced or shutting

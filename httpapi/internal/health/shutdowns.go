@@ -4,7 +4,6 @@ package health
 
 import (
 	"fmt"
-	"maps"
 
 	"yakt/controller/query"
 )
@@ -24,17 +23,4 @@ func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 	fix := remedy{}.withHint("Wait, and do not kill the process. The shutdown continues by itself. " +
 		"To let it continue now, although writes may fail, run `yakt policy set max.shutdown.delay=off`.")
 	checks.add("SHUTDOWN_DELAYED", Note, found, summary, fix)
-}
-
-// brokersNotToRelyOn returns the brokers that a stop cannot count on. They do not serve, or only until the delay of their
-// own shutdown ends.
-func (c *cluster) brokersNotToRelyOn() map[int32]bool {
-	gone := map[int32]bool{}
-	maps.Copy(gone, c.unusableBrokers)
-	for broker, account := range c.active.Brokers {
-		if account.ShutdownDelaySeconds > 0 {
-			gone[broker] = true
-		}
-	}
-	return gone
 }

@@ -119,13 +119,11 @@ type stopHarm struct {
 
 // brokerFaults returns the faults of the brokers that a stop has to allow for.
 func (c *cluster) brokerFaults() query.BrokerFaults {
-	faults := query.BrokerFaults{Gone: c.brokersNotToRelyOn(), FailedDirectory: map[int32]bool{}}
-	for broker, account := range c.active.Brokers {
-		if account.FailedDirs > 0 {
-			faults.FailedDirectory[broker] = true
-		}
+	accounts := map[int32]query.Account{}
+	for b := range c.img.Brokers() {
+		accounts[b.ID] = c.accountOf(b.ID)
 	}
-	return faults
+	return query.FaultsOf(accounts, query.Account.CountsAsStopped)
 }
 
 // findHarm passes over all partitions, and collects those that would suffer if some brokers stopped together.

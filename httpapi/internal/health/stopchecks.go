@@ -156,7 +156,7 @@ func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query
 	// Without a leader no broker is known to serve, and NO_QUORUM fails already.
 	condition = c.brokerConditions[b.ID]
 	reliedOn := b.Active() && !slices.Contains(stopping, b.ID)
-	return condition, reliedOn && !condition.Serves() && c.hasLeader()
+	return condition, reliedOn && c.accountOf(b.ID).Unconfirmed() && c.hasLeader()
 }
 
 // followerOfLeader is a pair of brokers, of which one fetches from the other.

@@ -1,0 +1,134 @@
+package query
+
+// This file has each question that a feature asks about a broker's Account. The answers differ on purpose, because a wrong
+// one costs each feature something else. predicates_test.go shows them side by side.
+
+import (
+	"time"
+
+	"yakt/controller/image"
+)
+
+// The limits of a pause, in which a broker applies no metadata.
+const (
+	// BriefPause is two of Kafka's default heartbeat intervals. A longer pause is a doubt, but proves no fault.
+	BriefPause = 4 * time.Second
+	// LongPause is the most that load can explain. Clients give up a request after the same time.
+	LongPause = 30 * time.Second
+	// pausePerReplica lengthens that, because a broker reports no progress within one batch, which may change all its replicas.
+	pausePerReplica = 10 * time.Millisecond
+)
+
+// StallThreshold returns the pause from which on a broker with so many replicas is stalled.
+func StallThreshold(replicas int) time.Duration {
+	return LongPause + time.Duration(replicas)*pausePerReplica
+}
+
+// Health checks.
+
+// Serves reports whether there is evidence that the broker serves.
+func (c Condition) Serves() bool { return c == Serving }
+
+// Known reports whether there is evidence either way. A condition of a later version is unknown.
+func (c Condition) Known() bool {
+	switch c {
+	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, Hung, KnowsLostRecords:
+		return true
+	}
+	return false
+}
+
+// Unusable reports whether the broker is known not to serve. Missing evidence does not count, or each failover would page.
+func (a Account) Unusable() bool { return a.Condition.Known() && !a.Condition.Serves() }
+
+// Lifeless reports whether the broker shows no sign of a process, so that the remedy is to start it.
+func (a Account) Lifeless() bool {
+	return a.Condition == Fenced || a.Condition == Crashed || a.Condition == Silent
+}
+
+// LacksMetadata reports whether the broker would not learn of a change in time.
+func (a Account) LacksMetadata() bool { return a.Condition == Lagging || a.StalledSeconds > 0 }
+
+// Stalled reports whether the broker keeps its session, but has stopped working. The policy demote.after acts only on this.
+func (a Account) Stalled() bool { return a.Hangs() || a.StalledSeconds > 0 }
+
+// Hangs reports whether the broker leaves the requests about its logs unanswered. It may still apply metadata.
+func (a Account) Hangs() bool { return a.Condition == Hung }
+
+// Stops of other nodes: `yakt can-stop`.
+
+// CountsAsStopped reports whether a stop has to do without the broker. One whose shutdown is delayed still serves, but the
+// delay can run out. If a partition needs such a broker, the answer is no.
+func (a Account) CountsAsStopped() bool { return a.Unusable() || a.ShutdownDelaySeconds > 0 }
+
+// Unconfirmed reports whether the broker may be dead in its ISRs, or lead without learning of a stop. While an active broker
+// is like that, the answer is at best unknown.
+func (a Account) Unconfirmed() bool { return !a.Condition.Serves() }
+
+// CanTakeOver reports whether a stop may rely on the broker. It is for answers that cannot say "unknown".
+func (a Account) CanTakeOver() bool { return !a.CountsAsStopped() && !a.Unconfirmed() }
+
+// Elections and unclean recovery.
+
+// Impaired reports whether the broker would be a bad leader, for a reason that the metadata does not show. One that is merely
+// unheard is not impaired, or the first broker to find a new active controller would win all elections.
+func (a Account) Impaired() bool {
+	switch a.Condition {
+	case Crashed, Disconnected, Silent, Lagging, Hung, KnowsLostRecords:
+		return true
+	}
+	return false
+}
+
+// MayRun reports whether unclean recovery takes the broker for running. A sick broker counts, since its log may be the best.
+func (a Account) MayRun() bool {
+	return a.SendsHeartbeats() || a.Condition == Unheard || a.Condition == Disconnected
+}
+
+// SendsHeartbeats reports whether heartbeats show that the broker runs and will stay. Only then can a failed request to it
+// say something about the network.
+func (a Account) SendsHeartbeats() bool {
+	switch a.Condition {
+	case Serving, Starting, Lagging, Hung:
+		return true
+	}
+	return false
+}
+
+// IsRecoveringLogs reports whether a broker sends heartbeats and stays fenced. It applies no metadata while it recovers its
+// logs, so it may count as lagging.
+func IsRecoveringLogs(b *image.Broker, condition Condition) bool {
+	return b.Fenced && (condition == Starting || condition == Lagging)
+}
+
+// The balancer and its policies. A move needs Condition.Serves.
+
+// Live reports whether nothing speaks against the broker. That is enough for a plan, which would otherwise change with each
+// failover.
+func (a Account) Live() bool { return a.Condition.Serves() || a.Condition == Unheard }
+
+// Dead reports whether the broker's time counts towards repair.after. Fetches do not stop that, because they may come from a
+// process that never manages to register.
+func (a Account) Dead() bool { return a.Condition == Fenced }
+
+// The policy demote.after.
+
+// LooksSick reports whether there is any doubt that the broker works. That keeps others from being demoted, whose partitions
+// could go to a broker that is worse off. One that asks to stop is not sick.
+func (a Account) LooksSick() bool {
+	works := a.Condition.Serves() || a.Condition == Stopping
+	return !works || a.Paused > BriefPause
+}
+
+// The policy max.shutdown.delay.
+
+// MayNeedRestart reports whether the broker's own shutdown must not be delayed. A restart may be its cure, and until then it
+// keeps clients that it cannot serve.
+func (a Account) MayNeedRestart() bool { return a.Fault != "" || a.Stalled() || a.FailedDirs > 0 }
+
+// MayCatchUp reports whether the broker is worth delaying another one's shutdown. A shutdown cannot be taken back, so lag, a
+// short silence or a closed connection are no reason to give up: all are normal during a start on a busy machine.
+func (a Account) MayCatchUp() bool {
+	hasLastingFault := a.Stalled() || (a.Fault != "" && a.Fault != Lagging)
+	return a.Present && !hasLastingFault
+}
