@@ -197,6 +197,7 @@ func (c *Controller) cluster() balance.Cluster {
 		Image:          img,
 		Now:            c.clock(),
 		MinISR:         int(c.settings.MinISR),
+		Configs:        c.balancing.collector.Configs,
 		Outdated:       c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel),
 		AbsentVoters:   c.quorum.AbsentVoters(),
 		DummiesCatchUp: c.dummyHost.catchUp != nil,
@@ -218,7 +219,7 @@ func (b *balancing) logActivity(broker *image.Broker, now time.Time) (hungFor ti
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
 	v.Inquiry = c.recovering.inquiry(now)
-	v.StaticMinISR = func(broker int32) int { return c.brokerConfigs.cache.KnownStaticMinISR(head, broker) }
+	v.StaticMinISR = c.brokerConfigs.staticMinISRs(head)
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()
@@ -243,6 +244,6 @@ func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before
 	if fromLeader {
 		c.brokers.NoteISRChanges(recs, before)
 	}
-	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR)}
+	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR), Configs: c.balancing.collector.Configs}
 	return balancer.PrepareNote(cluster, recs, fromLeader)
 }

@@ -82,6 +82,11 @@ func (state *brokerConfigs) defaults(
 	return state.cache.Defaults(ctx, img, now)
 }
 
+// staticMinISRs returns a minisr.Resolver's Static for the brokers of an image.
+func (state *brokerConfigs) staticMinISRs(img *image.Image) func(broker int32) int {
+	return func(broker int32) int { return state.cache.KnownStaticMinISR(img, broker) }
+}
+
 // BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
 // controller keeps that up to date, and only with Config.AskConfigs.
 func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {

@@ -198,6 +198,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Logger:         cfg.Logger,
 		Observers:      c.observers,
 		Active:         c.Active,
+		StaticMinISR:   c.brokerConfigs.cache.KnownStaticMinISR,
 		Probe:          cfg.ProbeBroker,
 		Ping:           cfg.ping(),
 		CutOff:         cfg.CutOff,

@@ -55,8 +55,9 @@ func describeQuorum(
 		return a, nil // This node is not the active controller.
 	}
 
-	faults := query.FaultsOf(accounts, func(account query.Account) bool { return !account.CanTakeOver() })
-	risks := faults.StopRisks(c.Image())
+	img := c.Image()
+	isGone := func(account query.Account) bool { return !account.CanTakeOver() }
+	risks := query.FaultsOf(accounts, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(query.StopRisksTag, encoded)
 	return a, err

@@ -140,16 +140,9 @@ func (c *partitionChange) sideline(h handOver) bool {
 // may stand only in the brokers' files, and exceed the controller's own setting.
 func (c *partitionChange) neededForWrites() int {
 	v := c.view
-	ofBroker := func(id int32) (needed int, known bool) {
-		needed = minisr.OfBroker(v.Image, id)
-		if needed == 0 && v.StaticMinISR != nil {
-			needed = v.StaticMinISR(id)
-		}
-		return needed, needed != 0
-	}
-
 	t, _ := v.Image.Topic(c.topic)
-	applied := minisr.Of(minisr.OfTopic(v.Image, t.Name), c.old.ISR, ofBroker).Needed
+	resolver := minisr.Resolver{Image: v.Image, Static: v.StaticMinISR}
+	applied := resolver.Partition(t.Name, c.old.ISR).Needed
 	return max(min(applied, len(c.old.Replicas)), c.rules.minISR, 1)
 }
 

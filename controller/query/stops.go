@@ -3,8 +3,7 @@ package query
 // This file works out what the stop of brokers would do to each partition: whether it loses its leader, or falls below
 // min.insync.replicas and so refuses writes with acks=all.
 //
-// min.insync.replicas can be set for a topic, for a broker, for all brokers, or in a broker's own file. The controller
-// cannot see those files, so the value may be unknown. That is reported as a possible harm, and never as none.
+// Package minisr resolves that value. If it is unknown, that is reported as a possible harm, and never as none.
 
 import (
 	"slices"
@@ -29,22 +28,24 @@ type StopRisk struct {
 	Offline int `json:"offline"`
 	// BelowMinISR counts the partitions that would keep too few in-sync replicas for acks=all.
 	BelowMinISR int `json:"belowMinIsr"`
-	// Unknown counts the partitions for which that is unknown, because only the brokers' own files have
-	// min.insync.replicas.
+	// Unknown counts the partitions for which that is unknown, because a broker has not reported the
+	// min.insync.replicas in its file.
 	Unknown int `json:"unknownMinIsr"`
 }
 
-// BrokerFaults has the faults of brokers that the metadata does not show.
+// BrokerFaults has what a stop depends on in the brokers, and the metadata does not show.
 type BrokerFaults struct {
 	// Gone has the brokers that count as stopped already, although they may still be in an ISR.
 	Gone map[int32]bool
 	// FailedDirectory has the brokers with a failed log directory. Their replicas count only if their directories are known.
 	FailedDirectory map[int32]bool
+	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown. It may be nil.
+	StaticMinISR func(broker int32) int
 }
 
 // FaultsOf returns the faults in the brokers' accounts. isGone is the predicate by which a broker counts as stopped.
-func FaultsOf(accounts map[int32]Account, isGone func(Account) bool) BrokerFaults {
-	faults := BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}}
+func FaultsOf(accounts map[int32]Account, isGone func(Account) bool, staticMinISR func(broker int32) int) BrokerFaults {
+	faults := BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}, StaticMinISR: staticMinISR}
 	for id, account := range accounts {
 		faults.Gone[id] = isGone(account)
 		faults.FailedDirectory[id] = account.FailedDirs > 0
@@ -120,6 +121,8 @@ type Margin struct {
 	Needed int
 	// Known is set if Needed is certain. Otherwise the brokers' own files may have a higher value.
 	Known bool
+	// NeededByLeader is the value that the present leader applies, or 0 if that is unknown. It decides whether writes fail now.
+	NeededByLeader int
 }
 
 // Margins is [BrokerFaults.Margins] for a cluster whose only faults are the brokers in gone.
@@ -130,13 +133,15 @@ func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Pa
 // Margins returns a function that finds the margin of a partition, for one goroutine. It is quickest topic by topic.
 func (faults BrokerFaults) Margins(img *image.Image) func(*image.Topic, *image.Partition) Margin {
 	finder := &marginFinder{img: img, brokers: map[int32]marginBroker{}}
+	resolver := minisr.Resolver{Image: img, Static: faults.StaticMinISR}
 	for b := range img.Brokers() {
+		minISR, _ := resolver.Broker(b.ID)
 		finder.brokers[b.ID] = marginBroker{
 			id:              b.ID,
 			registration:    b,
 			serves:          b.Active() && !faults.Gone[b.ID],
 			failedDirectory: faults.FailedDirectory[b.ID],
-			minISR:          minisr.OfBroker(img, b.ID),
+			minISR:          minISR,
 		}
 	}
 	return finder.margin
@@ -167,7 +172,7 @@ type marginBroker struct {
 	serves bool
 	// failedDirectory is set if one of the broker's log directories has failed.
 	failedDirectory bool
-	// minISR is the min.insync.replicas that is set for the broker, or else for all brokers, or 0.
+	// minISR is the min.insync.replicas that the broker applies, or 0 if that is unknown.
 	minISR int
 }
 
@@ -194,14 +199,26 @@ func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
 		}
 	}
 
-	minimum := minisr.Of(f.topicMinISR, p.Replicas, f.minISROfBroker)
-	return Margin{Serving: f.serving, Needed: min(minimum.Needed, len(p.Replicas)), Known: minimum.Known}
+	// A broker that is down cannot report its file. It cannot take over either, so it leaves no doubt while others can.
+	successors := f.serving
+	if len(successors) == 0 {
+		successors = p.Replicas
+	}
+	highest := f.minISR(p.Replicas...)
+	return Margin{
+		Serving:        f.serving,
+		Needed:         min(highest.Needed, len(p.Replicas)),
+		Known:          highest.Known || f.minISR(successors...).Known,
+		NeededByLeader: min(f.minISR(p.Leader).Needed, len(p.Replicas)),
+	}
 }
 
-// minISROfBroker returns the min.insync.replicas of a broker. One that is not registered cannot lead, so it demands nothing.
-func (f *marginFinder) minISROfBroker(id int32) (needed int, known bool) {
-	b := f.broker(id)
-	return b.minISR, b.minISR != 0 || b.registration == nil
+// minISR returns the value for a partition of the current topic that any of some brokers may lead.
+func (f *marginFinder) minISR(brokers ...int32) minisr.Value {
+	return minisr.Of(f.topicMinISR, brokers, func(id int32) (needed int, known bool) {
+		b := f.broker(id)
+		return b.minISR, b.minISR != 0 || b.registration == nil // One that is not registered cannot lead.
+	})
 }
 
 // broker returns a broker through the cache. The result is valid until the next call.

@@ -90,7 +90,7 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 	// The dead broker may have returned, or somebody has raised min.insync.replicas. The new replica is then all that keeps
 	// the partition from taking writes.
 	old := collections.Without(p.Replicas, m.Add)
-	needed := r.cluster.MinISROf(p.topic, r.sizes, p.Leader).Needed
+	needed := r.cluster.MinISROf(p.topic, p.Leader).Needed
 	allOldAreInSync := len(collections.Without(old, p.ISR...)) == 0
 	if allOldAreInSync && len(old) < needed && !r.state.AcceptStalls {
 		return stallReason

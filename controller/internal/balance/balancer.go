@@ -197,7 +197,6 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	v := c.Scan(s, new(brokerinfo.Sizes))
 	if v.NeedsPlan(s) || len(s.Moves) > 0 {
 		sizes := collector.Sizes(c.SizesQuery(workplan.SizesInterval(c.Image), replan))
-		b.isrHistory.sizes.Store(sizes)
 		v = c.Scan(s, sizes)
 	}
 	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)

@@ -238,11 +238,12 @@ func (w *world) copy() {
 	c, earlier, marks := w.cluster(), w.copied, w.marks
 	w.copied, w.marks = map[replica]*follower{}, map[image.PartitionKey]mark{}
 	c.MinISR = cmp.Or(w.minISRInFiles, c.MinISR)
+	c.Configs = nil // The brokers know their files, whatever the controller has fetched.
 	var fetching []replica
 	shares := map[int32]int64{}
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := image.PartitionKey{Topic: t.ID, ID: id}
-		if old, stands := marks[at]; len(p.ISR) < min(c.MinISROf(t, nil, p.Leader).Needed, len(p.Replicas)) {
+		if old, stands := marks[at]; len(p.ISR) < min(c.MinISROf(t, p.Leader).Needed, len(p.Replicas)) {
 			if w.marks[at] = old; !stands || old.leaderEpoch != p.LeaderEpoch {
 				w.marks[at] = mark{w.size[t.Name], p.LeaderEpoch}
 			}

@@ -10,11 +10,9 @@ package balance
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
 	"yakt/records"
 )
@@ -28,8 +26,6 @@ type isrHistory struct {
 	settleTime time.Duration
 	// termStart is when this node became the active controller.
 	termStart time.Time
-	// sizes has the min.insync.replicas in the brokers' files. It is nil until the balancer has asked them.
-	sizes atomic.Pointer[brokerinfo.Sizes]
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -120,7 +116,7 @@ func (h *isrHistory) endsHealthyReassignment(before *Cluster, change *records.Pa
 
 	oldReplicas := collections.Without(p.Replicas, p.Adding...)
 	allInSync := len(collections.Without(oldReplicas, p.ISR...)) == 0
-	minimum := before.MinISROf(t, h.sizes.Load(), oldReplicas...)
+	minimum := before.MinISROf(t, oldReplicas...)
 	return allInSync && minimum.Known && len(oldReplicas) >= minimum.Needed
 }
 

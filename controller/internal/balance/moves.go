@@ -146,7 +146,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 // mayHaveSecondCopy reports whether the new replica of a move has been in the ISR, and that is below min.insync.replicas now.
 // If the balancer removed the replica by itself, one loss of power at the leader could cost acknowledged records.
 func (r *round) mayHaveSecondCopy(p partition) bool {
-	return !p.Reassigning() && len(p.ISR) < r.cluster.MinISROf(p.topic, r.sizes, p.Leader).Needed
+	return !p.Reassigning() && len(p.ISR) < r.cluster.MinISROf(p.topic, p.Leader).Needed
 }
 
 // whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has
@@ -221,7 +221,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	// is enough if it takes writes with those.
 	mayGoOn := m.Automatic || r.state.Repair[abandoned] || m.Interrupted != nil
 	switch {
-	case mayGoOn && policies.KeepsWrites(r.cluster, r.sizes, p.topic, p.Partition, m.FinalReplicas):
+	case mayGoOn && policies.KeepsWrites(r.cluster, p.topic, p.Partition, m.FinalReplicas):
 		return finish
 	case toReplace != goals.None:
 		return block(fmt.Sprintf("No replica of the partition is removed until the replica on broker %d has been replaced.", toReplace))

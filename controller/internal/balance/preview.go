@@ -119,7 +119,7 @@ func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopi
 			continue
 		}
 
-		if v.cluster.WouldStall(t, p, v.scan.Sizes) {
+		if v.cluster.WouldStall(t, p) {
 			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
 		}
 		if leaderThrottle(v.cluster.Image, partition{Partition: p, at: task.PartitionKey, topic: t}) != "" {

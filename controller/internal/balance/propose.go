@@ -59,7 +59,7 @@ func (b *Balancer) Propose(
 	resumes := change.Pause != nil && !*change.Pause
 	agrees := len(change.Add) > 0 || resumes
 	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, agrees))
-	if refusal := checkFactors(&c, sizes, change.Add); refusal != nil {
+	if refusal := checkFactors(&c, change.Add); refusal != nil {
 		return Proposal{}, refusal
 	}
 	scan := c.Scan(s, sizes)
@@ -81,7 +81,7 @@ func (b *Balancer) Propose(
 	}
 	preview := previewed.preview(change.ListMoves)
 	nameObstacles(&c, s, &preview.Blocked, automatic)
-	preview.Notes = append(preview.Notes, notesOnFactors(&c, sizes, change.Add)...)
+	preview.Notes = append(preview.Notes, notesOnFactors(&c, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
 		replaced = query.Progress{Goals: []query.Goal{replaced}}.Visible(may.describe).Goals[0]
@@ -150,7 +150,7 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 }
 
 // checkFactors refuses a new replication factor that is below the topic's min.insync.replicas, whichever broker leads.
-func checkFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) *plan.Refusal {
+func checkFactors(c *Cluster, added []query.Goal) *plan.Refusal {
 	for _, g := range added {
 		if g.Kind != query.GoalReplicas {
 			continue
@@ -160,7 +160,7 @@ func checkFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) *plan
 		t, _ := c.Image.TopicByName(g.Topic)
 		lowest := math.MaxInt
 		for b := range c.Image.Brokers() {
-			lowest = min(lowest, c.MinISROf(t, sizes, b.ID).Needed)
+			lowest = min(lowest, c.MinISROf(t, b.ID).Needed)
 		}
 		if g.Replicas < lowest {
 			return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, its min.insync.replicas; "+
@@ -171,7 +171,7 @@ func checkFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) *plan
 }
 
 // notesOnFactors warns of each new replication factor that is lower than the cluster's rules expect.
-func notesOnFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) (notes []string) {
+func notesOnFactors(c *Cluster, added []query.Goal) (notes []string) {
 	for _, g := range added {
 		if g.Kind != query.GoalReplicas {
 			continue
@@ -181,7 +181,7 @@ func notesOnFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) (no
 				"but no partition can be added to the topic afterwards.", g.Replicas, goals.MinFactor, lowest))
 		}
 		t, _ := c.Image.TopicByName(g.Topic)
-		if note := noteOnMinISR(c, sizes, t, g.Replicas); note != "" {
+		if note := noteOnMinISR(c, t, g.Replicas); note != "" {
 			notes = append(notes, note)
 		}
 	}
@@ -189,7 +189,7 @@ func notesOnFactors(c *Cluster, sizes *brokerinfo.Sizes, added []query.Goal) (no
 }
 
 // noteOnMinISR says what it means for the writes of a topic if its replication factor falls to a number, or returns "".
-func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor int) string {
+func noteOnMinISR(c *Cluster, t *image.Topic, factor int) string {
 	brokers := map[int32]bool{}
 	for _, p := range t.Partitions() {
 		if len(p.Replicas) <= factor {
@@ -205,14 +205,14 @@ func noteOnMinISR(c *Cluster, sizes *brokerinfo.Sizes, t *image.Topic, factor in
 		return ""
 	}
 
-	minimum := c.MinISROf(t, sizes, slices.Sorted(maps.Keys(brokers))...)
+	minimum := c.MinISROf(t, slices.Sorted(maps.Keys(brokers))...)
 	switch {
 	case factor < minimum.Needed:
 		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, "+
 			"so their partitions keep the current replication factor until you lower that config.", minimum.Needed)
 	case !minimum.Known:
 		return fmt.Sprintf("The new replication factor could be below min.insync.replicas, "+
-			"which is set only in the brokers' static config, and %s.", sizes.WhyNoMinISR(minimum.UnknownAt))
+			"which is set only in the brokers' static config, and %s.", c.WhyUnknown(minimum))
 	case factor == minimum.Needed && factor > 1:
 		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it will reject writes with acks=all while any replica is down.",
 			minimum.Needed)

@@ -204,7 +204,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 			return waitsToDrop(id)
 		}
 	}
-	if len(remaining) < r.cluster.MinISROf(p.topic, r.sizes, remaining...).Needed {
+	if len(remaining) < r.cluster.MinISROf(p.topic, remaining...).Needed {
 		return "The partition would have fewer replicas than its min.insync.replicas; lower that config first."
 	}
 	return ""
@@ -257,10 +257,10 @@ func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move
 
 	// Only an operator may stop a partition's writes, and the consent for another goal does not extend to a policy.
 	if m.Automatic {
-		if reason := policies.WhyMoveMayStall(r.cluster, r.sizes, p.topic, p.Partition, m.Remove); reason != "" {
+		if reason := policies.WhyMoveMayStall(r.cluster, p.topic, p.Partition, m.Remove); reason != "" {
 			return reason
 		}
-	} else if r.cluster.WouldStall(p.topic, p.Partition, r.sizes) && !r.state.AcceptStalls {
+	} else if r.cluster.WouldStall(p.topic, p.Partition) && !r.state.AcceptStalls {
 		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
 	}
 

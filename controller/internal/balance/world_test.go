@@ -233,6 +233,7 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 
 func (w *world) cluster() Cluster {
 	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
+	c.Configs = w.collector.Configs
 	c.AbsentVoters = w.absentVoters
 	for b := range w.img.Brokers() {
 		c.Accounts[b.ID] = query.Account{Condition: query.Serving}

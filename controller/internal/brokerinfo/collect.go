@@ -150,28 +150,15 @@ func (c *Collector) collect(running, earlier *collection) {
 	ctx, cancel := minrate.WithTimeout(c.Runner.Context(), describeTimeout)
 	defer cancel()
 
-	if c.Configs != nil {
-		sizes.minISRs = map[int32]minISRAnswer{}
-	}
-	needsMinISRs := c.Configs != nil && !hasClusterMinISR(img)
-
 	var asking sync.WaitGroup
 	for _, id := range brokers {
 		b, _ := img.Broker(id)
 		asking.Go(func() {
 			resp, err := c.Client.DescribeReplicas(ctx, b)
 			running.addOutcome(id, resp, err)
-			if !needsMinISRs {
-				return
+			if err == nil && c.Configs != nil {
+				c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
 			}
-
-			minISR := minISRAnswer{err: err}
-			if err == nil {
-				minISR = c.Configs.staticMinISR(ctx, b, now)
-			}
-			running.mu.Lock()
-			defer running.mu.Unlock()
-			sizes.minISRs[id] = minISR
 		})
 	}
 	sizes.moveOffsets = c.askMoveOffsets(img, now)

@@ -189,9 +189,9 @@ func TestAllUsersOfTheCacheShareOneRequest(t *testing.T) {
 	watchBroker(t, func(w *watchedBroker) {
 		b, _ := w.img.Broker(101)
 		_, _, hasDefaults := w.cache.Defaults(w.t.Context(), w.img, time.Now())
-		static := w.cache.staticMinISR(w.t.Context(), b, time.Now())
+		static, _ := w.cache.fetch(w.t.Context(), b, time.Now())
 		w.expect("the health checks", time.Second, atTheEnd, func(m query.BrokerMinISR) bool { return m.Applied == 2 })
-		if !hasDefaults || static.value != 1 || w.requests != 1 {
+		if !hasDefaults || static.StaticMinISR != 1 || w.requests != 1 {
 			w.t.Errorf("defaults: %t, static value: %+v, requests: %d", hasDefaults, static, w.requests)
 		}
 	})

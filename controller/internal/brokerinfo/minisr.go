@@ -2,13 +2,12 @@ package brokerinfo
 
 // This file has what the brokers' configs say about min.insync.replicas.
 //
-// The balancer needs the static value. It applies unless the metadata has one for the topic, the broker or the cluster, and
+// Package minisr needs the static value. It applies unless the metadata has one for the topic, the broker or the cluster, and
 // only a cluster with ELR (KIP-966) always has the last. The request needs a permission that DescribeLogDirs does not, so a
 // refusal is no failure of the sizes.
 //
 // The health checks need the applied value. Elections rely on the stored one, so they can lose acknowledged records if a
-// leader has accepted those with fewer replicas in sync. Without a stored value, they need the static one to see that
-// a leader rejects writes.
+// leader has accepted those with fewer replicas in sync.
 
 import (
 	"context"
@@ -141,53 +140,44 @@ func (e *configsEntry) provesLowerValue(stored int, observed storedMinISR) bool 
 	return e.configs.appliesLessThan(stored) && e.readAt.Sub(observed.since) >= settleTime
 }
 
-// minISRAnswer is the static min.insync.replicas of a broker, or the reason why it is unknown.
-type minISRAnswer struct {
-	value int
-	err   error
-}
-
-// staticMinISR returns that answer, and waits for it if the broker has not been asked yet.
-func (c *ConfigCache) staticMinISR(ctx context.Context, b *image.Broker, now time.Time) minISRAnswer {
-	answer, err := c.fetch(ctx, b, now)
-	if err == nil && answer.StaticMinISR == 0 {
-		err = errNoMinISR
+// awaitStaticMinISR waits for the configs of a broker that has not reported them, unless the metadata overrides all files.
+func (c *ConfigCache) awaitStaticMinISR(ctx context.Context, img *image.Image, b *image.Broker, now time.Time) {
+	if minisr.OfCluster(img) == 0 {
+		_, _ = c.fetch(ctx, b, now) // The cache keeps the answer or the error.
 	}
-	return minISRAnswer{value: answer.StaticMinISR, err: err}
 }
 
 // KnownStaticMinISR returns the min.insync.replicas in the file of a broker, or 0 if it has not told that. It does not ask.
 func (c *ConfigCache) KnownStaticMinISR(img *image.Image, broker int32) int {
-	b, registered := img.Broker(broker)
-	if !registered {
-		return 0
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if e := c.entries[process{b.ID, b.Epoch}]; e != nil && e.configs != nil {
-		return e.configs.StaticMinISR
+	if answer, _ := c.latestOutcome(img, broker); answer != nil {
+		return answer.StaticMinISR
 	}
 	return 0
 }
 
-// hasClusterMinISR reports whether the metadata overrides the files of all brokers.
-func hasClusterMinISR(img *image.Image) bool { return minisr.OfCluster(img) != 0 }
-
-// MinISR returns the min.insync.replicas in the file of a broker. It returns assumed if the broker has not told it. That
-// counts as known only if this controller asks no brokers, and so has to trust its own setting.
-func (s *Sizes) MinISR(broker int32, assumed int) (value int, known bool) {
-	answer, asked := s.minISRs[broker]
-	if asked && answer.err == nil {
-		return answer.value, true
+// WhyNoMinISR says why KnownStaticMinISR returns 0, as a part of a sentence.
+func (c *ConfigCache) WhyNoMinISR(img *image.Image, broker int32) string {
+	answer, err := c.latestOutcome(img, broker)
+	if answer != nil && answer.StaticMinISR == 0 {
+		err = errNoMinISR
 	}
-	return assumed, s.minISRs == nil
-}
-
-// WhyNoMinISR says why the result of MinISR is a guess, as a part of a sentence.
-func (s *Sizes) WhyNoMinISR(broker int32) string {
-	if err := s.minISRs[broker].err; err != nil {
+	if err != nil {
 		return fmt.Sprintf("that config cannot be fetched from broker %d (%v)", broker, err)
 	}
 	return fmt.Sprintf("that config has not been fetched from broker %d yet", broker)
+}
+
+// latestOutcome returns the latest answer of a broker's registered process, and the error of its latest request. Both may be nil.
+func (c *ConfigCache) latestOutcome(img *image.Image, broker int32) (*Configs, error) {
+	b, registered := img.Broker(broker)
+	if !registered {
+		return nil, nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[process{b.ID, b.Epoch}]; e != nil {
+		return e.configs, e.err
+	}
+	return nil, nil
 }

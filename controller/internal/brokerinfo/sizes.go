@@ -37,8 +37,6 @@ type Sizes struct {
 	usableDirs map[int32][]Directory
 	// lacksDirs has the brokers with a log directory that is missing from allDirs, as after a disk has failed.
 	lacksDirs map[int32]bool
-	// minISRs has the answers about min.insync.replicas, if they were needed. It is nil if the client cannot ask for that.
-	minISRs map[int32]minISRAnswer
 }
 
 // topicSizes has the sizes of one topic.

@@ -63,7 +63,8 @@ func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard b
 		rule.prospects[b.ID] = prospectOf(account)
 	}
 
-	rule.faults = query.FaultsOf(accounts, query.Account.Impaired)
+	staticMinISR := func(broker int32) int { return t.cfg.StaticMinISR(img, broker) }
+	rule.faults = query.FaultsOf(accounts, query.Account.Impaired, staticMinISR)
 	rule.marginOf = rule.faults.Margins(img)
 	return rule
 }
@@ -168,7 +169,7 @@ func (r *catchUpRule) awaitedBy(t *image.Topic, p *image.Partition, leaving int3
 	// reason to expect them.
 	isExpected := func(id int32) bool {
 		if r.prospects[id] == running {
-			return serving >= margin.Needed && !r.isIsolated(leaving)
+			return serving >= margin.NeededByLeader && !r.isIsolated(leaving)
 		}
 		return r.prospects[id] == restarted
 	}
@@ -209,7 +210,7 @@ func (r *catchUpRule) isIsolated(leader int32) bool {
 				lost++
 			}
 		}
-		isolated = lost >= 2 && r.marginOf(t, p).Needed > 1
+		isolated = lost >= 2 && r.marginOf(t, p).NeededByLeader > 1
 		return !isolated
 	})
 	r.isolated[leader] = isolated

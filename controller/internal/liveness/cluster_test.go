@@ -44,6 +44,8 @@ type cluster struct {
 	losesBatches bool
 	// fenced has the brokers that the log has fenced, in that order.
 	fenced []int32
+	// staticMinISRs has the min.insync.replicas that brokers have reported from their files.
+	staticMinISRs map[int32]int
 }
 
 // broker is a process whose requests the test sends.
@@ -68,7 +70,8 @@ func newCluster(t *testing.T, n int32) *cluster {
 	logger := slog.New(slog.NewTextHandler(&c.log, nil))
 	c.Tracker = New(Config{
 		SessionTimeout: testSession, Clock: clock, Logger: logger, Observers: observers.New(observers.Config{}),
-		Active: func() bool { return !c.standby }, CutOff: func() bool { return c.cutOff },
+		StaticMinISR: func(_ *image.Image, id int32) int { return c.staticMinISRs[id] },
+		Active:       func() bool { return !c.standby }, CutOff: func() bool { return c.cutOff },
 		Probe: c.probe, Ping: c.ping, LogActivity: c.hungFor,
 	})
 	w := writer.New(writer.Config{

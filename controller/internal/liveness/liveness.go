@@ -51,6 +51,8 @@ type Config struct {
 	Observers *observers.Server
 	// Active reports whether this node is the active controller, and has its majority.
 	Active func() bool
+	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown.
+	StaticMinISR func(img *image.Image, broker int32) int
 	// Probe dials a listener of a broker without blocking, and calls done later; see
 	// controller.Config.ProbeBroker. With nil, early fencing is off.
 	Probe func(ctx context.Context, addr string, done func(reached string, err error))

@@ -311,3 +311,28 @@ func TestSickBrokerStopsAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestDelayGoesByTheBrokersFiles prevents a delay of the restart that would end an outage, where no minimum is stored.
+func TestDelayGoesByTheBrokersFiles(t *testing.T) {
+	for name, test := range map[string]struct {
+		static  map[int32]int
+		isr     []int32
+		delayed bool
+	}{
+		"writes need the broker":       {map[int32]int{1: 2, 2: 2}, []int32{1, 2}, true},
+		"one replica is enough":        {map[int32]int{1: 1, 2: 1}, []int32{1, 2}, false},
+		"its successor has not told":   {map[int32]int{1: 1}, []int32{1, 2}, true},
+		"writes are refused already":   {map[int32]int{1: 2}, []int32{1}, false},
+		"only a follower would refuse": {map[int32]int{1: 1, 2: 2}, []int32{1}, true},
+	} {
+		c, leader, _, _ := serving(t)
+		c.write(goals.MaxShutdownDelay.Record(time.Minute.Milliseconds()))
+		c.createTopic("orders", 1, test.isr...)
+		c.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas"})
+		c.write(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+		c.staticMinISRs = test.static
+		if delayed := leader.asksToStop(nil); delayed != test.delayed {
+			t.Errorf("%s: delayed is %v", name, delayed)
+		}
+	}
+}

@@ -1,10 +1,10 @@
 // Package minisr says which min.insync.replicas the brokers apply to a partition, and whether that is known.
 //
 // The topic's own value comes first. Otherwise that of the leader applies, which is set for that broker, or for all
-// brokers, or in the broker's file. The controller cannot read those files, and only a cluster with ELR (KIP-966) always has
-// a value for all brokers.
+// brokers, or in the broker's file. The controller knows a file's value only once that process has reported it.
 //
-// Package plan uses this only for demotions. To maintain the ELR it follows Kafka's controller, which goes by its own setting.
+// Elections and the ELR do not use this package. They follow Kafka's controller, which goes by its own setting instead of the
+// files, so that each controller writes the same records.
 package minisr
 
 import (
@@ -25,8 +25,30 @@ type Value struct {
 	UnknownAt int32
 }
 
-// Of returns the value for a partition that any of some brokers may lead, so the highest of theirs counts. ofTopic is the
-// result of OfTopic. ofBroker returns the value of a broker, or a guess if that is not known.
+// Resolver finds the effective values.
+type Resolver struct {
+	Image *image.Image
+	// Static returns the value in a broker's file, or 0 if that is unknown. With nil, all are unknown.
+	Static func(broker int32) int
+	// Guess stands in for an unknown value.
+	Guess int
+}
+
+// Broker returns the value that a broker applies to the topics that have none.
+func (r Resolver) Broker(id int32) (needed int, known bool) {
+	needed = OfBroker(r.Image, id)
+	if needed == 0 && r.Static != nil {
+		needed = r.Static(id)
+	}
+	return cmp.Or(needed, r.Guess), needed != 0
+}
+
+// Partition returns the value for a topic's partition that any of some brokers may lead, so the highest of theirs counts.
+func (r Resolver) Partition(topic string, brokers []int32) Value {
+	return Of(OfTopic(r.Image, topic), brokers, r.Broker)
+}
+
+// Of is Resolver.Partition for a scan that caches the results of OfTopic and Resolver.Broker.
 func Of(ofTopic int, brokers []int32, ofBroker func(id int32) (needed int, known bool)) Value {
 	value := Value{Needed: ofTopic, Known: true}
 	if ofTopic != 0 {

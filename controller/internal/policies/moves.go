@@ -291,17 +291,17 @@ func (p *placer) explain(refused refusals, source int32) string {
 
 // WhyMoveMayStall says why a partition may take no writes with acks=all while a move replaces its replica on source, or
 // returns "". Brokers lower min.insync.replicas to the number of replicas, and a move raises that number at once.
-func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topic, p *image.Partition, source int32) string {
+func WhyMoveMayStall(c *workplan.Cluster, t *image.Topic, p *image.Partition, source int32) string {
 	// A partition with a dead replica has too few in sync for that lowering to help, so its move changes nothing.
 	if !c.Live(source) {
 		return ""
 	}
 
-	minimum := c.MinISROf(t, sizes, p.Replicas...)
+	minimum := c.MinISROf(t, p.Replicas...)
 	switch {
 	case !minimum.Known:
 		return fmt.Sprintf("A move might block writes to the partition: its min.insync.replicas is set only in the brokers' static "+
-			"config, and %s. Set min.insync.replicas for the cluster or the topic.", sizes.WhyNoMinISR(minimum.UnknownAt))
+			"config, and %s. Set min.insync.replicas for the cluster or the topic.", c.WhyUnknown(minimum))
 	case len(p.Replicas) < minimum.Needed:
 		return "The partition has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. " +
 			"Automatic moves never accept that; lower that config, " +
@@ -311,11 +311,11 @@ func WhyMoveMayStall(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topi
 }
 
 // KeepsWrites reports whether a partition is known to take writes with acks=all if it is reduced to some of its replicas.
-func KeepsWrites(c *workplan.Cluster, sizes *brokerinfo.Sizes, t *image.Topic, p *image.Partition, remaining []int32) bool {
+func KeepsWrites(c *workplan.Cluster, t *image.Topic, p *image.Partition, remaining []int32) bool {
 	inSync := slices.DeleteFunc(slices.Clone(remaining), func(id int32) bool { return !c.IsServingCopy(p, id) })
 	if len(inSync) == len(remaining) {
 		return true
 	}
-	minimum := c.MinISROf(t, sizes, inSync...)
+	minimum := c.MinISROf(t, inSync...)
 	return minimum.Known && len(inSync) >= max(minimum.Needed, 1)
 }

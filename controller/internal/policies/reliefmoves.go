@@ -98,7 +98,7 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at image.PartitionKe
 
 // cannotEnd reports whether a move has copied its replica, but has to keep the old one until another is in sync.
 func (p *placer) cannotEnd(m goals.Move, t *image.Topic, partition *image.Partition) bool {
-	return m.Stage(partition) == goals.Added && !KeepsWrites(p.cluster, p.scan.Sizes, t, partition, m.FinalReplicas)
+	return m.Stage(partition) == goals.Added && !KeepsWrites(p.cluster, t, partition, m.FinalReplicas)
 }
 
 // continueReliefs adds the tasks of the stored reliefs. The fullest disk comes first, so it gets the room and the slots.
@@ -254,13 +254,13 @@ func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, sou
 	if slices.ContainsFunc(partition.Replicas, func(id int32) bool { return !c.Live(id) }) {
 		return "The partition has a replica on an unavailable broker, and that replica has to be replaced first."
 	}
-	if reason := WhyMoveMayStall(c, p.scan.Sizes, t, partition, source); reason != "" {
+	if reason := WhyMoveMayStall(c, t, partition, source); reason != "" {
 		return reason
 	}
 
 	// A follower that lags is no obstacle, unless the move could not end without it. The new replica will be in sync.
 	lagging := collections.Without(collections.Without(partition.Replicas, partition.ISR...), source)
-	needed := c.MinISROf(t, p.scan.Sizes, partition.Replicas...).Needed
+	needed := c.MinISROf(t, partition.Replicas...).Needed
 	if len(partition.Replicas)-len(lagging) < needed {
 		return "The partition has fewer in-sync replicas than its min.insync.replicas; wait until its followers have caught up."
 	}

@@ -36,6 +36,8 @@ type Cluster struct {
 	Accounts map[int32]query.Account
 	// MinISR is the min.insync.replicas of the controller's properties.
 	MinISR int
+	// Configs has the brokers' static configs. It is nil if this controller asks for none.
+	Configs *brokerinfo.ConfigCache
 	// Outdated has the voters that have not registered with goals.PoliciesLevel or a later one.
 	Outdated []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.

@@ -4,26 +4,32 @@ package workplan
 
 import (
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/minisr"
 )
 
 // MinISROf returns the min.insync.replicas of a topic's partition that any of some brokers may lead. For a file that is not
-// known, the controller's own setting is the guess. sizes is nil if the brokers have yet to be asked.
-func (c *Cluster) MinISROf(t *image.Topic, sizes *brokerinfo.Sizes, brokers ...int32) minisr.Value {
-	return minisr.Of(minisr.OfTopic(c.Image, t.Name), brokers, func(id int32) (int, bool) {
-		if stored := minisr.OfBroker(c.Image, id); stored != 0 {
-			return stored, true
-		}
-		if sizes == nil {
-			return c.MinISR, false
-		}
-		return sizes.MinISR(id, c.MinISR)
-	})
+// known, the controller's own setting is the guess.
+func (c *Cluster) MinISROf(t *image.Topic, brokers ...int32) minisr.Value {
+	return minisr.Resolver{Image: c.Image, Static: c.staticMinISR, Guess: c.MinISR}.Partition(t.Name, brokers)
+}
+
+// staticMinISR returns the value in a broker's file, or 0 if that is unknown. The controller's own setting is trusted where
+// no answer could ever come, or no automatic move would start.
+func (c *Cluster) staticMinISR(broker int32) int {
+	b, registered := c.Image.Broker(broker)
+	if c.Configs == nil || (registered && b.Manual()) {
+		return max(c.MinISR, 1)
+	}
+	return c.Configs.KnownStaticMinISR(c.Image, broker)
+}
+
+// WhyUnknown says why a result of MinISROf is not known, as a part of a sentence.
+func (c *Cluster) WhyUnknown(minimum minisr.Value) string {
+	return c.Configs.WhyNoMinISR(c.Image, minimum.UnknownAt)
 }
 
 // WouldStall reports whether a partition takes no writes with acks=all while it gets a new replica. Brokers lower
 // min.insync.replicas to the number of replicas, and a move raises that number at once.
-func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition, sizes *brokerinfo.Sizes) bool {
-	return len(p.Replicas) < c.MinISROf(t, sizes, p.Replicas...).Needed
+func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition) bool {
+	return len(p.Replicas) < c.MinISROf(t, p.Replicas...).Needed
 }

@@ -117,7 +117,6 @@ func (c *cluster) classifyBrokers() {
 			usable:           !account.Unusable(),
 			lifeless:         account.Lifeless(),
 			hasNewDirectory:  account.NewDirectory,
-			staticMinISR:     c.staticMinISR(b.ID),
 			reportsFailedDir: account.FailedDirs > 0,
 			stalled:          account.Stalled() && b.Active(),
 			action:           brokerMeanings[condition].action,

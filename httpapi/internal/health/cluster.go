@@ -94,8 +94,6 @@ type replicaHost struct {
 	lifeless bool
 	// cutOff says that it only seems so, because it cannot reach the active controller.
 	cutOff bool
-	// staticMinISR is the min.insync.replicas of its properties file, if that is known and the metadata has none for it.
-	staticMinISR int
 	// hasNewDirectory says that it has started replicas again in another log directory.
 	hasNewDirectory bool
 	// reportsFailedDir says that its heartbeats name a failed log directory.
@@ -145,7 +143,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	c.classifyBrokers()
 	c.classifyLogins()
 	c.findCutOffBrokers()
-	c.marginOf = query.Margins(img, c.unusableBrokers)
+	c.marginOf = query.BrokerFaults{Gone: c.unusableBrokers, StaticMinISR: c.staticMinISR}.Margins(img)
 	c.stopMarginOf = c.brokerFaults().Margins(img)
 	return c
 }

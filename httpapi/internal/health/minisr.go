@@ -101,20 +101,13 @@ func (c *cluster) describeLowMinISR(broker int32) string {
 	return c.ifValuesVisible(fmt.Sprintf("it applies %d, but the dynamic cluster default is %d", minISR.Applied, minISR.Stored))
 }
 
-// staticMinISR returns the value in a broker's properties file, unless it is unknown or the metadata overrides it. Then it is 0.
-func (c *cluster) staticMinISR(broker int32) int {
-	minISR := c.active.BrokerMinISRs[broker]
-	if minISR.Stored > 0 {
-		return 0
-	}
-	return minISR.Static
-}
+// staticMinISR returns the value in a broker's properties file, or 0 if that is unknown.
+func (c *cluster) staticMinISR(broker int32) int { return c.active.BrokerMinISRs[broker].Static }
 
-// applyStaticMinISR corrects the margin of a partition whose leader rejects writes because of its properties file.
-func (c *cluster) applyStaticMinISR(p *partition) {
-	needed := min(c.hosts.at(p.Leader).staticMinISR, len(p.Replicas))
-	if len(p.ISR) < needed {
-		p.margin.Needed = needed
-		p.margin.Known = true
+// effectiveMinISR returns the value that a partition's leader applies, or else the next one may. It is 0 if that is unknown.
+func (p *partition) effectiveMinISR() int {
+	if !p.HasLeader() && p.margin.Known {
+		return p.margin.Needed
 	}
+	return p.margin.NeededByLeader
 }

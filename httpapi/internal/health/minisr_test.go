@@ -100,3 +100,35 @@ func TestLeadersStaticMinISRCountsUnlessOneIsStored(t *testing.T) {
 		}
 	}
 }
+
+func TestStopGoesByTheBrokersFilesUnlessAMinimumIsStored(t *testing.T) {
+	for name, test := range map[string]struct {
+		static [3]int
+		state  State
+		shown  int
+		answer Answer
+	}{
+		"one replica is enough":       {[3]int{1, 1, 1}, UnderReplicated, 1, Yes},
+		"two are needed":              {[3]int{2, 2, 2}, UnderReplicated, 2, No},
+		"more than all are needed":    {[3]int{4, 4, 4}, BelowMinISR, 3, No},
+		"the successor needs more":    {[3]int{1, 3, 1}, UnderReplicated, 1, No},
+		"the successor has not told":  {[3]int{1, 0, 1}, UnderReplicated, 1, Unknown},
+		"the third replica has not":   {[3]int{1, 1, 0}, UnderReplicated, 1, Yes},
+		"no broker has told its file": {[3]int{}, UnderReplicated, 0, Unknown},
+	} {
+		w := newWorld(false)
+		w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+		w.add(allThree, allThree[:2])
+		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{}
+		for i, id := range allThree {
+			w.Members[0].Node.BrokerMinISRs[id] = query.BrokerMinISR{Static: test.static[i]}
+		}
+
+		if why := w.why(); why.State != test.state || why.MinISR != test.shown {
+			t.Errorf("%s: the partition is %s with the minimum %d", name, why.State, why.MinISR)
+		}
+		if stop := w.CanStop(w.img, 101); stop.Answer != test.answer || w.Stops(w.img)[101].Answer != test.answer {
+			t.Errorf("%s: the answer is %v with %s", name, stop.Answer, reasons(stop.Checks))
+		}
+	}
+}

@@ -88,14 +88,11 @@ func States(img *image.Image, f Facts) func(*image.Topic, int32, *image.Partitio
 // classify returns a partition with the worst state that applies to it.
 func (c *cluster) classify(topic *image.Topic, id int32, stored *image.Partition) partition {
 	p := partition{Partition: stored, topic: topic, id: id, margin: c.marginOf(topic, stored), state: Well}
-	if !p.margin.Known && p.HasLeader() {
-		c.applyStaticMinISR(&p)
-	}
 	switch {
 	case !p.HasLeader():
 		p.state = Offline
 		p.unelected = c.unelectedReplicas(&p)
-	case len(p.ISR) < p.margin.Needed:
+	case len(p.ISR) < p.margin.NeededByLeader:
 		p.state = BelowMinISR
 	case p.Reassigning() && (c.reassignmentIsBlocked(&p) || c.isOverdue(&p)):
 		p.state = Stuck

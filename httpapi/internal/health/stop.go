@@ -111,7 +111,7 @@ type stopHarm struct {
 	offline finding
 	// belowMinISR has the partitions that would have fewer in-sync replicas than min.insync.replicas.
 	belowMinISR finding
-	// minISRUnknown has the partitions whose min.insync.replicas only the brokers' own files know.
+	// minISRUnknown has the partitions whose min.insync.replicas a broker has not reported.
 	minISRUnknown finding
 	// remedy has the steps after which the first two kinds of partitions could do without the brokers.
 	remedy remedy
@@ -123,7 +123,7 @@ func (c *cluster) brokerFaults() query.BrokerFaults {
 	for b := range c.img.Brokers() {
 		accounts[b.ID] = c.accountOf(b.ID)
 	}
-	return query.FaultsOf(accounts, query.Account.CountsAsStopped)
+	return query.FaultsOf(accounts, query.Account.CountsAsStopped, c.staticMinISR)
 }
 
 // findHarm passes over all partitions, and collects those that would suffer if some brokers stopped together.

@@ -103,12 +103,12 @@ func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 	checks.add("STOP_BELOW_MIN_ISR", Failure, harm.belowMinISR, summary, harm.remedy)
 }
 
-// checkMinISRUnknown warns of partitions whose min.insync.replicas is not in the metadata. The brokers' files may demand
-// more replicas than would remain, and the facts only have their values where a stored default overrides them.
+// checkMinISRUnknown warns of partitions whose min.insync.replicas is neither in the metadata nor reported by their brokers,
+// whose files may demand more replicas than would remain.
 func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
 	summary := "The min.insync.replicas of " + counted(found.total, "partition") +
-		" is unknown, because it comes from the brokers' static configs."
+		" is unknown, because it comes from static configs that the brokers have not reported."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
 

@@ -223,8 +223,8 @@ func (c *cluster) explain(p *partition) Partition {
 		ELR:       p.ELR,
 		WaitsFor:  awaited,
 	}
-	if p.margin.Known && c.sight.Configs(p.topic.Name) {
-		explained.MinISR = p.margin.Needed
+	if c.sight.Configs(p.topic.Name) {
+		explained.MinISR = p.effectiveMinISR()
 	}
 
 	// A partition whose leader has crashed or is sick is not offline, but it takes no writes.

@@ -58,11 +58,12 @@ var stopCodes = []codeEntry{
 	},
 	{
 		code: "MIN_ISR_UNKNOWN", severity: health.Warning,
-		meaning: `The answer depends on {min.insync.replicas}, but neither the topic nor the cluster sets it, and {can-stop} does not
-			read the brokers' static configs. This happens only without ELR, because enabling ELR stores a value.
+		meaning: `The answer depends on {min.insync.replicas}, but neither the topic nor the cluster sets it, and a broker has not
+			reported its static config. This happens only without ELR, because enabling ELR stores a value.
 
 			A shadow's {status} shows this code as a warning while such a partition is under-replicated, because producers with
 			{acks=all} may already be failing.`,
-		action: `[Store the value that the brokers already use for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
+		action: `After a failover or a broker's start, wait a few seconds. Otherwise
+			[store the value that the brokers already use for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
 	},
 }
