@@ -68,6 +68,10 @@ func (a Account) Unconfirmed() bool { return !a.Condition.Serves() }
 // CanTakeOver reports whether a stop may rely on the broker. It is for answers that cannot say "unknown".
 func (a Account) CanTakeOver() bool { return !a.CountsAsStopped() && !a.Unconfirmed() }
 
+// MayMissFailover reports whether a stop of the active controller puts the broker's partitions at risk. A broker finds the
+// next controller through its fetches, and is fenced if it does not. A dead one gets a new session, and leads for longer.
+func (a Account) MayMissFailover() bool { return a.Impaired() || a.Condition == Unheard }
+
 // Elections and unclean recovery.
 
 // Impaired reports whether the broker would be a bad leader, for a reason that the metadata does not show. One that is merely

@@ -12,7 +12,7 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 		predicate func(Account) bool
 	}{
 		{"U", Account.Unusable}, {"X", Account.Lifeless}, {"M", Account.LacksMetadata}, {"S", Account.Stalled}, {"H", Account.Hangs},
-		{"0", Account.CountsAsStopped}, {"?", Account.Unconfirmed}, {"T", Account.CanTakeOver},
+		{"0", Account.CountsAsStopped}, {"?", Account.Unconfirmed}, {"T", Account.CanTakeOver}, {"F", Account.MayMissFailover},
 		{"I", Account.Impaired}, {"R", Account.MayRun}, {"B", Account.SendsHeartbeats},
 		{"L", Account.Live}, {"D", Account.Dead},
 		{"K", Account.LooksSick},
@@ -26,29 +26,29 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 		want, name string
 		account    Account
 	}{
-		{"..... ..T .RB L. . .C", "serving", present(Serving)},
-		{"..... ..T .RB L. . .C", "in a brief pause", Account{Condition: Serving, Present: true, Paused: BriefPause}},
-		{"..... ..T .RB L. K .C", "in a longer pause", Account{Condition: Serving, Present: true, Paused: BriefPause + 1}},
-		{"..... ..T .RB L. . NC", "with a failed disk", Account{Condition: Serving, Present: true, FailedDirs: 1}},
-		{"..... 0.. .RB L. . ..", "in a delayed shutdown", Account{Condition: Serving, ShutdownDelaySeconds: 1}},
+		{"..... ..T. .RB L. . .C", "serving", present(Serving)},
+		{"..... ..T. .RB L. . .C", "in a brief pause", Account{Condition: Serving, Present: true, Paused: BriefPause}},
+		{"..... ..T. .RB L. K .C", "in a longer pause", Account{Condition: Serving, Present: true, Paused: BriefPause + 1}},
+		{"..... ..T. .RB L. . NC", "with a failed disk", Account{Condition: Serving, Present: true, FailedDirs: 1}},
+		{"..... 0... .RB L. . ..", "in a delayed shutdown", Account{Condition: Serving, ShutdownDelaySeconds: 1}},
 
-		{"..... .?. .R. L. K .C", "unheard", present(Unheard)},
-		{"..... .?. IR. .. K .C", "disconnected", present(Disconnected)},
-		{"..... .?. ... .. K ..", "in a later release's condition", Account{Condition: "new"}},
+		{"..... .?.F .R. L. K .C", "unheard", present(Unheard)},
+		{"..... .?.F IR. .. K .C", "disconnected", present(Disconnected)},
+		{"..... .?.. ... .. K ..", "in a later release's condition", Account{Condition: "new"}},
 
-		{"U.M.. 0?. IRB .. K NC", "lagging", faulty(Lagging)},
-		{"U.MS. 0?. IRB .. K N.", "stalled", Account{Condition: Lagging, Fault: Lagging, Present: true, StalledSeconds: 30}},
-		{"U..SH 0?. IRB .. K N.", "hung", faulty(Hung)},
-		{"U.... 0?. I.. .. K N.", "ahead of the quorum", faulty(KnowsLostRecords)},
-		{"UX... 0?. I.. .. K .C", "silent", present(Silent)},
-		{"UX... 0?. I.. .. K N.", "crashed", faulty(Crashed)},
+		{"U.M.. 0?.F IRB .. K NC", "lagging", faulty(Lagging)},
+		{"U.MS. 0?.F IRB .. K N.", "stalled", Account{Condition: Lagging, Fault: Lagging, Present: true, StalledSeconds: 30}},
+		{"U..SH 0?.F IRB .. K N.", "hung", faulty(Hung)},
+		{"U.... 0?.F I.. .. K N.", "ahead of the quorum", faulty(KnowsLostRecords)},
+		{"UX... 0?.F I.. .. K .C", "silent", present(Silent)},
+		{"UX... 0?.F I.. .. K N.", "crashed", faulty(Crashed)},
 
-		{"U.... 0?. ... .. . ..", "stopping", Account{Condition: Stopping}},
-		{"U.... 0?. ... .. . N.", "stopping and hung", Account{Condition: Stopping, Fault: Hung}},
-		{"U.MS. 0?. ... .. K N.", "stopping and stalled", Account{Condition: Stopping, Paused: LongPause, StalledSeconds: 30}},
-		{"UX... 0?. ... .D K ..", "fenced", Account{Condition: Fenced}},
-		{"UX... 0?. ... .D K .C", "fenced, and lately fetching", present(Fenced)},
-		{"U.... 0?. .RB .. K .C", "starting", present(Starting)},
+		{"U.... 0?.. ... .. . ..", "stopping", Account{Condition: Stopping}},
+		{"U.... 0?.. ... .. . N.", "stopping and hung", Account{Condition: Stopping, Fault: Hung}},
+		{"U.MS. 0?.. ... .. K N.", "stopping and stalled", Account{Condition: Stopping, Paused: LongPause, StalledSeconds: 30}},
+		{"UX... 0?.. ... .D K ..", "fenced", Account{Condition: Fenced}},
+		{"UX... 0?.. ... .D K .C", "fenced, and lately fetching", present(Fenced)},
+		{"U.... 0?.. .RB .. K .C", "starting", present(Starting)},
 	} {
 		got := ""
 		for _, column := range columns {

@@ -55,6 +55,11 @@ func TestOutages(t *testing.T) { runSeeds(t, Outages) }
 func TestJudgements(t *testing.T) {
 	harness.Slow(t)
 	runSeeds(t, Judgements)
+
+	// In this seed, the operator asks about the active controller while a leader gets no metadata.
+	if first, count := seeds(); first == 1 && count == defaultSeeds {
+		checkReport(t, Run(options(Judgements, 2162)))
+	}
 }
 
 // TestMoves reaches a goal of the balancer where brokers store records.

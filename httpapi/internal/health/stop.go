@@ -96,6 +96,8 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 		c.checkISRsUncertain(&checks, brokers)
 		c.checkStopNeedsFollower(&checks, brokers)
 		c.checkStopDuringMove(&checks, brokers)
+	} else {
+		c.checkStopNeedsFailover(&checks, controllers) // checkISRsUncertain would name the same brokers.
 	}
 
 	c.checkShadowBlind(&checks)

@@ -178,3 +178,33 @@ func TestStopOfTheOnlyVoterIsExplainedAsSuch(t *testing.T) {
 		t.Errorf("the summary is %q", summary)
 	}
 }
+
+func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
+	lags := func(w *world) { w.seen(query.Lagging, 101) }
+	for name, test := range map[string]struct {
+		fault func(*world)
+		ids   []int32
+		want  string
+	}{
+		"all serve":                   {func(*world) {}, []int32{1}, ""},
+		"a leader gets no metadata":   {lags, []int32{1}, "STOP_NEEDS_FAILOVER"},
+		"a follower is silent":        {func(w *world) { w.seen(query.Silent, 102) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
+		"just after a failover":       {func(w *world) { w.seen(query.Unheard, 101) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
+		"a standby stops":             {lags, []int32{2}, ""},
+		"another broker stops too":    {lags, []int32{1, 105}, "ISR_UNCERTAIN"},
+		"the broker has no replicas":  {func(w *world) { w.seen(query.Lagging, 105) }, []int32{1}, ""},
+		"the broker recovers its log": {func(w *world) { w.fence(true, 101); lags(w) }, []int32{1}, ""},
+		"an old active controller":    {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, ""},
+		"an old one reports silence": {func(w *world) {
+			w.Members[0].Node.Brokers = nil
+			w.Members[0].Node.SilentBrokers = map[int32]bool{101: true}
+		}, []int32{1}, "STOP_NEEDS_FAILOVER"},
+	} {
+		w := newWorld(true)
+		w.add(allThree, allThree)
+		test.fault(w)
+		if stop := w.CanStop(w.img, test.ids...); codes(stop.Checks) != test.want || (stop.Answer == Yes) != (test.want == "") {
+			t.Errorf("%s: the answer is %v with %s", name, stop.Answer, reasons(stop.Checks))
+		}
+	}
+}

@@ -159,6 +159,33 @@ func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query
 	return condition, reliedOn && c.accountOf(b.ID).Unconfirmed() && c.hasLeader()
 }
 
+// checkStopNeedsFailover warns if the active controller is to stop while a broker with replicas may not follow the failover.
+// The next controller would change leaders and ISRs that the brokers without metadata never learn of.
+func (c *cluster) checkStopNeedsFailover(checks *checkList, stopping []int32) {
+	if !slices.Contains(stopping, c.facts.LeaderID) {
+		return
+	}
+
+	// An active controller that is too old to report the brokers' states must be able to stop for its upgrade.
+	tooOld := c.active.Brokers == nil && !c.facts.Shadow
+
+	var found finding
+	var fix remedy
+	for b := range c.img.Brokers() {
+		account := c.accountOf(b.ID)
+		if tooOld && !account.Condition.Known() {
+			continue
+		}
+		if replicas, _ := c.img.NumReplicas(b.ID); replicas > 0 && b.Active() && account.MayMissFailover() {
+			found.addNode(kindBroker, b.ID, "it "+c.brokerWords(account.Condition))
+			c.addBrokerStep(&fix, brokerMeanings[account.Condition].action, b.ID)
+		}
+	}
+
+	summary := "Writes could fail, because " + nameAll(kindBroker, found.ids) + " may not follow the next active controller."
+	checks.add("STOP_NEEDS_FAILOVER", Warning, found, summary, fix)
+}
+
 // followerOfLeader is a pair of brokers, of which one fetches from the other.
 type followerOfLeader struct{ follower, leader int32 }
 

@@ -31,6 +31,12 @@ var stopCodes = []codeEntry{
 			controller's release is too old to report broker states, the check says so; finish that upgrade before you stop brokers.`,
 	},
 	{
+		code: "STOP_NEEDS_FAILOVER", severity: health.Warning,
+		meaning: `The active controller would stop while an unfenced broker with replicas is not known to be healthy.
+			That broker may miss the failover, or the elections after it.`,
+		action: `Follow the remedy for the listed broker, and retry. After a controller failover, wait a few seconds.`,
+	},
+	{
 		code: "STOP_NEEDS_FOLLOWER", severity: health.Warning,
 		meaning: `After the stop, broker A would have to replicate from broker B. A is already out of sync in a partition that B leads,
 			so it may be unable to reach B. If A replicates nothing from B today, YAKt cannot check that connection, even when it
