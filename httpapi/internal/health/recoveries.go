@@ -112,7 +112,8 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 	text := fmt.Sprintf("No replica is known to have all acknowledged records. Unclean recovery %s, to compare the logs: %s.",
 		describeWait(r), joined(clauses, "and"))
 	if len(r.Required) > 0 {
-		text += " " + capitalized(nameAny(kindBroker, r.Required)) + " may have the only copy of some records."
+		text += " The controller tracks unclean restarts by broker, so it cannot tell whether " + nameAny(kindBroker, r.Required) +
+			" was last in sync in this partition. If so, it may have the only copy of some records."
 	}
 	if r.ForStartup {
 		text += " The wait is limited by " + startupTimeoutKey + "."
