@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/writer"
@@ -46,13 +47,9 @@ type balancing struct {
 }
 
 // configure prepares the state of a new controller. runInline or runInBackground must follow.
-func (b *balancing) configure(cfg *Config, configs *brokerinfo.ConfigCache) {
-	b.collector.Client = brokerClient{
-		askLogDirs: cfg.AskLogDirs,
-		askDisks:   cfg.AskDisks,
-		askOffsets: cfg.AskOffsets,
-		askEpochs:  cfg.AskEpochs,
-	}
+func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *brokerinfo.ConfigCache) {
+	b.collector.Client = gate.Routine()
+	b.collector.RecoveryClient = gate.Recovery()
 	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
 		b.collector.Configs = configs
 	}
@@ -74,7 +71,6 @@ func (b *balancing) runInline() {
 func (b *balancing) runInBackground(ctx context.Context, running *sync.WaitGroup) {
 	b.rounds = running
 	b.collector.Runner = backgroundRunner{ctx: ctx}
-	b.collector.ProbesLogs = true
 }
 
 // inlineRunner is the brokerinfo.Runner that runs each function before it returns.
@@ -94,42 +90,6 @@ type backgroundRunner struct{ ctx context.Context }
 
 func (r backgroundRunner) Context() context.Context { return r.ctx }
 func (backgroundRunner) Go(work func())             { go work() }
-
-// brokerClient is the brokerinfo.Client that calls the functions of a Config. Each of them may be nil.
-type brokerClient struct {
-	askLogDirs func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	askDisks   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	askOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
-	askEpochs  func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
-}
-
-func (c brokerClient) CanDescribeReplicas() bool { return c.askLogDirs != nil }
-
-func (c brokerClient) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return c.askLogDirs(ctx, b)
-}
-
-func (c brokerClient) CanDescribeDisks() bool { return c.askDisks != nil }
-
-func (c brokerClient) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return c.askDisks(ctx, b)
-}
-
-func (c brokerClient) ListOffsets(
-	ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest,
-) (*kmsg.ListOffsetsResponse, error) {
-	if c.askOffsets == nil {
-		return nil, brokerinfo.ErrNotAsked
-	}
-	return c.askOffsets(ctx, b, req)
-}
-
-func (c brokerClient) FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	if c.askEpochs == nil {
-		return nil, brokerinfo.ErrNotAsked
-	}
-	return c.askEpochs(ctx, b, req)
-}
 
 // balance begins the next round of the balancer. If it is due, a watch comes first, which polls the disks and runs the
 // policies. balance does nothing before the step of the last round is committed. The run loop of the active controller
@@ -202,16 +162,6 @@ func (c *Controller) cluster() balance.Cluster {
 		AbsentVoters:   c.quorum.AbsentVoters(),
 		DummiesCatchUp: c.dummyHost.catchUp != nil,
 	}
-}
-
-// logActivity returns what the requests for its logs have shown about a broker in this term.
-func (b *balancing) logActivity(broker *image.Broker, now time.Time) (hungFor time.Duration, changedAt time.Time) {
-	balancer := b.balancer.Load()
-	if balancer == nil {
-		return 0, time.Time{}
-	}
-	activity := balancer.LogActivity(broker, now)
-	return activity.HungFor, activity.ChangedAt
 }
 
 // viewOfBrokers returns what plans may know about the brokers: whether each lives and can be asked for its logs, and

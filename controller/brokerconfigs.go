@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/query"
 )
@@ -26,21 +27,23 @@ type brokerConfigs struct {
 	lastWatch time.Time
 }
 
-func newBrokerConfigs(cfg *Config) brokerConfigs {
+func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
+	cache := brokerinfo.NewConfigCache(cfg.configsRequest(gate), cfg.Logger)
+	cache.ReadsOnce = cfg.NoPeriodicQueries
 	return brokerConfigs{
-		cache:       brokerinfo.NewConfigCache(cfg.configsRequest(), cfg.Logger),
-		reader:      &brokerinfo.ConfigReader{Ask: cfg.AskConfigs},
+		cache:       cache,
+		reader:      &brokerinfo.ConfigReader{Ask: gate.DescribeConfigs},
 		hasDefaults: cfg.AskConfigs != nil || cfg.AskDefaults != nil,
 		hasApplied:  cfg.AskConfigs != nil,
 	}
 }
 
 // configsRequest returns the function that asks a broker for its configs, or nil if the Config has none.
-func (cfg *Config) configsRequest() func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
+func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
 	if cfg.AskConfigs != nil {
 		names := brokerinfo.ConfigNames()
 		return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
-			entries, err := cfg.AskConfigs(ctx, b, names)
+			entries, err := gate.DescribeConfigs(ctx, b, names)
 			return brokerinfo.ReadConfigs(entries, names), err
 		}
 	}

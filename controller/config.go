@@ -97,9 +97,15 @@ type Config struct {
 	// broker is then pinged before it is fenced. It must not block, and may be nil.
 	CutOff func() bool
 
-	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
-	// With nil, the balancer knows no sizes, and works by counts of replicas. If a request times out after the broker has
-	// accepted its connection, the error should have a method Unanswered(). Only such errors count as a sign of a hung disk.
+	// The functions from AskLogDirs to AskVersions query a broker. Their errors tell an operator what to change. Those that
+	// return a response of Kafka's protocol should call SendingToBroker. An error can show more by one of these methods:
+	//
+	//	Unanswered()                the request was sent, and has ended without any part of a response
+	//	SilentOnEstablished() bool  the broker has accepted a new connection, and has answered nothing on it; the result says
+	//	                            whether it is silent on an established connection too
+	//	Refused() bool              each further attempt would fail until an operator acts
+
+	// AskLogDirs asks a broker for all its log directories. With nil, the balancer knows no sizes, and works by counts of replicas.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
 	// not watched.
@@ -119,6 +125,11 @@ type Config struct {
 	// AskEpochs sends a Fetch to a broker in the same way. It asks where leader epochs end, and gets no records. With nil,
 	// logs are compared by the answers to AskOffsets alone.
 	AskEpochs func(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+	// AskVersions sends ApiVersions to a broker in the same way. With nil, nothing shows whether a broker whose queries are
+	// suspended still answers its clients.
+	AskVersions func(ctx context.Context, b *image.Broker) error
+	// NoPeriodicQueries turns off the queries that only watch the brokers. Elections, goals and people still cause queries.
+	NoPeriodicQueries bool
 	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
 	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
 	CanAsk func(b *image.Broker) error

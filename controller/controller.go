@@ -74,6 +74,8 @@ type Controller struct {
 	visitors clients.Visitors
 	// brokerPorts knows whether a client on this machine can connect to any broker.
 	brokerPorts clients.Ports
+	// querying has the gate through which all queries to brokers pass.
+	querying querying
 	// brokerConfigs has what the brokers have reported about their configs.
 	brokerConfigs brokerConfigs
 	// balancing connects the balancer, which moves replicas and leaders, to the writer.
@@ -124,6 +126,7 @@ type Controller struct {
 // New returns a controller without a log. Call Start or Attach next.
 func New(cfg Config) *Controller {
 	cfg.setDefaults()
+	gate := newGate(&cfg)
 	c := &Controller{
 		nodeID:            cfg.NodeID,
 		hideController:    cfg.HideController,
@@ -138,7 +141,9 @@ func New(cfg Config) *Controller {
 		propertyDefaults:  cfg.PropertyDefaults,
 		visitors:          clients.Visitors{Clock: cfg.Clock},
 		brokerPorts:       clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
-		brokerConfigs:     newBrokerConfigs(&cfg),
+		brokerConfigs:     newBrokerConfigs(&cfg, gate),
+		querying:          querying{gate: gate},
+		demoting:          demoting{watchesLinks: !cfg.NoPeriodicQueries},
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()
@@ -147,7 +152,7 @@ func New(cfg Config) *Controller {
 	c.lease.duration = cfg.Lease
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
-	c.balancing.configure(&cfg, c.brokerConfigs.cache)
+	c.balancing.configure(&cfg, gate, c.brokerConfigs.cache)
 	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) query.Account {
 		return c.brokers.Describe(b, now)
 	})
@@ -202,7 +207,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Probe:          cfg.ProbeBroker,
 		Ping:           cfg.ping(),
 		CutOff:         cfg.CutOff,
-		LogActivity:    c.balancing.logActivity,
+		Queries:        c.querying.gate.Evidence,
 	})
 }
 
@@ -257,6 +262,7 @@ func (c *Controller) Start(log Log) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
+	c.querying.gate.Start(ctx)
 	c.balancing.runInBackground(ctx, &c.running)
 
 	c.running.Go(func() { c.run(ctx) })

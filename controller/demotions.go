@@ -14,6 +14,8 @@ import (
 
 // demoting has the controller's state for the policy demote.after.
 type demoting struct {
+	// watchesLinks says that the policy may poll the log ends of leaders and followers.
+	watchesLinks bool
 	// term has what the policy has observed in the present term. It is nil on a standby.
 	term atomic.Pointer[demotion.Policy]
 
@@ -28,7 +30,11 @@ type demoting struct {
 // beginTerm starts the policy's observations. It gets a collector of its own, because its timeouts must not make the balancer
 // take a broker for unreachable.
 func (d *demoting) beginTerm(liveness demotion.Liveness, shared *brokerinfo.Collector) {
-	d.term.Store(demotion.New(liveness, &brokerinfo.Collector{Client: shared.Client, Runner: shared.Runner}))
+	var collector *brokerinfo.Collector
+	if d.watchesLinks {
+		collector = &brokerinfo.Collector{Client: shared.Client, Runner: shared.Runner}
+	}
+	d.term.Store(demotion.New(liveness, collector))
 }
 
 // demoteSickBrokers begins the next round if it is due. The run loop of the active controller calls it at each tick.

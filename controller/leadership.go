@@ -126,6 +126,7 @@ func (c *Controller) activated() {
 	if lagTime == 0 {
 		lagTime = defaultLagTime
 	}
+	c.querying.gate.BeginTerm(c.Image())
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
 	c.recovering.beginTerm(now)
 	c.demoting.beginTerm(c.brokers, &c.balancing.collector)
@@ -151,6 +152,7 @@ func (c *Controller) standDown() {
 	}
 
 	c.activeTerm.Store(0)
+	c.querying.gate.EndTerm()
 	c.balancing.balancer.Store(nil)
 	c.recovering.endTerm()
 	c.demoting.term.Store(nil)

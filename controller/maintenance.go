@@ -25,11 +25,12 @@ const (
 	failedDiskInterval = 15 * time.Second
 )
 
-// maintain does the periodic work of the active controller. On a standby it only tells the writer, the caches of
+// maintain does the periodic work of the active controller. On a standby it only tells the writer, the gate, the caches of
 // the brokers' configs and sizes, and the tracker of brokers that time has passed.
 func (c *Controller) maintain() {
 	now := c.clock()
 	c.writer.Tick(now)
+	c.querying.gate.Tick(c.Image())
 	c.brokerConfigs.watch(c.Image(), now, c.Active)
 	c.balancing.collector.Observe(c.Image(), now)
 
@@ -46,6 +47,7 @@ func (c *Controller) maintain() {
 	}
 
 	c.brokers.FenceDue(now)
+	c.storeSuspensions(now)
 	c.recoverPartitions(now)
 	c.demoteSickBrokers(now)
 	c.balance(now)

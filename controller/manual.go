@@ -45,6 +45,11 @@ func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broke
 	return c.runManual(ctx, from, "UnregisterManually", planOf(plan.RetireBroker, broker))
 }
 
+// ResumeQueries lets the controller query a broker again, after two unanswered requests have made it stop.
+func (c *Controller) ResumeQueries(ctx context.Context, from access.Caller, broker int32) (plan.ManualResponse, error) {
+	return c.runManual(ctx, from, "ResumeQueries", planOf(plan.ResumeQueries, broker))
+}
+
 // PlanElections returns the response and the records that an ElectLeaders request would have, and
 // changes nothing. The request must name its partitions. It checks no permission.
 func (c *Controller) PlanElections(

@@ -55,11 +55,12 @@ func (r *recovering) configure(
 		canAsk = func(*image.Broker) error { return nil }
 	}
 	r.cfg = &recovery.Config{
-		Timeout:   cfg.RecoveryTimeout,
-		Limit:     cfg.RecoveryStartupTimeout,
-		Collector: collector,
-		Account:   account,
-		CanAsk:    canAsk,
+		Timeout:    cfg.RecoveryTimeout,
+		Limit:      cfg.RecoveryStartupTimeout,
+		ChecksOnce: cfg.NoPeriodicQueries,
+		Collector:  collector,
+		Account:    account,
+		CanAsk:     canAsk,
 	}
 }
 

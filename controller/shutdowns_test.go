@@ -74,9 +74,9 @@ func (r *rollingSite) createTopic(name string, replicas ...int32) {
 	handle[*kmsg.CreateTopicsResponse](r.t, r.site.c, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
 }
 
-func (r *rollingSite) setPolicies(change plan.PolicyChange) {
-	if refusal := changePolicies(r.t, r.site.c, change); refusal != nil {
-		r.t.Fatal(refusal)
+func (s *site) setPolicies(change plan.PolicyChange) {
+	if refusal := changePolicies(s.t, s.c, change); refusal != nil {
+		s.t.Fatal(refusal)
 	}
 }
 

@@ -2,7 +2,8 @@ package httpapi
 
 // This file has the steps that surround the code of each route. There are two kinds of routes:
 //
-//   - A read answers from this node's own metadata, on any node, unless the client asks for the leader's.
+//   - A read answers from this node's own metadata, on any node, unless the client asks for the leader's, or for what only
+//     the brokers know.
 //   - A change runs on the active controller. Any other node forwards it there, also across an election.
 //
 // The code of a route refuses a request by returning a *problem, which is then the response. Any other error is a
@@ -40,6 +41,10 @@ func (s *Server) readHandler(serve readFunc, queryNames ...string) http.HandlerF
 			if answered := s.forwardUnlessActive(w, r.WithContext(ctx), nil); answered {
 				return nil
 			}
+		}
+
+		if asksBrokers(r) && s.tryActiveController(w, r) {
+			return nil
 		}
 
 		// An answer from an empty image would look like an empty cluster.

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi/internal/effective"
+	"yakt/wire/minrate"
 )
 
 // The values of the parameter include.
@@ -59,6 +60,33 @@ func parseInclude(r *http.Request, accepted ...string) (inclusion, *problem) {
 		}
 	}
 	return inclusion{sizes: slices.Contains(values, includeSizes), configs: slices.Contains(values, includeConfigs)}, nil
+}
+
+// asksBrokers reports whether a read needs answers of the brokers.
+func asksBrokers(r *http.Request) bool {
+	if r.URL.RawQuery == "" {
+		return false
+	}
+	order, _ := parseTopicOrder(r)
+	return r.URL.Query().Has("include") || order.column == "size"
+}
+
+// tryActiveController lets the active controller answer a read that has reached a standby, with the permissions of its caller.
+// Only that node queries the brokers' logs, or each controller would block handlers of a broker whose disk hangs. If it does
+// not answer, the standby still has the metadata to show.
+func (s *Server) tryActiveController(w http.ResponseWriter, r *http.Request) (answered bool) {
+	if _, canAsk := s.config.Controller.(brokerAsker); !canAsk || s.config.Controller.Active() {
+		return false
+	}
+	// The leader believes the principal of a forwarded request, and this node may not know that the user was deleted.
+	if s.isOutdated() {
+		return false
+	}
+
+	ctx, cancel := minrate.WithTimeout(r.Context(), s.config.CommitTimeout)
+	defer cancel()
+	failure, _ := s.forward(w, r.WithContext(ctx), nil)
+	return failure == nil
 }
 
 // checkInclusion returns a problem unless the caller has the permissions of Kafka's DescribeLogDirs and DescribeConfigs, as

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -268,4 +269,35 @@ func TestBrokersSayWhoDrainsOrDemotesThem(t *testing.T) {
 	s := New(Config{Controller: c})
 	wantInBody(t, s, "/v1/brokers/1", `"draining":true,"drainingBy":["operator"],"demoted":false`)
 	wantInBody(t, s, "/v1/brokers", `"drainingBy":["repair.after"]`, `"draining":false,"demoted":true,"demotedBy":["operator","demote.after"]`)
+}
+
+func TestStandbyLeavesQueriesToTheActiveController(t *testing.T) {
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "the leader answers ", r.Header.Get(forwardedForHeader), " at ", r.Header.Get("X-Forwarded-For"))
+	}))
+	defer leader.Close()
+
+	standby := &askingController{fakeController: fakeController{standby: true, leader: 1, image: votersAt(t, leader.Listener.Addr().String())}}
+	outdated := false
+	s := testServer(func(c *Config) {
+		c.NodeID = 2
+		c.Controller = standby
+		c.Outdated = func() bool { return outdated }
+	})
+	defer s.leaderTransport.CloseIdleConnections()
+
+	for _, path := range []string{"/v1/topics?include=sizes", "/v1/topics?sort=-size", "/v1/brokers/1?include=effectiveConfigs"} {
+		wantInBody(t, s, path, "the leader answers", " at 192.0.2.1")
+	}
+	wantInBody(t, s, "/v1/topics?sort=name", `"topics"`)
+	if standby.calls > 0 {
+		t.Errorf("the standby has asked the brokers %d times", standby.calls)
+	}
+
+	// It still shows its metadata if it cannot vouch for the caller, or reach the leader.
+	outdated = true
+	wantInBody(t, s, "/v1/topics?include=sizes", `"topics"`)
+	outdated = false
+	leader.Close()
+	wantInBody(t, s, "/v1/topics?include=sizes", `"topics"`)
 }

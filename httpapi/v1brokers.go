@@ -52,6 +52,14 @@ func (s *Server) brokerRoutes() []route {
 			"or while one of its partitions has no other in-sync replica.",
 		parameters: idInPath,
 		change:     changeBy(s.retireBroker),
+	}, {
+		method:  "POST",
+		pattern: "/v1/brokers/{id}/resume-queries",
+		summary: "Resume the controller's queries to a broker",
+		description: "It needs the permission Alter on the cluster, and clears the check BROKER_QUERIES_SUSPENDED. " +
+			"If a disk of the broker still hangs, the queries block two more of its request handlers.",
+		parameters: idInPath,
+		change:     changeBy(s.resumeQueries),
 	}}
 }
 

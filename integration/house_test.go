@@ -158,7 +158,7 @@ var mayImport = map[string][]string{
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
 		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog",
-		"controller/internal/lastknown", "controller/internal/minisr", "controller/internal/ownstate",
+		"controller/internal/lastknown", "controller/internal/minisr", "controller/internal/ownstate", "controller/internal/suspension",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
@@ -174,7 +174,7 @@ var mayImport = map[string][]string{
 		"controller/internal/liveness", "controller/internal/errortext", "controller/internal/brokerapis",
 		"controller/internal/clients", "controller/internal/dummies", "controller/internal/deferred",
 		"controller/internal/bestlog", "controller/internal/recovery", "controller/internal/lastknown",
-		"controller/internal/demotion", "controller/internal/ownstate", "controller/internal/membership",
+		"controller/internal/demotion", "controller/internal/ownstate", "controller/internal/membership", "controller/internal/brokergate",
 	},
 	"controller/internal/demotion": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/brokerinfo",
@@ -203,6 +203,10 @@ var mayImport = map[string][]string{
 		"records", "controller/image", "controller/query", "controller/internal/brokerinfo",
 		"controller/internal/goals", "controller/internal/planner", "controller/internal/minisr", "controller/internal/dummies",
 	},
+	"controller/internal/suspension": {"records", "controller/image", "controller/internal/ownstate"},
+	"controller/internal/brokergate": {
+		"records", "controller/image", "controller/internal/brokerinfo", "controller/internal/suspension", "wire/minrate",
+	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
 		"controller/internal/minisr", "controller/configs", "wire/minrate",
@@ -210,7 +214,7 @@ var mayImport = map[string][]string{
 
 	"controller/internal/bestlog":   {"records", "controller/image"},
 	"controller/internal/errortext": {},
-	"controller/internal/ownstate":  {},
+	"controller/internal/ownstate":  {"records", "controller/image"},
 	"controller/internal/fair":      {},
 	"controller/internal/minisr":    {"controller/configs", "controller/image"},
 	"controller/internal/planner":   {},
@@ -242,7 +246,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/liveness": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/observers",
-		"controller/internal/writer", "controller/internal/goals",
+		"controller/internal/writer", "controller/internal/goals", "controller/internal/brokergate",
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
@@ -381,6 +385,7 @@ var mayImport = map[string][]string{
 
 	"integration/harness/allocations": {},
 	"integration/harness/fakelogs":    {"wire"},
+	"integration/harness/handlerpool": {},
 	"integration/harness/replication": {},
 	"integration/oddrequests":         {"records", "integration/harness", "integration/harness/replay"},
 	"integration/harness/generator":   {"records", "controller/configs", "controller/image"},
@@ -477,7 +482,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 		"controller/internal/planner", "controller/internal/workplan", "controller/internal/minisr", "httpapi/internal/health",
 		"cmd/internal/migration/election", "controller/internal/printed", "controller/internal/brokerapis",
 		"controller/internal/dummies", "controller/internal/deferred", "controller/internal/bestlog", "httpapi/internal/lint",
-		"controller/internal/lastknown",
+		"controller/internal/lastknown", "controller/internal/suspension",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

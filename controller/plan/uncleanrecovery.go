@@ -82,6 +82,7 @@ func (c *partitionChange) describeReplica(b *image.Broker, evidence *bestlog.Evi
 		Log:        answer.Log(),
 		TailStart:  answer.TailStart,
 		Unfinished: answer.Unfinished,
+		Withheld:   answer.Withheld,
 		CanLead:    c.canLead(b.ID) || canLeadAsNew,
 		Unfenced:   !b.Fenced,
 		Runs:       status.Runs && b.ID != c.transition.leaving,

@@ -24,6 +24,8 @@ type Account struct {
 	Unreachable bool `json:"unreachable,omitzero"`
 	// StalledSeconds is how long the broker has applied no metadata, although its heartbeats go on. It is 0 during a normal pause.
 	StalledSeconds int `json:"stalledSeconds,omitzero"`
+	// QueryPending is set while a query is under way that may show the broker to hang: the first one after a failover, or one that is overdue.
+	QueryPending bool `json:"queryPending,omitzero"`
 
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
@@ -54,8 +56,8 @@ func BrokersWithNewReplicas(img *image.Image) map[int32]bool { return deferred.B
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string
 
-// The conditions of a broker. Serving says that it serves. Unheard and Disconnected leave that unknown. Each of the
-// others says that it does not serve.
+// The conditions of a broker. Serving says that it serves. Unheard, Disconnected and QueriesSuspended leave that unknown.
+// Each of the others says that it does not serve.
 const (
 	// Serving means that recent evidence shows the broker to do its work.
 	Serving Condition = "serving"
@@ -64,6 +66,8 @@ const (
 	Unheard Condition = "unheard"
 	// Disconnected means that the broker's connections have ended, and that there is no other sign.
 	Disconnected Condition = "disconnected"
+	// QueriesSuspended means that the broker has hung, and that nothing shows whether it still does, because it is no longer queried.
+	QueriesSuspended Condition = "queries-suspended"
 
 	// Fenced means that the broker is registered, but may neither lead nor join an ISR.
 	Fenced Condition = "fenced"
@@ -79,6 +83,9 @@ const (
 	Lagging Condition = "lagging"
 	// Hung means that the broker sends heartbeats, but leaves requests about its logs unanswered, as when a disk hangs.
 	Hung Condition = "hung"
+	// Unresponsive means that the broker sends heartbeats and accepts connections, but answers nothing on them. Either all its request
+	// handlers are blocked, or it is at its connection limit and still serves its clients.
+	Unresponsive Condition = "unresponsive"
 	// KnowsLostRecords means that the broker has metadata that the controllers lack, as after a restore.
 	KnowsLostRecords Condition = "knows-lost-records"
 )

@@ -32,7 +32,7 @@ func (c Condition) Serves() bool { return c == Serving }
 // Known reports whether there is evidence either way. A condition of a later version is unknown.
 func (c Condition) Known() bool {
 	switch c {
-	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, Hung, KnowsLostRecords:
+	case Serving, Fenced, Starting, Stopping, Crashed, Silent, Lagging, Hung, Unresponsive, KnowsLostRecords:
 		return true
 	}
 	return false
@@ -62,8 +62,8 @@ func (a Account) Hangs() bool { return a.Condition == Hung }
 func (a Account) CountsAsStopped() bool { return a.Unusable() || a.ShutdownDelaySeconds > 0 }
 
 // Unconfirmed reports whether the broker may be dead in its ISRs, or lead without learning of a stop. While an active broker
-// is like that, the answer is at best unknown.
-func (a Account) Unconfirmed() bool { return !a.Condition.Serves() }
+// is like that, the answer is at best unknown. Heartbeats alone would make a hung broker look healthy after each failover.
+func (a Account) Unconfirmed() bool { return !a.Condition.Serves() || a.QueryPending }
 
 // CanTakeOver reports whether a stop may rely on the broker. It is for answers that cannot say "unknown".
 func (a Account) CanTakeOver() bool { return !a.CountsAsStopped() && !a.Unconfirmed() }
@@ -78,7 +78,7 @@ func (a Account) MayMissFailover() bool { return a.Impaired() || a.Condition == 
 // unheard is not impaired, or the first broker to find a new active controller would win all elections.
 func (a Account) Impaired() bool {
 	switch a.Condition {
-	case Crashed, Disconnected, Silent, Lagging, Hung, KnowsLostRecords:
+	case Crashed, Disconnected, Silent, Lagging, Hung, Unresponsive, QueriesSuspended, KnowsLostRecords:
 		return true
 	}
 	return false
@@ -93,7 +93,7 @@ func (a Account) MayRun() bool {
 // say something about the network.
 func (a Account) SendsHeartbeats() bool {
 	switch a.Condition {
-	case Serving, Starting, Lagging, Hung:
+	case Serving, Starting, Lagging, Hung, Unresponsive, QueriesSuspended:
 		return true
 	}
 	return false
@@ -121,7 +121,7 @@ func (a Account) Dead() bool { return a.Condition == Fenced }
 // could go to a broker that is worse off. One that asks to stop is not sick.
 func (a Account) LooksSick() bool {
 	works := a.Condition.Serves() || a.Condition == Stopping
-	return !works || a.Paused > BriefPause
+	return !works || a.QueryPending || a.Paused > BriefPause
 }
 
 // The policy max.shutdown.delay.

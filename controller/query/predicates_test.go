@@ -34,11 +34,14 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 
 		{"..... .?.F .R. L. K .C", "unheard", present(Unheard)},
 		{"..... .?.F IR. .. K .C", "disconnected", present(Disconnected)},
+		{"..... .?.. .RB L. K .C", "yet to answer a query", Account{Condition: Serving, Present: true, QueryPending: true}},
+		{"..... .?.F IRB .. K N.", "no longer queried", faulty(QueriesSuspended)},
 		{"..... .?.. ... .. K ..", "in a later release's condition", Account{Condition: "new"}},
 
 		{"U.M.. 0?.F IRB .. K NC", "lagging", faulty(Lagging)},
 		{"U.MS. 0?.F IRB .. K N.", "stalled", Account{Condition: Lagging, Fault: Lagging, Present: true, StalledSeconds: 30}},
 		{"U..SH 0?.F IRB .. K N.", "hung", faulty(Hung)},
+		{"U.... 0?.F IRB .. K N.", "unresponsive", faulty(Unresponsive)},
 		{"U.... 0?.F I.. .. K N.", "ahead of the quorum", faulty(KnowsLostRecords)},
 		{"UX... 0?.F I.. .. K .C", "silent", present(Silent)},
 		{"UX... 0?.F I.. .. K N.", "crashed", faulty(Crashed)},

@@ -115,8 +115,9 @@ var routes = map[string]struct {
 	"GET /v1/brokers":          {url: "/v1/brokers"},
 	"GET /v1/brokers/{id}":     {url: "/v1/brokers/101"},
 
-	"DELETE /v1/brokers/{id}": {url: "/v1/brokers/6"},
-	"POST /v1/elections":      {url: "/v1/elections", body: `{"topic":"none"}`},
+	"DELETE /v1/brokers/{id}":              {url: "/v1/brokers/6"},
+	"POST /v1/brokers/{id}/resume-queries": {url: "/v1/brokers/6/resume-queries"},
+	"POST /v1/elections":                   {url: "/v1/elections", body: `{"topic":"none"}`},
 
 	"GET /v1/acls":        {url: "/v1/acls"},
 	"POST /v1/acls":       {url: "/v1/acls", body: newACL},

@@ -5,10 +5,11 @@
 //	brokers.go       its settings, and the requests for sizes and offsets
 //	configs.go       the request for a broker's configs
 //	connection.go    chooses a listener, and connects to it
+//	pool.go          keeps a connection for the next request
 //	identity.go      checks that the expected broker answers there
 //	ping.go          finds out whether a broker runs
 //	certificates.go  finds out when the brokers' certificates expire
-//	refusal.go       marks the failures that only an operator can mend
+//	errors.go        the failures from which the controller draws conclusions
 package brokerclient
 
 import (
@@ -26,6 +27,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
 	"yakt/cmd/internal/dialer"
+	"yakt/controller"
 	"yakt/controller/image"
 )
 
@@ -65,6 +67,8 @@ type Client struct {
 	protocol string
 	// denials remembers the brokers that have lately refused to list this user's permissions.
 	denials denials
+	// pool has the idle connections.
+	pool pool
 }
 
 // New returns the client for a node's settings. If they name a properties file for it, it reads that, and
@@ -210,7 +214,16 @@ func (bc *Client) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.Fetc
 	return resp.(*kmsg.FetchResponse), nil
 }
 
-// request sends one request on a new connection, in the highest version that both sides know. It fails if that is below
+// AskVersions returns once a broker has answered ApiVersions. It implements controller.Config.AskVersions.
+func (bc *Client) AskVersions(ctx context.Context, b *image.Broker) error {
+	c, err := bc.connect(ctx, b)
+	if err == nil {
+		bc.pool.put(b, c)
+	}
+	return err
+}
+
+// request sends one request, in the highest version that both sides know. It fails if that is below
 // minVersion. It also returns the name of the listener that has answered.
 func (bc *Client) request(
 	ctx context.Context, b *image.Broker, req kmsg.Request, minVersion int16,
@@ -219,15 +232,18 @@ func (bc *Client) request(
 	if err != nil {
 		return nil, "", err
 	}
-	defer c.Close()
-
 	if !c.offers(kmsg.Key(req.Key()), minVersion) {
+		bc.pool.put(b, c)
 		err := fmt.Errorf("its listener %s supports no version of %s that YAKt can use", c.listener, kmsg.NameForKey(req.Key()))
 		return nil, "", refusalError{err}
 	}
-	resp, err = c.request(ctx, req)
+
+	ctx = controller.SendingToBroker(ctx)
+	resp, err = c.query(ctx, req)
 	if err != nil {
+		c.Close()
 		return nil, "", listenerError(c.listener, err)
 	}
+	bc.pool.put(b, c)
 	return resp, c.listener, nil
 }

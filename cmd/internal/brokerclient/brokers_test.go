@@ -3,6 +3,7 @@ package brokerclient_test
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -45,11 +46,15 @@ type mockListener struct {
 	loginCode int16 // its answer to each login
 	// server answers the questions about who it is. With nil, the listener offers none of them.
 	server *mockServer
+	// intercept sees each request first, and may have the connection closed. It may be nil.
+	intercept func(net.Conn, kmsg.Request) (closes bool)
 
 	port    net.Listener
 	serving sync.WaitGroup
-	mu      sync.Mutex
-	got     bytes.Buffer // a word for each connection, client certificates, and the requests after decryption
+	// closeIdle ends the connections on which a request has been answered, since a client keeps those.
+	closeIdle context.CancelFunc
+	mu        sync.Mutex
+	got       bytes.Buffer // a word for each connection, client certificates, and the requests after decryption
 }
 
 func (m *mockListener) start(t testing.TB, name string, protocol int16) records.Endpoint {
@@ -58,10 +63,12 @@ func (m *mockListener) start(t testing.TB, name string, protocol int16) records.
 	if m.port, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
+	var listening context.Context
+	listening, m.closeIdle = context.WithCancel(context.Background())
 	t.Cleanup(func() { m.received() })
 	m.serving.Go(func() {
 		for conn, err := m.port.Accept(); err == nil; conn, err = m.port.Accept() {
-			m.serving.Go(func() { m.serve(conn) })
+			m.serving.Go(func() { m.serve(listening, conn) })
 		}
 	})
 	port := uint16(m.port.Addr().(*net.TCPAddr).Port)
@@ -71,6 +78,7 @@ func (m *mockListener) start(t testing.TB, name string, protocol int16) records.
 // received closes the listener, and returns what it has got.
 func (m *mockListener) received() string {
 	m.port.Close()
+	m.closeIdle()
 	m.serving.Wait()
 	return m.got.String()
 }
@@ -81,7 +89,7 @@ func (m *mockListener) note(b []byte) {
 	m.got.Write(b)
 }
 
-func (m *mockListener) serve(conn net.Conn) {
+func (m *mockListener) serve(listening context.Context, conn net.Conn) {
 	defer conn.Close()
 	m.note([]byte("connection"))
 	if m.tls != nil {
@@ -97,6 +105,7 @@ func (m *mockListener) serve(conn net.Conn) {
 	if m.server != nil {
 		server = m.server.forConnection()
 	}
+	closeLater := sync.OnceFunc(func() { context.AfterFunc(listening, func() { conn.Close() }) })
 	for {
 		var length uint32
 		if binary.Read(conn, binary.BigEndian, &length) != nil || length > 1000 { // such as a TLS handshake
@@ -117,9 +126,10 @@ func (m *mockListener) serve(conn net.Conn) {
 		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
 			out = append(out, 0)
 		}
-		if req.ReadFrom(r.Src) != nil {
+		if req.ReadFrom(r.Src) != nil || (m.intercept != nil && m.intercept(conn, req)) {
 			return
 		}
+		closeLater()
 		resp := m.answer(req)
 		if server != nil && !server.complete(req, resp) {
 			return
@@ -168,6 +178,7 @@ func logDirs(t *testing.T, settings, file string) (*brokerclient.Client, error) 
 	l, err := brokerclient.New(cmdtest.Settings(t, settings))
 	if err == nil {
 		l.Cluster = clusterOf()
+		t.Cleanup(l.Close)
 	}
 	return l, err
 }

@@ -42,6 +42,9 @@ type connection struct {
 	listener string
 	// apis are the requests that the other end offers.
 	apis []kmsg.ApiVersionsResponseApiKey
+	// who is the result of the identity check.
+	who      identity
+	openedAt time.Time
 }
 
 // dialListener connects to a listener, and asks with ApiVersions which requests it offers.
@@ -56,7 +59,7 @@ func dialListener(ctx context.Context, dial link.Dialer, at address) (*connectio
 		conn.Close()
 		return nil, err
 	}
-	return &connection{Conn: conn, listener: at.Name, apis: resp.(*kmsg.ApiVersionsResponse).ApiKeys}, nil
+	return &connection{Conn: conn, listener: at.Name, apis: resp.(*kmsg.ApiVersionsResponse).ApiKeys, openedAt: time.Now()}, nil
 }
 
 // version returns the highest version of a request that both sides know, or -1 if they have none in common.
@@ -79,20 +82,32 @@ func (c *connection) request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	return exchange(ctx, c.Conn, req)
 }
 
-// unansweredError is the error of a request that has timed out on an open connection. Unlike a failure to connect, it
-// shows a fault of the broker; see controller.Config.AskLogDirs.
-type unansweredError struct{ error }
-
-func (e unansweredError) Unwrap() error { return e.error }
-func (unansweredError) Unanswered()     {}
-
-// exchange sends a request on a connection, and returns its response.
-func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := wire.Ask(ctx, conn, peers.ClientID, req)
-	if err != nil && ctx.Err() != nil {
+// query is request for one that may block a request handler. Its error says whether the broker has begun to respond.
+func (c *connection) query(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	req.SetVersion(c.version(kmsg.Key(req.Key())))
+	watched := &watchedConn{Conn: c.Conn}
+	resp, err := exchange(ctx, watched, req)
+	if err != nil && !watched.received {
 		return nil, unansweredError{err}
 	}
 	return resp, err
+}
+
+// watchedConn notes whether anything has been read from a connection.
+type watchedConn struct {
+	net.Conn
+	received bool
+}
+
+func (c *watchedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received = c.received || n > 0
+	return n, err
+}
+
+// exchange sends a request on a connection, and returns its response.
+func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
+	return wire.Ask(ctx, conn, peers.ClientID, req)
 }
 
 // allowsListener reports whether the settings allow requests at a listener, and with them the credentials. The
@@ -111,7 +126,7 @@ func (bc *Client) CanAsk(b *image.Broker) error {
 	return nil
 }
 
-// connect returns a connection to the first listener at which the broker itself answers.
+// connect returns a connection at which the broker itself has just answered.
 func (bc *Client) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
@@ -123,17 +138,57 @@ func (bc *Client) connect(ctx context.Context, b *image.Broker) (*connection, er
 	if len(addresses) == 0 {
 		return nil, refusalError{bc.noListenerError()}
 	}
-	return bc.connectToAny(ctx, b.ID, addresses)
+	return bc.reuseOrConnect(ctx, b, addresses)
 }
 
-// connectToAny tries several addresses of a broker, and returns the first connection that passes the identity check.
-func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []address) (*connection, error) {
+// reuseOrConnect returns the idle connection to a broker, or a new one if that is quicker.
+func (bc *Client) reuseOrConnect(ctx context.Context, b *image.Broker, addresses []address) (*connection, error) {
+	var idleErr, newErr error
+	reuse := func(ctx context.Context) (c *connection, _ error) {
+		c, idleErr = bc.reuse(ctx, b, addresses)
+		return c, idleErr
+	}
+	open := func(ctx context.Context) (c *connection, _ error) {
+		c, newErr = bc.connectToAny(ctx, b.ID, addresses)
+		return c, newErr
+	}
+	if c, _ := firstConnection(ctx, []connector{reuse, open}, idleHeadStart); c != nil {
+		return c, nil
+	}
+
+	if errors.As(newErr, new(silentError)) && idleErr != errNotReusable {
+		return nil, silentError{error: newErr, onEstablished: true}
+	}
+	return nil, newErr
+}
+
+// reuse takes the idle connection to a broker. It repeats the verdict on its identity, because another broker may have
+// registered the same address since.
+func (bc *Client) reuse(ctx context.Context, b *image.Broker, addresses []address) (*connection, error) {
+	c, err := bc.pool.take(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	stillCounts := func(at address) bool { return at.Name == c.listener && checkIdentity(c.who, at) == nil }
+	if !slices.ContainsFunc(addresses, stillCounts) {
+		c.Close()
+		return nil, errNotReusable
+	}
+	return c, nil
+}
+
+// connector is one way to get a connection.
+type connector func(context.Context) (*connection, error)
+
+// firstConnection starts one connector after the other, each after a head start or a failure. It returns when all have
+// ended, with the first connection or with all errors.
+func firstConnection(ctx context.Context, connectors []connector, headStart time.Duration) (first *connection, failures []error) {
 	type attempt struct {
 		conn *connection
 		err  error
 	}
-	try := func(ctx context.Context, at address) attempt {
-		conn, err := bc.connectAndIdentify(ctx, broker, at)
+	try := func(ctx context.Context, connect connector) attempt {
+		conn, err := connect(ctx)
 		return attempt{conn, err}
 	}
 
@@ -141,22 +196,37 @@ func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []ad
 	defer cancel()
 
 	// The loop goes on after the first success, because later attempts may succeed too, and their connections would leak.
-	var first *connection
-	var unreachable, wrongBroker error
-	for a := range peers.Staggered(ctx, &addresses, headStart, try) {
+	for a := range peers.Staggered(ctx, &connectors, headStart, try) {
 		switch {
-		case errors.As(a.err, new(wrongBrokerError)):
-			wrongBroker = a.err
 		case a.err != nil:
-			// An address that accepts connections says more about the broker than one that is closed to this node.
-			if !errors.As(unreachable, new(unansweredError)) {
-				unreachable = a.err
-			}
+			failures = append(failures, a.err)
 		case first == nil:
 			first = a.conn
+			connectors = nil
 			cancel()
 		default:
 			a.conn.Close()
+		}
+	}
+	return first, failures
+}
+
+// connectToAny tries several addresses of a broker, and returns the first connection that passes the identity check.
+func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []address) (*connection, error) {
+	var connectors []connector
+	for _, at := range addresses {
+		connectors = append(connectors, func(ctx context.Context) (*connection, error) { return bc.connectAndIdentify(ctx, broker, at) })
+	}
+	first, failures := firstConnection(ctx, connectors, headStart)
+
+	var unreachable, wrongBroker error
+	for _, err := range failures {
+		switch {
+		case errors.As(err, new(wrongBrokerError)):
+			wrongBroker = err
+		case !errors.As(unreachable, new(silentError)):
+			// An address that accepts connections says more about the broker than one that is closed to this node.
+			unreachable = err
 		}
 	}
 
@@ -173,17 +243,27 @@ func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []ad
 
 // connectAndIdentify connects to one listener. It fails if the answers there would not count as the broker's.
 func (bc *Client) connectAndIdentify(ctx context.Context, broker int32, at address) (*connection, error) {
-	c, err := dialListener(ctx, bc.dialer.Dial, at)
-	if err != nil {
-		return nil, listenerError(at.Name, err)
+	accepted := false
+	d := bc.dialer
+	d.OnAccepted = func() { accepted = true }
+	explain := func(err error) error {
+		if accepted && ctx.Err() != nil {
+			return silentError{error: fmt.Errorf("its listener %s accepts connections, but does not answer: %w", at.Name, ctx.Err())}
+		}
+		return listenerError(at.Name, err)
 	}
 
-	who, err := bc.identify(ctx, c, broker)
+	c, err := dialListener(ctx, d.Dial, at)
+	if err != nil {
+		return nil, explain(err)
+	}
+
+	c.who, err = bc.identify(ctx, c, broker)
 	if err != nil {
 		c.Close()
-		return nil, listenerError(at.Name, err)
+		return nil, explain(err)
 	}
-	if err := checkIdentity(who, at); err != nil {
+	if err := checkIdentity(c.who, at); err != nil {
 		c.Close()
 		return nil, err
 	}

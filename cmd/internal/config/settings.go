@@ -105,6 +105,8 @@ type Settings struct {
 	BrokerClientConfig string
 	// BrokerClientUnverified allows sending the credentials in that file without TLS, a trust store or a check of the host name.
 	BrokerClientUnverified bool
+	// BrokerMonitoring lets the active controller query the brokers periodically.
+	BrokerMonitoring bool
 
 	// LeaderTimeout is controller.quorum.fetch.timeout.ms, after which a failing leader is replaced. It is 0 if unset.
 	LeaderTimeout time.Duration

@@ -289,6 +289,8 @@ func brokerSection(s *Settings) section {
 		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
 			Meaning: "Allow sending these credentials without TLS, a trust store or host name verification."},
+		{Key: "yakt.broker.monitoring.enable", Common: true, Value: boolean(&s.BrokerMonitoring), Default: "true",
+			Meaning: "[Query the brokers periodically](failures.md#queries-to-brokers) for their disks, configs and certificates."},
 	}}
 }
 

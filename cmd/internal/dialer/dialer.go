@@ -22,12 +22,22 @@ type Dialer struct {
 	TLS *ssl.TLS
 	// Login has the credentials for SASL. It is nil without SASL.
 	Login *security.Login
+	// OnAccepted is called once TCP has connected, before TLS and the login. It may be nil.
+	OnAccepted func()
 }
 
 // Dial opens a connection, and logs in if the dialer uses SASL.
 func (d Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	open := func() (net.Conn, error) { return security.Connect(ctx, addr, d.TLS) }
+	open := func() (net.Conn, error) { return security.ConnectWith(ctx, addr, d.TLS, d.dialTCP) }
 	return LogIn(ctx, open, d.Login, "")
+}
+
+func (d Dialer) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := security.Connect(ctx, addr, nil)
+	if err == nil && d.OnAccepted != nil {
+		d.OnAccepted()
+	}
+	return conn, err
 }
 
 // LogIn opens a connection with open, and logs in unless login is nil. Before a login it sends prefix. That is empty

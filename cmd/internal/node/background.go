@@ -71,7 +71,7 @@ func (n *Node) taskReporterOf(listener *security.Listener) func(task string, err
 func (n *Node) watchBrokerCertificates(ctx context.Context) {
 	for peers.Pause(ctx, time.Second) {
 		n.tasks.Report("reload the certificates of its broker client", n.brokerClient.ReloadCertificates())
-		if n.controller.Active() {
+		if n.controller.Active() && n.settings.BrokerMonitoring {
 			n.brokerCertificates.Poll(ctx, n.brokerClient, time.Now())
 		}
 	}

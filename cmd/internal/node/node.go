@@ -196,6 +196,7 @@ func (n *Node) close() error {
 
 	// The log closes after the servers and the controller, because requests read it.
 	n.controller.Close()
+	n.brokerClient.Close()
 	n.closeHistory()
 	logErr := shutdownError("close the metadata log", n.log.Close())
 

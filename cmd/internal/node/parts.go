@@ -64,6 +64,8 @@ func (n *Node) controllerConfig(
 		AskConfigs:        n.brokerClient.AskConfigs,
 		AskOffsets:        n.brokerClient.AskOffsets,
 		AskEpochs:         n.brokerClient.AskEpochs,
+		AskVersions:       n.brokerClient.AskVersions,
+		NoPeriodicQueries: !settings.BrokerMonitoring,
 		CanAsk:            n.brokerClient.CanAsk,
 		OlderCluster:      onOlderCluster,
 		Settings:          settings.Settings,

@@ -159,6 +159,8 @@ type logEnds struct {
 	brokerInDoubt int32
 	// unreachable says that at least one of them cannot be asked at all.
 	unreachable bool
+	// pending is the error of one that can be asked and has not answered yet, or nil.
+	pending error
 }
 
 // check asks the brokers where their logs end, and sets the finding of each handover.
@@ -193,6 +195,9 @@ func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]broke
 	leader := ofLeaders[brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader)]
 	ends := logEnds{leader: leader, slowest: goals.None, err: leader.Err, unreachable: leader.Unreachable}
 	ends.brokerInDoubt = h.successors[0]
+	if brokerinfo.IsPending(leader.Err) {
+		ends.pending = leader.Err
+	}
 
 	for _, id := range h.successors {
 		answer := ofSuccessors[brokerinfo.ReplicaOf(h.partition.at, id)]
@@ -202,6 +207,9 @@ func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]broke
 		}
 		if answer.Unreachable {
 			ends.unreachable = true
+		}
+		if brokerinfo.IsPending(answer.Err) {
+			ends.pending = answer.Err
 		}
 		if answer.Err != nil {
 			continue
@@ -236,6 +244,10 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 		// nextTarget keeps the target recent whenever the leader answers, and the case above shows that all successors
 		// have reached it. The writer drops the change if it comes too late.
 		h.change.ValidUntil = target.readAt.Add(maxLogEndAge)
+
+	case ends.pending != nil:
+		// That broker's disk may hang, and a steady ISR would not show it. So it does not matter whether the others can be asked.
+		finding.blockedReason = fmt.Sprintf("It is unknown whether the followers have all records, because %v.", ends.pending)
 
 	case canAskAll:
 		// The error is expected to pass, so the handover waits for a real answer.

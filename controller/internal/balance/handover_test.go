@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -315,6 +316,28 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	const want = "It is unknown whether broker 3 has all records, because it is busy."
 	if got := h.finding.blockedReason; got != want {
 		t.Errorf("the handover is blocked with %q, expected %q", got, want)
+	}
+}
+
+func TestWithheldRequestHoldsAHandoverAlthoughTheISRIsSteady(t *testing.T) {
+	withheld := &brokerinfo.PendingError{Reason: "its queries are suspended", Withheld: true}
+	for _, failures := range []map[int32]error{
+		{1: withheld}, {2: withheld}, {1: withheld, 2: brokerinfo.ErrNotAsked}, {1: brokerinfo.ErrNotAsked, 2: withheld},
+	} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", mib, []int32{1, 2})
+		w.client.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			if err := failures[b.ID]; err != nil {
+				return nil, err
+			}
+			return w.offsets(ctx, b, req)
+		}
+		w.store(add(demote(1)))
+		w.pass(5 * time.Minute)
+		w.wantPartition("orders", 1, 1, 2)
+
+		w.client.AskOffsets = w.offsets
+		w.until("the follower leads", func() bool { return w.partition("orders", 0).Leader == 2 })
 	}
 }
 

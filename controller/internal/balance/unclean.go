@@ -115,9 +115,7 @@ func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLead
 		}
 	}
 
-	// A broker that has just failed to answer may have opened its listeners since.
-	collector.EndBackoff(logs)
-	ends := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, logs)
+	ends := collector.OfflineLogEnds(c.Image, c.Now, logs)
 
 	// Only those that have answered are asked for more, so a dead host does not hold up the command for long.
 	unknownOrEmpty := func(log brokerinfo.Replica) bool { return ends[log].Err != nil || ends[log].Offset == 0 }

@@ -4,8 +4,6 @@ package balance
 // policies decide whether to set a goal or to remove one.
 
 import (
-	"time"
-
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
@@ -60,11 +58,6 @@ func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
 		watch.Outdated = outdated
 	}
 	return watch
-}
-
-// LogActivity returns what the requests for its logs show about a broker.
-func (b *Balancer) LogActivity(broker *image.Broker, now time.Time) brokerinfo.LogActivity {
-	return b.disks.LogActivity(broker, now)
 }
 
 // Filling returns the brokers that new partitions should avoid, because a disk of theirs is filling up. The caller must

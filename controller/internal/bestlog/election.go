@@ -58,6 +58,8 @@ type Replica struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
+	// Withheld says that the controller has held back each request about this log.
+	Withheld bool
 	// CanLead says that the replica could be elected now.
 	CanLead bool
 	// Unfenced says that its broker has finished its start, and has not been fenced since.
@@ -87,8 +89,13 @@ func (r Replica) beats(other Replica) bool {
 }
 
 // waitEndsAt returns the first stage in which an election goes ahead without the replica. A required one that is down or
-// starting cannot answer, so a timeout would say nothing about its log, and could cost acknowledged records.
+// starting cannot answer, so a timeout would say nothing about its log, and could cost acknowledged records. Neither can one
+// that has not been asked.
 func (r Replica) waitEndsAt() WaitStage {
+	if r.Required && r.Withheld {
+		return LimitReached
+	}
+
 	// This includes a replica on a failed disk whose broker the controller cannot query.
 	isOnlySilent := r.Unfenced && r.Runs && r.Log == nil
 	if r.Required && !r.isAvailable() && !isOnlySilent {

@@ -15,13 +15,12 @@
 //	offsets.go    asks where logs start and end
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
-//	hangs.go      finds a broker whose disk hangs
+//	errors.go     what to expect of a broker that has not answered
 //	logdirs.go    the limits on what a broker may claim about its log directories
 package brokerinfo
 
 import (
 	"context"
-	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +28,7 @@ import (
 	"yakt/controller/image"
 )
 
-// Client sends requests to brokers. Several goroutines call it at once.
+// Client sends requests to brokers, through package brokergate. Several goroutines call it at once.
 type Client interface {
 	// CanDescribeReplicas reports whether DescribeReplicas may be called. If not, there are never any sizes.
 	CanDescribeReplicas() bool
@@ -47,9 +46,6 @@ type Client interface {
 	FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 }
 
-// ErrNotAsked is the error of a question for offsets that was not sent.
-var ErrNotAsked = errors.New("this controller has no connection to the brokers")
-
 // Runner runs the questions that their caller need not wait for.
 type Runner interface {
 	// Context ends all questions. It is not the context of a request, since questions outlast the request that has
@@ -63,11 +59,11 @@ type Runner interface {
 // use it, once Client and Runner are set.
 type Collector struct {
 	Client Client
-	Runner Runner
+	// RecoveryClient replaces Client for the logs of offline partitions. It may be nil.
+	RecoveryClient Client
+	Runner         Runner
 	// Configs has the brokers' static min.insync.replicas. With nil, the controller's own setting is trusted.
 	Configs *ConfigCache
-	// ProbesLogs lets a DiskMonitor look for hung disks. Its questions wait for minutes, so the Runner must not.
-	ProbesLogs bool
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -79,6 +75,14 @@ type Collector struct {
 	recentImages []observedImage
 	// offsetFailures has the brokers whose latest ListOffsets has failed.
 	offsetFailures map[int32]offsetFailure
+}
+
+// forRecovery returns the client for the logs of offline partitions.
+func (c *Collector) forRecovery() Client {
+	if c.RecoveryClient != nil {
+		return c.RecoveryClient
+	}
+	return c.Client
 }
 
 // Replica names the replica of a partition on a broker.

@@ -24,6 +24,9 @@ const (
 
 // ConfigCache has the latest configs of each registered broker. Any goroutine may use it.
 type ConfigCache struct {
+	// ReadsOnce keeps the first answer of each process, unless it shows a fault. It must be set before the first use.
+	ReadsOnce bool
+
 	// ask sends one request. With nil, no configs are ever known.
 	ask    func(ctx context.Context, b *image.Broker) (Configs, error)
 	logger *slog.Logger

@@ -52,6 +52,16 @@ func DiskPollInterval(img *image.Image) time.Duration {
 	return basePollInterval + time.Duration(img.NumBrokers())*pollIntervalPerBroker
 }
 
+// PollIntervalAfter is DiskPollInterval after some failures in a row.
+func PollIntervalAfter(img *image.Image, failures int) time.Duration {
+	if failures == 0 {
+		return DiskPollInterval(img)
+	}
+	// Each refusal may be a line in the broker's log, so the requests back off.
+	backoff := time.Second << min(failures, maxDoublings)
+	return min(backoff, MaxDiskBackoff)
+}
+
 // DiskMonitor knows how full the brokers' disks are. Any goroutine may use it. The zero value is ready for use.
 type DiskMonitor struct {
 	// mu guards brokers, and what it points to.
@@ -79,8 +89,6 @@ type brokerDisks struct {
 	disks []trackedDisk
 	// failedDirs has the paths of the directories that the latest answer has called failed.
 	failedDirs []string
-	// probe shows whether a disk hangs.
-	probe logProbe
 
 	// replicaBytes has the bytes of the replicas in each directory, by its path. It is nil unless other files may
 	// fill a disk. Only the goroutine that asks changes it, so that one may read it without the lock.
@@ -91,17 +99,7 @@ type brokerDisks struct {
 
 // isDue reports whether it is time to ask the broker again.
 func (d *brokerDisks) isDue(img *image.Image, now time.Time) bool {
-	return !d.asking && now.Sub(d.askedAt).Abs() >= d.pollInterval(img)
-}
-
-// pollInterval returns the time between two requests to the broker.
-func (d *brokerDisks) pollInterval(img *image.Image) time.Duration {
-	if d.failures == 0 {
-		return DiskPollInterval(img)
-	}
-	// Each refusal may be a line in the broker's log, so the requests back off.
-	backoff := time.Second << min(d.failures, maxDoublings)
-	return min(backoff, MaxDiskBackoff)
+	return !d.asking && now.Sub(d.askedAt).Abs() >= PollIntervalAfter(img, d.failures)
 }
 
 // unchecked reports whether the broker has failed so often that its earlier answers no longer count.
@@ -134,9 +132,6 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 	m.markFilling(poll.Threshold)
 	m.mu.Unlock()
 
-	if collector.ProbesLogs && collector.Client.CanDescribeReplicas() {
-		m.probeLogs(collector, poll)
-	}
 	if len(due) == 0 {
 		return
 	}
@@ -204,7 +199,6 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, th
 	}
 	state.noteAnswer(due.broker.ID, now, dirs)
 	state.failedDirs = failedDirs(resp)
-	state.probe.permitted = true
 }
 
 // askReplicaBytes returns the bytes of a broker's replicas in each of its directories. Without an answer the result is

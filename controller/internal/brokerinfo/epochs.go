@@ -127,10 +127,10 @@ func (q *inquiry) refusesFetch(s Subject) bool {
 
 // fetchEpochs sends the next probe for each of some logs, and returns the responses.
 func (q *inquiry) fetchEpochs(logs []*openLog) (map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := minrate.WithTimeout(q.collector.Runner.Context(), q.Timeout)
+	ctx, cancel := minrate.WithTimeout(q.ctx, q.Timeout)
 	defer cancel()
 	b, _ := q.Image.Broker(q.Broker)
-	resp, err := q.collector.Client.FetchEpochs(ctx, b, epochsRequest(logs))
+	resp, err := q.client.FetchEpochs(ctx, b, epochsRequest(logs))
 	if err != nil {
 		return nil, err
 	}

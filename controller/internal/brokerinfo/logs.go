@@ -7,7 +7,7 @@ package brokerinfo
 // for which it opens the time index of every segment.
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -39,16 +39,6 @@ type LogAnswer struct {
 	Unfinished bool
 }
 
-// IsRefusal reports whether a broker cannot be asked until an operator acts, unlike one whose port is closed or that is
-// slow. A Client says so with ErrNotAsked, or with an error whose method Refused returns true.
-func IsRefusal(err error) bool {
-	var refusal interface{ Refused() bool }
-	if errors.As(err, &refusal) {
-		return refusal.Refused()
-	}
-	return errors.Is(err, ErrNotAsked)
-}
-
 // LogsQuery asks one broker about its logs of some partitions.
 type LogsQuery struct {
 	Image    *image.Image
@@ -69,7 +59,7 @@ type LogsQuery struct {
 // The responses describe the same log as long as the partition has no leader, since each request names
 // the leader epoch, and a broker that is in another one refuses it.
 func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
-	q := &inquiry{LogsQuery: query, collector: c}
+	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), client: c.forRecovery()}
 	if err := q.askEnds(); err != nil {
 		return nil, err
 	}
@@ -87,7 +77,7 @@ func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
 // CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
 func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.PartitionKey, timeout time.Duration) (LogAnswer, error) {
 	query := LogsQuery{Image: img, Broker: broker, Subjects: SubjectsIn(img, partition), Timeout: timeout}
-	q := &inquiry{LogsQuery: query, collector: c}
+	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), client: c.Client}
 	if err := q.askEnds(); err != nil {
 		return LogAnswer{}, err
 	}
@@ -104,7 +94,8 @@ func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.
 // inquiry is a series of requests to one broker about the same logs.
 type inquiry struct {
 	LogsQuery
-	collector *Collector
+	ctx    context.Context
+	client Client
 	// answers has what is known so far, in the order of Subjects.
 	answers []LogAnswer
 	// open has the logs whose answers have not been reported yet.
@@ -263,9 +254,9 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 		return nil, nil
 	}
 
-	ctx, cancel := minrate.WithTimeout(q.collector.Runner.Context(), q.Timeout)
+	ctx, cancel := minrate.WithTimeout(q.ctx, q.Timeout)
 	defer cancel()
-	resp, err := q.collector.sendListOffsets(ctx, q.Image, q.Broker, offsetsRequest(what, subjects))
+	resp, err := sendListOffsets(ctx, q.client, q.Image, q.Broker, offsetsRequest(what, subjects))
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch the offsets of broker %d: %w", q.Broker, err)
 	}

@@ -72,11 +72,12 @@ func (c *ConfigCache) Refresh(img *image.Image, now time.Time) {
 			continue
 		}
 
-		interval := refreshInterval
-		if latest := c.entryOf(b).configs; latest != nil && latest.appliesLessThan(stored) {
-			interval = recheckInterval
+		switch latest := c.entryOf(b).configs; {
+		case latest != nil && latest.appliesLessThan(stored):
+			c.askIfOlder(b, now, recheckInterval)
+		case latest == nil || !c.ReadsOnce:
+			c.askIfOlder(b, now, refreshInterval)
 		}
-		c.askIfOlder(b, now, interval)
 	}
 }
 

@@ -65,6 +65,17 @@ type offsetFailure struct {
 // Positions asks brokers about some of their logs, all at once, and waits for them. what is LogEnd, LogStart or
 // NewestRecord. The result has a position for each log. The image must have their partitions.
 func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
+	return c.positions(c.Client, img, now, what, logs)
+}
+
+// OfflineLogEnds is Positions for an operator's election in offline partitions. It also asks the brokers that have just failed to
+// answer, since they may have opened their listeners meanwhile.
+func (c *Collector) OfflineLogEnds(img *image.Image, now time.Time, logs []Replica) map[Replica]Position {
+	c.endBackoff(logs)
+	return c.positions(c.forRecovery(), img, now, LogEnd, logs)
+}
+
+func (c *Collector) positions(client Client, img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
 	byBroker := map[int32][]Subject{}
 	for _, log := range logs {
 		byBroker[log.Broker] = append(byBroker[log.Broker], SubjectsIn(img, log.PartitionKey)...)
@@ -75,7 +86,7 @@ func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs 
 	var adding sync.Mutex
 	for broker, subjects := range byBroker {
 		asking.Go(func() {
-			resp, ifMissing := c.listOffsets(img, now, broker, offsetsRequest(what, subjects))
+			resp, ifMissing := c.listOffsets(client, img, now, broker, offsetsRequest(what, subjects))
 
 			adding.Lock()
 			defer adding.Unlock()
@@ -188,8 +199,8 @@ func leftOutError(broker int32) error {
 	return fmt.Errorf("broker %d omits the partition from its response", broker)
 }
 
-// EndBackoff lets the next request reach the brokers of some logs, even if they have just failed to answer.
-func (c *Collector) EndBackoff(logs []Replica) {
+// endBackoff lets the next request reach the brokers of some logs, even if they have just failed to answer.
+func (c *Collector) endBackoff(logs []Replica) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, log := range logs {
@@ -202,7 +213,7 @@ func (c *Collector) EndBackoff(logs []Replica) {
 // listOffsets asks one broker, unless it is in its back-off. It returns the response, which is empty after a failure,
 // and the position that counts for each log that the response lacks.
 func (c *Collector) listOffsets(
-	img *image.Image, now time.Time, broker int32, req *kmsg.ListOffsetsRequest,
+	client Client, img *image.Image, now time.Time, broker int32, req *kmsg.ListOffsetsRequest,
 ) (_ kmsg.ListOffsetsResponse, ifMissing Position) {
 	c.mu.Lock()
 	last, failedBefore := c.offsetFailures[broker]
@@ -216,13 +227,18 @@ func (c *Collector) listOffsets(
 
 	ctx, cancel := context.WithTimeout(c.Runner.Context(), offsetsTimeout)
 	defer cancel()
-	resp, err := c.sendListOffsets(ctx, img, broker, req)
+	resp, err := sendListOffsets(ctx, client, img, broker, req)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {
 		delete(c.offsetFailures, broker)
 		return *resp, Position{Responded: true, Err: leftOutError(broker)}
+	}
+
+	if IsPending(err) {
+		delete(c.offsetFailures, broker)
+		return kmsg.ListOffsetsResponse{}, Position{Err: fmt.Errorf("the offsets of broker %d are not known yet: %w", broker, err)}
 	}
 
 	// One timeout does not show that the broker is unreachable, since a stall of either side causes it.
@@ -238,12 +254,12 @@ func (c *Collector) listOffsets(
 }
 
 // sendListOffsets sends a request to a broker, if that is registered.
-func (c *Collector) sendListOffsets(
-	ctx context.Context, img *image.Image, broker int32, req *kmsg.ListOffsetsRequest,
+func sendListOffsets(
+	ctx context.Context, client Client, img *image.Image, broker int32, req *kmsg.ListOffsetsRequest,
 ) (*kmsg.ListOffsetsResponse, error) {
 	b, registered := img.Broker(broker)
 	if !registered {
 		return nil, ErrNotAsked
 	}
-	return c.Client.ListOffsets(ctx, b, req)
+	return client.ListOffsets(ctx, b, req)
 }

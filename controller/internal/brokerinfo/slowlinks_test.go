@@ -52,15 +52,15 @@ func TestAnswersOfBrokersMustKeepTheMinimumRate(t *testing.T) {
 	everyBroker := SizesQuery{Image: img, Now: time.Now(), Live: func(int32) bool { return true }}
 	query := LogsQuery{Image: img, Broker: 1, Timeout: LogsTimeout}
 
-	for name, ask := range map[string]func(*inquiry){
-		"sizes":   func(q *inquiry) { q.collector.Sizes(everyBroker) },
-		"offsets": func(q *inquiry) { q.positions(LogEnd, []Subject{{}}) },
-		"epochs":  func(q *inquiry) { q.fetchEpochs(nil) },
+	for name, ask := range map[string]func(*Collector, *inquiry){
+		"sizes":   func(c *Collector, _ *inquiry) { c.Sizes(everyBroker) },
+		"offsets": func(_ *Collector, q *inquiry) { q.positions(LogEnd, []Subject{{}}) },
+		"epochs":  func(_ *Collector, q *inquiry) { q.fetchEpochs(nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			throttle.Run(t, func(_ *testing.T, rate int) bool {
 				broker := &distantBroker{rate: rate}
-				ask(&inquiry{LogsQuery: query, collector: &Collector{Client: broker, Runner: broker}})
+				ask(&Collector{Client: broker, Runner: broker}, &inquiry{LogsQuery: query, ctx: broker.Context(), client: broker})
 				return broker.completed
 			})
 		})

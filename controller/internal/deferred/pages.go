@@ -99,7 +99,7 @@ func decodePage(id pageID, value string) *page {
 
 // record returns the record that stores the page, or deletes it if it is empty.
 func (p *page) record() *records.Config {
-	r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: p.id.key()}
+	r := ownstate.Record(p.id.key(), nil)
 	if len(p.partitions) == 0 {
 		return r
 	}

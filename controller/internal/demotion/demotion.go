@@ -54,7 +54,7 @@ type Policy struct {
 	sinceDemotion map[int32]time.Duration
 }
 
-// New returns the policy for a term that begins now.
+// New returns the policy for a term that begins now. Without a collector, it does not watch replication.
 func New(liveness Liveness, collector *brokerinfo.Collector) *Policy {
 	p := &Policy{liveness: liveness, watcher: linkWatcher{collector: collector}}
 	p.links.Store(new(links))

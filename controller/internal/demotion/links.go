@@ -92,6 +92,9 @@ type logID struct {
 
 // poll asks the brokers about the probes, and returns what is known afterwards.
 func (w *linkWatcher) poll(img *image.Image, clock func() time.Time) *links {
+	if w.collector == nil {
+		return new(links)
+	}
 	askedAt := clock()
 	probes := w.chooseProbes(img, askedAt)
 	ends := w.askLogEnds(img, askedAt, probes)

@@ -54,8 +54,7 @@ func OfBrokers(img *image.Image) State {
 // Stored reports whether an image has any state of the balancer.
 func Stored(img *image.Image) bool {
 	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		isForeign := strings.HasPrefix(key, ownstate.DeferredPrefix) || strings.HasPrefix(key, ownstate.RecoveryPrefix)
-		if ownstate.IsKey(key) && !isForeign {
+		if ownstate.IsBalancerKey(key) {
 			return true
 		}
 	}
@@ -255,7 +254,7 @@ func (s State) Records(img *image.Image) (recs []records.Record) {
 
 // record returns the record that sets a key to a value. If set is false, the record deletes the key.
 func record(key, value string, set bool) records.Record {
-	r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key}
+	r := ownstate.Record(key, nil)
 	if set {
 		r.Value = &value
 	}

@@ -47,5 +47,5 @@ func Unmark(broker int32) *records.Config { return record(broker, nil) }
 
 func record(broker int32, value *string) *records.Config {
 	key := prefix + strconv.Itoa(int(broker))
-	return &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: value}
+	return ownstate.Record(key, value)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
@@ -72,7 +73,7 @@ func newCluster(t *testing.T, n int32) *cluster {
 		SessionTimeout: testSession, Clock: clock, Logger: logger, Observers: observers.New(observers.Config{}),
 		StaticMinISR: func(_ *image.Image, id int32) int { return c.staticMinISRs[id] },
 		Active:       func() bool { return !c.standby }, CutOff: func() bool { return c.cutOff },
-		Probe: c.probe, Ping: c.ping, LogActivity: c.hungFor,
+		Probe: c.probe, Ping: c.ping, Queries: c.queries,
 	})
 	w := writer.New(writer.Config{
 		Logger: slog.New(slog.DiscardHandler), Clock: clock, Rand: rand.New(rand.NewPCG(1, 2)), MaxBatch: records.MaxBatchBytes,
@@ -153,11 +154,8 @@ func (c *cluster) ping(_ context.Context, registered *image.Broker, answered fun
 	}
 }
 
-func (c *cluster) hungFor(b *image.Broker, _ time.Time) (time.Duration, time.Time) {
-	if c.processes[b.ID].hangs {
-		return time.Minute, time.Time{}
-	}
-	return 0, time.Time{}
+func (c *cluster) queries(b *image.Broker) brokergate.Evidence {
+	return brokergate.Evidence{Hung: c.processes[b.ID].hangs}
 }
 
 // settle runs the writer and the log until neither can do anything.

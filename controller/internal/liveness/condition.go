@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/query"
 )
 
@@ -18,11 +19,13 @@ const restartPeriod = 10 * time.Minute
 func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	replicas, _ := t.writer.Image().NumReplicas(b.ID)
 	fencedFetch := t.fetchWhileStarting(b)
+	queries := t.queriesTo(b)
 	account := query.Account{
-		Fault:          t.faultOf(b, now),
+		Fault:          t.faultOf(b, queries, now),
+		QueryPending:   queries.Pending,
 		Fetching:       t.keepsFetching(fencedFetch, now),
 		Paused:         t.pausedFor(b, now),
-		StalledSeconds: int(t.stalledFor(b, replicas, now).Seconds()),
+		StalledSeconds: int(t.stalledFor(b, replicas, queries.LogsChangedAt, now).Seconds()),
 		Restarted:      b.Fenced,
 	}
 
@@ -42,10 +45,17 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	return account
 }
 
+// queriesTo calls Config.Queries for an unfenced broker. The caller must not hold mu.
+func (t *Tracker) queriesTo(b *image.Broker) brokergate.Evidence {
+	if t.cfg.Queries == nil || b.Fenced {
+		return brokergate.Evidence{}
+	}
+	return t.cfg.Queries(b)
+}
+
 // faultOf returns the worst fault of a broker's process, or "".
-func (t *Tracker) faultOf(b *image.Broker, now time.Time) query.Condition {
+func (t *Tracker) faultOf(b *image.Broker, queries brokergate.Evidence, now time.Time) query.Condition {
 	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
-	hangs := t.HungFor(b, now) > 0
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,10 +66,14 @@ func (t *Tracker) faultOf(b *image.Broker, now time.Time) query.Condition {
 		return query.Crashed
 	case knowsLostRecords:
 		return query.KnowsLostRecords
-	case hangs:
+	case queries.Hung:
 		return query.Hung
+	case queries.Unresponsive:
+		return query.Unresponsive
 	case s != nil && s.activity.lagging:
 		return query.Lagging
+	case queries.Suspended:
+		return query.QueriesSuspended
 	}
 	return ""
 }

@@ -325,7 +325,7 @@ func TestAccountShowsABrokerThatAppliesNothing(t *testing.T) {
 
 	b.hangs = true
 	b.setFenced(true)
-	if hungFor := b.HungFor(b.registered(), b.now); hungFor != 0 {
-		t.Errorf("a fenced broker, which serves no logs, has hung for %v", hungFor)
+	if account := b.Describe(b.registered(), b.now); account.Fault == query.Hung {
+		t.Errorf("a fenced broker, which serves no logs, has the account %+v", account)
 	}
 }

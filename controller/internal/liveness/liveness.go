@@ -35,6 +35,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
@@ -61,9 +62,8 @@ type Config struct {
 	Ping func(ctx context.Context, b *image.Broker, answered func(proved bool))
 	// CutOff reports whether calls between this node and the other controllers fail. It may be nil.
 	CutOff func() bool
-	// LogActivity returns for how long a broker has left the requests for its logs unanswered, if that is too long, and
-	// when it was last seen to create or delete logs. It may be nil.
-	LogActivity func(b *image.Broker, now time.Time) (hungFor time.Duration, changedAt time.Time)
+	// Queries returns what the controller's requests to a broker have shown. It may be nil.
+	Queries func(*image.Broker) brokergate.Evidence
 }
 
 // Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick, FenceDue and

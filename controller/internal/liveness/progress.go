@@ -63,27 +63,11 @@ func (t *Tracker) pausedFor(b *image.Broker, now time.Time) time.Duration {
 }
 
 // stalledFor is pausedFor, or 0 as long as a mass change of the broker's replicas can explain that.
-func (t *Tracker) stalledFor(b *image.Broker, replicas int, now time.Time) time.Duration {
+func (t *Tracker) stalledFor(b *image.Broker, replicas int, logsChangedAt, now time.Time) time.Duration {
 	stall := t.pausedFor(b, now)
 	longestPause := query.StallThreshold(replicas)
-	_, logsChangedAt := t.logActivity(b, now)
 	if stall < longestPause || now.Sub(logsChangedAt) < longestPause {
 		return 0
 	}
 	return stall
-}
-
-// HungFor returns for how long an unfenced broker has left the requests for its logs unanswered, or 0 as long as its load
-// can explain that. It shows a hung disk even if no change of the metadata concerns the broker.
-func (t *Tracker) HungFor(b *image.Broker, now time.Time) time.Duration {
-	hungFor, _ := t.logActivity(b, now)
-	return hungFor
-}
-
-// logActivity calls Config.LogActivity for an unfenced broker. The caller must not hold mu.
-func (t *Tracker) logActivity(b *image.Broker, now time.Time) (hungFor time.Duration, changedAt time.Time) {
-	if t.cfg.LogActivity == nil || b.Fenced {
-		return 0, time.Time{}
-	}
-	return t.cfg.LogActivity(b, now)
 }

@@ -107,16 +107,14 @@ func TestMassChangeIsANormalPause(t *testing.T) {
 		"it creates logs":      {createsLogs: true, seconds: 600},
 	} {
 		b := newBeatingBroker()
-		b.tracker.cfg.LogActivity = func(_ *image.Broker, now time.Time) (_ time.Duration, changedAt time.Time) {
-			if test.createsLogs {
-				changedAt = now.Add(-10 * time.Second)
-			}
-			return 0, changedAt
-		}
 		for range test.seconds / 2 {
 			b.beats(50)
 		}
-		if stall := b.tracker.stalledFor(&b.broker, test.replicas, b.now); (stall > 0) != test.stalled {
+		var logsChangedAt time.Time
+		if test.createsLogs {
+			logsChangedAt = b.now.Add(-10 * time.Second)
+		}
+		if stall := b.tracker.stalledFor(&b.broker, test.replicas, logsChangedAt, b.now); (stall > 0) != test.stalled {
 			t.Errorf("%s: the stall is %v", name, stall)
 		}
 	}

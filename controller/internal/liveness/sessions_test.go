@@ -78,10 +78,10 @@ func TestRequestsOfAFormerRegistrationAreAnswered(t *testing.T) {
 // TestTrackerWorksWithoutItsOptionalFunctions prevents a crash of a controller that has no probes, pings or log checks.
 func TestTrackerWorksWithoutItsOptionalFunctions(t *testing.T) {
 	for name, remove := range map[string]func(*Config){
-		"Probe":       func(cfg *Config) { cfg.Probe = nil },
-		"Ping":        func(cfg *Config) { cfg.Ping = nil },
-		"CutOff":      func(cfg *Config) { cfg.CutOff = nil },
-		"LogActivity": func(cfg *Config) { cfg.LogActivity = nil },
+		"Probe":   func(cfg *Config) { cfg.Probe = nil },
+		"Ping":    func(cfg *Config) { cfg.Ping = nil },
+		"CutOff":  func(cfg *Config) { cfg.CutOff = nil },
+		"Queries": func(cfg *Config) { cfg.Queries = nil },
 	} {
 		c := newCluster(t, 2)
 		remove(&c.cfg)

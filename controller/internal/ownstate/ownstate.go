@@ -1,16 +1,20 @@
 // Package ownstate says where YAKt stores the state for which Kafka has no record: in the configs of a broker that does
 // not exist. Every broker and Apache's controller can read such records, and ignore them.
 //
-// Three packages share these configs, and each describes the format of its keys:
+// Four packages share these configs, and each describes the format of its keys:
 //
-//	deferred   the keys that begin with DeferredPrefix
-//	lastknown  the keys that begin with RecoveryPrefix
-//	goals      all other keys that begin with Prefix
+//	deferred    the keys that begin with DeferredPrefix
+//	lastknown   the keys that begin with RecoveryPrefix
+//	suspension  the keys that begin with SuspensionPrefix
+//	goals       all other keys that begin with Prefix
 package ownstate
 
 import (
 	"math"
 	"strings"
+
+	"yakt/controller/image"
+	"yakt/records"
 )
 
 const (
@@ -28,7 +32,24 @@ const (
 	DeferredPrefix = Prefix + "policy.deferred."
 	// RecoveryPrefix begins the keys of unclean recovery, which stand there for the same reason.
 	RecoveryPrefix = Prefix + "policy.recovery."
+	// SuspensionPrefix begins the keys of suspended queries, likewise.
+	SuspensionPrefix = Prefix + "policy.suspended."
 )
 
 // IsKey reports whether the key of a config belongs to the controller, and so to no broker.
 func IsKey(key string) bool { return strings.HasPrefix(key, Prefix) }
+
+// IsBalancerKey reports whether a key belongs to package goals.
+func IsBalancerKey(key string) bool {
+	for _, other := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix} {
+		if strings.HasPrefix(key, other) {
+			return false
+		}
+	}
+	return IsKey(key)
+}
+
+// Record returns the record that stores a value under a key. With nil, it deletes the key.
+func Record(key string, value *string) *records.Config {
+	return &records.Config{ResourceType: image.ConfigBroker, ResourceName: Resource, Name: key, Value: value}
+}

@@ -54,6 +54,8 @@ type logRequest struct {
 	first, last time.Time
 	// refusedSince is the time of the first refusal since which there was nothing else, or zero.
 	refusedSince time.Time
+	// unanswered says that the process was within reach, and has not answered this very request.
+	unanswered bool
 }
 
 // subject is a partition about which a broker is asked.
@@ -135,6 +137,9 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 	for b := range img.Brokers() {
 		if !r.mayAsk(b) || !r.access[b.ID].isCheckDue(v.Now) || r.cfg.CanAsk(b) != nil {
 			continue
+		}
+		if r.cfg.ChecksOnce && r.access[b.ID].reached {
+			continue // Further checks only inform the operator, and have no effect on elections.
 		}
 		img.EachPartitionOfBroker(b.ID, func(t *image.Topic, id int32, _ *image.Partition) bool {
 			r.updateAccess(b, func(a *access) { a.noteCheck(v.Now) })
@@ -269,6 +274,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 		return // A later process of the broker has been asked meanwhile.
 	}
 	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
+	withheld := w.logRequests[i].noteWithholding(response.Err)
 	if response.Err == nil {
 		w.forgetRequest(b.ID)
 	}
@@ -282,12 +288,13 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	case !response.NoLog:
 		// A failed attempt must not cost an unfinished answer, which an election at the end of the wait would use.
 		answer = *w.evidence.AnswerOf(b, s.partitionEpoch)
-		if answer.Refused == keepsRefusing {
+		if answer.Refused == keepsRefusing && answer.Withheld == withheld {
 			return
 		}
 	}
 
 	answer.Refused = keepsRefusing
+	answer.Withheld = withheld
 	answer.Unfinished = answer.Unfinished && !keepsRefusing
 	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch
 	w.setAnswer(answer)
@@ -302,6 +309,15 @@ func (req *logRequest) noteRefusal(refused bool, now time.Time) (keepsRefusing b
 		req.refusedSince = now
 	}
 	return refused && now.Sub(req.refusedSince) >= refusalPeriod
+}
+
+// noteWithholding notes the error of the latest attempt, and reports whether the broker has had no chance to answer. If this
+// request is the one that hangs, the broker is silent about the log, and the ordinary timeout applies.
+func (req *logRequest) noteWithholding(err error) (withheld bool) {
+	if brokerinfo.IsPending(err) && !brokerinfo.IsWithheld(err) {
+		req.unanswered = true
+	}
+	return brokerinfo.IsWithheld(err) && !req.unanswered
 }
 
 // setAnswer replaces the answer of a broker, in a new list. The writer or a Report may be reading the old one.

@@ -18,7 +18,7 @@ var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(ownstate.RecoveryPre
 func deleteObsolete(img *image.Image) (recs []records.Record) {
 	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
 		if obsoleteKey.MatchString(key) {
-			recs = append(recs, &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key})
+			recs = append(recs, ownstate.Record(key, nil))
 		}
 	}
 	return recs

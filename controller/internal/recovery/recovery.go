@@ -32,6 +32,8 @@ type Config struct {
 	Timeout time.Duration
 	// Limit is how long it waits for a required replica that is down or starting. With 0 there is no limit.
 	Limit time.Duration
+	// ChecksOnce ends the periodic checks of access to a broker once it has been reached.
+	ChecksOnce bool
 
 	Collector *brokerinfo.Collector
 	// Account returns what the controller knows about a broker.

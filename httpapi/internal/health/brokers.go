@@ -77,6 +77,19 @@ var unfencedBrokerChecks = []struct {
 			"A silent broker is fenced when its session expires.",
 	},
 	{
+		code:       "BROKER_UNRESPONSIVE",
+		conditions: []query.Condition{query.Unresponsive},
+		singular:   "accepts connections, but does not answer: its request handlers are blocked, or it is at its connection limit",
+		plural:     "accept connections, but do not answer: their request handlers are blocked, or they are at their connection limit",
+	},
+	{
+		code:       "BROKER_QUERIES_SUSPENDED",
+		conditions: []query.Condition{query.QueriesSuspended},
+		singular:   "has left two requests unanswered and is no longer queried, so it is unknown whether a disk still hangs",
+		plural:     "have left two requests unanswered and are no longer queried, so it is unknown whether a disk still hangs",
+		hint:       "A restart of the broker resumes the queries too.",
+	},
+	{
 		code:       "BROKER_LAGGING",
 		conditions: []query.Condition{query.Lagging},
 		singular:   "is behind on metadata",
@@ -133,7 +146,8 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 // either all are dead, or none can pass a change to the controllers.
 func (c *cluster) makesRequestsFail(broker int32) bool {
 	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
-	return noneIsLeft || c.isCrashedLeader(broker) || c.leadsAtAddressOfOtherLeader(broker)
+	turnsAwayClients := c.brokerConditions[broker] == query.Unresponsive && c.img.NumLed(broker) > 0
+	return noneIsLeft || turnsAwayClients || c.isCrashedLeader(broker) || c.leadsAtAddressOfOtherLeader(broker)
 }
 
 // leadsAtAddressOfOtherLeader reports whether two leaders share their only address, so that clients miss one of them. With
@@ -166,6 +180,21 @@ func (c *cluster) checkEarlyFencing(checks *checkList) {
 	summary := "The active controller cannot reach any listener of " + nameAll(kindBroker, found.ids) +
 		", so it would detect a crash only when the session expires."
 	checks.add("EARLY_FENCING_OFF", Note, found, summary, found.remedyForAll(OpenListener))
+}
+
+// monitoringKey is the controller's setting that turns the periodic queries to brokers on or off.
+const monitoringKey = "yakt.broker.monitoring.enable"
+
+// checkMonitoringOff says what a healthy verdict does not cover without the periodic queries.
+func (c *cluster) checkMonitoringOff(checks *checkList) {
+	if c.active.Settings[monitoringKey] != "false" || !c.hasRealBrokers() {
+		return
+	}
+	var found finding
+	found.add(kindSetting, monitoringKey, "it is false")
+	summary := "Broker monitoring is off, so full or hung disks, unresponsive brokers, changed configs and expiring broker certificates " +
+		"are not checked. The policy relieve.above has no effect, and demote.after sees only stalled metadata."
+	checks.add("BROKER_MONITORING_OFF", Note, found, summary, newRemedy(EnableMonitoring, noNode))
 }
 
 // checkNoBrokers notes that no broker has registered. A node without any metadata cannot know that. After a loss

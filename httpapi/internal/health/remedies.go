@@ -37,6 +37,8 @@ const (
 	RepairDNS        Action = "repair-dns"
 	FixCredential    Action = "fix-credential"
 	CheckDisk        Action = "check-disk"
+	CheckConnections Action = "check-connections"
+	ResumeQueries    Action = "resume-queries"
 	FixTask          Action = "fix-task"
 	FixBroker        Action = "fix-broker"
 	FixLogin         Action = "fix-login"
@@ -93,6 +95,7 @@ const (
 	AllowSizes       Action = "allow-sizes"
 	EnableRecovery   Action = "enable-recovery"
 	EnableFencing    Action = "enable-early-fencing"
+	EnableMonitoring Action = "enable-monitoring"
 	HoldPolicies     Action = "hold-policies"
 	SaveOffsets      Action = "save-offsets"
 	RestartLeader    Action = "restart-leader"
@@ -166,6 +169,9 @@ var sentences = []struct {
 	{Demote, "Move leadership off NODES with `yakt demote ID --yes`. " +
 		"That keeps all acks=all messages, but can lose recent acks=1 messages."},
 	{CheckDisk, "Check the disk and the load of NODES."},
+	{CheckConnections, "Compare the connections of NODES with max.connections, and raise that limit or close idle clients. " +
+		"If connected clients get no answers either, a disk probably hangs; see BROKER_UNRESPONSIVE in docs/health.md."},
+	{ResumeQueries, "Check that all disks of NODES work, and only then run `yakt brokers resume-queries ID`."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
 		`see "Change the brokers' password" in docs/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
@@ -221,6 +227,8 @@ var sentences = []struct {
 	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
 		"and restart them one at a time."},
 	{EnableFencing, "Unless it is off on purpose, remove yakt.early.fencing.enable=false from the controllers' settings, and " +
+		"restart them one at a time."},
+	{EnableMonitoring, "Unless it is off on purpose, remove yakt.broker.monitoring.enable=false from the controllers' settings, and " +
 		"restart them one at a time."},
 	{HoldPolicies, "If the broker is down for planned work, pause the automatic repair for a maintenance window with " +
 		"`yakt policy hold 2h`."},
@@ -401,10 +409,10 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 	return steps, strings.Join(r.withPrerequisites(parts), " ")
 }
 
-// fillIn puts the nodes of a step into its sentence. The demotion of one broker is urgent, so its command is complete.
+// fillIn puts the nodes of a step into its sentence. A command that takes only one broker is complete.
 func fillIn(sentence string, step Step) string {
-	if step.Action == Demote && len(step.IDs) == 1 {
-		sentence = strings.Replace(sentence, " ID ", fmt.Sprintf(" %d ", step.IDs[0]), 1)
+	if (step.Action == Demote || step.Action == ResumeQueries) && len(step.IDs) == 1 {
+		sentence = strings.Replace(sentence, " ID", fmt.Sprint(" ", step.IDs[0]), 1)
 	}
 	return strings.Replace(sentence, "NODES", nameAll(step.Kind, step.IDs), 1)
 }

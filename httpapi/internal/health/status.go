@@ -108,6 +108,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkUnfencedBrokers(&checks)
 	c.checkFailedDisks(&checks, &partitions.blocked[leaderOnFailedDisk])
 	c.checkEarlyFencing(&checks)
+	c.checkMonitoringOff(&checks)
 	c.checkELROff(&checks)
 	c.checkLogsUnchecked(&checks)
 	c.checkNoBrokers(&checks)

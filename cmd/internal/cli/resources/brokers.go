@@ -23,6 +23,8 @@ type Brokers struct {
 	Describe DescribeBroker    `cmd:"" help:"Show the state, disk usage and effective configs of a broker."`
 	Configs  ShowBrokerConfigs `cmd:"" help:"Show the dynamic configs of one broker, or the defaults of all brokers."`
 	Alter    AlterBrokers      `cmd:"" help:"Set or remove dynamic configs of one broker, or defaults of all brokers."`
+
+	ResumeQueries ResumeQueries `cmd:"" help:"Let the controller query a broker again after its disk has hung."`
 }
 
 // ListBrokers lists the registered brokers.

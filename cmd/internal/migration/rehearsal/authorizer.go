@@ -139,6 +139,7 @@ func (r *Report) askBrokersForAuthorizer(ctx context.Context) []nodeAuthorizer {
 	if err != nil {
 		return nil // Such settings have been refused.
 	}
+	defer brokerClient.Close()
 	brokerClient.Cluster = rehearsedCluster{r}
 
 	var brokers []*image.Broker

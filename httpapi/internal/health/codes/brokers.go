@@ -73,6 +73,24 @@ var brokerCodes = []codeEntry{
 		action: `If the warning persists, check the process and its network path to the controllers.`,
 	},
 	{
+		code: "BROKER_UNRESPONSIVE", severity: health.Failure, except: exception{health.Warning, "if it leads no partition"},
+		meaning: `For 30 seconds, a broker has accepted the controller's connections and answered nothing, while other brokers answer.
+			Either it is at {max.connections} and serves only its connected clients, or a hung disk blocks all its request handlers.`,
+		action: `If its connected clients work, raise the limit or close idle clients. Otherwise proceed as for {BROKER_STALLED}.`,
+	},
+	{
+		code: "BROKER_QUERIES_SUSPENDED", severity: health.Warning,
+		meaning: `A broker has left two requests unanswered, so the controller has
+			[stopped querying it](reference/failures.md#queries-to-brokers). A disk may still hang. {yakt can-stop} and the balancer
+			do not rely on the broker, and elections avoid it.`,
+		action: `Check its disks. If one hangs, proceed as for {BROKER_STALLED}. If all work, run {yakt brokers resume-queries ID}.`,
+	},
+	{
+		code: "BROKER_MONITORING_OFF", severity: health.Note,
+		meaning: `The controller sends no [periodic queries](reference/failures.md#queries-to-brokers) to the brokers.`,
+		action:  `Monitor their disks and certificates in another way, or remove {yakt.broker.monitoring.enable=false}.`,
+	},
+	{
 		code: "BROKER_ADDRESS_SHARED", severity: health.Warning, except: exception{health.Failure, "if two leaders share their only address"},
 		meaning: `A broker advertises the same host and port as another node, often because of a copied properties file. Clients and
 			followers reach only one of the two.`,

@@ -1,0 +1,49 @@
+package resources
+
+// This file has `yakt brokers resume-queries`.
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+)
+
+// ResumeQueries ends the suspension of the controller's queries to a broker.
+type ResumeQueries struct {
+	client.Flags
+	cli.Format
+	Broker uint32 `arg:"" name:"BROKER" help:"The id of a broker whose disks work again."`
+}
+
+// Help implements kong.HelpProvider.
+func (*ResumeQueries) Help() string {
+	return "The controller suspends its queries to a broker that leaves two of them unanswered. Check the broker's disks first: " +
+		"while one hangs, each use of this command blocks two more of the broker's request handlers."
+}
+
+// Run implements cli.Command.
+func (c *ResumeQueries) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	cluster, err := c.HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+	var result resumedQueries
+	path := fmt.Sprintf("/v1/brokers/%d/resume-queries", c.Broker)
+	if err := cluster.Change(ctx, "POST", path, nil, &result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// resumedQueries is the controller's response, and the result of ResumeQueries.
+type resumedQueries struct {
+	BrokerID int32 `json:"brokerId"`
+	Offset   int64 `json:"offset"`
+}
+
+func (r resumedQueries) Text(w io.Writer) {
+	fmt.Fprintf(w, "The controller may query broker %d again. If a disk still hangs, `yakt status` shows that within a minute.\n", r.BrokerID)
+}

@@ -1,0 +1,139 @@
+package brokergate
+
+// This file has the gate's own requests, of which a broker gets one at a time:
+//
+//   - The repeat of an overdue request.
+//   - The probe, DescribeLogDirs for all partitions. A write that hangs holds the lock of its log, and the probe waits for it.
+//   - The ping, ApiVersions. It needs a free handler, but blocks none, so it goes on while queries are suspended.
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/wire/minrate"
+)
+
+const (
+	// probeIntervalPerReplica lengthens the time between two probes, because the response lists all replicas.
+	probeIntervalPerReplica = time.Millisecond
+	// followUpInterval is the least time between the starts of two checks while a broker is in doubt.
+	followUpInterval = 2 * time.Second
+	// maxChecksPerTick spreads the first probes of a term, whose responses would compete with the heartbeats.
+	maxChecksPerTick = 5
+)
+
+// beginChecks begins the checks that are due. The caller holds mu.
+func (g *Gate) beginChecks(img *image.Image, now time.Time) {
+	begun := 0
+	for b := range img.Brokers() {
+		p := g.processOf(b)
+		if p == nil || p.checking || b.Fenced || b.Manual() {
+			continue
+		}
+		if l := g.takeDueCheck(img, b, p, now); l != nil {
+			g.beginCheck(p, l, now)
+			begun++
+		}
+		if begun == maxChecksPerTick {
+			return
+		}
+	}
+}
+
+// takeDueCheck returns a lane with the request that is due for a broker, or nil. The caller holds mu, and must begin it.
+func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now time.Time) *lane {
+	if now.Sub(p.contact.checkedAt) < followUpInterval {
+		return nil
+	}
+
+	for _, id := range repeatingLanes {
+		// Under a mark, another controller has already sent its repeat.
+		if l := &p.lanes[id]; l.needsRepeat() && !p.isSuspended() {
+			return l
+		}
+	}
+
+	if l := &p.lanes[routineLane]; g.probes() && l.isFree() && !p.isSuspended() && p.contact.isProbeDue(img, b, now) {
+		p.contact.probedAt = now
+		l.request = func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
+		return l
+	}
+
+	if g.cfg.Transport.Versions != nil && g.isPingDue(img, p, now) {
+		return &lane{request: func(ctx context.Context) (any, error) { return nil, g.cfg.Transport.Versions(ctx, b) }}
+	}
+	return nil
+}
+
+// probes reports whether the gate probes brokers at all.
+func (g *Gate) probes() bool {
+	return g.isStarted() && g.cfg.Watches && g.cfg.Transport.LogDirs != nil && g.cfg.Transport.Disks != nil
+}
+
+func (c *contact) isProbeDue(img *image.Image, b *image.Broker, now time.Time) bool {
+	replicas, _ := img.NumReplicas(b.ID)
+	interval := brokerinfo.PollIntervalAfter(img, c.failedProbes) + time.Duration(replicas)*probeIntervalPerReplica
+	return c.awaitsProbe || now.Sub(c.probedAt) >= interval
+}
+
+// isPingDue reports whether a broker is in doubt, or no other request has lately shown that it answers. One that cannot be
+// reached is left to the probes, which back off.
+func (g *Gate) isPingDue(img *image.Image, p *process, now time.Time) bool {
+	c := &p.contact
+	if c.needsPing || c.silentChecks > 0 {
+		return true
+	}
+	interval := brokerinfo.DiskPollInterval(img) + followUpInterval
+	isQuiet := now.Sub(c.answeredAt) >= interval && now.Sub(c.checkedAt) >= interval
+	return g.cfg.Watches && isQuiet && (c.answers || p.isSuspended())
+}
+
+// beginCheck begins an attempt in a lane, and notes in the background what it shows. The caller holds mu.
+func (g *Gate) beginCheck(p *process, l *lane, now time.Time) {
+	p.checking = true
+	p.contact.checkedAt = now
+	p.contact.needsPing = false
+	isProbe := l == &p.lanes[routineLane] && l.isFree()
+
+	ctx, cancel := minrate.WithTimeout(g.ctx, answerTimeout)
+	a := g.begin(ctx, p, l)
+	go func() {
+		defer cancel()
+		select {
+		case <-a.ended:
+		case <-a.overdue:
+		}
+
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		p.checking = false
+		if !p.contact.checkedAt.Equal(now) {
+			return // A fencing, a new term or the end of a suspension has voided the check.
+		}
+		if isProbe {
+			p.contact.awaitsProbe = false
+		}
+		if !isClosed(a.sent) {
+			p.contact.noteConnect(a.err)
+		}
+	}()
+}
+
+// listLogs sends DescribeLogDirs for all partitions. It counts as a probe, even if somebody wants the sizes.
+func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	resp, err := g.cfg.Transport.LogDirs(ctx, b)
+	if !g.probes() {
+		return resp, err
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.processOf(b); p != nil {
+		p.contact.noteProbe(resp, err)
+	}
+	return resp, err
+}

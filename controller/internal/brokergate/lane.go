@@ -1,0 +1,100 @@
+package brokergate
+
+// This file limits the handlers that the controller's requests can block. A lane holds one request until the broker has
+// answered it. Neither a timeout nor the end of its connection frees the lane, because neither frees the handler.
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// laneID names one of the lanes to a broker.
+type laneID int
+
+const (
+	// routineLane is for all requests that can touch a disk or a log.
+	routineLane laneID = iota
+	// reservedLane is for unclean recovery. Its request is never repeated.
+	reservedLane
+	// configsLane is for DescribeConfigs, which a broker answers from memory even while a disk hangs.
+	configsLane
+	numLanes
+)
+
+// repeatingLanes are the lanes whose overdue request is repeated once, in case only its connection is at fault.
+var repeatingLanes = []laneID{routineLane, configsLane}
+
+// request sends one request to a broker, and returns the response.
+type request func(context.Context) (any, error)
+
+// lane has the request that may occupy a handler. The zero value is free.
+type lane struct {
+	// request is kept for the repeat. The answer to any other request would not show that the first handler is free: a broker
+	// with a hung disk still describes its other disks and logs.
+	request request
+	// attempts has the first attempt, and then the repeat if there is one.
+	attempts []*attempt
+}
+
+// attempt is one call of a request.
+type attempt struct {
+	// sent is closed when the request goes out on a connection at which the broker has just answered.
+	sent chan struct{}
+	// overdue is closed when the broker has left it unanswered for answerTimeout, or its connection has ended first.
+	overdue chan struct{}
+	// ended is closed when the call has returned resp and err.
+	ended chan struct{}
+	resp  any
+	err   error
+
+	// since is when the request was sent, or else when the call began.
+	since time.Time
+	// lifetime is the context of a request that has been sent, and abandon ends it.
+	lifetime context.Context
+	abandon  context.CancelFunc
+}
+
+func (l *lane) isFree() bool { return len(l.attempts) == 0 }
+
+// isSent reports whether the broker has received the lane's request.
+func (l *lane) isSent() bool { return !l.isFree() && isClosed(l.attempts[0].sent) }
+
+// isStuck reports whether the lane's request is overdue.
+func (l *lane) isStuck() bool { return !l.isFree() && isClosed(l.attempts[0].overdue) }
+
+// needsRepeat reports whether the request is overdue, and has not been repeated.
+func (l *lane) needsRepeat() bool { return l.isStuck() && len(l.attempts) == 1 }
+
+// isExhausted reports whether the repeat is overdue too.
+func (l *lane) isExhausted() bool { return len(l.attempts) == 2 && isClosed(l.attempts[1].overdue) }
+
+// awaitsLateAnswer reports whether an overdue request still has its connection, so that the end of the hang would show.
+func (l *lane) awaitsLateAnswer() bool {
+	return slices.ContainsFunc(l.attempts, func(a *attempt) bool { return isClosed(a.overdue) && !isClosed(a.ended) })
+}
+
+// remove drops an attempt that occupies no handler.
+func (l *lane) remove(a *attempt) {
+	l.attempts = slices.DeleteFunc(l.attempts, func(other *attempt) bool { return other == a })
+	if l.isFree() {
+		l.request = nil
+	}
+}
+
+// clear frees the lane, and closes the connections of its attempts.
+func (l *lane) clear() {
+	for _, a := range l.attempts {
+		a.abandon()
+	}
+	*l = lane{}
+}
+
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
