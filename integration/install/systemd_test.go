@@ -10,7 +10,7 @@ import (
 )
 
 // previousRelease is the commit from which the package is upgraded.
-const previousRelease = "80a4d7ec"
+const previousRelease = "67d8eef6"
 
 // debian is a container with systemd.
 type debian struct{ *operator }

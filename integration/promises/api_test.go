@@ -23,6 +23,7 @@ func TestReleasedGoAPIStillCompiles(t *testing.T) {
 		old := exportedAPI(t, listerOf(t, commit), "./...")
 		want := map[string]int{
 			released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22, withRecovery: 22, withIncidents: 22,
+			withDemotions: 24,
 		}[commit]
 		if len(old.Packages) != want {
 			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)

@@ -22,6 +22,7 @@ func acceptsCommands(t *testing.T, commit string) {
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
 	want := map[string]int{
 		released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37, withJavaHome: 40, withRecovery: 42, withIncidents: 47,
+		withDemotions: 67,
 	}[commit]
 	if len(commands) != want {
 		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)

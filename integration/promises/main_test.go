@@ -12,7 +12,8 @@
 //	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
 //	javahome_test.go    the directories that Kafka's scripts format and start
-//	outage_test.go      the waits of unclean recovery, and deferred assignments to log directories
+//	outage_test.go      the waits and marks of unclean recovery, and deferred assignments to log directories
+//	brokers_test.go     automatic demotions and delayed shutdowns
 //	files_test.go       the record of a node's files
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
@@ -45,10 +46,12 @@ const (
 	withRecovery = "826f6e6c"
 	// withIncidents adds the shadow's incidents, and the last calls and starting brokers of unclean recovery.
 	withIncidents = "80a4d7ec"
+	// withDemotions adds the marks of unclean restarts, automatic demotions and delayed shutdowns.
+	withDemotions = "67d8eef6"
 )
 
 // releases are the commits whose interfaces are promised, from the oldest.
-var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery, withIncidents}
+var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery, withIncidents, withDemotions}
 
 // isSince reports whether a commit is a certain release, or a later one.
 func isSince(commit, release string) bool {

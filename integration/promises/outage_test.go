@@ -19,20 +19,39 @@ import (
 // forOutages keeps the controller from ending an outage, or from fencing a broker, on its own.
 var forOutages = []string{"yakt.unclean.recovery.timeout.ms=3600000", "yakt.early.fencing.enable=false"}
 
-// TestRecoveryWaitOfTheReleaseContinues upgrades a controller while an election waits for the replicas' logs. The release
-// has stored that wait. Today's program begins it again, with the timeout, because the release has marked no replica as required.
+// TestRecoveryWaitOfTheReleaseContinues upgrades a controller while an election waits for the replicas' logs. Some releases
+// have stored that wait. Today's program begins it again, with the timeout, because the release has marked no replica as required.
 func TestRecoveryWaitOfTheReleaseContinues(t *testing.T) {
 	eachReleaseFrom(t, withRecovery, func(t *testing.T, commit string) {
 		old := programOf(t, commit)
-		y, _, lastLeader := serveOfflineTopic(t, old)
+		y, _, lastLeader := serveOfflineTopic(t, old, 1)
 		lastLeader.register(t, y) // Its shutdown was not clean, so it may have lost records.
 		lastLeader.unfence(t, y)
-		awaitStored(t, old, y, "yakt.balance.policy.recovery.")
-		awaitDeadline(t, y)
+		if !isSince(commit, withDemotions) {
+			awaitStored(t, old, y, "yakt.balance.policy.recovery.")
+		}
+		awaitExplanation(t, y, waitWithDeadline)
 		y.Kill()
 
 		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
-		awaitDeadline(t, y)
+		awaitExplanation(t, y, waitWithDeadline)
+	})
+}
+
+// TestUncleanRestartOfTheReleaseIsAwaited upgrades a controller after both replicas have restarted uncleanly. The follower is
+// neither in the ELR nor the last leader, so only its stored mark says that it may have the only copy of some records.
+func TestUncleanRestartOfTheReleaseIsAwaited(t *testing.T) {
+	eachReleaseFrom(t, withDemotions, func(t *testing.T, commit string) {
+		old := programOf(t, commit)
+		y, follower, lastLeader := serveOfflineTopic(t, old, 2)
+		follower.register(t, y)
+		lastLeader.register(t, y)
+		lastLeader.unfence(t, y)
+		awaitStored(t, old, y, "yakt.balance.policy.recovery.restarted.101")
+		y.Kill()
+
+		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
+		awaitExplanation(t, y, `101 may have the only copy`)
 	})
 }
 
@@ -41,7 +60,7 @@ func TestRecoveryWaitOfTheReleaseContinues(t *testing.T) {
 func TestDeferredAssignmentOfTheReleaseApplies(t *testing.T) {
 	eachReleaseFrom(t, withRecovery, func(t *testing.T, commit string) {
 		old := programOf(t, commit)
-		y, follower, lastLeader := serveOfflineTopic(t, old)
+		y, follower, lastLeader := serveOfflineTopic(t, old, 1)
 		rand.Read(follower.disk[:])
 		follower.register(t, y)
 		follower.unfence(t, y)
@@ -61,8 +80,8 @@ func TestDeferredAssignmentOfTheReleaseApplies(t *testing.T) {
 	})
 }
 
-// serveOfflineTopic returns a node whose topic "orders" has one partition on two brokers, which have shut down in this order.
-func serveOfflineTopic(t *testing.T, p program) (y *harness.Yakt, first, last *steppedBroker) {
+// serveTopic returns a node whose topic "orders" has one partition on two brokers. The first one leads it.
+func serveTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
 	y = p.serve(t, newDir(t), forOutages...)
 	first, last = &steppedBroker{id: 101}, &steppedBroker{id: 102}
 	for _, b := range []*steppedBroker{first, last} {
@@ -73,7 +92,14 @@ func serveOfflineTopic(t *testing.T, p program) (y *harness.Yakt, first, last *s
 	ask(t, y, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{first.id, last.id}}},
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(fmt.Sprint(minISR))}},
 	}}})
+	return y, first, last
+}
+
+// serveOfflineTopic is serveTopic with brokers that have shut down in this order.
+func serveOfflineTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
+	y, first, last = serveTopic(t, p, minISR)
 	first.shutDown(t, y)
 	last.shutDown(t, y)
 
@@ -95,14 +121,16 @@ func awaitStored(t *testing.T, p program, y *harness.Yakt, prefix string) {
 	})
 }
 
-// awaitDeadline returns once the election in the topic "orders" waits, and has a deadline.
-func awaitDeadline(t *testing.T, y *harness.Yakt) {
+// waitWithDeadline is in the explanation of an election that waits, and has a deadline.
+const waitWithDeadline = `until \d{4}-\d\d-\d\dT[\d:]+Z`
+
+// awaitExplanation returns once the explanation of the topic "orders" matches an expression.
+func awaitExplanation(t *testing.T, y *harness.Yakt, expression string) {
 	t.Helper()
-	until := regexp.MustCompile(`until \d{4}-\d\d-\d\dT[\d:]+Z`)
-	harness.Eventually(t, patience, "an election that waits", func() error {
+	harness.Eventually(t, patience, "an explanation with "+expression, func() error {
 		_, body := call(t, y, "GET", "/v1/why/orders", "")
-		if !until.MatchString(body) {
-			return fmt.Errorf("the explanation has no deadline: %s", body)
+		if !regexp.MustCompile(expression).MatchString(body) {
+			return fmt.Errorf("the explanation is %s", body)
 		}
 		return nil
 	})

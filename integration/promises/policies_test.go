@@ -19,6 +19,15 @@ func storedPolicies(t *testing.T, y *harness.Yakt) names {
 	return values(t, body, regexp.MustCompile(`^\.offset$`))
 }
 
+// setPolicies sets policies as soon as the controller accepts them.
+func (p program) setPolicies(t *testing.T, y *harness.Yakt, policies ...string) {
+	t.Helper()
+	harness.Eventually(t, patience, "the controller has registered", func() error {
+		_, _, err := p.try(t, append([]string{"policy", "set", "--server", y.Addr}, policies...)...)
+		return err
+	})
+}
+
 // TestPoliciesOfTheReleaseOpenWhole sets each policy with the released program. Today's must show and enforce them.
 func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
 	eachReleaseFrom(t, withPolicies, policiesOpenWhole)
@@ -30,12 +39,11 @@ func policiesOpenWhole(t *testing.T, commit string) {
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"billing-eu","numPartitions":1,"replicationFactor":1}`)
 
-	const set = "policy set repair.after=30m relieve.above=88% move.rate=7MiB warn.above=80% min.replication.factor=2 " +
-		"max.partitions.per.topic=9 max.partitions.per.broker=99 max.partitions=999 --server "
-	harness.Eventually(t, patience, "the controller has registered", func() error {
-		_, _, err := old.try(t, strings.Fields(set+y.Addr)...)
-		return err
-	})
+	old.setPolicies(t, y, "repair.after=30m", "relieve.above=88%", "move.rate=7MiB", "warn.above=80%", "min.replication.factor=2",
+		"max.partitions.per.topic=9", "max.partitions.per.broker=99", "max.partitions=999")
+	if isSince(commit, withDemotions) {
+		old.setPolicies(t, y, "demote.after=20s", "max.shutdown.delay=2m")
+	}
 	old.run(t, "protect", "billing-*", "--server", y.Addr)
 	old.run(t, "policy", "hold", "2h", "--server", y.Addr)
 
@@ -78,10 +86,7 @@ func exemptionsOpenWhole(t *testing.T, commit string) {
 	y := old.serve(t, newDir(t))
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"pinned","numPartitions":1,"replicationFactor":1}`)
-	harness.Eventually(t, patience, "the controller has registered", func() error {
-		_, _, err := old.try(t, "policy", "set", "repair.after=30m", "--server", y.Addr)
-		return err
-	})
+	old.setPolicies(t, y, "repair.after=30m")
 	old.run(t, "policy", "exempt", "pinned", "audit-*", "--server", y.Addr)
 
 	want := storedPolicies(t, y)
@@ -116,10 +121,7 @@ func TestAvailabilityPoliciesSurviveADowngrade(t *testing.T) {
 	long(t)
 	old, current := programOf(t, withIncidents), todaysProgram(t)
 	y := current.serve(t, newDir(t))
-	harness.Eventually(t, patience, "the controller has registered", func() error {
-		_, _, err := current.try(t, "policy", "set", "demote.after=20s", "max.shutdown.delay=2m", "--server", y.Addr)
-		return err
-	})
+	current.setPolicies(t, y, "demote.after=20s", "max.shutdown.delay=2m")
 	y.Stop(t)
 
 	y = old.serve(t, y.Dir)

@@ -36,6 +36,7 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 		withJavaHome:  "cmd/internal/migration",
 		withRecovery:  "cmd/internal/migration",
 		withIncidents: "cmd/internal/migration",
+		withDemotions: "cmd/internal/migration",
 	} {
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).

@@ -12,7 +12,7 @@ import (
 )
 
 // upgradeFrom lists the released commits. A running quorum of each can be upgraded node by node.
-var upgradeFrom = []string{"6af455c", "4080192", "d1c5545", "6b80c1f", "4171c717", "039352a4", "826f6e6c", "80a4d7ec"}
+var upgradeFrom = []string{"6af455c", "4080192", "d1c5545", "6b80c1f", "4171c717", "039352a4", "826f6e6c", "80a4d7ec", "67d8eef6"}
 
 // upgrade is a quorum under load that runs two builds.
 type upgrade struct {

@@ -38,6 +38,7 @@ var operations = []*kind{
 	upgradeFrom("039352a4"),
 	upgradeFrom("826f6e6c"),
 	upgradeFrom("80a4d7ec"),
+	upgradeFrom("67d8eef6"),
 }
 
 // insist repeats a command until it succeeds.
