@@ -120,6 +120,8 @@ func (w *world) do(action string, ids []int32) {
 	switch action {
 	case "wait":
 	case "demote", "restart-leader": // This operator repairs the cause at once, which the same remedy asks for.
+	case "stop-broker":
+		w.stopNodes(ids)
 	case "return-disk": // This operator has no old disk to bring back.
 	case "start", "reconnect", "check-leader":
 		for _, id := range ids {

@@ -369,3 +369,17 @@ func TestDemotionDoesNotWaitForALeaderThatHasStoppedWorking(t *testing.T) {
 		})
 	}
 }
+
+func TestPreviewWarnsOfTheDemotionOfAStalledBroker(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2, 3})
+	w.conditions[1] = query.Hung
+
+	for broker, want := range map[int32]bool{1: true, 2: false} {
+		preview, refusal := w.ask(add(demote(broker)))
+		warns := strings.Contains(strings.Join(preview.Notes, " "), "may keep its clients")
+		if refusal != nil || warns != want {
+			t.Errorf("broker %d: the notes are %q with the refusal %v, expected a warning: %v", broker, preview.Notes, refusal, want)
+		}
+	}
+}

@@ -61,6 +61,7 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 	}
 
 	preview.Notes = []string{} // never nil, for JSON
+	preview.Notes = append(preview.Notes, v.notesOnStalledBrokers()...)
 	preview.Notes = append(preview.Notes, v.notesOnEvidence(&preview)...)
 	preview.Notes = append(preview.Notes, v.notesOnWaits(&preview)...)
 	if reason, endless := v.whyNoCatchUp(); reason != "" {
@@ -143,6 +144,17 @@ func (v *previewer) topicsToThrottle() []string {
 		names[t.Name] = true
 	}
 	return slices.Sorted(maps.Keys(names))
+}
+
+// notesOnStalledBrokers warns of each demotion that its broker may never learn of.
+func (v *previewer) notesOnStalledBrokers() (notes []string) {
+	for b := range v.cluster.Image.Brokers() {
+		if v.state.Demote[b.ID] && v.cluster.Accounts[b.ID].Stalled() {
+			notes = append(notes, fmt.Sprintf("Broker %d is stalled, so it may keep its clients after the demotion. Its consumers then "+
+				"get nothing, and the acks=1 messages that it accepts are lost. `yakt status` says whether to stop it instead.", b.ID))
+		}
+	}
+	return notes
 }
 
 // notesOnEvidence warns of sizes and log ends that the brokers do not tell.

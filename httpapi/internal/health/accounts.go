@@ -123,7 +123,7 @@ func (c *cluster) classifyBrokers() {
 			lifeless:         account.Lifeless(),
 			hasNewDirectory:  account.NewDirectory,
 			reportsFailedDir: account.FailedDirs > 0,
-			stalled:          account.Stalled() && b.Active(),
+			stalled:          account.Stalled() && !b.Fenced,
 			action:           brokerMeanings[condition].action,
 		}
 	}

@@ -129,7 +129,7 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 			if condition == query.Unheard && !c.hasLeader() {
 				return false
 			}
-			return !b.Fenced && slices.Contains(check.conditions, condition) && !c.isStalledLeader(b.ID)
+			return !b.Fenced && slices.Contains(check.conditions, condition) && !c.isStalled(b.ID)
 		})
 
 		severity := Warning

@@ -73,6 +73,8 @@ type cluster struct {
 	droppedByLeader map[int32][]int32
 	// missedOnlyBy has the answers of followersMissedOnlyBy. It is nil until that is called.
 	missedOnlyBy map[int32][]int32
+	// stopObjection has the result of objectionToStopOfStalled. It is nil until that is called.
+	stopObjection *string
 	// throttledTopics has the results of throttledTopicOf that are not nil.
 	throttledTopics map[*image.Topic]*throttledTopic
 	// losses has the result of possibleLosses. It is nil until that is called.

@@ -19,12 +19,13 @@ func checkDemotions(checks *checkList, watch *query.Watch) {
 		}
 	}
 
+	const checkCause = "If BROKER_STALLED names the broker, follow that remedy first. Check the broker's disks and its network. "
 	checks.add("BROKER_DEMOTED", Warning, demoted,
 		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", so elections choose it last.",
-		remedy{hint: "Check the broker's disks and its network. If the fault remains, the broker blocks writes again once it leads. " +
+		remedy{hint: checkCause + "If the fault remains, the broker blocks writes again once it leads. " +
 			"To keep it demoted during a longer repair, run `yakt demote ID --yes`."})
 	checks.add("DEMOTION_BLOCKED", Note, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
 	checks.add("DEMOTION_PENDING", Warning, pending,
 		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+", which may be blocking writes.",
-		remedy{hint: "Check the broker's disks and its network. Wait for the demotion; a maintenance window would prevent it."})
+		remedy{hint: checkCause + "A maintenance window would prevent the demotion."})
 }

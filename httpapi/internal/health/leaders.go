@@ -7,11 +7,9 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
 )
 
 // leaderFault is the reason why a leader that runs accepts no writes for a partition.
@@ -177,6 +175,7 @@ func (c *cluster) addStepsToReplaceLeader(fix *remedy, p *partition, fault leade
 	switch fault {
 	case leaderStalled:
 		c.addBrokerStep(fix, c.actionForStalled(p.Leader), p.Leader)
+		return false // A new leader is not enough; see addStepsToEndStalls.
 	case leaderOnFailedDisk:
 		fix.add(RepairDisk, kindBroker, p.Leader)
 	case leaderIsolated:
@@ -190,9 +189,7 @@ func (c *cluster) addStepsToReplaceLeader(fix *remedy, p *partition, fault leade
 	canTakeOver := func(broker int32) bool { return broker != p.Leader && c.canServe(p, broker) }
 	switch {
 	case slices.ContainsFunc(p.ISR, canTakeOver):
-	case len(p.ISR) == 1 && slices.ContainsFunc(p.ELR, canTakeOver) && !c.active.BrokerMinISRs[p.Leader].TooLow:
-		// An eligible replica is elected only once the ISR is empty. It would lack acknowledged records if the leader
-		// applied too low a min.insync.replicas.
+	case c.hasEligibleSuccessor(p):
 		fix.add(RestartLeader, kindBroker, p.Leader)
 	default:
 		return false
@@ -209,12 +206,12 @@ func (c *cluster) addStepsToReplaceLeader(fix *remedy, p *partition, fault leade
 	return remaining >= p.replicasNeeded()
 }
 
-// actionForStalled returns what a stalled broker needs. Only one that still answers may suffer from its way to the controllers.
-func (c *cluster) actionForStalled(broker int32) Action {
-	if c.brokerConditions[broker] == query.Hung {
-		return CheckDisk
-	}
-	return Reconnect
+// hasEligibleSuccessor reports whether an eligible leader replica would take over a partition if its leader stopped. Such a
+// replica is elected only once the ISR is empty. It would lack acknowledged records if the leader applied too low a
+// min.insync.replicas.
+func (c *cluster) hasEligibleSuccessor(p *partition) bool {
+	canServe := func(broker int32) bool { return c.canServe(p, broker) }
+	return len(p.ISR) == 1 && slices.ContainsFunc(p.ELR, canServe) && !c.active.BrokerMinISRs[p.Leader].TooLow
 }
 
 // blockedWrites collects the partitions whose leaders have the same fault.
@@ -255,47 +252,6 @@ func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 		fix.hint = fillIn("Once the broker is healthy again, run `yakt demote ID --undo`.", demotion)
 	}
 	return fix
-}
-
-// checkStalledBrokers fails if a stalled broker leads partitions. Otherwise it only warns of one that hangs, because
-// BROKER_LAGGING has the others.
-func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites) {
-	var found finding
-	for b := range c.img.Brokers() {
-		if c.isStalledLeader(b.ID) || (!b.Fenced && c.brokerConditions[b.ID] == query.Hung) {
-			detail := fmt.Sprintf("%s; %s, and it leads %s",
-				describeLocation(b), c.describeStall(b.ID), counted(c.img.NumLed(b.ID), "partition"))
-			found.addNode(kindBroker, b.ID, detail)
-		}
-	}
-
-	summary := found.subjectWith("is", "are") + " stalled, although heartbeats still arrive"
-	if blocked.total == 0 {
-		checks.add("BROKER_STALLED", Warning, found, summary+".", found.remedyForAll(CheckDisk))
-		return
-	}
-
-	summary += ", so writes to " + counted(blocked.total, "partition") + " may hang."
-	fix := c.remedyForBlocked(blocked)
-	if _, demotes := fix.step(Demote, kindBroker); demotes {
-		fix.hint = "Writes resume once the new leaders have dropped the stalled broker from their ISRs, " +
-			"by default within 45 seconds. " + fix.hint
-	}
-	fix.hint = strings.TrimSpace("The usual cause is a disk that hangs. " + fix.hint)
-	checks.add("BROKER_STALLED", Failure, found, summary, fix)
-}
-
-// isStalledLeader reports whether a broker is stalled, and leads a partition.
-func (c *cluster) isStalledLeader(broker int32) bool {
-	return c.hosts.at(broker).stalled && c.img.NumLed(broker) > 0
-}
-
-// describeStall returns the evidence that a broker is stalled, as a part of a sentence.
-func (c *cluster) describeStall(broker int32) string {
-	if c.brokerConditions[broker] == query.Hung {
-		return "it " + brokerMeanings[query.Hung].words
-	}
-	return fmt.Sprintf("it has applied no metadata for %d seconds", c.active.Brokers[broker].StalledSeconds)
 }
 
 // checkIsolatedLeaders fails if partitions reject writes because healthy followers do not replicate from their leader.

@@ -39,25 +39,18 @@ func TestSickLeaderIsTheFirstFinding(t *testing.T) {
 		// want has the verdict, and the code and the actions of the first check. begins is how its remedy begins.
 		want, begins string
 	}{
-		"stalled": {func(w *world) { w.stall(101) },
-			"failure BROKER_STALLED demote reconnect", "Move leadership off broker 101 with `yakt demote 101 --yes`"},
-		"hung":             {func(w *world) { w.seen(query.Hung, 101) }, "failure BROKER_STALLED demote check-disk", "Move"},
-		"hung follower":    {func(w *world) { w.seen(query.Hung, 102) }, "warning BROKER_STALLED check-disk", ""},
-		"stalled follower": {func(w *world) { w.stall(102) }, "warning BROKER_LAGGING reconnect", ""},
-		"only lagging":     {func(w *world) { w.seen(query.Lagging, 101) }, "warning BROKER_LAGGING reconnect", ""},
-		"all are stalled":  {func(w *world) { w.stall(allThree...) }, "failure BROKER_STALLED reconnect", "No change of leader"},
-		"stalled, with a single replica": {func(w *world) { w.add(allThree[:1], allThree[:1]); w.stall(101) },
-			"failure BROKER_STALLED demote reconnect", noWayOut},
-		"stalled, and needed for the minimum": {func(w *world) { w.add(allThree[:2], allThree[:2]); w.stall(101) },
-			"failure BROKER_STALLED demote reconnect", noWayOut},
-		"stalled and alone": {func(w *world) { isolate(w); w.stall(101) },
-			"failure BROKER_STALLED restart-leader demote reconnect", "Restart broker 101"},
-		"stalled, with paused goals": {func(w *world) {
-			w.stall(101)
-			w.Members[0].Node.Goals = &query.Progress{State: query.GoalsPaused}
-		}, "failure BROKER_STALLED demote reconnect", "The balancer is paused"},
+		"stalled":      {func(w *world) { w.stall(101) }, "failure BROKER_STALLED stop-broker reconnect", "Stop broker 101"},
+		"hung":         {func(w *world) { w.seen(query.Hung, 101) }, "failure BROKER_STALLED stop-broker check-disk", "Stop"},
+		"only lagging": {func(w *world) { w.seen(query.Lagging, 101) }, "warning BROKER_LAGGING reconnect", ""},
 
-		"failed disk":               {func(w *world) { w.failDisk(101) }, "failure BROKER_DISK_FAILED demote repair-disk", "Move"},
+		"failed disk, with paused goals": {func(w *world) {
+			w.failDisk(101)
+			w.Members[0].Node.Goals = &query.Progress{State: query.GoalsPaused}
+		}, "failure BROKER_DISK_FAILED demote repair-disk", "The balancer is paused"},
+		"failed disk, and needed for the minimum": {func(w *world) { w.add(allThree[:2], allThree[:2]); w.failDisk(101) },
+			"failure BROKER_DISK_FAILED demote repair-disk", noWayOut},
+		"failed disk": {func(w *world) { w.failDisk(101) },
+			"failure BROKER_DISK_FAILED demote repair-disk", "Move leadership off broker 101 with `yakt demote 101 --yes`"},
 		"failed disk of a follower": {func(w *world) { w.failDisk(102) }, "warning BROKER_DISK_FAILED repair-disk", "Repair"},
 		"unknown directory": {func(w *world) {
 			change := records.NewPartitionChange(topicID, 0)

@@ -98,6 +98,7 @@ const (
 	EnableMonitoring Action = "enable-monitoring"
 	HoldPolicies     Action = "hold-policies"
 	SaveOffsets      Action = "save-offsets"
+	StopBroker       Action = "stop-broker"
 	RestartLeader    Action = "restart-leader"
 	Demote           Action = "demote"
 	RestoreState     Action = "restore-state"
@@ -162,6 +163,9 @@ var sentences = []struct {
 		"and correct the side that is wrong. A new password needs a restart."},
 	{RepairCalls, "Check credentials, DNS and firewalls between NODES and the other controllers, in both directions. " +
 		"Do not stop another controller until this is fixed."},
+	{StopBroker, "Stop NODES with SIGTERM, so that its clients move to the other replicas. Kill it if its port is still open after " +
+		"30 seconds. That keeps all acks=all messages, but can lose recent acks=1 messages. The process may not exit while its " +
+		"disk hangs. It must not restart before the repair, even though `yakt status` will ask for its start."},
 	{RestartLeader, "Restart NODES, even though `yakt can-stop` objects, and kill the process if it does not stop. " +
 		"Eligible replicas then take over with all acks=all messages; acks=1 messages that they lack are lost. " +
 		"Partitions that need this broker are unavailable until it is back. " +

@@ -227,8 +227,10 @@ func (c *cluster) explain(p *partition) Partition {
 		explained.MinISR = p.effectiveMinISR()
 	}
 
-	// A partition whose leader has crashed or is sick is not offline, but it takes no writes.
-	if c.isCrashedLeader(p.Leader) || c.faultOfLeader(p) != noLeaderFault {
+	// A partition whose leader has crashed or is sick is not offline, but it takes no writes. A stalled replica may
+	// still act as its leader.
+	stalled := filter(p.Replicas, c.isStalled)
+	if c.isCrashedLeader(p.Leader) || c.faultOfLeader(p) != noLeaderFault || len(stalled) > 0 {
 		explained.Severity = Failure
 	}
 
@@ -236,11 +238,12 @@ func (c *cluster) explain(p *partition) Partition {
 		explained.Reason, explained.UncleanElection = c.explainOffline(p, awaited)
 	} else {
 		explained.Reason = c.explainOnline(p, awaited) + c.describeDoubts(p) + c.describeCutOffFollowers(p) +
-			c.describeUnknownMinISR(p)
+			c.describeStalledFollowers(p) + c.describeUnknownMinISR(p)
 	}
 
 	var fix remedy
 	c.addStepsToHeal(&fix, p, awaited)
+	c.addStepsToEndStalls(&fix, stalled)
 	if p.state == Stuck {
 		fix.hint = c.cancelHint(p)
 	}

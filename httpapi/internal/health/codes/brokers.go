@@ -32,16 +32,20 @@ var brokerCodes = []codeEntry{
 			{controller.quorum.bootstrap.servers} lists every controller.`,
 	},
 	{
-		code: "BROKER_STALLED", severity: health.Failure, except: exception{health.Warning, "if it leads no partition"},
+		code: "BROKER_STALLED", severity: health.Failure,
 		meaning: `A broker still sends heartbeats, so it is not fenced, but it has
 			[stopped working](reference/failures.md#when-a-broker-is-sick). For at least 30 seconds it has applied no metadata, or has
-			not answered the controller's requests about its logs. The usual cause is a disk that hangs.`,
-		action: `Run {yakt demote ID --yes}. In-sync replicas take over, and {acks=all} writes resume once they have dropped the broker
-			from the ISR, after about {replica.lag.time.max.ms}. No {acks=all} message is lost, but recent {acks=1} messages can be.
-			If the remedy begins with a restart, do that first; see {LEADER_ISOLATED}.
+			not answered the controller's requests about its logs. The usual cause is a disk that hangs.
 
-			Then check the broker's disks, its kernel log and its network path to the controllers. Once it is healthy, run
-			{yakt demote ID --undo}.`,
+			A demotion does not end this failure. The broker may never learn of it, and then keeps its consumers waiting and
+			acknowledges {acks=1} messages that are lost.`,
+		action: `If the remedy says so, stop the broker with SIGTERM, so that its clients move to the other replicas.
+			Kill it if its port is still open after 30 seconds.
+			No {acks=all} message is lost, but recent {acks=1} messages can be. The process may not exit while its disk hangs.
+			**Keep it from restarting until the cause is repaired**: check its disks, its kernel log and its network path to the controllers.
+
+			If several brokers are stalled, look for a common cause first. If {yakt can-stop ID} objects, the remedy names the partitions
+			that would suffer until the repair. Before you accept that, turn off their unclean elections, or they can lose {acks=all} messages.`,
 	},
 	{
 		code: "LEADER_ISOLATED", severity: health.Failure,
@@ -58,7 +62,7 @@ var brokerCodes = []codeEntry{
 		code: "BROKER_LAGGING", severity: health.Warning,
 		meaning: `A broker does not fetch or apply the metadata log, so its new partitions accept no messages and other brokers
 			cannot finish a controlled shutdown. It still sends heartbeats, so it is not fenced for its metadata lag.
-			A leader that stops altogether is reported as {BROKER_STALLED} instead.`,
+			A broker that stops altogether is reported as {BROKER_STALLED} instead.`,
 		action: `Read its log. Look for a wrong MTU that drops large packets, a slow disk or an overloaded process.`,
 	},
 	{

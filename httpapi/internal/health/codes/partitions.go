@@ -151,8 +151,8 @@ var policyCodes = []codeEntry{
 	{
 		code: "BROKER_DEMOTED", severity: health.Warning,
 		meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policies.md#demotions).`,
-		action: `Repair the broker's disk or network. It leads again once it has been healthy for a while. If the repair takes longer,
-			keep it demoted with {yakt demote ID --yes}.`,
+		action: `Follow {BROKER_STALLED} if it is raised too. Repair the broker's disk or network. It leads again once it has been
+			healthy for a while. If the repair takes longer, keep it demoted with {yakt demote ID --yes}.`,
 	},
 	{
 		code: "DEMOTION_PENDING", severity: health.Warning,
