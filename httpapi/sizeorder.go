@@ -125,7 +125,7 @@ func (s *Server) rankingFor(r *http.Request, after string, descending bool) (*ra
 		return found, nil
 	}
 	return nil, newProblem(http.StatusConflict, "This node does not have the sizes by which the earlier pages were sorted, "+
-		"so this page could repeat or skip topics. Start again without the parameter after, and ask one node for all pages.")
+		"so this page could repeat or skip topics. Start again without the parameter after.")
 }
 
 // named returns the ranking with an id and a direction, or nil.
