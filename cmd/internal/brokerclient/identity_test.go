@@ -227,6 +227,7 @@ func TestProofHoldsForOneConnection(t *testing.T) {
 		balancer.server.alternate = listenerOf(kind, ourCluster, 102).server
 		b := brokerAt(balancer.start(t, "A", plaintext))
 		l, _ := logDirs(t, "", "")
+		l.Close() // Each request gets a new connection.
 
 		var answers []string
 		for range 4 {
