@@ -24,8 +24,6 @@ type Account struct {
 	Unreachable bool `json:"unreachable,omitzero"`
 	// StalledSeconds is how long the broker has applied no metadata, although its heartbeats go on. It is 0 during a normal pause.
 	StalledSeconds int `json:"stalledSeconds,omitzero"`
-	// QueryPending is set while a query is under way that may show the broker to hang: the first one after a failover, or one that is overdue.
-	QueryPending bool `json:"queryPending,omitzero"`
 
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
@@ -56,8 +54,8 @@ func BrokersWithNewReplicas(img *image.Image) map[int32]bool { return deferred.B
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string
 
-// The conditions of a broker. Serving says that it serves. Unheard, Disconnected and QueriesSuspended leave that unknown.
-// Each of the others says that it does not serve.
+// The conditions of a broker. Serving says that it serves. The next four leave that unknown. Each of the
+// others says that it does not serve.
 const (
 	// Serving means that recent evidence shows the broker to do its work.
 	Serving Condition = "serving"
@@ -66,6 +64,9 @@ const (
 	Unheard Condition = "unheard"
 	// Disconnected means that the broker's connections have ended, and that there is no other sign.
 	Disconnected Condition = "disconnected"
+	// QueryPending means that a query may be about to show that the broker hangs: the first one after a failover, or one that is
+	// overdue. Heartbeats alone would make a hung broker look healthy after each failover.
+	QueryPending Condition = "query-pending"
 	// QueriesSuspended means that the broker has hung, and that nothing shows whether it still does, because it is no longer queried.
 	QueriesSuspended Condition = "queries-suspended"
 

@@ -62,8 +62,8 @@ func (a Account) Hangs() bool { return a.Condition == Hung }
 func (a Account) CountsAsStopped() bool { return a.Unusable() || a.ShutdownDelaySeconds > 0 }
 
 // Unconfirmed reports whether the broker may be dead in its ISRs, or lead without learning of a stop. While an active broker
-// is like that, the answer is at best unknown. Heartbeats alone would make a hung broker look healthy after each failover.
-func (a Account) Unconfirmed() bool { return !a.Condition.Serves() || a.QueryPending }
+// is like that, the answer is at best unknown.
+func (a Account) Unconfirmed() bool { return !a.Condition.Serves() }
 
 // CanTakeOver reports whether a stop may rely on the broker. It is for answers that cannot say "unknown".
 func (a Account) CanTakeOver() bool { return !a.CountsAsStopped() && !a.Unconfirmed() }
@@ -93,7 +93,7 @@ func (a Account) MayRun() bool {
 // say something about the network.
 func (a Account) SendsHeartbeats() bool {
 	switch a.Condition {
-	case Serving, Starting, Lagging, Hung, Unresponsive, QueriesSuspended:
+	case Serving, QueryPending, Starting, Lagging, Hung, Unresponsive, QueriesSuspended:
 		return true
 	}
 	return false
@@ -109,7 +109,9 @@ func IsRecoveringLogs(b *image.Broker, condition Condition) bool {
 
 // Live reports whether nothing speaks against the broker. That is enough for a plan, which would otherwise change with each
 // failover.
-func (a Account) Live() bool { return a.Condition.Serves() || a.Condition == Unheard }
+func (a Account) Live() bool {
+	return a.Condition.Serves() || a.Condition == Unheard || a.Condition == QueryPending
+}
 
 // Dead reports whether the broker's time counts towards repair.after. Fetches do not stop that, because they may come from a
 // process that never manages to register.
@@ -121,7 +123,7 @@ func (a Account) Dead() bool { return a.Condition == Fenced }
 // could go to a broker that is worse off. One that asks to stop is not sick.
 func (a Account) LooksSick() bool {
 	works := a.Condition.Serves() || a.Condition == Stopping
-	return !works || a.QueryPending || a.Paused > BriefPause
+	return !works || a.Paused > BriefPause
 }
 
 // The policy max.shutdown.delay.

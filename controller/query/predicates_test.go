@@ -34,7 +34,7 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 
 		{"..... .?.F .R. L. K .C", "unheard", present(Unheard)},
 		{"..... .?.F IR. .. K .C", "disconnected", present(Disconnected)},
-		{"..... .?.. .RB L. K .C", "yet to answer a query", Account{Condition: Serving, Present: true, QueryPending: true}},
+		{"..... .?.. .RB L. K .C", "yet to answer a query", present(QueryPending)},
 		{"..... .?.F IRB .. K N.", "no longer queried", faulty(QueriesSuspended)},
 		{"..... .?.. ... .. K ..", "in a later release's condition", Account{Condition: "new"}},
 

@@ -116,7 +116,15 @@ func (g *Gate) isSilentByItself(p *process) bool {
 	return p.contact.silentChecks > 0 && (g.anyAnswers || p.contact.silentOnEstablished || p.isSuspended())
 }
 
-func (g *Gate) awaitsProbe(p *process) bool { return g.probes() && p.contact.awaitsProbe }
+// firstAnswerTimeout is how long a new active controller waits for any broker to answer, before it goes by heartbeats alone.
+const firstAnswerTimeout = 2 * time.Second
+
+// awaitsProbe reports whether a broker must not count as healthy before its next probe. A cluster behind a firewall does not
+// have to wait for the probes' timeouts. The caller holds mu.
+func (g *Gate) awaitsProbe(p *process) bool {
+	mayBeQueried := g.anyAnswers || p.contact.answers || time.Since(g.activeSince) < firstAnswerTimeout
+	return g.probes() && p.contact.awaitsProbe && mayBeQueried
+}
 
 // Evidence returns what the requests show about the process of an unfenced broker. Each verdict takes two timeouts in a row,
 // so that one stall of this node or one dead connection causes none.

@@ -48,7 +48,7 @@ func TestProxyThatPassesNothingMakesNoBrokerSick(t *testing.T) {
 		w.crash()
 		for range 30 {
 			w.wantResult(w.gate().Routine(), onHealthyDisk, "cannot be queried")
-			w.pass(time.Second)
+			w.wantStateAfter(time.Second, "healthy")
 		}
 		w.wantStates(5*time.Minute, "healthy")
 	})

@@ -54,8 +54,9 @@ type Gate struct {
 
 	// mu guards the fields below, and all that they point to.
 	mu sync.Mutex
-	// active says that this node is the active controller.
-	active bool
+	// active says that this node is the active controller, and activeSince is since when.
+	active      bool
+	activeSince time.Time
 	// processes has the latest process of each broker.
 	processes map[int32]*process
 	// anyAnswers says that some unfenced broker answers this node, as of the latest Tick.
@@ -91,6 +92,7 @@ func (g *Gate) BeginTerm(img *image.Image) {
 
 	g.observe(img)
 	g.active = true
+	g.activeSince = time.Now()
 	g.anyAnswers = false
 	for _, p := range g.processes {
 		p.contact = contact{awaitsProbe: true}

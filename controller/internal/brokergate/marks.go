@@ -35,7 +35,7 @@ func (p *process) observeMark(stored, active bool) {
 		p.abandonStuckRequests()
 
 		// The operator may be wrong, so the broker counts as healthy only after another probe.
-		p.contact = contact{awaitsProbe: true}
+		p.contact = contact{awaitsProbe: true, answers: p.contact.answers}
 	case !active:
 		p.mark = markState{} // The next mark is another controller's, and is about a later hang.
 	}

@@ -22,7 +22,6 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	queries := t.queriesTo(b)
 	account := query.Account{
 		Fault:          t.faultOf(b, queries, now),
-		QueryPending:   queries.Pending,
 		Fetching:       t.keepsFetching(fencedFetch, now),
 		Paused:         t.pausedFor(b, now),
 		StalledSeconds: int(t.stalledFor(b, replicas, queries.LogsChangedAt, now).Seconds()),
@@ -33,6 +32,9 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	defer t.mu.Unlock()
 
 	account.Condition = t.conditionOf(b, account.Fault, now)
+	if account.Condition.Serves() && queries.Pending {
+		account.Condition = query.QueryPending
+	}
 	account.Present = t.isPresent(b, fencedFetch, now)
 	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
 		account.FailedDirs = len(s.failedDirs)

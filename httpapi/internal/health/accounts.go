@@ -19,8 +19,6 @@ const (
 	sharedAddress query.Condition = "shared-address"
 	// failedDisk is that of a broker that still serves, from its other log directories.
 	failedDisk query.Condition = "failed-disk"
-	// queryPending is that of a broker that seems to serve, but on which no stop may rely yet.
-	queryPending query.Condition = "query-pending"
 )
 
 // These are the conditions of a controller. The table controllerMeanings explains them.
@@ -59,7 +57,7 @@ var brokerMeanings = map[query.Condition]meaning{
 	failedDisk:             {"has a failed log directory", RepairDisk},
 	query.Unheard:          {"has not been confirmed healthy by the active controller yet", Wait},
 	query.Disconnected:     {"has closed its connections to the active controller", Reconnect},
-	queryPending:           {"has not answered the active controller's query yet", Wait},
+	query.QueryPending:     {"has not answered the active controller's query yet", Wait},
 	query.QueriesSuspended: {"has left two requests unanswered, and is no longer queried", ResumeQueries},
 	query.Unresponsive:     {"accepts connections, but does not answer on them", CheckConnections},
 	sharedAddress:          {"advertises the address of another node", FixAddress},

@@ -112,10 +112,10 @@ var unfencedBrokerChecks = []struct {
 	},
 	{
 		code:       "BROKER_UNKNOWN",
-		conditions: []query.Condition{query.Unheard, query.Disconnected},
+		conditions: []query.Condition{query.Unheard, query.Disconnected, query.QueryPending},
 		singular:   "is in an unknown state",
 		plural:     "are in an unknown state",
-		hint:       "After a controller failover, this clears within two heartbeats.",
+		hint:       "After a controller failover, this clears within seconds. If it lasts, check the network in both directions.",
 	},
 }
 

@@ -17,7 +17,7 @@ func TestNoStopReliesOnABrokerThatDoesNotAnswerQueries(t *testing.T) {
 		answer      Answer
 	}{
 		"it answers":      {101, query.Account{Condition: query.Serving}, OK, "", "", Yes},
-		"its first query": {101, query.Account{Condition: query.Serving, QueryPending: true}, OK, "", "", Unknown},
+		"its first query": {101, query.Account{Condition: query.QueryPending}, Warning, "BROKER_UNKNOWN", "", Unknown},
 		"only the mark": {101, query.Account{Condition: query.QueriesSuspended},
 			Warning, "BROKER_QUERIES_SUSPENDED", "`yakt brokers resume-queries 101`", Unknown},
 		"an unresponsive leader": {101, query.Account{Condition: query.Unresponsive},

@@ -155,9 +155,6 @@ func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query
 
 	// Without a leader no broker is known to serve, and NO_QUORUM fails already.
 	condition = c.brokerConditions[b.ID]
-	if condition.Serves() && c.accountOf(b.ID).QueryPending {
-		condition = queryPending
-	}
 	reliedOn := b.Active() && !slices.Contains(stopping, b.ID)
 	return condition, reliedOn && c.accountOf(b.ID).Unconfirmed() && c.hasLeader()
 }

@@ -72,9 +72,9 @@ var brokerCodes = []codeEntry{
 	},
 	{
 		code: "BROKER_UNKNOWN", severity: health.Warning,
-		meaning: `A broker's state is unknown: the active controller has not heard enough from it yet, or it has closed its
-			connections. After a failover, this clears within two heartbeats.`,
-		action: `If the warning persists, check the process and its network path to the controllers.`,
+		meaning: `A broker's state is unknown: the active controller has not heard enough from it yet or awaits its answer to a query,
+			or it has closed its connections. After a failover, this clears within seconds.`,
+		action: `If the warning persists, check the process, and the network between it and the controllers in both directions.`,
 	},
 	{
 		code: "BROKER_UNRESPONSIVE", severity: health.Failure, except: exception{health.Warning, "if it leads no partition"},

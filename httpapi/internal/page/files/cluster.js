@@ -57,7 +57,7 @@ function controllerBadge(c) {
 const names = {
   hung: 'Requests hang',
   unheard: 'No heartbeat yet', unreachable: 'No answer', lagging: 'Metadata lag', 'knows-lost-records': 'Metadata ahead',
-  'queries-suspended': 'Not queried',
+  'query-pending': 'No answer yet', 'queries-suspended': 'Not queried',
   'set-aside': 'Quarantined',
 };
 const passing = ['starting', 'stopping', 'joining', 'behind', 'no-leader'];
