@@ -34,6 +34,7 @@ var scope = []part{
 	{dir: "controller/internal/bestlog", alsoTestedIn: []string{"controller/internal/recovery", "controller"}},
 	{dir: "controller/internal/liveness", alsoTestedIn: []string{"controller"}},
 	{dir: "controller/internal/writer", alsoTestedIn: []string{"controller"}},
+	{dir: "controller/internal/brokergate"},
 
 	{dir: "raftlog", alsoTestedIn: []string{"raftlog/migrate"}},
 	{dir: "raftlog/store", alsoTestedIn: []string{"raftlog/offline", "raftlog", "raftlog/migrate"}},

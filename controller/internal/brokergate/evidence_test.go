@@ -75,9 +75,9 @@ func TestSilenceEndsWithAnAnswerOrAFencing(t *testing.T) {
 
 func TestBrokerThatCreatesLogsIsNoticed(t *testing.T) {
 	inWorld(t, func(w *world) {
-		before := time.Now()
-		for _, logs := range []int32{0, 7} {
-			w.logs.Store(logs)
+		for _, logs := range []int32{0, 7, 0} {
+			before := time.Now()
+			w.logs.Add(logs)
 			w.pass(20 * time.Second)
 			if changed := w.gate().Evidence(w.broker()).LogsChangedAt; changed.Before(before) != (logs == 0) {
 				w.Errorf("with %d new logs, the latest change was at %v", logs, changed)
