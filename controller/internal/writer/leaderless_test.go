@@ -72,16 +72,22 @@ func TestLostSearchIsRepeatedAtTheNextTick(t *testing.T) {
 	}
 }
 
-// Broker 1 is fenced last, so a search between the steps would elect it again.
-func TestNoSearchUndoesTheStepsOfAFencing(t *testing.T) {
+// prepareFencing lets broker 1 lead the partition, and returns the first step of its fencing.
+func prepareFencing(t *testing.T) (*outage, []records.Record) {
 	o := startOutage(t)
 	o.write(unfenceFirst...)
 	vacate := records.NewPartitionChange(records.UUID{1}, 0)
 	vacate.Leader = records.NoLeader
+	return o, []records.Record{vacate}
+}
+
+// Broker 1 is fenced last, so a search between the steps would elect it again.
+func TestNoSearchUndoesTheStepsOfAFencing(t *testing.T) {
+	o, vacate := prepareFencing(t)
 	fence := &records.BrokerRegistrationChange{BrokerID: 1, Fenced: 1}
 	o.searches = 0
 
-	o.send(track([]records.Record{vacate}, topicNamed("a"), topicNamed("b"), []records.Record{fence}))
+	o.send(track(vacate, topicNamed("a"), topicNamed("b"), []records.Record{fence}))
 	o.settle()
 	if o.hasLeader() || o.searches != 1 {
 		t.Errorf("a leader: %v, after %d searches; expected none after one", o.hasLeader(), o.searches)
@@ -166,11 +172,8 @@ func TestTransactionMayCauseASearch(t *testing.T) {
 
 // TestInterruptedFencingHoldsUpNoSearchOfTheNextTerm prevents a node that never again elects leaders for offline partitions.
 func TestInterruptedFencingHoldsUpNoSearchOfTheNextTerm(t *testing.T) {
-	o := startOutage(t)
-	o.write(unfenceFirst...)
-	vacate := records.NewPartitionChange(records.UUID{1}, 0)
-	vacate.Leader = records.NoLeader
-	o.writer.Schedule(&track([]records.Record{vacate}, topicNamed("a")).Operation)
+	o, vacate := prepareFencing(t)
+	o.writer.Schedule(&track(vacate, topicNamed("a")).Operation)
 	o.writer.Step()
 	o.writer.StandDown()
 	o.settle()
