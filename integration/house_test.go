@@ -7,6 +7,7 @@
 //	no sleep in real time      TestOnlyVirtualTimeIsSlept
 //	comments, length of files  TestPackagesAndExportedNamesAreExplained, TestFilesAreReadable
 //	numbers of the own RPCs    rpckinds_test.go
+//	the caller's settings      environment_test.go
 //	links between documents    links_test.go
 //	licenses of dependencies   licenses_test.go
 //	the time of a build        generics_test.go
@@ -353,12 +354,14 @@ var mayImport = map[string][]string{
 	},
 	"cmd/internal/migration/oldcontrollers": {"datadir", "security"},
 
+	".ci/decoy":                     {},
 	".ci":                           {},
 	"integration":                   {},
 	"controller/image/internal/cow": {},
 	"integration/harness/throttle":  {},
+	"integration/harness/testenv":   {},
 
-	"integration/harness": {"records", "controller/image"},
+	"integration/harness": {"records", "controller/image", "integration/harness/testenv"},
 	"integration/apache":  {"records", "controller/events", "integration/harness"},
 	"integration/rig":     {"integration/harness"},
 	"integration/strimzi": {"integration/apache", "integration/harness", "integration/rig"},

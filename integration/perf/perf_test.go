@@ -52,7 +52,6 @@ func TestMain(m *testing.M) {
 	if settings := os.Getenv(floorVariable); settings != "" {
 		log.Fatal(serveFloor(settings))
 	}
-	useDefaultSettings()
 	os.Exit(harness.Main(m))
 }
 

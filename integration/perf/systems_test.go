@@ -87,10 +87,3 @@ func otherYakt(name string) (system, error) {
 	}
 	return system{name, start, time.Second}, nil
 }
-
-// useDefaultSettings keeps the variables that tune the compiler's garbage collector from reaching the controllers,
-// where they would replace YAKt's own pacing.
-func useDefaultSettings() {
-	os.Unsetenv("GOGC")
-	os.Unsetenv("GOMEMLIMIT")
-}

@@ -43,6 +43,7 @@ func TestHunt(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &o); err != nil {
 			t.Fatal(err)
 		}
+		t.Setenv("JAVA_TOOL_OPTIONS", "-XX:-UsePerfData") // or JVMs with the same process id in two sandboxes would share a file
 		run(t, o, catalogFor(o))
 		return
 	}

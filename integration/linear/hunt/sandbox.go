@@ -81,8 +81,7 @@ func runInSandbox(t *testing.T, test string, o orders, catalog []*kind, output i
 		t.Fatal(err)
 	}
 	cmd := exec.Command("unshare", append(unshare, os.Args[0], "-test.v", "-test.run=^"+test+"$")...)
-	cmd.Env = append(os.Environ(), ordersVariable+"="+string(text), "TMPDIR="+harness.TempDir(t),
-		"JAVA_TOOL_OPTIONS=-XX:-UsePerfData") // or JVMs with the same process id would share a file
+	cmd.Env = append(os.Environ(), ordersVariable+"="+string(text), "TMPDIR="+harness.TempDir(t))
 	cmd.Stdout, cmd.Stderr = output, output
 	return harness.RunProcess(t.Context(), cmd)
 }

@@ -1,0 +1,3 @@
+package manpage
+
+import _ "yakt/integration/harness/testenv"

@@ -1,0 +1,3 @@
+package inspection
+
+import _ "yakt/integration/harness/testenv"

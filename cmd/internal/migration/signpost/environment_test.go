@@ -1,0 +1,3 @@
+package signpost
+
+import _ "yakt/integration/harness/testenv"

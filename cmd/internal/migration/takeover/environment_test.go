@@ -1,0 +1,3 @@
+package takeover
+
+import _ "yakt/integration/harness/testenv"

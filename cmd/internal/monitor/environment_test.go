@@ -1,0 +1,3 @@
+package monitor
+
+import _ "yakt/integration/harness/testenv"

@@ -1,0 +1,3 @@
+package refusals
+
+import _ "yakt/integration/harness/testenv"

@@ -1,0 +1,3 @@
+package survey
+
+import _ "yakt/integration/harness/testenv"

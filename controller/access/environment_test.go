@@ -1,0 +1,3 @@
+package access
+
+import _ "yakt/integration/harness/testenv"

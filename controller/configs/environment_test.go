@@ -1,0 +1,3 @@
+package configs
+
+import _ "yakt/integration/harness/testenv"

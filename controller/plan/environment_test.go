@@ -1,0 +1,3 @@
+package plan
+
+import _ "yakt/integration/harness/testenv"

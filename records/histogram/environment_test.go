@@ -1,0 +1,3 @@
+package histogram
+
+import _ "yakt/integration/harness/testenv"

@@ -1,0 +1,3 @@
+package sasl
+
+import _ "yakt/integration/harness/testenv"
