@@ -25,12 +25,13 @@ import (
 	"yakt/controller/query"
 	"yakt/integration/harness/generator"
 	"yakt/integration/harness/replay"
+	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
 var (
 	generateFlag = flag.Duration("generate", time.Second, "how long tests send generated requests")
-	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster that gets generated requests; 0: a random one")
+	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster that gets generated requests; 0: YAKT_SEED or the checked-in one")
 )
 
 // requestsPerCluster limits the requests before a worker starts again with a new cluster.
@@ -56,7 +57,7 @@ func TestKafkaReplaysGeneratedLogs(t *testing.T) {
 // generate sends requests to one cluster after another, and then passes each of them to check. The
 // clusters have consecutive seeds.
 func generate(t *testing.T, check func(*generated)) {
-	first := cmp.Or(*seedFlag, uint64(rand.Uint32()))
+	first := cmp.Or(*seedFlag, testenv.Seed())
 	stop := time.Now().Add(*generateFlag)
 	var clusters atomic.Uint64
 	var wrote sync.Map // has the keys of the APIs that wrote records

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -327,11 +327,11 @@ func TestPowerFailureDuringBootstrapLosesNothing(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var images []image
-	every := 5 // all operations would be a few hundred quorums; each run tests others
+	every := 5 // all operations would be a few hundred quorums; the seed chooses some
 	if testing.Short() {
 		every = 29
 	}
-	ops := rand.IntN(every)
+	ops := testenv.Rand().IntN(every)
 	synctest.Test(t, func(t *testing.T) {
 		c := emptyCluster(t, 3)
 		acked := ""

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
@@ -64,7 +65,7 @@ func frequentSnapshots(c *Config) { c.SnapshotBytes = 2000 }
 
 // TestRandomCrashLosesNoAcknowledgedBatch crashes at random moments with many batches in flight.
 func TestRandomCrashLosesNoAcknowledgedBatch(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	fs := vfs.NewCrashableMem()
@@ -167,7 +168,7 @@ func TestCrashAtAnyFileOperationLosesNothing(t *testing.T) {
 // TestCrashDuringRecoveryLosesNothing crashes a second time, at any moment of the restart after the
 // first crash.
 func TestCrashDuringRecoveryLosesNothing(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	disk := vfs.NewCrashableMem()

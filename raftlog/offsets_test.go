@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"yakt/integration/harness/testenv"
 	"yakt/raftlog/internal/contact"
 	"yakt/records"
 )
@@ -41,7 +42,7 @@ func (d *simpleOffsets) from(offset int64, room int) []uint64 {
 }
 
 func TestOffsetsMatchASimpleModel(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	for range 8 {

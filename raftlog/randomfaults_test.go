@@ -18,11 +18,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 	"yakt/raftlog/store"
 )
 
 var (
-	seedFlag = flag.Uint64("seed", 0, "`seed` of the first run with random faults; 0: a random seed")
+	seedFlag = flag.Uint64("seed", 0, "`seed` of the first run with random faults; 0: YAKT_SEED or the checked-in one")
 	runsFlag = flag.Int("runs", 3, "number of runs with random faults")
 	stepFlag = flag.Int("steps", 40, "number of faults in each run")
 )
@@ -37,10 +38,15 @@ var (
 func TestRandomFaultsLoseNoAcknowledgedWrite(t *testing.T) {
 	harness.Slow(t)
 	first := *seedFlag
+	var seeds []uint64
 	if first == 0 {
-		first = rand.Uint64() >> 1
+		first = testenv.Seed()
+		seeds = []uint64{3000328} // This one has failed before.
 	}
-	for seed := first; seed < first+uint64(*runsFlag); seed++ {
+	for run := range uint64(*runsFlag) {
+		seeds = append(seeds, first+run)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newFaultRun(seed)
 			t.Cleanup(func() {

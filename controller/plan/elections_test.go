@@ -208,34 +208,44 @@ func (c electionCase) image() *image.Image {
 }
 
 func TestElectionsMatchTheReference(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := drawElectionCase(t)
-		v := &View{Image: c.image(), Settings: &Settings{}}
-		topic, _ := v.Image.TopicByName("t")
-		p, _ := topic.Partition(0)
+	// This rare case has failed before: the last claim is lost, and the partition has no last known leader yet.
+	electionCase{
+		partition: &records.Partition{
+			Replicas: []int32{1}, EligibleLeaderReplicas: []int32{1}, Leader: records.NoLeader, Directories: []records.UUID{dirID("up")},
+		},
+		moving: brokerLost(1), election: electOnline, minISR: 2, elr: true, level: 30,
+	}.check(t)
 
-		change := v.newPartitionChange(topic, 0, &p, topicRules{minISR: c.minISR})
-		change.election, change.transition = c.election, c.moving
-		change.isr = collections.Without(p.ISR, c.moving.leaving, c.moving.lost)
-		got := p
-		r := change.buildRecord()
-		if r != nil {
-			edit := v.Image.Edit()
-			edit.Replay(r, v.Image.EndOffset())
-			topic, _ := edit.Image().TopicByName("t")
-			got, _ = topic.Partition(0)
-			if r.ISR != nil && slices.Equal(r.ISR, p.ISR) ||
-				r.LeaderRecoveryState == p.RecoveryState ||
-				r.EligibleLeaderReplicas != nil && sameMembers(r.EligibleLeaderReplicas, p.ELR) ||
-				r.LastKnownELR != nil && slices.Equal(r.LastKnownELR, p.LastKnownELR) {
-				t.Fatalf("the record repeats an unchanged value: %+v", r)
-			}
+	rapid.Check(t, func(t *rapid.T) { drawElectionCase(t).check(t) })
+}
+
+// check compares the election with the reference.
+func (c electionCase) check(t rapid.TB) {
+	v := &View{Image: c.image(), Settings: &Settings{}}
+	topic, _ := v.Image.TopicByName("t")
+	p, _ := topic.Partition(0)
+
+	change := v.newPartitionChange(topic, 0, &p, topicRules{minISR: c.minISR})
+	change.election, change.transition = c.election, c.moving
+	change.isr = collections.Without(p.ISR, c.moving.leaving, c.moving.lost)
+	got := p
+	r := change.buildRecord()
+	if r != nil {
+		edit := v.Image.Edit()
+		edit.Replay(r, v.Image.EndOffset())
+		topic, _ := edit.Image().TopicByName("t")
+		got, _ = topic.Partition(0)
+		if r.ISR != nil && slices.Equal(r.ISR, p.ISR) ||
+			r.LeaderRecoveryState == p.RecoveryState ||
+			r.EligibleLeaderReplicas != nil && sameMembers(r.EligibleLeaderReplicas, p.ELR) ||
+			r.LastKnownELR != nil && slices.Equal(r.LastKnownELR, p.LastKnownELR) {
+			t.Fatalf("the record repeats an unchanged value: %+v", r)
 		}
-		want := c.reference()
-		if g, w := stateText(got), stateText(want); g != w {
-			t.Fatalf("before %s\ngot    %s\nwant   %s\nrecord %+v", stateText(p), g, w, r)
-		}
-	})
+	}
+	want := c.reference()
+	if g, w := stateText(got), stateText(want); g != w {
+		t.Fatalf("before %s\ngot    %s\nwant   %s\nrecord %+v", stateText(p), g, w, r)
+	}
 }
 
 // stateText returns the whole state of a partition, with a sorted ELR.

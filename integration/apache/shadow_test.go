@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 const plantedPassword = "planted-hunter2"
@@ -24,6 +25,7 @@ type shadowedCluster struct {
 	tools   *Toolbox
 	brokers []*Broker
 	shadow  *harness.Yakt
+	random  *rand.Rand
 }
 
 // TestShadowAgreesWithApacheThroughFailures runs for the duration in YAKT_SHADOW, and at least until each kind of trouble has
@@ -70,7 +72,7 @@ func TestShadowAgreesWithApacheThroughFailures(t *testing.T) {
 
 func startShadowedCluster(t *testing.T) *shadowedCluster {
 	needJava(t)
-	c := &shadowedCluster{secured: harness.NewSecured(t, "mtls"), tools: OpenToolbox(t)}
+	c := &shadowedCluster{secured: harness.NewSecured(t, "mtls"), tools: OpenToolbox(t), random: testenv.Rand()}
 	read := func(name string) string {
 		text, err := os.ReadFile(c.secured.File(name))
 		if err != nil {
@@ -122,7 +124,7 @@ func (c *shadowedCluster) waitFor(t *testing.T, want string, args ...string) (ou
 }
 
 func (c *shadowedCluster) killBroker(t *testing.T) {
-	i := rand.IntN(len(c.brokers))
+	i := c.random.IntN(len(c.brokers))
 	victim, next := c.brokers[i], c.brokers[(i+1)%len(c.brokers)]
 	victim.Kill()
 	if out, err := harness.RunYakt(t, "can-stop", fmt.Sprint(next.ID), "--server", c.shadow.Addr); err == nil {
@@ -133,7 +135,7 @@ func (c *shadowedCluster) killBroker(t *testing.T) {
 }
 
 func (c *shadowedCluster) restartBroker(t *testing.T) {
-	b := c.brokers[rand.IntN(len(c.brokers))]
+	b := c.brokers[c.random.IntN(len(c.brokers))]
 	b.Stop(t)
 	b.Start(t)
 }
@@ -150,7 +152,7 @@ func (c *shadowedCluster) reassign(t *testing.T) {
 	var moves []string
 	for partition := range 10 {
 		var replicas []string
-		for _, i := range rand.Perm(3)[:2+rand.IntN(2)] {
+		for _, i := range c.random.Perm(3)[:2+c.random.IntN(2)] {
 			replicas = append(replicas, fmt.Sprint(c.brokers[i].ID))
 		}
 		moves = append(moves, fmt.Sprintf(`{"topic":"orders","partition":%d,"replicas":[%s]}`, partition, strings.Join(replicas, ",")))

@@ -19,13 +19,14 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 var (
 	durationFlag = flag.Duration("duration", 10*time.Second, "length of the run")
 	faultsFlag   = flag.String("faults", "", "use only the faults whose names contain this text")
 	keepFlag     = flag.String("keep", "", "write the history into this directory, even after a success")
-	seedFlag     = flag.Uint64("seed", 0, "selects the faults and the clients' requests; 0 draws a seed")
+	seedFlag     = flag.Uint64("seed", 0, "selects the faults and the clients' requests; 0: YAKT_SEED or the checked-in one")
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -62,7 +63,7 @@ type quorumStarter func(t *testing.T) (*harness.Quorum, *harness.Network)
 func checkHistory(t *testing.T, start quorumStarter) {
 	seed := *seedFlag
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed()
 	}
 	t.Logf("to repeat the faults: YAKT_LONG=1 go test ./integration/linear -timeout 0 -run '%s$' -seed %d -duration %v",
 		t.Name(), seed, *durationFlag)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 // recordedApache has the directories of three of Apache's controllers with static voters. The third
@@ -269,13 +269,14 @@ func TestWinnerIsFoundAfterARestart(t *testing.T) {
 func TestTakeOverSurvivesKills(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
+	random := testenv.Rand()
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			h := newApacheHosts(t)
 			h.start(0, 1, 2)
 			for range 12 {
-				i := rand.IntN(3)
-				<-time.After(rand.N(120 * time.Millisecond))
+				i := random.IntN(3)
+				<-time.After(time.Duration(random.Int64N(int64(120 * time.Millisecond))))
 				h.nodes[i].Kill()
 				h.start(i)
 			}

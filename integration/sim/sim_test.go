@@ -113,8 +113,19 @@ func seeds() (first uint64, count int) {
 	return *fromFlag, *seedsFlag
 }
 
+// pinnedSeeds have failed before. They run unless the flags select other seeds.
+var pinnedSeeds = map[Scenario][]uint64{
+	Chaos:      {127, 130589177},
+	Judgements: {1825, 1970},
+}
+
 func runSeeds(t *testing.T, scenario Scenario) {
 	runAll(t, func(seed uint64) Options { return options(scenario, seed) }, mustHappen[scenario])
+	if first, count := seeds(); first == 1 && count == defaultSeeds {
+		for _, seed := range pinnedSeeds[scenario] {
+			checkReport(t, Run(options(scenario, seed)))
+		}
+	}
 }
 
 func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
@@ -139,7 +140,7 @@ func outagesAfter(start outage, rng *rand.Rand) []outage {
 // unsynced data on disk. Each disk goes through several failures, upgrades and downgrades.
 func TestPowerFailureIsNoLoss(t *testing.T) {
 	const runsPerDisk = 5
-	rng := rand.New(rand.NewPCG(1, 1))
+	rng := testenv.Rand()
 
 	var start outage
 	for run, checked := 0, 0; checked < *powerFailures; run++ {

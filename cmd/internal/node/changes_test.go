@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"math/rand/v2"
 	"sync"
 	"testing"
 
@@ -9,6 +8,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 // A client applies the changes since its last request to its own image. It must arrive at the
@@ -55,6 +55,7 @@ func TestChangesSurviveSnapshotsAndRestarts(t *testing.T) {
 			defer close(done)
 			writers.Wait()
 		}()
+		random := testenv.Rand()
 		for i, running := 0, true; running; i++ {
 			select {
 			case <-done:
@@ -62,7 +63,7 @@ func TestChangesSurviveSnapshotsAndRestarts(t *testing.T) {
 			default:
 			}
 			if !paused {
-				follow(n, 1+rand.IntN(20))
+				follow(n, 1+random.IntN(20))
 			}
 			if paused || i%50 == 49 {
 				cmdtest.Snapshot(t, n)

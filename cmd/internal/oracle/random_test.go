@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/integration/harness/generator"
+	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
@@ -30,6 +30,7 @@ var (
 	requestsFlag = flag.Int("requests", 3*requestsPerCluster, "how many requests to compare")
 	logsFlag     = flag.String("logs", "", "folder that gets the metadata log of each cluster")
 	clientsFlag  = flag.Int("clients", 1, "with -logs: send this many requests at once, and only record the logs")
+	pinnedFlag   = flag.Bool("pinned", false, "also run the seeds that have failed before")
 	allFlag      = flag.Bool("all", false, "go on after a difference that no rule explains")
 )
 
@@ -42,32 +43,42 @@ const (
 	triedSeeds = 10
 )
 
+// pinnedSeeds have failed before. They triple the time of the test, so the soak runs them and CI does not.
+var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038}
+
 // TestPlansAgreeWithApache sends random requests to Apache's controller, and gives each to YAKt's plan on the same
 // state. A cluster always goes on from Apache's result. The clusters have consecutive seeds, and the odd ones start with ELR.
 func TestPlansAgreeWithApache(t *testing.T) {
 	jvm := startJVM(t)
 	counts := map[string]int{}
-	seedOfCI, _ := strconv.ParseUint(os.Getenv("YAKT_SEED"), 10, 64)
-	seed := cmp.Or(*seedFlag, 1+seedOfCI%triedSeeds)
+	compare := func(seed uint64, requests int) (sent int) {
+		c := &cluster{t: t, seed: seed, yakt: newPlanner(seed), counts: counts}
+		c.random = rand.New(rand.NewPCG(seed, 0))
+		c.apache = jvm.startController(t, c.yakt.settings, seed%2)
+		if *clientsFlag > 1 && *logsFlag != "" {
+			c.runConcurrently(requests, *clientsFlag)
+		} else {
+			c.run(requests)
+		}
+		c.apache.stop(t)
+		if *logsFlag != "" {
+			must(t, os.WriteFile(filepath.Join(*logsFlag, fmt.Sprint(seed, ".log")), c.apache.log, 0o600))
+		}
+		return c.sent
+	}
 
 	// Some clusters end early. If nearly all do, partitions reach no deep states, and the test would show little.
+	seed := cmp.Or(*seedFlag, 1+testenv.Seed()%triedSeeds)
 	lastSeed := seed + uint64(10+2**requestsFlag/requestsPerCluster)
 	for left := *requestsFlag; left > 0; seed++ {
 		if seed > lastSeed {
 			t.Fatal("too many clusters have ended early")
 		}
-		c := &cluster{t: t, seed: seed, yakt: newPlanner(seed), counts: counts}
-		c.random = rand.New(rand.NewPCG(seed, 0))
-		c.apache = jvm.startController(t, c.yakt.settings, seed%2)
-		if total := min(left, requestsPerCluster); *clientsFlag > 1 && *logsFlag != "" {
-			c.runConcurrently(total, *clientsFlag)
-		} else {
-			c.run(total)
-		}
-		c.apache.stop(t)
-		left -= c.sent
-		if *logsFlag != "" {
-			must(t, os.WriteFile(filepath.Join(*logsFlag, fmt.Sprint(seed, ".log")), c.apache.log, 0o600))
+		left -= compare(seed, min(left, requestsPerCluster))
+	}
+	if *pinnedFlag {
+		for _, pinned := range pinnedSeeds {
+			compare(pinned, requestsPerCluster)
 		}
 	}
 

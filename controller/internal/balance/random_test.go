@@ -20,7 +20,10 @@ import (
 	"yakt/records"
 )
 
-var seeds = flag.Uint64("seeds", 20, "the number of random clusters")
+var (
+	firstSeed = flag.Uint64("from", 0, "the seed of the first random cluster")
+	seeds     = flag.Uint64("seeds", 20, "the number of random clusters")
+)
 
 // story is a world with racks and small disks, in which operators and faults act at random.
 type story struct {
@@ -31,7 +34,7 @@ type story struct {
 
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
 	harness.Slow(t)
-	for seed := range *seeds {
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &story{Rand: rand.New(rand.NewPCG(seed, 37))}
 			racks, kinds := make([]string, 4+s.IntN(4)), 1+s.IntN(3)

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
@@ -115,13 +116,14 @@ func largeOutage(placements, racksDown int) *world {
 		w.seen(query.Serving, firstBroker+i)
 	}
 
+	draws := testenv.Rand()
 	for n := range partitions {
 		topic := n / perTopic
 		p := &records.Partition{TopicID: records.UUID{8, byte(topic), byte(topic >> 8)}, PartitionID: int32(n % perTopic)}
 		if p.PartitionID == 0 {
 			all = append(all, &records.Topic{Name: fmt.Sprint("topic-", topic), TopicID: p.TopicID})
 		}
-		random := rand.New(rand.NewPCG(rand.Uint64N(uint64(placements)), 0))
+		random := rand.New(rand.NewPCG(draws.Uint64N(uint64(placements)), 0))
 		for rack := range int32(3) {
 			p.Replicas = append(p.Replicas, firstBroker+rack*perRack+random.Int32N(perRack))
 		}

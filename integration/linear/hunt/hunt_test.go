@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"flag"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"strings"
@@ -14,12 +13,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 var flags orders
 
 func init() {
-	flag.Uint64Var(&flags.Seed, "seed", 0, "selects the schedule; 0 draws a seed")
+	flag.Uint64Var(&flags.Seed, "seed", 0, "selects the schedule; 0: YAKT_SEED or the checked-in one")
 	flag.StringVar(&flags.Faults, "faults", "", "use only faults whose names contain one of these `texts`, such as disk,killed")
 	flag.StringVar(&flags.Except, "except", "", "leave out faults whose names contain one of these `texts`")
 	flag.StringVar(&flags.Cluster, "cluster", "", "use only clusters that are set up with these `words`, such as tls,aliases")
@@ -54,7 +54,7 @@ func TestHunt(t *testing.T) {
 		t.Fatal("go test would end before the hunt; add -timeout 0")
 	}
 	t.Parallel() // a hunt mostly waits
-	o.Seed = cmp.Or(o.Seed, 1+rand.Uint64N(1e9))
+	o.Seed = cmp.Or(o.Seed, testenv.Seed())
 	if o.Apache && o.NoBrokers {
 		t.Fatal("Apache's controllers take no topics without brokers; leave out -no-brokers")
 	}
