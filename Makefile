@@ -1,4 +1,4 @@
-# The usual entry points. CONTRIBUTING.md describes the three tiers of tests.
+# The usual entry points. CONTRIBUTING.md describes the tiers of tests.
 
 # Releases are built without cgo. Building and testing in the same way avoids compiling zstd's C code.
 export CGO_ENABLED := 0
@@ -10,7 +10,7 @@ PACKAGES ?= ./records/... ./wire/... ./controller/... ./httpapi/...
 SEED ?= 1
 SIZE ?= 40
 
-.PHONY: help build test-unit test lint ci release mutate
+.PHONY: help build test-unit test lint ci soak release mutate
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' Makefile
@@ -29,6 +29,9 @@ lint: ## Run gofmt, go vet, staticcheck and actionlint
 
 ci: ## Run everything that a change must pass
 	.ci/run
+
+soak: ## Run fresh seeds and all that CI leaves out, for hours; PARTS="raftlog hunt" chooses parts
+	.ci/soak $(PARTS)
 
 release: ## Build a release into dist/, with the newest patch of the Go version in go.mod
 	minor=$$(go list -m -f '{{.GoVersion}}' | cut -d. -f1,2) && \

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,26 +10,14 @@ import (
 )
 
 func TestWorkflowRunsEachStepOnce(t *testing.T) {
-	script, err := os.ReadFile("run")
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := regexp.MustCompile(`(?m)^steps=\(install (.*)\)$`).FindSubmatch(script) // Each job runs the step install.
-	if list == nil {
-		t.Fatal("the script has no list of steps that begins with install")
-	}
-	want := strings.Fields(string(list[1]))
+	want := stepsOfCI(t)[1:] // Each job runs the step install.
 
-	text, err := os.ReadFile("../.github/workflows/ci.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var workflow struct {
 		Jobs map[string]struct {
 			Strategy struct{ Matrix struct{ Steps []string } }
 		}
 	}
-	if err := yaml.Unmarshal(text, &workflow); err != nil {
+	if err := yaml.Unmarshal([]byte(read(t, "../.github/workflows/ci.yml")), &workflow); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Fields(strings.Join(workflow.Jobs["check"].Strategy.Matrix.Steps, " "))
@@ -44,14 +31,7 @@ func TestWorkflowRunsEachStepOnce(t *testing.T) {
 
 // The newest patch of a Go version has its security fixes. A toolchain line would make each first build download one.
 func TestWorkflowAndImageFollowTheGoVersionOfTheModule(t *testing.T) {
-	read := func(file string) string {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	module := read("../go.mod")
+	module := read(t, "../go.mod")
 	version := regexp.MustCompile(`(?m)^go (\d+\.\d+)\.0$`).FindStringSubmatch(module)
 	if version == nil || strings.Contains(module, "\ntoolchain ") {
 		t.Fatal("go.mod must require the first patch of a Go version, and no toolchain")
@@ -60,9 +40,10 @@ func TestWorkflowAndImageFollowTheGoVersionOfTheModule(t *testing.T) {
 	for _, want := range []struct{ file, text string }{
 		{"../.github/workflows/ci.yml", `go-version: "` + version[1] + `"`},
 		{"../.github/workflows/ci.yml", "check-latest: true"},
+		{"../.github/workflows/soak.yml", `go-version: "` + version[1] + `"`},
 		{"../Dockerfile", "golang:" + version[1] + " "},
 	} {
-		if !strings.Contains(read(want.file), want.text) {
+		if !strings.Contains(read(t, want.file), want.text) {
 			t.Errorf("%s lacks %s", want.file, want.text)
 		}
 	}

@@ -1,0 +1,98 @@
+# Runs the steps of .ci/run and .ci/soak, and collects their failures.
+#
+# A script sets script, default_seed and the list steps, defines main and a function step_NAME for each step, and ends
+# with `start "$@"`. A step can use these variables:
+#
+#   seed          YAKT_SEED, or the script's default
+#   work          a temporary directory that all steps share
+#   log, wanted   temporary files of this step alone
+
+export YAKT_REQUIRE_APACHE=1 # tests that lack a JVM or an old commit fail instead of skipping
+export CGO_ENABLED=0         # as for a release; only the race detector needs cgo
+unset YAKT_LONG YAKT_SLOW
+
+say() { printf '\n== %s (%d s so far)\n' "$*" "$SECONDS"; }
+fail() { printf '%s\n' "$@"; exit 1; }
+# left_out TEXT notes something that this run does not check. The run ends with a list of these.
+left_out() { echo "left out: $*"; }
+# report FLAG... reads the output of `go test -json`. It also notes what the tests have left out.
+report() { go run ./.ci "$@"; }
+
+seed=${YAKT_SEED:-$default_seed}
+[[ $seed =~ ^[1-9][0-9]{0,17}$ ]] || fail "YAKT_SEED=$seed: use a number from 1 on, with at most 18 digits and no leading zero"
+export YAKT_SEED=$seed
+
+# in_process FUNCTION [ARGUMENT...] calls a function in a new process of the script, which ends at its first failed command.
+# A subshell would not: bash ignores `set -e` in everything whose status the caller tests.
+in_process() { "$BASH" "$script" --call "$work" "$SECONDS" "$@"; }
+
+# start ARGUMENT... runs main, or the function that in_process has asked for.
+start() {
+  if [ "${1:-}" = --call ]; then
+    work=$2 SECONDS=$3
+    log=$work/log.$$ wanted=$work/wanted.$$
+    "${@:4}"
+    return
+  fi
+  work=$(mktemp -d)
+  beside= # the process group of the work that runs beside the steps
+  trap '[ -z "$beside" ] || kill -- "-$beside" 2>/dev/null || true; rm -rf "$work"' EXIT
+  trap 'exit 130' INT # an interrupt ends the run, not only its step
+  echo "YAKT_SEED=$seed repeats the choices of this run"
+  main "$@"
+}
+
+require_steps() {
+  local step
+  for step in "$@"; do
+    declare -F "step_$step" >/dev/null || fail "there is no step $step; use these: ${steps[*]}"
+  done
+}
+
+# note_failure WHAT COMMAND [OUTPUT] adds to the list of failures. The command repeats it, and the file names the failed tests.
+note_failure() {
+  {
+    echo "failed: $1"
+    awk '/^(--- FAIL|FAIL.|panic:)/ && !seen[$0]++ && shown++ < 20 { print "    " $0 }' "${3:-/dev/null}"
+    echo "    repeat: YAKT_SEED=$seed $2"
+  } >>"$work/failures"
+}
+has_failures() { [ -s "$work/failures" ]; }
+
+# attempt WHAT COMMAND FUNCTION [ARGUMENT...] calls a function in its own process. It notes a failure, and goes on.
+attempt() {
+  local output
+  output=$(mktemp "$work/output.XXXXXX")
+  in_process "${@:3}" 2>&1 | tee "$output" || note_failure "$1" "$2" "$output"
+  sed -n 's/^left out: //p' "$output" >>"$work/left-out"
+}
+
+run_step() { attempt "$1" "$script $1" "step_$1"; }
+
+# begin COMMAND... runs a command beside the next steps. finish waits for it, and has its output and its status.
+begin() {
+  set -m
+  "$@" </dev/null >"$work/beside" 2>&1 &
+  beside=$!
+  set +m
+}
+finish() {
+  local status=0
+  wait "$beside" || status=$?
+  beside=
+  cat "$work/beside"
+  return "$status"
+}
+
+# summarize ends the run, with an error if anything has failed.
+summarize() {
+  if [ -s "$work/left-out" ]; then
+    say "what this run has left out"
+    sort -u "$work/left-out"
+  fi
+  if has_failures; then
+    say "what has failed"
+    fail "$(<"$work/failures")"
+  fi
+  echo "${steps[*]} passed in $SECONDS s"
+}
