@@ -30,22 +30,23 @@ func TestShutdownWaitsOnlyForAReplicaThatCanReturn(t *testing.T) {
 		dead  []int32
 		want  []int32
 	}{
-		"it runs":              {func(_, _ *broker) {}, nil, both},
-		"it counts as dead":    {func(_, _ *broker) {}, []int32{3}, nil},
-		"a member is dead":     {func(_, _ *broker) {}, []int32{2}, nil},
-		"it is unheard":        {func(_, b *broker) { b.Activate(b.now) }, nil, both},
-		"it starts":            {func(_, b *broker) { b.setFenced(true); b.beat(nil) }, nil, both},
-		"it recovers its logs": {func(_, b *broker) { b.setFenced(true); b.Activate(b.now); b.fetch() }, nil, both},
-		"it is down":           {func(_, b *broker) { b.setFenced(true); b.Activate(b.now) }, nil, nil},
-		"it asks to stop":      {func(_, b *broker) { b.beat(wantsShutdown) }, nil, nil},
-		"it is stopping":       {func(_, b *broker) { b.beginShutdown() }, nil, nil},
-		"it is disconnected":   {func(_, b *broker) { b.disconnect() }, nil, both},
-		"it has crashed":       {func(a, b *broker) { b.crash(); b.pass(time.Second, a, b.processes[2]) }, nil, nil},
-		"it hangs":             {func(_, b *broker) { b.hangs = true }, nil, nil},
-		"it has no process":    {func(_, b *broker) { b.register(3, withoutProcess) }, nil, nil},
-		"it has another disk":  {func(_, b *broker) { b.register(3, func(r *records.RegisterBroker) { r.LogDirs[0][0]++ }) }, nil, nil},
-		"its session is over":  {func(a, b *broker) { b.blocked = true; b.pass(testSession, a, b.processes[2]) }, nil, nil},
-		"its fencing waits":    {func(a, b *broker) { b.fillWriter(); b.pass(testSession, a, b.processes[2]) }, nil, nil},
+		"it runs":               {func(_, _ *broker) {}, nil, both},
+		"it counts as dead":     {func(_, _ *broker) {}, []int32{3}, nil},
+		"a member is dead":      {func(_, _ *broker) {}, []int32{2}, nil},
+		"it is unheard":         {func(_, b *broker) { b.Activate(b.now) }, nil, both},
+		"it starts":             {func(_, b *broker) { b.setFenced(true); b.beat(nil) }, nil, both},
+		"it recovers its logs":  {func(_, b *broker) { b.setFenced(true); b.Activate(b.now); b.fetch() }, nil, both},
+		"it is down":            {func(_, b *broker) { b.setFenced(true); b.Activate(b.now) }, nil, nil},
+		"it asks to stop":       {func(_, b *broker) { b.beat(wantsShutdown) }, nil, nil},
+		"it is stopping":        {func(_, b *broker) { b.beginShutdown() }, nil, nil},
+		"it is disconnected":    {func(_, b *broker) { b.disconnect() }, nil, both},
+		"it has crashed":        {func(a, b *broker) { b.crash(); b.pass(time.Second, a, b.processes[2]) }, nil, nil},
+		"it has no session yet": {func(_, b *broker) { b.register(3, nil) }, nil, both},
+		"it hangs":              {func(_, b *broker) { b.hangs = true }, nil, nil},
+		"it has no process":     {func(_, b *broker) { b.register(3, withoutProcess) }, nil, nil},
+		"it has another disk":   {func(_, b *broker) { b.register(3, func(r *records.RegisterBroker) { r.LogDirs[0][0]++ }) }, nil, nil},
+		"its session is over":   {func(a, b *broker) { b.blocked = true; b.pass(testSession, a, b.processes[2]) }, nil, nil},
+		"its fencing waits":     {func(a, b *broker) { b.fillWriter(); b.pass(testSession, a, b.processes[2]) }, nil, nil},
 		"it applies nothing": {func(a, b *broker) {
 			for range query.StallThreshold(1)/tick + 2 {
 				b.pass(tick, a, b.processes[2])
@@ -331,6 +332,32 @@ func TestDelayGoesByTheBrokersFiles(t *testing.T) {
 		c.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas"})
 		c.write(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
 		c.staticMinISRs = test.static
+		if delayed := leader.asksToStop(nil); delayed != test.delayed {
+			t.Errorf("%s: delayed is %v", name, delayed)
+		}
+	}
+}
+
+// Writes are refused already, so the delay may outlast a failover only for a broker that could be starting.
+func TestWhichFencedBrokerIsAwaitedAfterAFailover(t *testing.T) {
+	for name, test := range map[string]struct {
+		story   func(*broker)
+		delayed bool
+	}{
+		"it is unheard":     {func(*broker) {}, true},
+		"it only fetches":   {func(b *broker) { b.ensureSession(b.id, b.registered().Epoch); b.fetch() }, true},
+		"it asks to stop":   {func(b *broker) { b.beat(wantsShutdown) }, false},
+		"it has shut down":  {(*broker).beginShutdown, false},
+		"it has no process": {func(b *broker) { b.register(3, withoutProcess).setFenced(true) }, false},
+	} {
+		c, leader, _, fenced := serving(t)
+		c.write(goals.MaxShutdownDelay.Record(time.Minute.Milliseconds()))
+		c.write(goals.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
+		c.createTopic("refusing", 1, 1)
+		fenced.setFenced(true)
+		c.Activate(c.now)
+
+		test.story(fenced)
 		if delayed := leader.asksToStop(nil); delayed != test.delayed {
 			t.Errorf("%s: delayed is %v", name, delayed)
 		}

@@ -132,3 +132,16 @@ func TestStopGoesByTheBrokersFilesUnlessAMinimumIsStored(t *testing.T) {
 		}
 	}
 }
+
+func TestOfflinePartitionShowsAMinimumOnlyIfAllItsBrokersHaveTold(t *testing.T) {
+	for _, second := range []int{0, 2} {
+		w := newWorld(false)
+		w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+		w.add(allThree[:2], allThree[:1])
+		w.fence(true, 101)
+		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {Static: 1}, 102: {Static: second}}
+		if why := w.why(); why.State != Offline || why.MinISR != second {
+			t.Errorf("the partition is %s with the minimum %d, expected %d", why.State, why.MinISR, second)
+		}
+	}
+}

@@ -195,6 +195,8 @@ func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
 		"the broker has no replicas":  {func(w *world) { w.seen(query.Lagging, 105) }, []int32{1}, ""},
 		"the broker recovers its log": {func(w *world) { w.fence(true, 101); lags(w) }, []int32{1}, ""},
 		"an old active controller":    {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, ""},
+		"a shadow sees no fetches": {func(w *world) { *w = *newShadowWorld(); delete(w.Fetches, 101) }, []int32{1},
+			"STOP_NEEDS_FAILOVER SHADOW_UNCHECKED"},
 		"an old one reports silence": {func(w *world) {
 			w.Members[0].Node.Brokers = nil
 			w.Members[0].Node.SilentBrokers = map[int32]bool{101: true}
