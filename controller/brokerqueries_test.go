@@ -178,29 +178,37 @@ func TestBestLogWinsAlthoughAnotherDiskOfItsBrokerHangs(t *testing.T) {
 	})
 }
 
-func TestRecoverySkipsALogThatHangs(t *testing.T) {
+func TestRecoveryWaitsForARequiredLogWhoseRequestsAreWithheld(t *testing.T) {
 	inPooledSite(t, true, nil, func(s pooledSite) {
 		s.suspendLongestLog()
 		s.boot(13, 70)
 		s.boot(11, 80)
-		s.wantLeaderAfter(50, records.NoLeader)
-		s.wantLeaderAfter(20, 11)
+		s.wantLeaderAfter(300, records.NoLeader)
 		s.wantBlocked(12, 3)
+
+		s.pools[12].Set(handlerpool.Faults{})
+		s.wantLeaderAfter(35, 12)
 	})
 }
 
-func TestRecoveryWaitsForARequiredLogThatItHasNotAskedAbout(t *testing.T) {
-	inPooledSite(t, false, nil, func(s pooledSite) {
+func TestWithheldRequestDoesNotHoldAnUncleanElection(t *testing.T) {
+	inPooledSite(t, true, nil, func(s pooledSite) {
 		s.suspendLongestLog()
-		b, _ := s.c.Image().Broker(12)
-		go s.c.querying.gate.Recovery().DescribeReplicas(s.t.Context(), b) // The reserved request hangs, for another partition.
-		s.wait(1)
-
 		s.boot(13, 70)
 		s.boot(11, 80)
-		s.wantLeaderAfter(300, records.NoLeader)
-		s.pools[12].Set(handlerpool.Faults{})
-		s.wantLeaderAfter(35, 12)
+		s.wait(60)
+		s.setTopicConfig("unclean.leader.election.enable", "true")
+		s.wantLeaderAfter(70, 11)
+	})
+}
+
+func TestRecoveryDoesNotWaitForTheOneBrokerBehindAFirewall(t *testing.T) {
+	inPooledSite(t, true, nil, func(s pooledSite) {
+		s.pools[13].Set(handlerpool.Faults{NetworkDown: true})
+		s.failOver()
+		s.wait(150)
+		s.beginWait()
+		s.wantLeaderAfter(5, 12)
 	})
 }
 

@@ -37,7 +37,8 @@ type Account struct {
 
 	// The remaining fields are for the active controller's own decisions, and do not leave it.
 
-	// Fault is Crashed, KnowsLostRecords, Hung, Lagging or empty. Unlike Condition, it also shows while the broker is stopping.
+	// Fault is Crashed, KnowsLostRecords, Hung, Unresponsive, Lagging, QueriesSuspended or empty. Unlike Condition, it also
+	// shows while the broker is stopping.
 	Fault Condition `json:"-"`
 	// Paused is how long the broker has applied no metadata, although its heartbeats go on, even if that is still normal.
 	Paused time.Duration `json:"-"`

@@ -135,6 +135,6 @@ func (a Account) MayNeedRestart() bool { return a.Fault != "" || a.Stalled() || 
 // MayCatchUp reports whether the broker is worth delaying another one's shutdown. A shutdown cannot be taken back, so lag, a
 // short silence or a closed connection are no reason to give up: all are normal during a start on a busy machine.
 func (a Account) MayCatchUp() bool {
-	hasLastingFault := a.Stalled() || (a.Fault != "" && a.Fault != Lagging)
+	hasLastingFault := a.Stalled() || (a.Fault != "" && a.Fault != Lagging && a.Fault != QueriesSuspended)
 	return a.Present && !hasLastingFault
 }

@@ -35,7 +35,7 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 		{"..... .?.F .R. L. K .C", "unheard", present(Unheard)},
 		{"..... .?.F IR. .. K .C", "disconnected", present(Disconnected)},
 		{"..... .?.. .RB L. K .C", "yet to answer a query", present(QueryPending)},
-		{"..... .?.F IRB .. K N.", "no longer queried", faulty(QueriesSuspended)},
+		{"..... .?.F IRB .. K NC", "no longer queried", faulty(QueriesSuspended)},
 		{"..... .?.. ... .. K ..", "in a later release's condition", Account{Condition: "new"}},
 
 		{"U.M.. 0?.F IRB .. K NC", "lagging", faulty(Lagging)},

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/printed"
 	"yakt/controller/internal/workplan"
@@ -165,7 +166,11 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 	}
 
 	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
-	if v.offsetsErr != nil && changesPartitions {
+	switch {
+	case v.offsetsErr == nil || !changesPartitions:
+	case brokerinfo.IsPending(v.offsetsErr):
+		notes = append(notes, fmt.Sprintf("Some leader changes may have to wait, because %v.", v.offsetsErr))
+	default:
 		notes = append(notes, fmt.Sprintf("Some brokers' log end offsets are unavailable (%v). The balancer therefore changes a "+
 			"partition's leader only after its ISR has been steady for a while, and that change may still lose records with acks=1.",
 			v.offsetsErr))

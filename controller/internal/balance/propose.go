@@ -239,7 +239,7 @@ func probeOffsets(c *Cluster, collector *brokerinfo.Collector, scan *workplan.Sc
 	answers := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, logs)
 	for _, log := range logs {
 		answer := answers[log]
-		if answer.Unreachable || errors.Is(answer.Err, context.DeadlineExceeded) {
+		if answer.Unreachable || brokerinfo.IsPending(answer.Err) || errors.Is(answer.Err, context.DeadlineExceeded) {
 			return answer.Err
 		}
 	}

@@ -191,7 +191,7 @@ func newCandidate(
 	switch {
 	case query.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
 		one.obstacle = brokerStarting
-	case b.Fenced && end.Responded:
+	case b.Fenced && (end.Responded || brokerinfo.IsWithheld(end.Err)):
 		one.obstacle = brokerFenced
 	case b.Fenced:
 		return candidate{}, false

@@ -58,7 +58,7 @@ type Replica struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
-	// Withheld says that the controller has held back each request about this log.
+	// Withheld says that the controller holds back its request about this log, because earlier ones are unanswered.
 	Withheld bool
 	// CanLead says that the replica could be elected now.
 	CanLead bool
@@ -90,7 +90,7 @@ func (r Replica) beats(other Replica) bool {
 
 // waitEndsAt returns the first stage in which an election goes ahead without the replica. A required one that is down or
 // starting cannot answer, so a timeout would say nothing about its log, and could cost acknowledged records. Neither can one
-// that has not been asked.
+// that is not being asked.
 func (r Replica) waitEndsAt() WaitStage {
 	if r.Required && r.Withheld {
 		return LimitReached

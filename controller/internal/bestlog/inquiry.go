@@ -66,7 +66,7 @@ type Answer struct {
 	Unfinished bool
 	// Refused says that the broker has kept refusing the request, so that no better answer is to be expected.
 	Refused bool
-	// Withheld says that the broker has not been asked, because its earlier requests are unanswered.
+	// Withheld says that the broker is not being asked, because its earlier requests are unanswered.
 	Withheld bool
 	// NoLog says that the broker has no such log, or that its disk has failed.
 	NoLog bool

@@ -58,7 +58,6 @@ func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now t
 	}
 
 	if l := &p.lanes[routineLane]; g.probes() && l.isFree() && !p.isSuspended() && p.contact.isProbeDue(img, b, now) {
-		p.contact.probedAt = now
 		l.request = func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
 		return l
 	}
@@ -132,8 +131,15 @@ func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLog
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p := g.processOf(b); p != nil {
-		p.contact.noteProbe(resp, err)
+	p := g.processOf(b)
+	if p == nil {
+		return resp, err
+	}
+	p.contact.noteProbe(resp, err)
+
+	// No log is locked, so only the connection of the reserved request was at fault. No mark would ever free that lane.
+	if reserved := &p.lanes[reservedLane]; err == nil && reserved.isStuck() && !reserved.awaitsLateAnswer() {
+		reserved.clear()
 	}
 	return resp, err
 }

@@ -44,10 +44,10 @@ type contact struct {
 	// silentOnEstablished says that it was then silent on an established connection too, which no connection limit explains.
 	silentOnEstablished bool
 
-	// probedAt is when the latest probe began or ended.
+	// probedAt is when the latest probe ended.
 	probedAt time.Time
-	// awaitsProbe says that the broker may have been sick when this term began or its mark was cleared, and that no probe has
-	// had a result since.
+	// awaitsProbe says that the broker may have been sick when this term began, it was fenced or its mark was cleared, and
+	// that no probe has had a result since.
 	awaitsProbe bool
 	// failedProbes counts the probes in a row that have failed.
 	failedProbes int
@@ -135,15 +135,20 @@ func (g *Gate) Evidence(b *image.Broker) Evidence {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	p := g.processOf(b)
-	if p == nil || !g.active {
+	p := g.processes[b.ID]
+	if p == nil || p.epoch != b.Epoch || !g.active {
 		return Evidence{}
 	}
 	c := &p.contact
 
 	staysSilent := g.isSilentByItself(p) && c.silentChecks >= 2
-	// Once its connections have ended, a request no longer shows whether the hang lasts.
-	requestHangs := p.anyRepeatingLane(func(l *lane) bool { return l.awaitsLateAnswer() && (l.isExhausted() || c.silentChecks > 0) })
+	requestHangs := p.anyRepeatingLane(func(l *lane) bool {
+		if !l.isSent() {
+			return l.isExhausted() // A transport that does not call Sending keeps no connections.
+		}
+		// Once its connections have ended, a request no longer shows whether the hang lasts.
+		return l.awaitsLateAnswer() && (l.isExhausted() || c.silentChecks > 0)
+	})
 
 	return Evidence{
 		Hung:          requestHangs || (staysSilent && c.silentOnEstablished),

@@ -69,7 +69,8 @@ func TestSilenceEndsWithAnAnswerOrAFencing(t *testing.T) {
 		w.write(&records.FenceBroker{ID: 1, Epoch: w.broker().Epoch})
 		w.pass(time.Minute)
 		w.write(&records.UnfenceBroker{ID: 1, Epoch: w.broker().Epoch})
-		w.wantStates(0, "healthy")
+		w.sick.Set(faults{})
+		w.wantStates(time.Minute, "pending healthy")
 	})
 }
 

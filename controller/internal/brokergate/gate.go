@@ -138,7 +138,9 @@ func (g *Gate) observe(img *image.Image) {
 		}
 		p.observeMark(marks.Covers(b), g.active)
 		if b.Fenced {
-			p.contact = contact{} // A starting broker accepts connections, and answers only once it is unfenced.
+			// A starting broker accepts connections, and answers only once it is unfenced. But one that has served may still hang.
+			mayHaveServed := p.contact.awaitsProbe || !p.contact.checkedAt.IsZero()
+			p.contact = contact{awaitsProbe: mayHaveServed}
 		}
 		g.anyAnswers = g.anyAnswers || p.contact.answers
 	}

@@ -77,9 +77,6 @@ func (l *lane) awaitsLateAnswer() bool {
 // remove drops an attempt that occupies no handler.
 func (l *lane) remove(a *attempt) {
 	l.attempts = slices.DeleteFunc(l.attempts, func(other *attempt) bool { return other == a })
-	if l.isFree() {
-		l.request = nil
-	}
 }
 
 // clear frees the lane, and closes the connections of its attempts.

@@ -80,8 +80,11 @@ func (g *Gate) hasRecovered(b *image.Broker, progress MetadataProgress) bool {
 	}
 
 	// Progress alone is no sign: a broker with a hung disk applies all metadata that does not concern that disk.
-	if stalled {
+	switch {
+	case stalled:
 		p.mark.stalledAt = &offset
+	case p.anyRepeatingLane((*lane).awaitsLateAnswer):
+		p.mark.stalledAt = nil // The requests still hang, so the stall has had another cause.
 	}
 	hasResumed := p.mark.stalledAt != nil && offset > *p.mark.stalledAt
 	return p.mark.hangEnded || hasResumed

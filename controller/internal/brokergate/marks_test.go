@@ -110,3 +110,14 @@ func TestNetworkOutageLeavesNoMark(t *testing.T) {
 		})
 	}
 }
+
+func TestEndOfAStallDoesNotOutweighRequestsThatStillHang(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.hang()
+		for _, w.stalled = range []bool{true, false, true, false} {
+			w.pass(time.Minute)
+		}
+		w.pass(handlerpool.MaxIdle)
+		w.wantBlocked(2)
+	})
+}

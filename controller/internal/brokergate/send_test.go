@@ -193,3 +193,15 @@ func TestResponseThatArrivesSlowlyIsNotOverdue(t *testing.T) {
 		w.wantStates(3*time.Minute, "healthy")
 	})
 }
+
+func TestReservedLaneIsNotLostWithItsConnection(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sick.Set(faults{LostRequests: 2, ClosesAfter: time.Minute})
+		w.wantResult(w.gate().Routine(), onHealthyDisk, "pending")
+		w.wantResult(w.gate().Recovery(), onHealthyDisk, "pending")
+		w.wantStateAfter(2*time.Minute, "healthy")
+
+		w.hang()
+		w.wantResult(w.gate().Recovery(), onHealthyDisk, "answered")
+	})
+}

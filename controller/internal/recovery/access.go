@@ -133,9 +133,10 @@ func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
 
 // noteFailure notes that a check or another request has failed.
 func (a *access) noteFailure(err error, now time.Time) {
-	// The way to the broker is open, so elections must go on waiting for it.
+	// The way to the broker may be open, so elections must go on waiting for it.
 	if brokerinfo.IsPending(err) {
-		a.noteAnswer()
+		a.unreachable = false
+		a.failingSince = time.Time{}
 		a.checkedAt, a.pause = now, checkInterval
 		return
 	}

@@ -54,8 +54,6 @@ type logRequest struct {
 	first, last time.Time
 	// refusedSince is the time of the first refusal since which there was nothing else, or zero.
 	refusedSince time.Time
-	// unanswered says that the process was within reach, and has not answered this very request.
-	unanswered bool
 }
 
 // subject is a partition about which a broker is asked.
@@ -274,7 +272,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 		return // A later process of the broker has been asked meanwhile.
 	}
 	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
-	withheld := w.logRequests[i].noteWithholding(response.Err)
+	withheld := brokerinfo.IsWithheld(response.Err)
 	if response.Err == nil {
 		w.forgetRequest(b.ID)
 	}
@@ -309,15 +307,6 @@ func (req *logRequest) noteRefusal(refused bool, now time.Time) (keepsRefusing b
 		req.refusedSince = now
 	}
 	return refused && now.Sub(req.refusedSince) >= refusalPeriod
-}
-
-// noteWithholding notes the error of the latest attempt, and reports whether the broker has had no chance to answer. If this
-// request is the one that hangs, the broker is silent about the log, and the ordinary timeout applies.
-func (req *logRequest) noteWithholding(err error) (withheld bool) {
-	if brokerinfo.IsPending(err) && !brokerinfo.IsWithheld(err) {
-		req.unanswered = true
-	}
-	return brokerinfo.IsWithheld(err) && !req.unanswered
 }
 
 // setAnswer replaces the answer of a broker, in a new list. The writer or a Report may be reading the old one.
