@@ -83,10 +83,9 @@ func (n *commitNotices) noteRequest(p *pipeline, req *raft.AppendEntriesRequest)
 // noticeAfter returns the notice that the last entry which a request names is committed.
 func noticeAfter(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	notice := *req
+	notice.PrevLogEntry = lastIndexOf(req)
 	if len(req.Entries) > 0 {
-		last := req.Entries[len(req.Entries)-1]
-		notice.PrevLogEntry = last.Index
-		notice.PrevLogTerm = last.Term
+		notice.PrevLogTerm = req.Entries[len(req.Entries)-1].Term
 	}
 	notice.Entries = nil
 	notice.LeaderCommitIndex = notice.PrevLogEntry
