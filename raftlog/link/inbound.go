@@ -54,34 +54,50 @@ func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
 	t.silence.raftIsBusy.Store(true)
 	defer t.silence.raftIsBusy.Store(false)
 
-	forRaft, err := t.prepareRequest(rpc.Command)
-	if err != nil {
+	if err := t.admitRequest(rpc.Command); err != nil {
 		t.logger.Warn("raftlog: refused a raft request", "err", err)
 		rpc.Respond(nil, err)
 		return true
 	}
-	if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
 		return t.installSnapshot(rpc, req)
+
+	// raft may get a copy. The request itself keeps the leader's commit index, by which a node that has just started
+	// tells whether it has caught up.
+	case *raft.AppendEntriesRequest:
+		forRaft := withProvenCommitIndex(req)
+		t.installed.admitEntries(forRaft)
+		return t.passToRaft(rpc, forRaft)
 	}
-	return t.passToRaft(rpc, forRaft)
+	return t.passToRaft(rpc, rpc.Command)
 }
 
-// passToRaft lets raft answer a request, in the form that prepareRequest has given it, and looks at the response before
-// that leaves. It returns false if the transport was closed meanwhile.
+// passToRaft lets raft answer a request, in the form forRaft, and looks at the response before that leaves. It returns false
+// if the transport was closed meanwhile.
 func (t *Transport) passToRaft(rpc raft.RPC, forRaft any) (open bool) {
+	resp, open := t.askRaft(forRaft)
+	if open {
+		t.relayResponse(rpc, resp)
+	}
+	return open
+}
+
+// askRaft returns raft's response to a request. open is false if the transport was closed meanwhile.
+func (t *Transport) askRaft(request any) (_ raft.RPCResponse, open bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	select {
-	case t.toRaft <- raft.RPC{Command: forRaft, RespChan: responses}:
+	case t.toRaft <- raft.RPC{Command: request, RespChan: responses}:
 	case <-t.done:
-		return false
+		return raft.RPCResponse{}, false
 	}
 
 	select {
 	case resp := <-responses:
-		t.relayResponse(rpc, resp)
-		return true
+		return resp, true
 	case <-t.done:
-		return false
+		return raft.RPCResponse{}, false
 	}
 }
 
@@ -93,53 +109,53 @@ func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 
-// prepareRequest returns what raft gets for an incoming request. It returns an error if raft must not see the request: its
-// term is impossible, or the node's logGuard objects, as when the request would replace committed entries.
-func (t *Transport) prepareRequest(request any) (forRaft any, err error) {
+// admitRequest returns an error if raft must not see a request: its term is impossible, or the node's logGuard objects, as
+// when the request would replace committed entries. It adjusts the request of a candidate in place.
+func (t *Transport) admitRequest(request any) error {
+	guard, hasGuard := t.node.(logGuard)
+
 	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
-		return t.prepareEntries(req)
+		if err := t.node.CheckTerm(req.Term); err != nil {
+			return err
+		}
+		if hasGuard {
+			return guard.CheckEntries(req)
+		}
 
 	case *raft.InstallSnapshotRequest:
 		if err := t.node.CheckTerm(req.Term); err != nil {
-			return nil, err
+			return err
 		}
-		if guard, ok := t.node.(logGuard); ok {
-			return req, guard.CheckSnapshot(req)
+		if hasGuard {
+			return guard.CheckSnapshot(req)
 		}
 
 	case *raft.RequestVoteRequest:
 		req.LeadershipTransfer = t.mayVoteDespiteLeader(req)
 		t.admitUnknownVoteRequest(req)
-		return req, t.node.CheckTerm(req.Term)
+		return t.node.CheckTerm(req.Term)
 
 	case *raft.RequestPreVoteRequest:
 		// A pre-vote changes no term, so its term needs no check.
 		t.admitUnknownPreVoteRequest(req)
 	}
-	return request, nil
+	return nil
 }
 
-// prepareEntries is prepareRequest for an AppendEntries. req keeps the leader's commit index, by which a node that has
-// just started tells whether it has caught up.
-func (t *Transport) prepareEntries(req *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
-	lastIndex := lastIndexOf(req) // before admitEntries, which may remove the previous entry
-	t.installed.admitEntries(req)
-
-	if err := t.node.CheckTerm(req.Term); err != nil {
-		return nil, err
-	}
-	if guard, ok := t.node.(logGuard); ok {
-		if err := guard.CheckEntries(req); err != nil {
-			return nil, err
-		}
+// withProvenCommitIndex returns a request that commits nothing beyond the last entry that it names: req itself, or a copy.
+//
+// A request proves that the two logs agree only up to that entry (the Raft paper, figure 2). A deposed leader would otherwise
+// apply its own uncommitted entries that follow.
+func withProvenCommitIndex(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	lastIndex := lastIndexOf(req)
+	if req.LeaderCommitIndex <= lastIndex {
+		return req
 	}
 
-	// A request proves that the two logs agree only up to the last entry that it names, so it commits nothing beyond
-	// that (the Raft paper, figure 2). A deposed leader would otherwise apply its own uncommitted entries that follow.
-	forRaft := *req
-	forRaft.LeaderCommitIndex = min(req.LeaderCommitIndex, lastIndex)
-	return &forRaft, nil
+	limited := *req
+	limited.LeaderCommitIndex = lastIndex
+	return &limited
 }
 
 // mayVoteDespiteLeader decides the flag LeadershipTransfer of a request for a vote. Without that flag, raft refuses
