@@ -444,8 +444,10 @@ func (s *Store) Base(upTo uint64) (base Snapshot, ok bool) {
 	}
 
 	for _, kept := range s.All() {
-		reachesLog := kept.Row.Index+1 >= firstIndex
-		if reachesLog && kept.Row.Index <= upTo {
+		// To end just before the log is not enough. The first entry may be the no-op that stands for a leader's snapshot,
+		// and a replay from the older one would then lack the records of the real entry.
+		endsInLog := kept.Row.Index >= firstIndex
+		if endsInLog && kept.Row.Index <= upTo {
 			return kept, true
 		}
 	}
