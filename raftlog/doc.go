@@ -27,6 +27,7 @@
 //	requests.go     requests about the quorum on a connection; protocol.go has their bytes
 //	origin.go       keeps nodes with different logs apart
 //	rivals.go       lets several restored nodes agree on one log
+//	install.go      whether a leader's snapshot is needed, and when it is installed
 //	maintenance.go  snapshots by size and age
 //	disk.go         a nearly full disk
 //	lostfiles.go    files that vanish while the node runs

@@ -19,6 +19,7 @@
 //	snapshot*.go    send and receive snapshots
 //	notices.go      tells the followers of a commit
 //	inbound.go      checks the requests of other nodes, and passes them to raft
+//	compacted.go    handles entries that a snapshot has replaced here
 //	progress.go     knows how far each follower is, from the responses to raft's entries
 //	position.go     asks a server of any release where its log ends
 //	logger.go       passes raft's log lines to slog
@@ -32,7 +33,7 @@
 //	outdated.go     holds a second election if a candidate with an outdated log has lost the first
 //	undelivered.go  lets a leader fall silent if its entries do not get through
 //
-// The files votes.go, installed.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.
+// The files votes.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.
 //
 // Goroutines: one accepts connections, one passes requests to raft, one is the detector, and one
 // measures the leader's silence. Each new connection has one for its handshake.

@@ -67,8 +67,11 @@ func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
 	// raft may get a copy. The request itself keeps the leader's commit index, by which a node that has just started
 	// tells whether it has caught up.
 	case *raft.AppendEntriesRequest:
+		if t.restartsCompactedLog(req) {
+			return t.refuseEntries(rpc, req)
+		}
 		forRaft := withProvenCommitIndex(req)
-		t.installed.admitEntries(forRaft)
+		forRaft = t.withoutCompactedEntries(forRaft)
 		return t.passToRaft(rpc, forRaft)
 	}
 	return t.passToRaft(rpc, rpc.Command)
@@ -105,7 +108,6 @@ func (t *Transport) askRaft(request any) (_ raft.RPCResponse, open bool) {
 func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
 	t.noteLeader(rpc.Command, resp.Response)
 	t.noteVoteRequest(rpc.Command)
-	t.installed.noteResponse(rpc.Command, resp.Response)
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 

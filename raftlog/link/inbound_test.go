@@ -108,7 +108,7 @@ func TestPollWaitsOnlyBrieflyForAVoterThatHangs(t *testing.T) {
 // TestRequestCommitsOnlyUpToItsLastEntry also checks that the node learns the leader's whole commit index. A restarted
 // follower would otherwise count as caught up after the first of many requests.
 func TestRequestCommitsOnlyUpToItsLastEntry(t *testing.T) {
-	const snapshotEnd = 20
+	const snapshotEnd = 5
 	for name, test := range map[string]struct {
 		previous     uint64
 		entries      int
@@ -118,13 +118,11 @@ func TestRequestCommitsOnlyUpToItsLastEntry(t *testing.T) {
 		"its entries are not committed": {8, 2, 7, 7},
 		"more is committed":             {8, 2, 30, 10},
 		"it has no entries":             {8, 0, 30, 8},
-		"it follows a snapshot":         {snapshotEnd, 2, 30, 22},
+		"it follows a snapshot":         {snapshotEnd, 2, 30, 7},
 	} {
 		inNetwork(t, 2, func(t *testing.T, n *network) {
 			leader, follower := n.members[1], n.members[2]
-			if _, err := leader.sendSnapshot(follower, snapshotEnd); err != nil {
-				t.Fatal(err)
-			}
+			follower.change(func(s *state) { s.compactedIndex = snapshotEnd })
 			req := raft.AppendEntriesRequest{PrevLogEntry: test.previous, PrevLogTerm: testTerm, LeaderCommitIndex: test.leaderCommit}
 			for i := range uint64(test.entries) {
 				req.Entries = append(req.Entries, &raft.Log{Index: test.previous + 1 + i})

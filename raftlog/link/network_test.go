@@ -57,6 +57,8 @@ type state struct {
 	objection error
 	// fingerprint, if set, replaces the field Addr in the member's entries.
 	fingerprint []byte
+	// compactedIndex is the last entry that the member's snapshots stand for.
+	compactedIndex uint64
 	// requests has those that have reached raft.
 	requests []any
 	// leaderCommit is the last commit index that the node was told.
@@ -235,3 +237,6 @@ func (n memberNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.Append
 	}
 	return &marked
 }
+
+func (n memberNode) CompactedIndex() uint64                 { return n.m.now().compactedIndex }
+func (n memberNode) NeedsSnapshot(lastIndex, _ uint64) bool { return lastIndex > n.m.now().lastIndex }

@@ -110,8 +110,6 @@ type Transport struct {
 
 	// transfer has the change of leader that this node has announced, or has been told of. It is nil without one.
 	transfer atomic.Pointer[announcement]
-	// installed is the last entry of the latest snapshot that this node has received.
-	installed installedSnapshot
 	// installing is the snapshot that this node is receiving or loading, or nil.
 	installing atomic.Pointer[installation]
 	// silence measures how long this node has not heard a leader.

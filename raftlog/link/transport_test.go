@@ -284,24 +284,48 @@ func TestOnlyALiveFollowerWithASnapshotCountsAsBusy(t *testing.T) {
 	})
 }
 
-func TestOnlyEntriesThatFollowAnInstalledSnapshotSkipRaftsComparison(t *testing.T) {
+func TestOnlyARequestWithTheLastCompactedEntrySkipsRaftsComparison(t *testing.T) {
 	for name, test := range map[string]struct {
-		installed   bool
-		index, term uint64
-		skips       bool
+		index, wantPrevious uint64
+		wantEntries         int
 	}{
-		"they follow it": {true, 20, testTerm, true},
-		"another index":  {true, 21, testTerm, false},
-		"another term":   {true, 20, testTerm - 1, false},
-		"it has failed":  {false, 20, testTerm, false},
+		"inside the snapshot": {5, 4, 1},
+		"its last entry":      {20, 0, 0},
+		"the next entry":      {21, 0, 1},
+		"a later entry":       {22, 21, 1},
 	} {
-		var s installedSnapshot
-		s.noteResponse(&raft.InstallSnapshotRequest{LastLogIndex: 20, LastLogTerm: testTerm}, &raft.InstallSnapshotResponse{Success: test.installed})
-		req := &raft.AppendEntriesRequest{PrevLogEntry: test.index, PrevLogTerm: test.term}
-		if s.admitEntries(req); (req.PrevLogEntry == 0) != test.skips || isHeartbeat(req) {
-			t.Errorf("%s: raft gets %+v", name, req)
-		}
+		inNetwork(t, 2, func(t *testing.T, n *network) {
+			leader, follower := n.members[1], n.members[2]
+			follower.change(func(s *state) { s.compactedIndex = 20 })
+			leader.send(follower, entriesUpTo(test.index))
+			if got := received[raft.AppendEntriesRequest](follower)[0]; got.PrevLogEntry != test.wantPrevious || len(got.Entries) != test.wantEntries {
+				t.Errorf("%s: raft gets %+v", name, got)
+			}
+		})
 	}
+}
+
+// A new member's store would get entry 1 after its first snapshot, and end the process.
+func TestFirstEntryNeverReachesACompactedLog(t *testing.T) {
+	inNetwork(t, 2, func(t *testing.T, n *network) {
+		leader, follower := n.members[1], n.members[2]
+		follower.change(func(s *state) { s.compactedIndex = 20 })
+		leader.send(follower, entriesUpTo(1))
+		progress, _ := leader.Progress("2")
+		if got := received[raft.AppendEntriesRequest](follower)[0]; len(got.Entries) > 0 || progress.Match > 0 {
+			t.Errorf("raft gets %+v, and the leader counts %d entries", got, progress.Match)
+		}
+	})
+}
+
+func TestFollowerWithACompactedLogAnswersAProbe(t *testing.T) {
+	inNetwork(t, 2, func(t *testing.T, n *network) {
+		n.members[2].change(func(s *state) { s.compactedIndex = 20 })
+		answered := n.members[1].probeLinks([]raft.ServerID{"2"})
+		if pass(0); answered.Load() != 1 {
+			t.Error("the link counts as broken")
+		}
+	})
 }
 
 func TestPositionAsksTheGivenAddressAndEndsWithItsContext(t *testing.T) {
