@@ -62,6 +62,9 @@ func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
 
 	switch req := rpc.Command.(type) {
 	case *raft.InstallSnapshotRequest:
+		if !t.needsSnapshot(req) {
+			return t.skipSnapshot(rpc, req)
+		}
 		return t.installSnapshot(rpc, req)
 
 	// raft may get a copy. The request itself keeps the leader's commit index, by which a node that has just started
