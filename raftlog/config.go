@@ -28,7 +28,7 @@ type StateMachine interface {
 	// Checkpoint captures the applied state. write may run later on another goroutine, beside
 	// Apply.
 	Checkpoint() (id records.SnapshotID, write func(io.Writer) error, err error)
-	// Restore replaces the state with a checkpoint.
+	// Restore replaces the state with a checkpoint. After an error, the state must be as it was.
 	Restore(id records.SnapshotID, checkpoint io.Reader) error
 }
 

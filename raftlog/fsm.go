@@ -42,6 +42,9 @@ type fsm struct {
 	// diverged is set once this node has found that it has another log than its quorum, see origin.go. No batch
 	// counts from then on.
 	diverged bool
+	// staged is the leader's snapshot that the next Restore installs, or nil; see install.go. raft's main goroutine sets it, and
+	// waits for that Restore.
+	staged *snapshot.Staged
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -265,19 +268,37 @@ func (f *fsm) mustKeepEntries() bool {
 // Restore implements raft.FSM. It replaces the state with a snapshot and indexes the log below it
 // again.
 func (f *fsm) Restore(stream io.ReadCloser) error {
-	l := f.log
+	if f.staged != nil {
+		return f.install(stream)
+	}
+
 	id, err := snapshot.ReadID(stream)
 	if err != nil {
 		return fmt.Errorf("raftlog: restore a snapshot: %w", err)
 	}
-	restored, ok := l.snapshots.WithID(id)
+	restored, ok := f.log.snapshots.WithID(id)
 	if !ok {
 		return fmt.Errorf("raftlog: restore snapshot %s: it is no longer stored", id.FileName())
 	}
 
-	if err := l.machine.Restore(id, l.loading.Reader(stream)); err != nil {
+	if err := f.load(id, stream); err != nil {
+		return err
+	}
+	return f.continueAfter(restored)
+}
+
+// load passes a checkpoint to the state machine.
+func (f *fsm) load(id records.SnapshotID, checkpoint io.Reader) error {
+	if err := f.log.machine.Restore(id, f.log.loading.Reader(checkpoint)); err != nil {
 		return fmt.Errorf("raftlog: restore snapshot %s: %w", id.FileName(), err)
 	}
+	return nil
+}
+
+// continueAfter moves the offsets, the voters and the members to a kept snapshot that the state machine has loaded.
+func (f *fsm) continueAfter(restored snapshot.Snapshot) error {
+	l := f.log
+	id := restored.ID
 	f.sequence = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}
 	f.held = nil
 

@@ -127,20 +127,19 @@ func (m *machine) Restore(id records.SnapshotID, checkpoint io.Reader) error {
 	if err != nil {
 		return err
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.batches, m.voters = map[string]string{}, nil, r.Voters
-	for {
-		all, err := r.Next()
-		if err == io.EOF {
-			m.end, m.epoch = id.EndOffset, id.Epoch
-			return nil
-		}
+	loaded := newMachine()
+	for all, err := r.Next(); err != io.EOF; all, err = r.Next() {
 		if err != nil {
 			return err
 		}
-		m.load(all)
+		loaded.load(all)
 	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state, m.batches, m.voters = loaded.state, nil, r.Voters
+	m.end, m.epoch = id.EndOffset, id.Epoch
+	return nil
 }
 
 func (m *machine) get(name string) string {

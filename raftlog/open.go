@@ -318,7 +318,8 @@ func (l *Log) openRaft() error {
 	l.store.OnTrim = l.beforeCompaction
 	l.transport = link.NewTransport(l.conns, l.config.Advertise, localNode{l}, l.config.LeaderTimeout, l.logger)
 
-	snapshots := snapshotsWithTerms{Store: l.snapshots, log: l}
+	withTerms := snapshotsWithTerms{Store: l.snapshots, log: l}
+	snapshots := stagingSnapshots{SnapshotStore: withTerms, log: l}
 	var err error
 	l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, snapshots, l.transport)
 	if err != nil {

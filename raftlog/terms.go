@@ -26,7 +26,7 @@ var termsKey = []byte("Terms")
 // maxTermEntries limits the history to the last 500 terms, which have two entries each and take about 40 KB.
 const maxTermEntries = 1000
 
-// snapshotsWithTerms is the store of snapshots that raft gets. It differs from snapshot.Store only in Open.
+// snapshotsWithTerms is a store of snapshots for raft. It differs from snapshot.Store only in Open.
 type snapshotsWithTerms struct {
 	*snapshot.Store
 	log *Log

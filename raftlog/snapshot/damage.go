@@ -31,8 +31,11 @@ var errMismatch = errors.New("its content has changed")
 func isDamage(err error) bool { return errors.Is(err, errMismatch) || errors.Is(err, os.ErrNotExist) }
 
 // verify reads the whole file of a snapshot, and compares it with the row.
-func (s *Store) verify(stored Snapshot) error {
-	file, err := s.fs.Open(s.path(stored.ID), vfs.SequentialReadsOption)
+func (s *Store) verify(stored Snapshot) error { return s.verifyAt(s.path(stored.ID), stored) }
+
+// verifyAt is verify for a file under any name.
+func (s *Store) verifyAt(path string, stored Snapshot) error {
+	file, err := s.fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
 		return err
 	}

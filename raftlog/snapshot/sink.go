@@ -142,6 +142,14 @@ func (w *sink) Close() error {
 	if w.closed {
 		return nil
 	}
+	if err := w.complete(); err != nil {
+		return err
+	}
+	return w.keep()
+}
+
+// complete ends the stream. The file is then durable under its temporary name.
+func (w *sink) complete() error {
 	if !w.hasPreamble() {
 		return fmt.Errorf("raftlog: the snapshot is truncated: it ends after %d bytes, inside its header", len(w.preamble))
 	}
@@ -150,7 +158,11 @@ func (w *sink) Close() error {
 			return w.abort(err)
 		}
 	}
+	return nil
+}
 
+// keep adds a complete snapshot to the store, unless that has a newer one.
+func (w *sink) keep() error {
 	s := w.store
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -5,6 +5,7 @@
 //
 //	store.go    knows which snapshots are kept, and removes the others
 //	sink.go     writes a snapshot
+//	staged.go   holds a leader's snapshot back until the node has loaded it
 //	file.go     reads a snapshot, even after the store has removed it
 //	stream.go   the form in which raft sends a snapshot to another node
 //	damage.go   finds damage in the files and in the log behind them, and sets files aside
