@@ -16,6 +16,7 @@
 //	replay.go       whether a node has caught up after its start
 //	offsets.go      maps offsets to raft entries and epochs to offsets
 //	leadership.go   which leader and epoch brokers may see
+//	transfer.go     hands the leadership to another voter
 //	members.go      the members, for the controller
 //	localnode.go    this node as link and quorum see it
 //	voters.go       the voters' addresses in records

@@ -23,9 +23,6 @@ const (
 	changeTimeout = 5 * time.Second
 	// newVoterNudgeDelay is how long the addition of a voter may take before a barrier is sent after it, see Change.
 	newVoterNudgeDelay = changeTimeout / 50
-	// announceTimeout is how long a transfer waits for the voters beyond a majority. The successor
-	// needs them if it cannot reach a voter of that majority. Writes go on meanwhile.
-	announceTimeout = 50 * time.Millisecond
 )
 
 // localNode is this node as link and quorum need it. Some of its methods are in the files of their topics.
@@ -204,6 +201,9 @@ func (n localNode) Change(change quorum.Change, version uint64) (uint64, error) 
 	if l.isHandingBack() {
 		return 0, errHandingBack
 	}
+	if l.isHandingOver() {
+		return 0, errHandingOver
+	}
 
 	id := serverID(change.Server)
 	members, _ := n.Members()
@@ -235,38 +235,6 @@ func (n localNode) Change(change quorum.Change, version uint64) (uint64, error) 
 func (n localNode) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
 	progress, ok := n.log.transport.Progress(serverID(member))
 	return quorum.Progress{Match: progress.Match, Answered: progress.Answered, Followed: progress.Followed}, ok
-}
-
-// Transfer implements quorum.Log. It makes another voter stand for election, and returns when this node no longer
-// leads.
-//
-// Voters that still hear their leader refuse a candidate, unless that leader has named it. So heartbeats announce the
-// transfer to them first.
-func (n localNode) Transfer(to records.ReplicaKey) error {
-	l := n.log
-	successor := serverID(to)
-	majorityKnows, allKnow, endAnnouncement := l.transport.AnnounceTransfer(successor)
-	defer endAnnouncement()
-
-	// The confirmation also sends heartbeats at once.
-	if err := n.Confirm(); err != nil {
-		return err
-	}
-
-	select {
-	case <-majorityKnows:
-	case <-l.waitsAborted:
-		return ErrClosed
-	case <-time.After(l.config.LeaderTimeout):
-		return errors.New("raftlog: too few voters respond for a leadership transfer; try again")
-	}
-	select {
-	case <-allKnow:
-	case <-time.After(announceTimeout):
-	}
-
-	// The transport finds a server by its id, so the id stands in for the address.
-	return l.wait(l.raft.LeadershipTransferToServer(successor, raft.ServerAddress(successor)))
 }
 
 // Marked implements quorum.Log. It reports whether SetMark has stored a mark, also before a restart.

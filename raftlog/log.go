@@ -111,6 +111,8 @@ type Log struct {
 	diskHangs atomic.Bool
 	// loading counts the bytes of snapshots that the state machine has read.
 	loading meter.Meter
+	// handingOver has a token while this leader hands over to a successor, so that there is one at a time.
+	handingOver chan struct{}
 	// resigned is set once this node has resigned as the leader, as it does when it stops.
 	resigned atomic.Bool
 	// handBack says how far the quorum is in handing its log back to Apache's controllers.

@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -200,13 +199,7 @@ func call(f func(func(error))) error {
 func (n *node) lead() int32 {
 	n.t.Helper()
 	await(n.t, n, "this node leads", func() bool { _, ok := n.Leading(); return ok })
-	var term int32
-	var err error
-	// After a transfer raft refuses entries for a moment, even if the same node leads again.
-	await(n.t, n, "raft accepts entries", func() bool {
-		term, err = n.takeOver()
-		return !errors.Is(err, raft.ErrLeadershipTransferInProgress)
-	})
+	term, err := n.takeOver()
 	if err != nil {
 		n.t.Fatal(err)
 	}

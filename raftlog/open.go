@@ -80,6 +80,7 @@ func newLog(config Config) *Log {
 		closing:      make(chan struct{}),
 		waitsAborted: make(chan struct{}),
 		published:    publishedLeader{id: noLeader},
+		handingOver:  make(chan struct{}, 1),
 		notifyDue:    make(chan struct{}, 1),
 		schedule: snapshotSchedule{
 			due:        make(chan struct{}, 1),

@@ -6,6 +6,7 @@ package raftlog
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +27,8 @@ type proposal struct {
 	proposedAt time.Time
 	// done gets the result.
 	done func(error)
+	// resumed is only set for a pause, which raft never sees. Later proposals wait until it is closed.
+	resumed chan struct{}
 
 	// future gives raft's result. It is nil until raft has the proposal, and stays so if err is set.
 	future raft.Future
@@ -84,6 +87,14 @@ func (p *proposals) propose(next *proposal) {
 	}
 }
 
+// pause keeps later proposals from raft until resume is called. isSettled reports whether all earlier ones have their results.
+func (p *proposals) pause() (isSettled func() bool, resume func()) {
+	var settled atomic.Bool
+	resumed := make(chan struct{})
+	p.propose(&proposal{resumed: resumed, done: func(error) { settled.Store(true) }})
+	return settled.Load, func() { close(resumed) }
+}
+
 // proposer passes each proposal to raft, and then to the settler. When it ends, it lets the settler end too.
 func (p *proposals) proposer() {
 	for {
@@ -93,6 +104,11 @@ func (p *proposals) proposer() {
 			return
 		}
 
+		if next.resumed != nil {
+			p.toSettle.push(next)
+			<-next.resumed
+			continue
+		}
 		p.submit(next)
 		p.toSettle.push(next)
 	}

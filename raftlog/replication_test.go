@@ -258,7 +258,7 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 	})
 }
 
-// TestBatchAfterARefusedOneIsDropped covers a failed transfer of leadership. raft refuses proposals
+// TestBatchAfterARefusedOneIsDropped provokes a refusal with raft's own transfer. raft refuses proposals
 // during the transfer and accepts the next one in the same term. The writer planned that batch on
 // top of the refused one, so it must not count.
 func TestBatchAfterARefusedOneIsDropped(t *testing.T) {

@@ -107,6 +107,13 @@ func (t *Transport) AnnounceTransfer(to raft.ServerID) (enough, all <-chan struc
 	return a.enough, a.all, end
 }
 
+// AskToStand tells the successor of this leader to stand for election at once.
+func (t *Transport) AskToStand(successor raft.ServerID) error {
+	req := &raft.TimeoutNowRequest{RPCHeader: t.rpcHeader()}
+	// The transport finds a server by its id, so the id stands in for the address.
+	return t.TimeoutNow(successor, raft.ServerAddress(successor), req, new(raft.TimeoutNowResponse))
+}
+
 // withAnnouncement returns a copy of a heartbeat that announces the transfer of its term, and that announcement.
 // Without such a transfer, it returns the heartbeat itself and nil.
 func (t *Transport) withAnnouncement(heartbeat *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, *announcement) {

@@ -2,7 +2,7 @@ package quorum
 
 // This file lets the leader hand its leadership to another voter, which spares the quorum the wait for a timeout.
 // A leader does that before it stops, when its disk is nearly full, before it is removed, and on request. Meanwhile
-// the log refuses new entries. An epoch is the term of a leader.
+// new entries wait. An epoch is the term of a leader.
 
 import (
 	"context"
@@ -111,7 +111,7 @@ func (q *Quorum) answerTransfer(ctx context.Context, wanted string) Reply {
 		return q.redirectToLeader()
 	}
 
-	// raft refuses a change of members during a transfer, so none may begin meanwhile.
+	// The log refuses a change of members during a transfer, so none may begin meanwhile.
 	if err := q.lockChangesAsLeader(ctx); err != nil {
 		return notNow("%v", err)
 	}
