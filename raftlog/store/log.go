@@ -134,7 +134,8 @@ func (s *Store) compact(from, to uint64) error {
 		s.firstIndex = 0
 		s.lastIndex = 0
 	} else {
-		s.firstIndex = to + 1
+		// A leader's snapshot may have replaced even more of the log meanwhile.
+		s.firstIndex = max(s.firstIndex, to+1)
 	}
 	return nil
 }

@@ -178,6 +178,16 @@ func TestInstalledSnapshotReplacesOldEntries(t *testing.T) {
 	}
 }
 
+func TestSnapshotThatOvertakesACompactionKeepsTheStartOfTheLog(t *testing.T) {
+	fs := vfs.NewMem()
+	s, _ := openTest(t, fs)
+	fill(t, s, 5)
+	s.KeepFrom(3)
+	s.OnTrim = func() { must(s.StoreSnapshotRow(8, 2, "name", nil)) }
+	must(s.DeleteRange(1, 4))
+	checkLog(t, fs, s, 8, 8)
+}
+
 // TestVoteIsOneWrite checks that a crash leaves no half of a vote. raft stores its term and then
 // its candidate.
 func TestVoteIsOneWrite(t *testing.T) {
