@@ -233,6 +233,9 @@ func (l *Log) notifier() {
 		}
 
 		term, leads := l.Leading()
+		if !leads || term != ledTerm {
+			l.config.OnTask(CommitTask, nil) // Its failures belong to one term.
+		}
 		switch {
 		case leads && term != ledTerm:
 			ledTerm = term

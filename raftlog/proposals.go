@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/records"
 )
 
 // noEnqueueTimeout lets a call of raft wait for as long as it takes until raft accepts it.
@@ -145,7 +147,25 @@ func (p *proposals) settler() {
 		if err == nil && !oldest.isBarrier() {
 			p.log.counters.commits.ObserveTime(time.Since(oldest.proposedAt))
 		}
+		p.reportCommit(oldest, err)
 		oldest.done(err)
+	}
+}
+
+// CommitTask is the task of Config.OnTask that fails while this node leads, but its proposals end with errors.
+const CommitTask = "commit a change"
+
+// reportCommit passes the result of a proposal to Config.OnTask. A refusal by this package, as for a full disk, has its own report.
+func (p *proposals) reportCommit(settled *proposal, err error) {
+	_, leads := p.log.Leading()
+	if !leads || settled.future == nil {
+		return
+	}
+
+	// Each attempt to become active commits a barrier and a control batch, even if its changes fail every time.
+	isChange := !settled.isBarrier() && !records.Batch(settled.data).Control()
+	if err != nil || isChange {
+		p.log.config.OnTask(CommitTask, err)
 	}
 }
 

@@ -118,6 +118,10 @@ func (n *Node) whyStuck() string {
 	if n.controller.Stuck() {
 		return "its metadata writes have not been committed for several seconds"
 	}
+	// The writer is not stuck if each of its writes fails at once.
+	if failure, isFailing := n.tasks.Failing()[raftlog.CommitTask]; isFailing {
+		return "its metadata writes have failed " + failure
+	}
 	return ""
 }
 

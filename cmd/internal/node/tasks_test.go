@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/history"
 	"yakt/integration/harness"
+	"yakt/records"
 )
 
 func TestUnwritableHistoryIsReportedUntilItIsRepaired(t *testing.T) {
@@ -40,4 +41,26 @@ func TestUnwritableHistoryIsReportedUntilItIsRepaired(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitFailingTasks(0)
+}
+
+func TestLeaderWhoseWritesFailIsStuckUntilOneSucceeds(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "metadata.max.idle.interval.ms=0", "-d", t.TempDir()))
+	misplaced := records.NewBatchBuilder(0, 0, 1)
+	if err := misplaced.Add(&records.NoOp{}, 0); err != nil {
+		t.Fatal(err)
+	}
+	batch := misplaced.Batch()
+
+	harness.Eventually(t, time.Minute, "the node is stuck", func() error {
+		if n.OwnFacts().Stuck != "" {
+			return nil
+		}
+		n.Log().Append(batch, nil, func(error) {})
+		return errors.New("it reports nothing")
+	})
+
+	cmdtest.NewCluster(t, 1, n)
+	harness.Eventually(t, time.Minute, "the node is ready", n.Ready)
 }

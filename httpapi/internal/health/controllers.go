@@ -149,11 +149,15 @@ func (c *cluster) checkStuck(checks *checkList) {
 	}
 
 	severity := Warning
+	fix := found.remedyForAll(CheckDisk)
 	if slices.Contains(found.ids, c.facts.LeaderID) {
 		severity = Failure
+		if c.spareControllers() >= 0 {
+			fix.hint = "If the active controller stays stuck, let another one lead with `yakt quorum transfer`."
+		}
 	}
 	summary := found.subjectWith("is", "are") + " stuck."
-	checks.add("CONTROLLER_STUCK", severity, found, summary, found.remedyForAll(CheckDisk))
+	checks.add("CONTROLLER_STUCK", severity, found, summary, fix)
 }
 
 // checkDiskFull fails if the disk of a controller is full.

@@ -33,6 +33,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Failure, "LOGS_DIFFER", "controller 1, offsets 3 to 9"},
 		{func(_ *world, _, n *Node) { n.Stuck = "its disk" }, Warning, "CONTROLLER_STUCK" + next, "its disk"},
 		{func(_ *world, n, _ *Node) { n.Stuck = "its disk" }, Failure, "CONTROLLER_STUCK" + next, "{check-disk controller [1]}"},
+		{func(_ *world, n, _ *Node) { n.Stuck = "its writes" }, Failure, "CONTROLLER_STUCK" + next, "`yakt quorum transfer`"},
 		{func(_ *world, _, n *Node) { cannotCall(n, 1, 2) }, Warning, "CONTROLLER_CUT_OFF" + next, "bad certificate"},
 		{func(_ *world, _, n *Node) { cannotCall(n, 2) }, Warning, "CONTROLLER_CUT_OFF", "controller 2: bad certificate"},
 		{func(w *world, n, _ *Node) { cannotCall(n, 3); w.down(3) }, Warning, "CONTROLLER_DOWN" + next, "{start controller [3]}"},

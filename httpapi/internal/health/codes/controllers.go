@@ -68,9 +68,10 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CONTROLLER_STUCK", severity: health.Warning, except: exception{health.Failure, "for the active controller"},
-		meaning: `A disk write or a queued change has been blocked for five seconds. The controller fails {/readyz}.
-			If a majority is healthy, [a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
-		action: `Check its disk and load. It resumes automatically.`,
+		meaning: `A disk write or a queued change has been blocked for five seconds, or all changes have failed for ten.
+			The controller fails {/readyz}. If its disk hangs and a majority is healthy,
+			[a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
+		action: `Check its disk and load. If the active controller does not resume, run {yakt quorum transfer}.`,
 	},
 	{
 		code: "CONTROLLER_CUT_OFF", severity: health.Warning,
@@ -213,7 +214,7 @@ var controllerCodes = []codeEntry{
 			| fetch the OAuth signing keys, or store their copy | Logins fail after a key rotation, or after a restart while the issuer is down. |
 			| reload the certificates of its broker client | It keeps using the previous ones until they expire. |
 			| register itself | Tools do not see its current listeners and features. |
-			| become the active controller | Metadata cannot change. |
+			| become the active controller, or commit a change | Metadata cannot change. |
 			| store the list of brokers that are ahead | After a restart, it may not recognize a broker that has lost metadata records. |
 			| store the shadow's results | {yakt shadow report} is incomplete after a restart. |
 			| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |`,
