@@ -116,6 +116,10 @@ func (l *Log) Member() bool {
 	return isListed && !l.quorum.Removed()
 }
 
+// MayStand reports whether this node counts itself a voter, and so would stand for election. It goes by its own log, which
+// may differ from the leader's list.
+func (l *Log) MayStand() bool { return l.transport.MayStand() }
+
 // Progress calls f for each member, this node included, while this node leads.
 //
 // end is an offset. The member has every committed record below it. It is at least StartOffset, or

@@ -110,7 +110,7 @@ func (t *Transport) ProposeElection(newestTerm uint64) {
 // standIfSupported does the work of ProposeElection.
 func (t *Transport) standIfSupported(newestTerm uint64) {
 	const noLeader = raft.ServerID("")
-	if !t.mayStand() || t.isCandidate() {
+	if !t.MayStand() || t.isCandidate() {
 		return
 	}
 

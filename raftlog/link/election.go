@@ -61,7 +61,7 @@ type poll struct {
 // awaitOwnTurn returns the poll by which this node decides whether to replace the leader of an epoch. If there are
 // better candidates, it gives them a head start and polls again. isOwnTurn is false if the election is another voter's.
 func (t *Transport) awaitOwnTurn(leader raft.ServerID, epoch int32) (result poll, isOwnTurn bool) {
-	if !t.mayStand() {
+	if !t.MayStand() {
 		return poll{}, false
 	}
 
@@ -121,8 +121,8 @@ func (t *Transport) isCandidate() bool {
 	return t.hasStoodAfter(epoch) && time.Since(t.latestCandidacy.Load().began) < candidacyTime
 }
 
-// mayStand reports whether this node is a voter, and has not been told of its removal.
-func (t *Transport) mayStand() bool {
+// MayStand reports whether this node is a voter, and has not been told of its removal.
+func (t *Transport) MayStand() bool {
 	for _, server := range t.node.Servers() {
 		if server.ID == t.node.ID() {
 			return server.Suffrage == raft.Voter && !t.node.Removed()

@@ -147,7 +147,7 @@ func TestRemovedMemberAsksForNoPreVote(t *testing.T) {
 		n.members[2].change(func(s *state) { s.removed = true })
 		resp := raft.RequestPreVoteResponse{Granted: true}
 		err := n.members[2].RequestPreVote("1", "", &raft.RequestPreVoteRequest{Term: 8}, &resp)
-		if err != nil || resp.Granted || resp.Term != 8 || n.members[1].now().dials > 0 || n.members[2].mayStand() {
+		if err != nil || resp.Granted || resp.Term != 8 || n.members[1].now().dials > 0 || n.members[2].MayStand() {
 			t.Errorf("the response is %+v with %v", resp, err)
 		}
 	})

@@ -132,6 +132,7 @@ func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
 	facts.SetAside = n.log.QuarantineReason()
 	facts.LostFile = n.log.LostFile()
 	facts.Stuck = n.whyStuck()
+	facts.NotVoter = !n.log.MayStand()
 	facts.CutOff = !standing.Connected
 	facts.Uncalled = standing.Uncalled
 	facts.Unheard = standing.Unheard

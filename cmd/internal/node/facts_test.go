@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -34,4 +35,27 @@ func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
 	if got := tagsFor(access.Caller{Principal: "User:nobody"}); got != 0 {
 		t.Errorf("a caller without permissions gets %d fields", got)
 	}
+}
+
+func TestRemovedControllerReportsThatItIsNoVoter(t *testing.T) {
+	t.Parallel()
+	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	last := nodes[len(nodes)-1]
+	harness.Eventually(t, time.Minute, "the node counts itself a voter", func() error {
+		if last.OwnFacts().NotVoter {
+			return errors.New("it does not")
+		}
+		return nil
+	})
+
+	harness.Eventually(t, time.Minute, "the node no longer does", func() error {
+		if last.OwnFacts().NotVoter {
+			return nil
+		}
+		var errs []error
+		for _, n := range nodes { // Only the leader succeeds.
+			errs = append(errs, n.Log().RemoveVoter(t.Context(), last.Controller().NodeID(), last.Log().DirectoryID()))
+		}
+		return fmt.Errorf("the removals end with %v", errs)
+	})
 }

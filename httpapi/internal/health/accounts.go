@@ -318,7 +318,7 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 		return noLeader
 	case m.Node != nil && m.Node.CutOff:
 		return cutOff
-	case !m.CaughtUp || c.isActivating(m):
+	case !m.CaughtUp || c.isActivating(m) || m.deniesVoting():
 		return behind
 	}
 	return query.Serving

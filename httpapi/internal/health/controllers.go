@@ -83,6 +83,8 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		case !m.CaughtUp:
 			found.addNode(kindController, m.ID, "it is running, but the active controller does not know how far it has replicated "+
 				"the log")
+		case m.deniesVoting():
+			found.addNode(kindController, m.ID, "it does not know yet that it is a voter; restart it if that lasts")
 		}
 	}
 

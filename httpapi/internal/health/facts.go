@@ -80,6 +80,10 @@ type Member struct {
 // votes reports whether the member is a voter. A new member is an observer until it has copied the log.
 func (m Member) votes() bool { return m.Role != "observer" }
 
+// deniesVoting reports whether the member says that it is no voter. It would then not stand for election, and if it has the
+// longest log, no other voter could win either.
+func (m Member) deniesVoting() bool { return m.Node != nil && m.Node.NotVoter }
+
 // isQuarantined reports whether the member says that it has taken itself out of the quorum.
 func (m Member) isQuarantined() bool { return m.Node != nil && m.Node.SetAside != "" }
 
@@ -114,6 +118,8 @@ type Node struct {
 	Unadmitted string `json:"unadmitted"`
 	// Stuck names the work of the node that stands still.
 	Stuck string `json:"stuck"`
+	// NotVoter says that the node does not count itself a voter, whatever the leader lists.
+	NotVoter bool `json:"notVoter,omitempty"`
 	// CutOff says that the node cannot call, or be called by, a majority.
 	CutOff bool `json:"cutOff"`
 	// Uncalled has the voters that the node cannot call, with the reasons.

@@ -65,3 +65,20 @@ func TestLeaderThatNeedsTheReceiverOfASnapshotIsNotBlamed(t *testing.T) {
 		t.Errorf("without one, the checks are %v", got)
 	}
 }
+
+func TestVoterThatDoesNotCountItselfIsNoneForAStop(t *testing.T) {
+	w := newWorld(true)
+	if stop := w.CanStop(w.img, 1); stop.Answer != Yes {
+		t.Fatalf("without the fact, as from an older release, got %+v", stop)
+	}
+
+	w.Members[2].Node.NotVoter = true
+	for id, want := range map[int32]Answer{1: No, 2: No, 3: Yes} {
+		if stop := w.CanStop(w.img, id); stop.Answer != want {
+			t.Errorf("for controller %d, got %+v, expected %s", id, stop, want)
+		}
+	}
+	if check := w.Status(w.img).Checks[0]; check.Code != "CONTROLLER_BEHIND" {
+		t.Errorf("got %+v, expected CONTROLLER_BEHIND", check)
+	}
+}

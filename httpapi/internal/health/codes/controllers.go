@@ -129,8 +129,8 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "CONTROLLER_BEHIND", severity: health.Warning,
-		meaning: `A voter has had metadata lag for over five seconds, or has just been elected and is not active yet. This is normal briefly
-			after a restart.`,
+		meaning: `A voter has had metadata lag for over five seconds, does not know yet that it votes, or has just been elected and
+			is not active yet. This is normal briefly after a restart.`,
 		action: `If the lag in {yakt quorum status} does not shrink, check its disk and its connection to the active controller.`,
 	},
 	{
