@@ -46,13 +46,15 @@
 //   - YAKT_DISKS=all (ReimagedBroker): a broker on a new disk, with and without ELR. A number selects one.
 //   - YAKT_RETURNS=all (BestLogLeads): three crashed brokers that return in each order, and the loss without unclean recovery
 //     and with Apache's controller. A number selects one order.
+//   - YAKT_HUNG_DISK=25m (WatchingSpares): one of a broker's two disks hangs for that long, with open pages and five failovers.
+//     It needs root.
 //   - YAKT_LOG_RECOVERY=150s (SlowLogRecovery): three crashed brokers, of which the one with all records needs that long to
 //     recover its logs. It needs Linux.
 //
 // The balancer and the policies:
 //
-//   - YAKT_OUTAGES=1 (WriteOutages): how long a hung disk, an unreachable leader and a careless rolling restart stop writes,
-//     under Apache's controller, with the policies, and with an operator whom the alerts page. It prints a table after 45 minutes.
+//   - YAKT_OUTAGES=1 (WriteOutages): how long a hung disk, an unreachable leader and a careless rolling restart stop clients,
+//     under Apache's controller, with the policies, and with an operator whom the alerts page. It prints a table after an hour.
 //     A subtest such as WriteOutages/policies/hung-disk runs one row. It needs root, and prometheus on the PATH or in
 //     YAKT_PROMETHEUS.
 //   - YAKT_BALANCE=all (Balancer): each of five goals with a killed controller. A number selects one, which CI takes from its

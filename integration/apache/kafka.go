@@ -46,7 +46,7 @@ var olderBrokers = []struct{ version, level string }{
 var selectors = []string{
 	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES",
 	"YAKT_LIVES", "YAKT_UPSTREAM", "YAKT_BALANCE", "YAKT_HUNT", "YAKT_COMBINED", "YAKT_MISHAP", "YAKT_DISKS",
-	"YAKT_UNATTENDED", "YAKT_CLIENTS", "YAKT_KAFKA39", "YAKT_LOG_RECOVERY", "YAKT_OUTAGES", "YAKT_OLDER",
+	"YAKT_UNATTENDED", "YAKT_CLIENTS", "YAKT_KAFKA39", "YAKT_LOG_RECOVERY", "YAKT_OUTAGES", "YAKT_OLDER", "YAKT_HUNG_DISK",
 }
 
 // minJava is the oldest version of Java that runs Kafka's brokers.

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,14 +55,19 @@ func TestPoliciesKeepWritesGoing(t *testing.T) {
 	c.checkNothingLost(t)
 }
 
-// sickFaults has the faults of a sick broker, by the names of their subtests.
-var sickFaults = []struct {
+// measuredFault is a fault of a sick broker in TestWriteOutages.
+type measuredFault struct {
 	name  string
 	cause sickFault
-}{
-	{"hung-disk", (*sickCluster).hangDisk},
-	{"dropping-link", (*sickCluster).dropFollowers},
-	{"refusing-link", (*sickCluster).refuseFollowers},
+	// twoDisks is as in sickOptions.
+	twoDisks bool
+}
+
+var sickFaults = []measuredFault{
+	{name: "hung-disk", cause: (*sickCluster).hangDisk},
+	{name: "hung-follower", cause: (*sickCluster).hangDiskUnderFollower, twoDisks: true},
+	{name: "dropping-link", cause: (*sickCluster).dropFollowers},
+	{name: "refusing-link", cause: (*sickCluster).refuseFollowers},
 }
 
 const (
@@ -78,8 +84,8 @@ func TestWriteOutages(t *testing.T) {
 		t.Skip("runs on demand; set YAKT_OUTAGES=1")
 	}
 	table := []string{
-		"| trial | longest stall | refused batches | acknowledged, and read back | notes |",
-		"| --- | --- | --- | --- | --- |",
+		"| trial | longest stall of acks=all | of consumers | lost acks=1 | refused batches | acks=all, read back | notes |",
+		"| --- | --- | --- | --- | --- | --- | --- |",
 	}
 	run := func(name string, trial func(*testing.T) (c *sickCluster, notes string)) {
 		t.Run(name, func(t *testing.T) {
@@ -87,27 +93,29 @@ func TestWriteOutages(t *testing.T) {
 			figures := c.writers.takeFigures(t)
 			t.Log(figures)
 			c.awaitInSync(t)
-			c.checkNothingLost(t)
-			table = append(table, fmt.Sprintf("| %s | %.1f s | %d | %d | %s |",
-				name, figures.longestStall().Seconds(), figures.refusals(), len(c.writers.acknowledged), notes))
+			lost := c.checkNothingLost(t)
+			table = append(table, fmt.Sprintf("| %s | %.1f s | %.1f s | %d | %d | %d | %s |",
+				name, slices.Max(figures.stalls).Seconds(), slices.Max(figures.readStalls).Seconds(),
+				lost, figures.refusals(), len(c.writers.acknowledged), notes))
 		})
 	}
 
 	for _, fault := range sickFaults {
-		run("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault.cause) })
-		run("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault.cause) })
-		run("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault.cause) })
+		run("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault) })
+		run("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault) })
+		run("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault) })
 	}
 	run("apache/rolling-restart", restartUnderApache)
 	run("policies/rolling-restart", restartUnderPolicies)
 	t.Log("\n" + strings.Join(table, "\n"))
 }
 
-func faultUnderApache(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
-	c := startSickCluster(t, sickOptions{apache: true})
-	heal := cause(c, t)
+func faultUnderApache(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{apache: true, twoDisks: fault.twoDisks, allClients: true})
+	heal := fault.cause(c, t)
 	began := time.Now()
-	err := harness.Poll(faultLength, func() error { return c.writers.writtenSince(began) })
+	harness.Pause(t.Context(), faultLength)
+	err := c.writers.servedSince(began.Add(faultLength / 2))
 	heal()
 	if err != nil {
 		return c, fmt.Sprintf("stalled until the fault ended after %.0f s", faultLength.Seconds())
@@ -115,16 +123,14 @@ func faultUnderApache(t *testing.T, cause sickFault) (_ *sickCluster, notes stri
 	return c, "resumed during the fault"
 }
 
-// startWithPolicies starts a cluster with both policies, and the default timeouts.
-func startWithPolicies(t *testing.T) *sickCluster {
-	c := startSickCluster(t, sickOptions{})
+func (c *sickCluster) setPolicies(t *testing.T) {
 	c.yakt(t, "policy", "set", "demote.after=20s", "max.shutdown.delay=4m")
-	return c
 }
 
-func faultUnderPolicies(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
-	c := startWithPolicies(t)
-	heal := cause(c, t)
+func faultUnderPolicies(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{twoDisks: fault.twoDisks, allClients: true})
+	c.setPolicies(t)
+	heal := fault.cause(c, t)
 	began := time.Now()
 	c.awaitDemotion(t)
 	resumed := time.Since(began)
@@ -177,14 +183,17 @@ func (c *sickCluster) checkStaysDemoted(t *testing.T, length time.Duration) {
 	}
 }
 
-// faultUnderOperator waits for a page, and then follows the first remedy of `yakt status`. Its first step must restore writes.
-func faultUnderOperator(t *testing.T, cause sickFault) (_ *sickCluster, notes string) {
+// faultUnderOperator waits for a page, and then follows the first remedy of `yakt status`. Its first step must restore service.
+func faultUnderOperator(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
 	prometheus := findPrometheus(t)
-	c := startSickCluster(t, sickOptions{})
+	c := startSickCluster(t, sickOptions{twoDisks: fault.twoDisks, allClients: true})
+	if fault.twoDisks {
+		c.setPolicies(t) // This fault strands clients only after a demotion.
+	}
 	pager := startPager(t, prometheus, c.q)
 	c.await(t, "Prometheus sees a healthy cluster", pager.calm)
 
-	heal := cause(c, t)
+	heal := fault.cause(c, t)
 	began := time.Now()
 	var alerts []string
 	c.await(t, "an alert pages", func() (err error) {
@@ -192,8 +201,8 @@ func faultUnderOperator(t *testing.T, cause sickFault) (_ *sickCluster, notes st
 		return err
 	})
 	paged := time.Now()
-	if c.writers.writtenSince(began) == nil {
-		t.Fatal("writes have resumed without the operator")
+	if c.writers.servedSince(paged.Add(-10*time.Second)) == nil {
+		t.Fatal("all clients have resumed without the operator")
 	}
 
 	status := c.status(t)
@@ -206,10 +215,13 @@ func faultUnderOperator(t *testing.T, cause sickFault) (_ *sickCluster, notes st
 	if !c.followStep(t, first, worst.Remedy) {
 		t.Fatalf("the first step, %s, does not replace the leader", first.Action)
 	}
-	c.awaitWrites(t)
+	c.writers.awaitService(t)
 	notes = fmt.Sprintf("%s paged after %.0f s; resumed at most %.0f s later, by the step %s",
 		strings.Join(alerts, ", "), paged.Sub(began).Seconds(), time.Since(paged).Seconds(), first.Action)
 
+	if first.Action == "stop-broker" {
+		return c, notes + "; " + c.finishStop(t, heal)
+	}
 	for _, step := range worst.Steps[1:] {
 		c.followStep(t, step, worst.Remedy)
 	}
@@ -217,6 +229,31 @@ func faultUnderOperator(t *testing.T, cause sickFault) (_ *sickCluster, notes st
 	t.Log(c.status(t))
 	heal()
 	return c, notes
+}
+
+// finishStop follows the step stop-broker after its SIGTERM: it kills the first broker, and starts it after the repair.
+// The notes say what each signal has achieved.
+func (c *sickCluster) finishStop(t *testing.T, heal func()) (notes string) {
+	b := c.brokers[0]
+	exits := func() bool {
+		select {
+		case <-b.Process().Exited():
+			return true
+		case <-time.After(30 * time.Second):
+			return false
+		}
+	}
+	notes = fmt.Sprint("exited after SIGTERM: ", exits())
+	notes += fmt.Sprint(", fenced: ", !c.metadata(t).Unfenced(b.ID))
+	b.Process().Signal(syscall.SIGKILL) // fails if it has exited
+	notes += fmt.Sprint(", exited after SIGKILL: ", exits())
+	c.awaitStatus(t, "BROKER_FENCED")
+	t.Log(c.status(t))
+
+	heal()
+	b.Kill() // waits for the exit
+	b.Start(t)
+	return notes
 }
 
 // raisedCheck is a check in the response of /v1/health.
@@ -254,6 +291,11 @@ func (c *sickCluster) followStep(t *testing.T, step remedyStep, remedy string) b
 			t.Fatalf("the remedy has no command: %s", remedy)
 		}
 		t.Log(c.yakt(t, strings.Fields(command[1])...))
+	case "stop-broker":
+		c.yakt(t, "can-stop", fmt.Sprint(step.IDs[0]))
+		if err := c.brokers[step.IDs[0]-101].Process().Signal(syscall.SIGTERM); err != nil {
+			t.Fatal(err)
+		}
 	case "restart-leader":
 		b := c.brokers[step.IDs[0]-101]
 		if err := stopJVM(b.Process(), time.Minute); err != nil {
@@ -267,7 +309,7 @@ func (c *sickCluster) followStep(t *testing.T, step remedyStep, remedy string) b
 }
 
 func restartUnderApache(t *testing.T) (_ *sickCluster, notes string) {
-	c := startSickCluster(t, sickOptions{apache: true})
+	c := startSickCluster(t, sickOptions{apache: true, allClients: true})
 	stops := c.restartInTurn(t, catchUpLength)
 	c.awaitWrites(t)
 	if c.writers.figures.refusals() == 0 {
@@ -277,7 +319,8 @@ func restartUnderApache(t *testing.T) (_ *sickCluster, notes string) {
 }
 
 func restartUnderPolicies(t *testing.T) (_ *sickCluster, notes string) {
-	c := startWithPolicies(t)
+	c := startSickCluster(t, sickOptions{allClients: true})
+	c.setPolicies(t)
 	return c, fmt.Sprint("the brokers stopped after ", c.restartWithoutRefusals(t, catchUpLength))
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,6 +27,8 @@ const (
 	sickTimeout = 6 * time.Minute
 
 	sickTopic = "writes"
+	// followedTopic has one idle partition, in which the first broker follows. It exists only with sickOptions.twoDisks.
+	followedTopic = "followed"
 	// The controllers have the first three network namespaces, and each broker has one of the next three.
 	firstBrokerNode, sickNodes = 3, 6
 	// sickPort is the port of each broker in its namespace.
@@ -41,7 +45,7 @@ type sickCluster struct {
 	// balanced has the brokers. Its quorum is nil under Apache's controller.
 	balanced
 	network *harness.Network
-	// disk is the file system with the partitions of the first broker. Its metadata log is elsewhere.
+	// disk is the file system of the first broker that can hang. Its metadata log is elsewhere.
 	disk    string
 	writers *partitionWriters
 }
@@ -49,6 +53,10 @@ type sickCluster struct {
 // sickOptions describes a sickCluster. The zero value has YAKt, and the default timeouts everywhere.
 type sickOptions struct {
 	apache bool
+	// twoDisks gives the first broker a healthy disk for sickTopic. The disk that can hang then has only followedTopic.
+	twoDisks bool
+	// allClients adds a consumer and a producer with acks=1 to each partition.
+	allClients bool
 	// These are further properties.
 	controller, broker, producer []string
 }
@@ -64,6 +72,11 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 	c := &sickCluster{network: network, disk: mountOwnDisk(t)}
 	controllers := c.startControllers(t, o)
 
+	logDirs := []string{filepath.Join(c.disk, "data")}
+	if o.twoDisks {
+		logDirs = append(logDirs, harness.TempDir(t))
+	}
+
 	var addrs []string
 	for i := range 3 {
 		host, prefix := network.Node(firstBrokerNode + i)
@@ -72,7 +85,7 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 		b.Addr, b.prefix = addr, prefix
 		setProperties(t, b.file, "listeners=PLAINTEXT://"+addr, "metadata.log.dir="+harness.TempDir(t))
 		if i == 0 {
-			setProperties(t, b.file, "log.dirs="+filepath.Join(c.disk, "data"))
+			setProperties(t, b.file, "log.dirs="+strings.Join(logDirs, ","))
 		}
 		b.formatFor(t, controllers.ClusterID)
 		b.Start(t)
@@ -84,8 +97,13 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 	}
 
 	c.connect(t)
-	c.createTopic(t)
-	c.writers = startPartitionWriters(t, addrs, sickTopic, len(sickReplicas), o.producer...)
+	if o.twoDisks {
+		c.createTopicIn(t, logDirs[0], followedTopic, [][]int32{{102, 103, 101}})
+		c.createTopicIn(t, logDirs[1], sickTopic, sickReplicas)
+	} else {
+		c.createTopic(t, sickTopic, sickReplicas)
+	}
+	c.writers = startPartitionWriters(t, addrs, o)
 	c.writers.takeFigures(t) // those of the start say nothing about a fault
 	c.awaitInSync(t)
 	return c
@@ -105,12 +123,33 @@ func (c *sickCluster) startControllers(t *testing.T, o sickOptions) *Controllers
 	return controllersOf(t, c.q)
 }
 
-func (c *sickCluster) createTopic(t *testing.T) {
+// createTopicIn creates a topic whose replicas on the first broker are in one of its log directories.
+func (c *sickCluster) createTopicIn(t *testing.T, dir, name string, partitions [][]int32) {
+	// The broker reports an error for each replica that does not exist yet, but remembers the directory.
+	var replicas kadm.TopicsSet
+	for id := range partitions {
+		replicas.Add(name, int32(id))
+	}
+	c.await(t, "the broker is told the directory", func() error {
+		_, err := c.admin.AlterBrokerReplicaLogDirs(t.Context(), c.brokers[0].ID, kadm.AlterReplicaLogDirsReq{dir: replicas})
+		return err
+	})
+
+	c.createTopic(t, name, partitions)
+	for id := range partitions {
+		c.await(t, "the replica is in its directory", func() error {
+			_, err := os.Stat(filepath.Join(dir, fmt.Sprint(name, "-", id)))
+			return err
+		})
+	}
+}
+
+func (c *sickCluster) createTopic(t *testing.T, name string, partitions [][]int32) {
 	topic := kmsg.CreateTopicsRequestTopic{
-		Topic: sickTopic, NumPartitions: -1, ReplicationFactor: -1,
+		Topic: name, NumPartitions: -1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
 	}
-	for id, replicas := range sickReplicas {
+	for id, replicas := range partitions {
 		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(id), Replicas: replicas}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
@@ -194,10 +233,10 @@ func (c *sickCluster) awaitWrites(t *testing.T) {
 	c.await(t, "all partitions take writes", func() error { return c.writers.writtenSince(now) })
 }
 
-// checkNothingLost ends the load, and reads each acknowledged record.
-func (c *sickCluster) checkNothingLost(t *testing.T) {
+// checkNothingLost ends the load, and reads each record that was acknowledged with acks=all.
+func (c *sickCluster) checkNothingLost(t *testing.T) (lostAcksOne int) {
 	t.Helper()
-	c.writers.checkStored(t, c.brokers[2].Client(t, kgo.ConsumeTopics(sickTopic)))
+	return c.writers.checkStored(t, c.brokers[2].Client(t, kgo.ConsumeTopics(sickTopic)))
 }
 
 // diskKeeper mounts the file system in the file $1 at $2. It thaws and unmounts it when its input ends, so also when the test
@@ -244,6 +283,17 @@ func (c *sickCluster) hangDisk(t *testing.T) (heal func()) {
 	return heal
 }
 
+// hangDiskUnderFollower blocks only a replica fetcher of a broker with two disks. The broker's metadata stalls once the leader
+// drops it from that ISR, but the partitions that it leads go on working.
+func (c *sickCluster) hangDiskUnderFollower(t *testing.T) (heal func()) {
+	heal = c.hangDisk(t)
+	producer := c.brokers[1].Client(t, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: followedTopic}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return heal
+}
+
 // dropFollowers loses the packets that the other brokers send to the broker's port.
 func (c *sickCluster) dropFollowers(t *testing.T) (heal func()) { return c.blockFollowers(t, "DROP") }
 
@@ -257,12 +307,16 @@ func (c *sickCluster) refuseFollowers(t *testing.T) (heal func()) {
 func (c *sickCluster) blockFollowers(t *testing.T, target string) (heal func()) {
 	second, _ := c.network.Node(firstBrokerNode + 1)
 	third, _ := c.network.Node(firstBrokerNode + 2)
-	iptables := func(operation string) {
-		command := fmt.Sprintf("iptables --wait %s INPUT -s %s,%s -p tcp --dport %s -j %s", operation, second, third, sickPort, target)
-		mustSucceed(t, c.network.Command(firstBrokerNode, strings.Fields(command)...))
-	}
-	iptables("--append")
-	return func() { iptables("--delete") }
+	rule := fmt.Sprintf("INPUT -s %s,%s -p tcp --dport %s -j %s", second, third, sickPort, target)
+	c.iptables(t, "--append %s", rule)
+	return func() { c.iptables(t, "--delete %s", rule) }
+}
+
+// iptables runs that program in the network namespace of the first broker, and returns its output.
+func (c *sickCluster) iptables(t *testing.T, format string, args ...any) string {
+	t.Helper()
+	command := "iptables --wait " + fmt.Sprintf(format, args...)
+	return mustSucceed(t, c.network.Command(firstBrokerNode, strings.Fields(command)...))
 }
 
 // restartInTurn restarts each broker with SIGTERM, and waits only for its port. A restarted broker stays behind for catchUp
@@ -298,9 +352,11 @@ func (c *sickCluster) restartInTurn(t *testing.T, catchUp time.Duration) (stops 
 	return stops
 }
 
-func mustSucceed(t *testing.T, cmd *exec.Cmd) {
+func mustSucceed(t *testing.T, cmd *exec.Cmd) (output string) {
 	t.Helper()
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}
+	return string(out)
 }

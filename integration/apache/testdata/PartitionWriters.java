@@ -1,16 +1,25 @@
+import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * Writes 10 records of 5 kB a second to each partition, with acks=all. Each partition has its own producer, so that a
- * stalled one blocks no other. A record's key is its number within the partition. For each acknowledgement it prints
- * "acknowledged PARTITION NUMBER SENT NOW", with times in milliseconds since 1970.
+ * stalled one blocks no other. A record's key is unique within the partition. For each acknowledgement it prints
+ * "acknowledged ACKS PARTITION KEY SENT NOW", with times in milliseconds since 1970.
+ *
+ * <p>With -DallClients=true, each partition also has a producer of empty records with acks=1, and a consumer that prints
+ * "consumed PARTITION NOW" whenever it gets records.
  *
  * <p>Arguments: brokers, topic, partitions, and any settings of the producers as NAME=VALUE.
  */
@@ -22,32 +31,50 @@ public class PartitionWriters {
     public static void main(String[] args) {
         var settings = new HashMap<String, Object>();
         settings.put("bootstrap.servers", args[0]);
-        settings.put("acks", "all");
         for (int i = 3; i < args.length; i++) {
             String[] setting = args[i].split("=", 2);
             settings.put(setting[0], setting[1]);
         }
         for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
-            write(new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer()), args[1], partition);
+            write(settings, "all", VALUE, args[1], partition);
+            if (Boolean.getBoolean("allClients")) {
+                write(settings, "1", "", args[1], partition);
+                var assigned = new TopicPartition(args[1], partition);
+                new Thread(() -> consume(args[0], assigned)).start();
+            }
         }
     }
 
-    static void write(KafkaProducer<String, String> producer, String topic, int partition) {
+    static void consume(String brokers, TopicPartition assigned) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", brokers);
+        var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+        consumer.assign(List.of(assigned));
+        while (true) {
+            if (!consumer.poll(Duration.ofSeconds(1)).isEmpty()) {
+                System.out.println("consumed " + assigned.partition() + " " + System.currentTimeMillis());
+            }
+        }
+    }
+
+    static void write(Map<String, Object> common, String acks, String value, String topic, int partition) {
+        var settings = new HashMap<>(common);
+        settings.put("acks", acks);
+        var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         var next = new AtomicInteger();
         var window = new Semaphore(MAX_UNACKNOWLEDGED);
         Executors.newScheduledThreadPool(1).scheduleAtFixedRate(() -> {
             if (!window.tryAcquire()) {
                 return;
             }
-            int n = next.getAndIncrement();
+            String key = acks + "-" + next.getAndIncrement();
             long sent = System.currentTimeMillis();
-            producer.send(new ProducerRecord<>(topic, partition, Integer.toString(n), VALUE), (done, error) -> {
+            producer.send(new ProducerRecord<>(topic, partition, key, value), (done, error) -> {
                 window.release();
                 if (error != null) {
                     System.out.println("failed " + error);
                     return;
                 }
-                System.out.println("acknowledged " + partition + " " + n + " " + sent + " " + System.currentTimeMillis());
+                System.out.println("acknowledged " + acks + " " + partition + " " + key + " " + sent + " " + System.currentTimeMillis());
             });
         }, 0, 100, TimeUnit.MILLISECONDS);
     }
