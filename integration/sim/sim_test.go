@@ -55,11 +55,6 @@ func TestOutages(t *testing.T) { runSeeds(t, Outages) }
 func TestJudgements(t *testing.T) {
 	harness.Slow(t)
 	runSeeds(t, Judgements)
-
-	// In this seed, the operator asks about the active controller while a leader gets no metadata.
-	if first, count := seeds(); first == 1 && count == defaultSeeds {
-		checkReport(t, Run(options(Judgements, 2162)))
-	}
 }
 
 // TestMoves reaches a goal of the balancer where brokers store records.
@@ -116,7 +111,7 @@ func seeds() (first uint64, count int) {
 // pinnedSeeds have failed before. They run unless the flags select other seeds.
 var pinnedSeeds = map[Scenario][]uint64{
 	Chaos:      {127, 130589177},
-	Judgements: {1825, 1970},
+	Judgements: {1825, 1970, 2162},
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {
