@@ -146,6 +146,8 @@ type Config struct {
 	silenceTimeout time.Duration
 	// slowWrite lets tests slow the disk down. It runs before and after each write that raft waits for.
 	slowWrite func()
+	// wrapRaft lets tests stand between raft and the parts that it calls.
+	wrapRaft func(*raftParts)
 }
 
 // validate returns an error if a required setting is missing or malformed.

@@ -311,6 +311,13 @@ func (l *Log) makeSnapshotDir(snapshotDir string) error {
 	return nil
 }
 
+// raftParts has what raft calls to reach the disk and the network.
+type raftParts struct {
+	logs      raft.LogStore
+	snapshots raft.SnapshotStore
+	transport raft.Transport
+}
+
 // openRaft starts raft. It applies entries and votes after Transport.Start. Later failures of the
 // database go to fail.
 func (l *Log) openRaft() error {
@@ -321,8 +328,14 @@ func (l *Log) openRaft() error {
 
 	withTerms := snapshotsWithTerms{Store: l.snapshots, log: l}
 	snapshots := stagingSnapshots{SnapshotStore: withTerms, log: l}
+
+	parts := raftParts{logs: l.store, snapshots: snapshots, transport: l.transport}
+	if l.config.wrapRaft != nil {
+		l.config.wrapRaft(&parts)
+	}
+
 	var err error
-	l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, snapshots, l.transport)
+	l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, parts.logs, l.store, parts.snapshots, parts.transport)
 	if err != nil {
 		return fmt.Errorf("raftlog: start raft: %w", err)
 	}
