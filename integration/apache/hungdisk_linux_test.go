@@ -33,20 +33,18 @@ func TestWatchingSparesABrokerWithAHungDisk(t *testing.T) {
 	heal := c.hangDiskUnderFollower(t)
 	began := time.Now()
 
+	// The controller suspends its queries when it reports this. A failover before that may block two more handlers.
+	c.awaitStatus(t, "does not answer requests about its logs")
+
 	const failovers = 5
-	allowedHandlers := 2
 	for period := range failovers + 1 {
-		c.watchHandlers(t, began.Add(length*time.Duration(period+1)/(failovers+1)), allowedHandlers)
+		c.watchHandlers(t, began.Add(length*time.Duration(period+1)/(failovers+1)))
 		status := c.status(t)
 		t.Logf("after %v and %d failovers: %v\n%s", time.Since(began).Round(time.Second), period, c.writers.takeFigures(t), status)
 		if period == failovers {
 			break
 		}
 
-		// Without the mark, the next active controller does not know of the requests that hang.
-		if period == 0 && !strings.Contains(status, "BROKER_QUERIES_SUSPENDED") {
-			allowedHandlers = 4
-		}
 		active := c.q.Nodes[c.q.Leader(t)]
 		active.Kill()
 		active.Start(t)
@@ -117,10 +115,11 @@ func pollPage(ctx context.Context, node *harness.Yakt, path string) {
 	}
 }
 
-// watchHandlers checks until some time that the first broker leads and takes writes, and that the controllers occupy no more
-// of its request handlers than allowed.
-func (c *sickCluster) watchHandlers(t *testing.T, until time.Time, allowed int) {
+// watchHandlers checks until some time that the first broker leads and takes writes, and that the controllers block at most
+// two of its request handlers.
+func (c *sickCluster) watchHandlers(t *testing.T, until time.Time) {
 	t.Helper()
+	const allowed = 2
 	var most []string
 	for time.Now().Before(until) {
 		harness.Pause(t.Context(), min(20*time.Second, time.Until(until)))
@@ -143,7 +142,7 @@ func (c *sickCluster) watchHandlers(t *testing.T, until time.Time, allowed int) 
 // queryFrame matches the stack frame of a request that only the controllers send in this test.
 var queryFrame = regexp.MustCompile(`KafkaApis\.handle(DescribeLogDirs|DescribeConfigs|ListOffset|OffsetForLeaderEpoch)Request\(`)
 
-// handlersInQueries takes a thread dump of the first broker, and returns the request of each handler with a queryFrame.
+// handlersInQueries takes a thread dump of the first broker, and returns the request of each handler that waits in a queryFrame.
 func (c *sickCluster) handlersInQueries(t *testing.T) (requests []string) {
 	t.Helper()
 	process := c.brokers[0].Process()
@@ -160,8 +159,12 @@ func (c *sickCluster) handlersInQueries(t *testing.T) (requests []string) {
 		}
 		return nil
 	})
-	for _, frame := range queryFrame.FindAllStringSubmatch(dump, -1) {
-		requests = append(requests, frame[1])
+	for thread := range strings.SplitSeq(dump, "\n\n") {
+		// The pages' requests for configs go on. They touch no disk, so a handler that runs one is about to answer.
+		answersConfigs := strings.Contains(thread, "handleDescribeConfigsRequest") && strings.Contains(thread, "State: RUNNABLE")
+		if frame := queryFrame.FindStringSubmatch(thread); frame != nil && !answersConfigs {
+			requests = append(requests, frame[1])
+		}
 	}
 	return requests
 }

@@ -135,7 +135,7 @@ func faultUnderPolicies(t *testing.T, fault measuredFault) (_ *sickCluster, note
 	c.awaitDemotion(t)
 	resumed := time.Since(began)
 	c.checkStaysDemoted(t, faultLength-resumed)
-	t.Log(c.status(t))
+	t.Log(c.status(t), c.yakt(t, "events"))
 
 	heal()
 	healed := time.Now()
