@@ -121,11 +121,12 @@ func (c *sickCluster) watchHandlers(t *testing.T, until time.Time) {
 	t.Helper()
 	const allowed = 2
 	var most []string
-	for time.Now().Before(until) {
+	for most == nil || time.Now().Before(until) {
 		harness.Pause(t.Context(), min(20*time.Second, time.Until(until)))
 		handlers := c.handlersInQueries(t)
-		if len(handlers) > allowed {
-			t.Fatalf("the broker's handlers are in %v, expected at most %d\n%s", handlers, allowed, c.status(t))
+		// The probe hangs, so a count of zero means that the dump was misread.
+		if len(handlers) == 0 || len(handlers) > allowed {
+			t.Fatalf("the broker's handlers are in %v, expected 1 to %d\n%s", handlers, allowed, c.status(t))
 		}
 		if len(handlers) > len(most) {
 			most = handlers
