@@ -139,8 +139,8 @@ func (g *Gate) observe(img *image.Image) {
 		p.observeMark(marks.Covers(b), g.active)
 		if b.Fenced {
 			// A starting broker accepts connections, and answers only once it is unfenced. But one that has served may still hang.
-			mayHaveServed := p.contact.awaitsProbe || !p.contact.checkedAt.IsZero()
-			p.contact = contact{awaitsProbe: mayHaveServed}
+			mayHang := p.contact.awaitsProbe || p.contact.answers || p.contact.silentChecks > 0
+			p.contact = contact{awaitsProbe: mayHang}
 		}
 		g.anyAnswers = g.anyAnswers || p.contact.answers
 	}
