@@ -57,7 +57,7 @@ func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now t
 		}
 	}
 
-	if l := &p.lanes[routineLane]; g.probes() && l.isFree() && !p.isSuspended() && p.contact.isProbeDue(img, b, now) {
+	if l := &p.lanes[routineLane]; g.canProbe() && l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, &p.contact, now) {
 		l.request = func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
 		return l
 	}
@@ -68,15 +68,14 @@ func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now t
 	return nil
 }
 
-// probes reports whether the gate probes brokers at all.
-func (g *Gate) probes() bool {
-	return g.isStarted() && g.cfg.Watches && g.cfg.Transport.LogDirs != nil && g.cfg.Transport.Disks != nil
+func (g *Gate) canProbe() bool {
+	return g.isStarted() && g.cfg.Transport.LogDirs != nil && g.cfg.Transport.Disks != nil
 }
 
-func (c *contact) isProbeDue(img *image.Image, b *image.Broker, now time.Time) bool {
+func (g *Gate) isProbeDue(img *image.Image, b *image.Broker, c *contact, now time.Time) bool {
 	replicas, _ := img.NumReplicas(b.ID)
 	interval := brokerinfo.PollIntervalAfter(img, c.failedProbes) + time.Duration(replicas)*probeIntervalPerReplica
-	return c.awaitsProbe || now.Sub(c.probedAt) >= interval
+	return c.awaitsProbe || (g.cfg.Watches && now.Sub(c.probedAt) >= interval)
 }
 
 // isPingDue reports whether a broker is in doubt, or no other request has lately shown that it answers. One that cannot be
@@ -125,7 +124,7 @@ func (g *Gate) beginCheck(p *process, l *lane, now time.Time) {
 // listLogs sends DescribeLogDirs for all partitions. It counts as a probe, even if somebody wants the sizes.
 func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	resp, err := g.cfg.Transport.LogDirs(ctx, b)
-	if !g.probes() {
+	if !g.canProbe() {
 		return resp, err
 	}
 

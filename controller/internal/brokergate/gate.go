@@ -41,7 +41,8 @@ type Transport struct {
 // Config has the settings of a Gate.
 type Config struct {
 	Transport Transport
-	// Watches lets the gate probe and ping healthy brokers. Without it, the gate only follows up on requests that time out.
+	// Watches lets the gate probe and ping healthy brokers. Without it, the gate only follows up on requests that time out,
+	// and on the end of a suspension.
 	Watches bool
 	Logger  *slog.Logger
 }
@@ -95,7 +96,7 @@ func (g *Gate) BeginTerm(img *image.Image) {
 	g.activeSince = time.Now()
 	g.anyAnswers = false
 	for _, p := range g.processes {
-		p.contact = contact{awaitsProbe: true}
+		p.contact = contact{awaitsProbe: g.cfg.Watches}
 	}
 }
 
@@ -140,7 +141,7 @@ func (g *Gate) observe(img *image.Image) {
 		if b.Fenced {
 			// A starting broker accepts connections, and answers only once it is unfenced. But one that has served may still hang.
 			mayHang := p.contact.awaitsProbe || p.contact.answers || p.contact.silentChecks > 0
-			p.contact = contact{awaitsProbe: mayHang}
+			p.contact = contact{awaitsProbe: mayHang && g.cfg.Watches}
 		}
 		g.anyAnswers = g.anyAnswers || p.contact.answers
 	}

@@ -86,12 +86,17 @@ func TestOnlyASignOfRecoveryClearsTheMark(t *testing.T) {
 }
 
 func TestMistakenOperatorDoesNotMakeAHungBrokerHealthy(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.hang()
-		w.write(suspension.Unmark(1))
-		w.wantStates(time.Minute, "hung pending hung hung+marked")
-		w.wantBlocked(4)
-	})
+	for _, watches := range []bool{true, false} {
+		inWorldThat(t, watches, func(w *world) {
+			w.sick.Set(faults{DiskHangs: true})
+			w.ask(w.gate().Routine(), onSickDisk)
+			w.wantStateAfter(time.Minute, "hung+marked")
+
+			w.write(suspension.Unmark(1))
+			w.wantStates(time.Minute, "hung pending hung hung+marked")
+			w.wantBlocked(4)
+		})
+	}
 }
 
 func TestNetworkOutageLeavesNoMark(t *testing.T) {
