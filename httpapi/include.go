@@ -181,7 +181,7 @@ func whyNoAnswer(img *image.Image, broker int32, failures map[int32]string) stri
 	case failures[broker] != "":
 		return strings.TrimSuffix(failures[broker], ".")
 	default:
-		return "it was not serving when the brokers were asked"
+		return "it was not known to be healthy when the brokers were asked"
 	}
 }
 

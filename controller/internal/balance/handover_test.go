@@ -383,3 +383,14 @@ func TestPreviewWarnsOfTheDemotionOfAStalledBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewSaysThatADemotionWaitsForItsBroker(t *testing.T) {
+	for condition, want := range map[query.Condition]bool{query.Serving: false, query.QueriesSuspended: true, query.Unresponsive: true} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", mib, []int32{1, 2})
+		w.conditions[1] = condition
+		if preview, _ := w.ask(add(demote(1))); strings.Contains(strings.Join(preview.Notes, " "), "keeps its leaders") != want {
+			t.Errorf("%s: the notes are %q", condition, preview.Notes)
+		}
+	}
+}

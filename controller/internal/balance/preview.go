@@ -147,12 +147,17 @@ func (v *previewer) topicsToThrottle() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// notesOnStalledBrokers warns of each demotion that its broker may never learn of.
+// notesOnStalledBrokers warns of each demotion that its broker may never learn of, or that has to wait for its answers.
 func (v *previewer) notesOnStalledBrokers() (notes []string) {
 	for b := range v.cluster.Image.Brokers() {
-		if v.state.Demote[b.ID] && v.cluster.Accounts[b.ID].Stalled() {
+		switch account := v.cluster.Accounts[b.ID]; {
+		case !v.state.Demote[b.ID]:
+		case account.Stalled():
 			notes = append(notes, fmt.Sprintf("Broker %d is stalled, so it may keep its clients after the demotion. Its consumers then "+
 				"get nothing, and the acks=1 messages that it accepts are lost. `yakt status` says whether to stop it instead.", b.ID))
+		case account.Condition == query.QueriesSuspended, account.Condition == query.Unresponsive:
+			notes = append(notes, fmt.Sprintf("Broker %d keeps its leaders until it answers the controller's queries again. "+
+				"`yakt status` has the remedy.", b.ID))
 		}
 	}
 	return notes

@@ -16,7 +16,7 @@ var (
 	errStandby   = withheld("this node is not the active controller")
 	errRestarted = withheld("it has just restarted")
 	errBusy      = withheld("it has not answered an earlier request yet")
-	errSuspended = withheld("queries are suspended, because it has left two requests unanswered; see `yakt status`")
+	errSuspended = withheld("queries are suspended, because it has left two requests unanswered")
 
 	errNoAnswerYet  = &brokerinfo.PendingError{Reason: "it has not answered in time"}
 	errNoConnection = fmt.Errorf("cannot connect to it: %w", context.DeadlineExceeded)

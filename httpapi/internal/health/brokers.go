@@ -87,7 +87,7 @@ var unfencedBrokerChecks = []struct {
 		conditions: []query.Condition{query.QueriesSuspended},
 		singular:   "has left two requests unanswered and is no longer queried, so it is unknown whether a disk still hangs",
 		plural:     "have left two requests unanswered and are no longer queried, so it is unknown whether a disk still hangs",
-		hint:       "A restart of the broker resumes the queries too.",
+		hint:       "Writes to the partitions that the broker leads may hang meanwhile.",
 	},
 	{
 		code:       "BROKER_LAGGING",

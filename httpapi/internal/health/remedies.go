@@ -175,7 +175,8 @@ var sentences = []struct {
 	{CheckDisk, "Check the disk and the load of NODES."},
 	{CheckConnections, "Compare the connections of NODES with max.connections, and raise that limit or close idle clients. " +
 		"If connected clients get no answers either, a disk probably hangs; see BROKER_UNRESPONSIVE in docs/health.md."},
-	{ResumeQueries, "Check that all disks of NODES work, and only then run `yakt brokers resume-queries ID`."},
+	{ResumeQueries, "Check the disks of NODES. If all work, run `yakt brokers resume-queries ID`. " +
+		"If one hangs, ask `yakt can-stop`, and stop the broker until the repair."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
 		`see "Change the brokers' password" in docs/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},

@@ -45,5 +45,5 @@ type resumedQueries struct {
 }
 
 func (r resumedQueries) Text(w io.Writer) {
-	fmt.Fprintf(w, "The controller may query broker %d again. If a disk still hangs, `yakt status` shows that within a minute.\n", r.BrokerID)
+	fmt.Fprintf(w, "The queries to broker %d are not suspended now. Check `yakt status` in a minute, in case a disk still hangs.\n", r.BrokerID)
 }

@@ -80,14 +80,16 @@ var brokerCodes = []codeEntry{
 		code: "BROKER_UNRESPONSIVE", severity: health.Failure, except: exception{health.Warning, "if it leads no partition"},
 		meaning: `For 30 seconds, a broker has accepted the controller's connections and answered nothing, while other brokers answer.
 			Either it is at {max.connections} and serves only its connected clients, or a hung disk blocks all its request handlers.`,
-		action: `If its connected clients work, raise the limit or close idle clients. Otherwise proceed as for {BROKER_STALLED}.`,
+		action: `If its connected clients work, raise the limit or close idle clients. Otherwise ask {yakt can-stop ID}, and stop
+			the broker as for {BROKER_STALLED}.`,
 	},
 	{
 		code: "BROKER_QUERIES_SUSPENDED", severity: health.Warning,
 		meaning: `A broker has left two requests unanswered, so the controller has
 			[stopped querying it](reference/failures.md#queries-to-brokers). A disk may still hang. {yakt can-stop} and the balancer
 			do not rely on the broker, and elections avoid it.`,
-		action: `Check its disks. If one hangs, proceed as for {BROKER_STALLED}. If all work, run {yakt brokers resume-queries ID}.`,
+		action: `Check its disks. If one hangs, ask {yakt can-stop ID}, and stop the broker as for {BROKER_STALLED}.
+			If all work, run {yakt brokers resume-queries ID}. During a hang, that would block two more request handlers.`,
 	},
 	{
 		code: "BROKER_MONITORING_OFF", severity: health.Note,
