@@ -51,7 +51,7 @@ func TestUncleanRestartOfTheReleaseIsAwaited(t *testing.T) {
 		y.Kill()
 
 		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
-		awaitExplanation(t, y, `101 may have the only copy`)
+		awaitExplanation(t, y, `101 was last in sync.* may have the only copy`)
 	})
 }
 
