@@ -1,9 +1,11 @@
 package httpapi
 
 // This file has the parameter validateOnly, which stands for the flag of that name in Kafka's requests. The active
-// controller makes all its checks and answers as usual, but stores nothing.
+// controller makes all its checks and answers as usual, but stores nothing. The response also lists the change's risks.
 //
 // A route that lists the parameter must pass changeRequest.validateOnly on to the controller. Any other route refuses it.
+
+import "yakt/httpapi/risks"
 
 // validateOnlyName is the name of the parameter.
 const validateOnlyName = "validateOnly"
@@ -12,7 +14,7 @@ const validateOnlyName = "validateOnly"
 func validateOnlyParameter() param {
 	return param{
 		name:        validateOnlyName,
-		description: "If true, the change is checked and answered as usual, but not made.",
+		description: "If true, the change is checked and answered as usual, but not made. The response lists its risks.",
 		schema:      booleanSchema(),
 	}
 }
@@ -20,11 +22,21 @@ func validateOnlyParameter() param {
 // validationJSON is part of each response to a change that can be validated.
 type validationJSON struct {
 	ValidateOnly bool `json:"validateOnly,omitempty" doc:"True if the change was only checked, and nothing was stored."`
+	// Risks is empty, not missing, if there are none. That tells a client that this release has judged the change.
+	Risks []risks.Risk `json:"risks,omitzero" doc:"With validateOnly, what the change would put at risk. Earlier releases leave it out."`
 }
 
 // validation returns that part of the response to a request.
 func (r *changeRequest) validation() validationJSON {
 	return validationJSON{ValidateOnly: r.validateOnly}
+}
+
+// judged returns that part of the response to a request. Only a request with validateOnly pays for finding its risks.
+func (r *changeRequest) judged(findRisks func() []risks.Risk) validationJSON {
+	if !r.validateOnly {
+		return validationJSON{}
+	}
+	return validationJSON{ValidateOnly: true, Risks: risks.Distinct(findRisks())}
 }
 
 // applyPatch changes a map of a response as a validated PATCH would have changed the metadata. A nil value removes its

@@ -258,7 +258,12 @@ var mayImport = map[string][]string{
 	"httpapi/internal/effective": {"records", "controller/configs", "controller/image", "controller/query"},
 	"httpapi/internal/lint":      {"records", "controller/access", "controller/image"},
 	"httpapi/internal/page":      {},
+	"httpapi/risks": {
+		"httpapi/internal/lint", "records", "controller/access", "controller/configs", "controller/image", "controller/plan",
+		"controller/query",
+	},
 	"httpapi": {
+		"httpapi/risks",
 		"httpapi/internal/effective", "httpapi/internal/health", "httpapi/internal/lint", "httpapi/internal/page",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/configs", "controller/events", "controller/query",

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/httpapi/risks"
 )
 
 // parseKeyValues returns the values of KEY=VALUE arguments by key. Its errors name the flag, and show the example.
@@ -57,6 +59,10 @@ type change struct {
 	warnings []string
 	// validate has the controller check the change without storing it. It is nil if the route cannot do that.
 	validate func() (response, error)
+	// previewsAlone lets --dry-run go on if the controller cannot validate. Scripts rely on that for ACLs, users and deletions.
+	previewsAlone bool
+	// localRisks finds the risks if the controller is too old for that. It is nil if there can be none.
+	localRisks func() ([]risks.Risk, error)
 	// apply sends the change, and returns the controller's response.
 	apply func() (response, error)
 }
@@ -67,6 +73,8 @@ type response = object[responseFields]
 type responseFields struct {
 	// Warnings say why a stored change has no effect.
 	Warnings []string
+	// Risks is nil unless the controller has judged the change.
+	Risks []risks.Risk
 }
 
 // send sends a request that must not be applied twice, and returns its response.
@@ -112,35 +120,59 @@ var errNotConfirmed = errors.New("nothing has changed; add --yes to accept the r
 // carryOut applies a change, or only shows it: with --dry-run, or if it has risks and --yes is missing. The latter is an
 // error, so that a script does not go on as if the change had been made.
 func (c Consent) carryOut(ch change) (cli.Result, error) {
-	result := outcome{Actions: append([]string{}, ch.actions...), Risks: append([]string{}, ch.risks...)}
-	result.Warnings = ch.warnings
-	isConfirmed := c.Yes || len(ch.risks) == 0
+	judgement, err := c.judge(ch)
+	if err != nil {
+		return nil, err
+	}
+	result := newOutcome(ch.actions, judgement.Risks)
+	result.Risks = append(result.Risks, ch.risks...)
+	result.addWarnings(ch.warnings)
 
-	if isConfirmed && !c.DryRun {
-		r, err := ch.apply()
-		if err != nil {
-			return nil, err
+	isConfirmed := c.Yes || len(result.Risks) == 0
+	if c.DryRun || !isConfirmed {
+		result.addWarnings(judgement.Warnings)
+		if c.DryRun {
+			return result, nil
 		}
-		result.Applied = true
-		result.Response = r.original
-		result.Warnings = append(result.Warnings, r.fields.Warnings...)
-		return result, nil
+		return result, errNotConfirmed
 	}
 
-	// Nobody should be asked to confirm a change that the controller would refuse.
-	if ch.validate != nil {
-		r, err := ch.validate()
-		canDoWithout := errors.Is(err, errCannotValidate) && !c.DryRun
-		if err != nil && !canDoWithout {
-			return nil, err
-		}
-		result.Warnings = append(result.Warnings, r.fields.Warnings...)
+	r, err := ch.apply()
+	if err != nil {
+		return nil, err
 	}
-	if c.DryRun {
-		return result, nil
-	}
-	return result, errNotConfirmed
+	result.Applied = true
+	result.Response = r.original
+	result.addWarnings(r.fields.Warnings)
+	return result, nil
 }
+
+// judge asks the controller for the risks of a change. Its refusal is an error: nobody should be asked to confirm such a change.
+func (c Consent) judge(ch change) (responseFields, error) {
+	if ch.validate == nil {
+		return responseFields{}, nil
+	}
+	r, err := ch.validate()
+	canDoWithout := errors.Is(err, errCannotValidate) && (!c.DryRun || ch.previewsAlone)
+	if err != nil && !canDoWithout {
+		return responseFields{}, err
+	}
+	judgement := r.fields
+	if judgement.Risks != nil {
+		return judgement, nil
+	}
+
+	if ch.localRisks != nil {
+		if judgement.Risks, err = ch.localRisks(); err != nil {
+			return responseFields{}, err
+		}
+	}
+	judgement.Risks = risks.Distinct(judgement.Risks, []risks.Risk{fewerRisksChecked})
+	return judgement, nil
+}
+
+// fewerRisksChecked goes with the risks that a command has found by itself.
+var fewerRisksChecked = risks.Risk{Code: risks.NotChecked, Message: "fewer risks were checked, because the controller runs an older release"}
 
 // outcome is the result of a command that changes something, or that shows a change.
 type outcome struct {
@@ -148,8 +180,35 @@ type outcome struct {
 	Actions  []string `json:"actions"`
 	Risks    []string `json:"risks"`
 	Warnings []string `json:"warnings,omitempty"`
+	// RiskCodes has the codes of the risks, and of the warnings that have one.
+	RiskCodes []risks.Code `json:"riskCodes"`
 	// Response is the controller's response to a change that was applied.
 	Response json.RawMessage `json:"response,omitempty"`
+}
+
+// newOutcome returns the outcome of a change that is not applied yet. Only the risks that need consent are listed as risks.
+func newOutcome(actions []string, found []risks.Risk) outcome {
+	o := outcome{Actions: append([]string{}, actions...), Risks: []string{}, RiskCodes: []risks.Code{}}
+	for _, risk := range found {
+		if risk.NeedsConsent {
+			o.Risks = append(o.Risks, risk.Message)
+		} else {
+			o.Warnings = append(o.Warnings, risk.Message)
+		}
+		if !slices.Contains(o.RiskCodes, risk.Code) {
+			o.RiskCodes = append(o.RiskCodes, risk.Code)
+		}
+	}
+	return o
+}
+
+// addWarnings skips those that the outcome has already. The response to a change can repeat a warning of its preview.
+func (o *outcome) addWarnings(warnings []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(o.Warnings, warning) {
+			o.Warnings = append(o.Warnings, warning)
+		}
+	}
 }
 
 func (o outcome) Text(w io.Writer) {
