@@ -1,17 +1,19 @@
 package main
 
 // This file makes each number on the command line decimal. The parser, kong, would read 020 as octal, and a command
-// would then act on broker 16.
+// would then act on broker 16. It also lets a time be given in days.
 
 import (
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cli"
+	"yakt/controller/query"
 )
 
 // numberMappers returns the options with which kong uses a decimalMapper for each type of number that the commands
@@ -24,7 +26,22 @@ func numberMappers() []kong.Option {
 		kong.TypeMapper(reflect.TypeFor[int](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[int32](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[uint32](), decimalMapper{}),
+		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 	}
+}
+
+// decodeDuration reads a time such as 30s or 1d into the field of a flag.
+func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
+	token, err := ctx.Scan.PopValue("duration")
+	if err != nil {
+		return err
+	}
+	duration, err := query.ParseDuration(token.String())
+	if err != nil {
+		return fmt.Errorf("%.40q is not a duration; write it like 30s, 1h30m or 1d", token.String())
+	}
+	target.SetInt(int64(duration))
+	return nil
 }
 
 // decimalMapper reads a number, or a list of them that is separated by spaces or commas.

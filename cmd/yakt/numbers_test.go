@@ -37,6 +37,7 @@ func TestNumbersMeanWhatPeopleType(t *testing.T) {
 		"elect t 010": "partition 10", "drain 3 --disk-limit 070": "disk-limit 70", "goals --disk-limit=90%": "disk-limit 90",
 		"replicas t 03": "n 3", "events -n 010": "limit 10", "unregister 020": "broker 20", "quorum transfer 010": "id 10",
 		"policy try --dead 3 4 repair.after=1h": "name=value [repair.after=1h]", "drain 3 rate=5": "",
+		"status --timeout 1d": "timeout 24h0m0s", "status --timeout 1m30s": "timeout 1m30s", "status --timeout 30": "",
 		"drain 0x10": "", "drain ,": "", "why t -- -1": "", "drain 4294967299": "", "replicas t 3%": "",
 	} {
 		name, value, _ := strings.Cut(want, " ")

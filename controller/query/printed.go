@@ -4,6 +4,8 @@ package query
 // and shell, which cmd and httpapi cannot import. Packages below controller use those directly.
 
 import (
+	"time"
+
 	"yakt/controller/internal/printed"
 	"yakt/controller/internal/shell"
 )
@@ -13,6 +15,12 @@ func BytesText(bytes int64) string { return printed.Bytes(bytes) }
 
 // Roughly returns a time for people, such as "40 s" or "2 h 10 min".
 func Roughly(seconds int64) string { return printed.Roughly(seconds) }
+
+// ParseDuration reads a time such as 90s, 1h30m or 2d.
+func ParseDuration(text string) (time.Duration, error) { return printed.ParseDuration(text) }
+
+// ParseBytes reads a size with a unit, such as 1.5GiB.
+func ParseBytes(text string) (int64, error) { return printed.ParseBytes(text) }
 
 // ParseRate reads bytes a second, such as 100MiB.
 func ParseRate(text string) (int64, error) { return printed.ParseRate(text) }

@@ -5,6 +5,7 @@ package printed
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -36,30 +37,43 @@ const (
 var (
 	// ratePattern matches a rate such as 1.5 GB/s. Its two groups are the number and the unit.
 	ratePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMG]i?B|kB|B|)(?:/s)?$`)
-	// rateUnits has the bytes of each unit that is more than one byte.
-	rateUnits = map[string]float64{
-		"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9,
+	// sizePattern matches a size such as 1.5GiB, with the same groups. Some configs are sizes a second.
+	sizePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMGT]i?B|kB|B)(?:/s)?$`)
+	// byteUnits has the bytes of each unit that is more than one byte.
+	byteUnits = map[string]float64{
+		"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
 	}
 )
 
 // ParseRate reads a rate from MinRate to MaxRate, and returns it in bytes a second.
 func ParseRate(text string) (int64, error) {
-	bytes, ok := scanRate(text)
+	bytes, ok := scanBytes(ratePattern, text)
 	if !ok || bytes < MinRate || bytes > MaxRate {
 		return 0, fmt.Errorf("%.40q is not a rate from 1KiB to 1024GiB a second; write it as 100MiB or 1.5GB", text)
 	}
 	return int64(bytes), nil
 }
 
-// scanRate returns the bytes a second of a text, if it has the form of a rate.
-func scanRate(text string) (bytes float64, ok bool) {
-	groups := ratePattern.FindStringSubmatch(text)
+// ParseBytes reads a size with a unit, and rounds it to whole bytes.
+func ParseBytes(text string) (int64, error) {
+	const maxExact = 1 << 53 // A float64 has each whole number up to this one.
+	bytes, ok := scanBytes(sizePattern, text)
+	isPartOfAByte := 0 < bytes && bytes < 1
+	if !ok || isPartOfAByte || bytes > maxExact {
+		return 0, fmt.Errorf("%.40q is not a size up to 8192TiB; give a number without a unit, or write it like 512KiB, 10MB or 1.5GiB", text)
+	}
+	return int64(math.Round(bytes)), nil
+}
+
+// scanBytes returns the bytes of a text, if it matches ratePattern or sizePattern.
+func scanBytes(pattern *regexp.Regexp, text string) (bytes float64, ok bool) {
+	groups := pattern.FindStringSubmatch(text)
 	if groups == nil {
 		return 0, false
 	}
 
 	bytes, _ = strconv.ParseFloat(groups[1], 64) // The pattern has checked the number.
-	if size, ok := rateUnits[groups[2]]; ok {
+	if size, ok := byteUnits[groups[2]]; ok {
 		bytes *= size
 	}
 	return bytes, true
@@ -68,7 +82,7 @@ func scanRate(text string) (bytes float64, ok bool) {
 // Rate returns a rate without rounding, in the first of its units that divides it.
 func Rate(bytes int64) string {
 	for _, name := range []string{"GiB", "MiB", "GB", "MB", "KiB", "kB"} {
-		size := int64(rateUnits[name])
+		size := int64(byteUnits[name])
 		if bytes%size == 0 {
 			return fmt.Sprint(bytes/size, name)
 		}
