@@ -67,6 +67,11 @@ func (c *Controller) CreatePartition(
 	return c.runManual(ctx, from, "CreatePartition", planOf(plan.CreatePartition, r))
 }
 
+// ValidateTopicDeletion checks whether a caller could delete a topic now, and deletes nothing.
+func (c *Controller) ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error) {
+	return c.runManual(ctx, from, "ValidateTopicDeletion", planOf(plan.ValidateTopicDeletion, name))
+}
+
 // ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
 func (c *Controller) ChangeTopic(
 	ctx context.Context, from access.Caller, r plan.TopicChange,

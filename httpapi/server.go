@@ -34,6 +34,7 @@
 //	v1features.go v1reassignments.go    /v1/features and /v1/reassignments
 //	validation.go      the parameter validateOnly of changes
 //	v1configs.go       the dynamic configs of one broker, and of all
+//	configrisks.go     the facts for the risks of changing topics, configs and quotas
 //	pages.go           paging and search for lists
 //	listcache.go       keeps the lists of ACLs and quotas sorted between two pages
 //	v1goals.go         /v1/goals: the balancer

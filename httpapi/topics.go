@@ -19,6 +19,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -226,7 +227,7 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 		NumPartitions:     created.NumPartitions,
 		ReplicationFactor: created.ReplicationFactor,
 		Offset:            s.config.Controller.Image().EndOffset(),
-		validationJSON:    r.validation(),
+		validationJSON:    r.judged(func() []risks.Risk { return risks.OfNewTopic(body.Configs, int(created.ReplicationFactor)) }),
 	}, nil
 }
 

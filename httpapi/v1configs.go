@@ -17,6 +17,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/risks"
 )
 
 const (
@@ -166,7 +167,7 @@ func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedC
 		Offset:         after.image.EndOffset(),
 		Configs:        stored,
 		Warnings:       configWarnings(resource, values),
-		validationJSON: r.validation(),
+		validationJSON: r.judged(func() []risks.Risk { return c.server.brokerConfigRisks(r, resource, values) }),
 	}, nil
 }
 
@@ -213,11 +214,13 @@ func (c configResource) delete(r *changeRequest, _ noBody) (deletedConfigJSON, e
 	deleted := before.visibleConfigs(before.image, image.ConfigBroker, resource)
 	maps.DeleteFunc(deleted, func(other, _ string) bool { return other != name })
 
-	if err := c.alter(r, resource, map[string]*string{name: nil}); err != nil {
+	removal := map[string]*string{name: nil}
+	if err := c.alter(r, resource, removal); err != nil {
 		return deletedConfigJSON{}, err
 	}
 	offset := c.server.config.Controller.Image().EndOffset()
-	return deletedConfigJSON{Deleted: deleted, Offset: offset, validationJSON: r.validation()}, nil
+	judgement := r.judged(func() []risks.Risk { return c.server.brokerConfigRisks(r, resource, removal) })
+	return deletedConfigJSON{Deleted: deleted, Offset: offset, validationJSON: judgement}, nil
 }
 
 // alter sends Kafka's request for one resource, and returns its error. A nil value removes the config.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -200,5 +201,6 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 		maps.Copy(after, body.Features)
 		after[records.FeatureKRaftVersion] = img.KRaftVersion() // No request changes it.
 	}
-	return changedFeaturesJSON{featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(after)}, r.validation()}, nil
+	judgement := r.judged(func() []risks.Risk { return risks.OfFeatures(levelsOf(img), body.Features) })
+	return changedFeaturesJSON{featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(after)}, judgement}, nil
 }

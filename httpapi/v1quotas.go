@@ -20,6 +20,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/httpapi/internal/lint"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -261,7 +262,8 @@ func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuo
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	after := s.viewerOf(r.Request)
-	result := changedQuotasJSON{entityJSON: toEntity(entity), Offset: after.image.EndOffset(), validationJSON: r.validation()}
+	judgement := r.judged(func() []risks.Risk { return quotaChangeRisks(after, entity, body.Quotas) })
+	result := changedQuotasJSON{entityJSON: toEntity(entity), Offset: after.image.EndOffset(), validationJSON: judgement}
 	if after.seesQuotas() {
 		stored, _ := after.image.Quota(entity...)
 		result.Quotas = quotasByKey(stored)
@@ -306,7 +308,8 @@ func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (deletedQuotasJSON, er
 	}
 
 	offset := s.config.Controller.Image().EndOffset()
-	result := deletedQuotasJSON{entityJSON: toEntity(entity), Offset: offset, validationJSON: r.validation()}
+	judgement := r.judged(func() []risks.Risk { return quotaRemovalRisks(before, entity, slices.Collect(maps.Keys(deleted))) })
+	result := deletedQuotasJSON{entityJSON: toEntity(entity), Offset: offset, validationJSON: judgement}
 	if before.seesQuotas() {
 		result.Deleted = deleted
 	}

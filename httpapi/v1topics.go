@@ -19,6 +19,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/httpapi/internal/effective"
 	"yakt/httpapi/internal/health"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) topicRoutes() []route {
 		pattern:     "/v1/topics/{name}",
 		summary:     "Delete a topic with all its data",
 		description: "It needs the permission Delete on the topic or the cluster.",
-		parameters:  nameInPath,
+		parameters:  slices.Concat(nameInPath, []param{validateOnlyParameter()}),
 		change:      changeBy(s.deleteTopic),
 	}}
 }
@@ -298,7 +299,8 @@ func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopic
 	if err := manualError(response, err); err != nil {
 		return changedTopicJSON{}, err
 	}
-	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: r.validation()}, nil
+	judgement := r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
+	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
 }
 
 // deleteTopicsVersion is the newest version of Kafka's DeleteTopics. Its response contains the topic id.
@@ -307,6 +309,10 @@ const deleteTopicsVersion = 6
 // deleteTopic deletes one topic, with the same request that a client of Kafka would send.
 func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, error) {
 	name := pathParameter(r.Request, "name")
+	if r.validateOnly {
+		return s.validateTopicDeletion(r, name)
+	}
+
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.SetVersion(deleteTopicsVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
@@ -324,4 +330,26 @@ func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, erro
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	offset := s.config.Controller.Image().EndOffset()
 	return changedTopicJSON{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
+}
+
+// topicDeletionValidator is the part of the controller that a DELETE with validateOnly needs. See topicChanger.
+type topicDeletionValidator interface {
+	ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error)
+}
+
+var _ topicDeletionValidator = (*controller.Controller)(nil)
+
+// validateTopicDeletion answers as deleteTopic would, and deletes nothing.
+func (s *Server) validateTopicDeletion(r *changeRequest, name string) (changedTopicJSON, error) {
+	validator, ok := s.config.Controller.(topicDeletionValidator)
+	if !ok {
+		return changedTopicJSON{}, lacksMethod("ValidateTopicDeletion")
+	}
+	response, err := validator.ValidateTopicDeletion(r.ctx, r.caller, name)
+	if err := manualError(response, err); err != nil {
+		return changedTopicJSON{}, err
+	}
+
+	judgement := r.judged(func() []risks.Risk { return risks.OfTopicDeletion(name) })
+	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
 }

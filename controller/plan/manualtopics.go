@@ -224,3 +224,18 @@ func (v *View) changeTopicPartitions(c TopicChange, topic *image.Topic) ([]recor
 	}
 	return v.growTopicManually(&kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions})
 }
+
+// ValidateTopicDeletion makes all checks of [DeleteTopics] for one topic, and deletes nothing. Kafka's request has no flag for that.
+func ValidateTopicDeletion(v *View, name string) (ManualResponse, Result) {
+	req := &kmsg.DeleteTopicsRequest{Version: deleteTopicsIDVersion, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+	answer := DeleteTopics(v, req).Response.(*kmsg.DeleteTopicsResponse).Topics[0]
+	if answer.ErrorCode == 0 {
+		return ManualResponse{TopicID: answer.TopicID}, Result{}
+	}
+
+	refusal := &Refusal{Err: kerr.TypedErrorForCode(answer.ErrorCode)}
+	if answer.ErrorMessage != nil {
+		refusal.Message = *answer.ErrorMessage
+	}
+	return refuseManual(refusal)
+}

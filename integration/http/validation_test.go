@@ -13,7 +13,7 @@ func TestValidationAnswersLikeTheChangeAndStoresNothing(t *testing.T) {
 	t.Parallel()
 	y := harness.StartYakt(t)
 	registerBrokers(t, y, 101, 102)
-	varying := regexp.MustCompile(`"(offset|timestamp)":\d+|"topicId":"[^"]*"|,"validateOnly":true`)
+	varying := regexp.MustCompile(`"(offset|timestamp)":\d+|"topicId":"[^"]*"|,"validateOnly":true,"risks":\[.*\]`)
 	metadata := func() string { return varying.ReplaceAllString(expect(t, y, "GET", "/get_metadata", "", 200, ""), "") }
 
 	for _, change := range []struct {
@@ -31,6 +31,9 @@ func TestValidationAnswersLikeTheChangeAndStoresNothing(t *testing.T) {
 		{"DELETE", "/v1/cluster/configs/log.retention.ms?", "", 200},
 		{"PATCH", "/v1/quotas?user=a&", `{"quotas":{"producer_byte_rate":1}}`, 200},
 		{"DELETE", "/v1/quotas?user=a&", "", 200},
+		{"POST", "/v1/topics?", `{"name":"u"}`, 201},
+		{"DELETE", "/v1/topics/u?", "", 200},
+		{"DELETE", "/v1/topics/u?", "", 404},
 	} {
 		before := metadata()
 		validated := expect(t, y, change.method, change.path+"validateOnly=true", change.body, change.status, "")
@@ -51,7 +54,8 @@ func TestValidationAnswersLikeTheChangeAndStoresNothing(t *testing.T) {
 	}
 
 	expect(t, y, "PATCH", "/v1/topics/t?validateOnly", `{"numPartitions":4}`, 400, "true or false")
-	expect(t, y, "DELETE", "/v1/topics/t?validateOnly=true", "", 400, "Unknown parameter")
+	expect(t, y, "POST", "/v1/policies", `{"protect":["t"]}`, 200, "")
+	expect(t, y, "DELETE", "/v1/topics/t?validateOnly=true", "", 400, "protected")
 	expect(t, y, "GET", "/v1/topics/t", "", 200, `"numPartitions":3`)
 }
 
