@@ -85,7 +85,7 @@ func send(ctx context.Context, cluster *client.Client, method, path string, body
 }
 
 // requestChange returns a change that consists of one request to a route with the parameter validateOnly. The caller adds
-// the actions and the risks.
+// the actions and localRisks.
 func requestChange(ctx context.Context, cluster *client.Client, method, path string, body any) change {
 	return change{
 		validate: func() (r response, err error) {
@@ -112,6 +112,16 @@ func validateOnly(ctx context.Context, cluster *client.Client, method, path stri
 		return errCannotValidate
 	}
 	return err
+}
+
+// takesNoChanges reports whether a server refuses even to validate a change. A shadow does that, and so does an early
+// release with --http=read.
+func takesNoChanges(err error) bool {
+	problem, isRefusal := errors.AsType[*client.Problem](err)
+	if !isRefusal || problem.Status != forbidden || problem.Name != "" {
+		return false
+	}
+	return strings.HasPrefix(problem.Detail, "This is a shadow") || strings.Contains(problem.Detail, "--http=read")
 }
 
 // errNotConfirmed is the error of a change that has risks, and lacks --yes.
@@ -153,8 +163,12 @@ func (c Consent) judge(ch change) (responseFields, error) {
 		return responseFields{}, nil
 	}
 	r, err := ch.validate()
-	canDoWithout := errors.Is(err, errCannotValidate) && (!c.DryRun || ch.previewsAlone)
-	if err != nil && !canDoWithout {
+	reason := "the controller runs an older release"
+	switch {
+	case errors.Is(err, errCannotValidate) && (!c.DryRun || ch.previewsAlone):
+	case takesNoChanges(err) && c.DryRun && ch.previewsAlone:
+		reason = "this server is read-only"
+	case err != nil:
 		return responseFields{}, err
 	}
 	judgement := r.fields
@@ -167,39 +181,47 @@ func (c Consent) judge(ch change) (responseFields, error) {
 			return responseFields{}, err
 		}
 	}
-	judgement.Risks = risks.Distinct(judgement.Risks, []risks.Risk{fewerRisksChecked})
+	fewerChecked := risks.Risk{Code: risks.NotChecked, Message: "fewer risks were checked, because " + reason}
+	judgement.Risks = risks.Distinct(judgement.Risks, []risks.Risk{fewerChecked})
 	return judgement, nil
 }
 
-// fewerRisksChecked goes with the risks that a command has found by itself.
-var fewerRisksChecked = risks.Risk{Code: risks.NotChecked, Message: "fewer risks were checked, because the controller runs an older release"}
-
 // outcome is the result of a command that changes something, or that shows a change.
 type outcome struct {
-	Applied  bool     `json:"applied"`
-	Actions  []string `json:"actions"`
-	Risks    []string `json:"risks"`
-	Warnings []string `json:"warnings,omitempty"`
-	// RiskCodes has the codes of the risks, and of the warnings that have one.
-	RiskCodes []risks.Code `json:"riskCodes"`
+	Applied bool     `json:"applied"`
+	Actions []string `json:"actions"`
+	findings
 	// Response is the controller's response to a change that was applied.
 	Response json.RawMessage `json:"response,omitempty"`
 }
 
-// newOutcome returns the outcome of a change that is not applied yet. Only the risks that need consent are listed as risks.
+// newOutcome returns the outcome of a change that is not applied yet.
 func newOutcome(actions []string, found []risks.Risk) outcome {
-	o := outcome{Actions: append([]string{}, actions...), Risks: []string{}, RiskCodes: []risks.Code{}}
+	return outcome{Actions: append([]string{}, actions...), findings: newFindings(found)}
+}
+
+// findings are the risks of a change as a command prints them.
+type findings struct {
+	// Risks has those that need consent, and Warnings the others.
+	Risks    []string `json:"risks"`
+	Warnings []string `json:"warnings,omitempty"`
+	// RiskCodes has the codes of the risks, and of the warnings that have one, each once.
+	RiskCodes []risks.Code `json:"riskCodes"`
+}
+
+func newFindings(found []risks.Risk) findings {
+	f := findings{Risks: []string{}, RiskCodes: []risks.Code{}}
 	for _, risk := range found {
 		if risk.NeedsConsent {
-			o.Risks = append(o.Risks, risk.Message)
+			f.Risks = append(f.Risks, risk.Message)
 		} else {
-			o.Warnings = append(o.Warnings, risk.Message)
+			f.Warnings = append(f.Warnings, risk.Message)
 		}
-		if !slices.Contains(o.RiskCodes, risk.Code) {
-			o.RiskCodes = append(o.RiskCodes, risk.Code)
+		if !slices.Contains(f.RiskCodes, risk.Code) {
+			f.RiskCodes = append(f.RiskCodes, risk.Code)
 		}
 	}
-	return o
+	return f
 }
 
 // addWarnings skips those that the outcome has already. The response to a change can repeat a warning of its preview.
@@ -223,11 +245,14 @@ func (o outcome) Text(w io.Writer) {
 	for _, action := range o.Actions {
 		cli.Line(w, "  %s", action)
 	}
+	o.findings.print(w)
+}
 
-	for _, risk := range o.Risks {
+func (f findings) print(w io.Writer) {
+	for _, risk := range f.Risks {
 		cli.Line(w, "Risk: %s.", risk)
 	}
-	for _, warning := range o.Warnings {
+	for _, warning := range f.Warnings {
 		cli.Line(w, "Warning: %s.", strings.TrimSuffix(warning, "."))
 	}
 }

@@ -1,9 +1,12 @@
 package resources
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -50,6 +53,82 @@ func (c *cluster) wantRefusal(line string, fragments ...string) {
 	c.t.Helper()
 	_, err := c.run(strings.Fields(line)...)
 	cmdtest.CheckRefused(c.t, err, fragments...)
+}
+
+// asOlderRelease sends further commands through a proxy that lists no risks, and cannot validate the deletion of a topic.
+func (c *cluster) asOlderRelease() {
+	target, err := url.Parse("http://" + c.addr)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.ModifyResponse = func(r *http.Response) error {
+		defer r.Body.Close()
+		body, err := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(strings.NewReader(strings.Replace(string(body), `"risks":`, `"other":`, 1)))
+		return err
+	}
+	c.flags = []string{"--server", serve(c.t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && r.URL.Query().Has("validateOnly") {
+			http.Error(w, `{"detail": "Unknown parameter \"validateOnly\"."}`, http.StatusBadRequest)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	})}
+}
+
+// withBothReleases runs a test against a controller that judges changes, and against one that leaves that to the commands.
+func withBothReleases(t *testing.T, test func(*testing.T, *cluster)) {
+	t.Run("current", func(t *testing.T) { test(t, newCluster(t, config.Default())) })
+	t.Run("older", func(t *testing.T) {
+		c := newCluster(t, config.Default())
+		c.asOlderRelease()
+		test(t, c)
+	})
+}
+
+func TestCommandsPrintWhatTheControllerFinds(t *testing.T) {
+	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		listsAllQuotas := r.URL.Path == quotasPath && !r.URL.Query().Has("user")
+		isApplied := r.Method != http.MethodGet && !r.URL.Query().Has("validateOnly")
+		if listsAllQuotas || isApplied || r.URL.Query().Has("include") {
+			t.Errorf("unexpected request: %s %s", r.Method, r.URL)
+		}
+		io.WriteString(w, `{"configs": {}, "entities": [], "next": "", "features": [{"name": "group.version"}], "warnings": ["mild"],
+			"risks": [{"code": "NEW", "message": "grave", "needsConsent": true}, {"code": "NEWER", "message": "mild"}]}`)
+	})
+	c := &cluster{t: t, flags: []string{"--server", addr, "--json"}}
+
+	for _, line := range []string{
+		"topics alter t -s retention.ms=1", "topics delete t", "brokers alter 1 -s log.retention.ms=1",
+		"quotas set --user a producer_byte_rate=1", "quotas delete --user a", "features set group.version=1",
+	} {
+		out, err := c.run(strings.Fields(line)...)
+		cmdtest.CheckRefused(t, err, "add --yes")
+		const want = `"risks":["grave"],"warnings":["mild"],"riskCodes":["NEW","NEWER"]}`
+		if !json.Valid([]byte(out)) || !strings.HasSuffix(strings.Join(strings.Fields(out), ""), want) {
+			t.Errorf("%s: want %s, got\n%s", line, want, out)
+		}
+	}
+}
+
+func TestOnlyAnOlderControllerChecksFewerRisks(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create orders")
+	lines := []string{
+		"topics create returns", "topics alter orders -s segment.ms=1d", "topics delete orders", "brokers alter --all -s log.roll.ms=1d",
+		"quotas set --user a producer_byte_rate=1MiB", "quotas delete --user a", "features set share.version=2",
+	}
+	for _, line := range lines {
+		var result findings
+		if c.decode(line+" --dry-run", &result); len(result.Warnings) > 0 {
+			t.Errorf("%s: want no warnings, got %q", line, result.Warnings)
+		}
+	}
+	c.asOlderRelease()
+	for _, line := range lines {
+		c.wantRows(line+" --dry-run", "Warning: fewer risks were checked, because the controller runs an older release.")
+	}
 }
 
 func TestCreationCanBeValidatedAndRepeated(t *testing.T) {

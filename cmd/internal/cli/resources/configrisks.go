@@ -1,132 +1,157 @@
 package resources
 
-// This file decides which changes of configs need --yes. It compares the values in effect before and after a change, so
-// it makes no difference whether the change sets or removes a config, or whether that is of a topic or a broker.
+// This file gathers the facts for the risks of `yakt topics alter` and `yakt brokers alter`, if the controller is too old
+// to judge a change. The rules are in package risks.
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
+	"sync"
 
-	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
 	"yakt/controller/configs"
-	"yakt/controller/query"
+	"yakt/httpapi/risks"
 )
 
-// unknown stands for a value in effect that no broker has reported.
-const unknown = "unknown"
+func (c *AlterTopic) localRisks(ctx context.Context, cluster *client.Client, t alteredTopic, edits configEdits) ([]risks.Risk, error) {
+	reader := &configReader{cluster: cluster}
+	reported := sync.OnceValue(func() effectiveConfigs { return reader.effectiveConfigs(ctx, pathOfTopic(c.Topic)) })
+	brokers := sync.OnceValue(func() []risks.BrokerConfigs { return reader.brokerConfigs(ctx, t.brokers()) })
 
-// A riskRule says in which direction the change of a config is dangerous.
-type riskRule struct {
-	// isRisky compares two values. It must assume the worst of one that it cannot parse, which includes unknown.
-	isRisky func(before, after string) bool
-	// consequence completes a sentence that names the change.
-	consequence string
-}
-
-// topicRules has the rules for topic configs. They also hold for the broker configs that are their defaults.
-var topicRules = map[string]riskRule{
-	configs.RetentionMs:         {lowersLimit, "brokers then delete older messages for good"},
-	configs.RetentionBytes:      {lowersLimit, "brokers then delete the oldest messages of larger partitions for good"},
-	configs.LocalRetentionMs:    {lowersLimit, "brokers then delete older messages that are in remote storage from their disks"},
-	configs.LocalRetentionBytes: {lowersLimit, "brokers then delete more messages that are in remote storage from their disks"},
-	configs.MinCompactionLag:    {lowersLimit, "compaction then deletes newer messages"},
-	"delete.retention.ms":       {lowersLimit, "compaction then deletes tombstones earlier, and slow consumers miss them"},
-	configs.CleanupPolicy:       {addsCleanupPolicy, "brokers then delete messages that they keep now"},
-	configs.RemoteStorage:       {switchesTo(false), "brokers then delete the messages in remote storage"},
-
-	"unclean.leader.election.enable": {switchesTo(true), "a replica that lacks acknowledged messages can then become the leader"},
-}
-
-// minISRRule returns the rule for min.insync.replicas. smallestISR is the lowest number of in-sync replicas among the
-// partitions that the change affects.
-func minISRRule(smallestISR int) riskRule {
-	return riskRule{
-		isRisky: func(before, after string) bool {
-			return numberOr(after, math.MaxInt64) > max(numberOr(before, 1), int64(smallestISR))
-		},
-		consequence: fmt.Sprintf("a partition may have only %s, and can then refuse producers with acks=all",
-			cli.Amount(smallestISR, "in-sync replica")),
-	}
-}
-
-// brokerRule returns the rule for a broker config that is no default of a topic config.
-func brokerRule(name string) (riskRule, bool) {
-	isLimit := func(limit string) bool { return name == limit || strings.HasSuffix(name, "."+limit) } // also of one listener
-	firstWord, _, _ := strings.Cut(name, ".")
-
-	switch {
-	case isLimit("max.connections"), isLimit("max.connections.per.ip"), isLimit("max.connection.creation.rate"):
-		return riskRule{lowersLimit, "connections beyond the limit then fail, also those of administrators"}, true
-	case name == "max.connections.per.ip.overrides":
-		return riskRule{differs, "hosts with a lower limit can then be locked out"}, true
-	case slices.Contains([]string{"advertised", "listener", "listeners", "principal", "sasl", "ssl"}, firstWord):
-		return riskRule{differs, "a mistake in listeners or security locks out clients and other brokers"}, true
-	}
-	return riskRule{}, false
-}
-
-// risks returns a sentence for each pair of values that is dangerous. Brokers may disagree, so there can be several.
-// kind is the type of the config, such as image.ConfigTopic.
-func (r riskRule) risks(kind int8, name string, before, after []string) []string {
-	var risks []string
-	for _, old := range before {
-		for _, current := range after {
-			if r.isRisky(old, current) {
-				from, to := quoteValue(kind, name, old), quoteValue(kind, name, current)
-				risks = append(risks, fmt.Sprintf("%s changes from %s to %s; %s", name, from, to, r.consequence))
+	found := risks.TopicConfigChange{
+		Stored:      t.Configs,
+		Edits:       edits,
+		SmallestISR: t.smallestISR(),
+		Inherited:   func(def *configs.Def) []risks.ConfigValue { return reported().values(def.Name) },
+		Uncovered: func(def *configs.Def) (values []risks.ConfigValue) {
+			for _, broker := range brokers() {
+				values = append(values, broker.Value(def))
 			}
+			return values
+		},
+	}.Risks()
+	if c.Partitions != nil {
+		found = append(found, risks.OfPartitionCount(len(t.Partitions), int(*c.Partitions))...)
+	}
+	return found, reader.err
+}
+
+// brokers returns the brokers with a replica of the topic.
+func (t alteredTopic) brokers() []int32 {
+	var ids []int32
+	for _, p := range t.Partitions {
+		ids = append(ids, p.Replicas...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (t alteredTopic) smallestISR() int {
+	smallest := math.MaxInt32
+	for _, p := range t.Partitions {
+		smallest = min(smallest, len(p.ISR))
+	}
+	return smallest
+}
+
+func (c *AlterBrokers) localRisks(ctx context.Context, cluster *client.Client, edits configEdits) ([]risks.Risk, error) {
+	reader := &configReader{cluster: cluster}
+	brokers := sync.OnceValue(func() []risks.BrokerConfigs {
+		if c.All {
+			return reader.brokerConfigs(ctx, reader.brokerIDs(ctx))
+		}
+		return reader.brokerConfigs(ctx, []int32{*c.ID})
+	})
+
+	found := risks.BrokerConfigChange{Edits: edits, AllBrokers: c.All, Brokers: brokers}.Risks()
+	return found, reader.err
+}
+
+// configReader reads configs as far as the caller may, and the controller's release can. The other values are unknown.
+type configReader struct {
+	cluster *client.Client
+	// err is the first passing failure, after which no risk may be trusted.
+	err error
+}
+
+// ignoreRefusal returns nil for a read that the controller will never answer, and any other error as it is. After a passing
+// failure, a command would know only some layers of a config, and take one that is overridden for the value in effect.
+func ignoreRefusal(err error) error {
+	if slices.Contains([]int{badRequest, forbidden, notFound}, client.Status(err)) {
+		return nil
+	}
+	return err
+}
+
+func (r *configReader) read(ctx context.Context, path string, response any) {
+	if r.err == nil {
+		r.err = ignoreRefusal(read(ctx, r.cluster, path, response))
+	}
+}
+
+// effectiveConfigs returns those of the topic or the broker at a path.
+func (r *configReader) effectiveConfigs(ctx context.Context, path string) (reported effectiveConfigs) {
+	r.read(ctx, path+"?include=effectiveConfigs", &reported)
+	return reported
+}
+
+func (r *configReader) brokerIDs(ctx context.Context) (ids []int32) {
+	registered, err := readList[broker](ctx, r.cluster, "/v1/brokers", "brokers", nil)
+	r.err = cmp.Or(r.err, ignoreRefusal(err))
+	for _, b := range registered.fields() {
+		ids = append(ids, b.BrokerID)
+	}
+	return ids
+}
+
+// brokerConfigs returns the configs of some brokers. Without any it returns the defaults, which also apply to brokers that
+// the caller cannot see, or that register later.
+func (r *configReader) brokerConfigs(ctx context.Context, ids []int32) (all []risks.BrokerConfigs) {
+	var defaults storedConfigs
+	r.read(ctx, clusterConfigsPath, &defaults)
+	if len(ids) == 0 {
+		return []risks.BrokerConfigs{{Cluster: defaults.Configs}}
+	}
+
+	for _, id := range ids {
+		var own storedConfigs
+		r.read(ctx, pathOfConfigs(&id), &own)
+		static := func() risks.StaticConfigs { return r.effectiveConfigs(ctx, fmt.Sprint("/v1/brokers/", id)).static() }
+		all = append(all, risks.BrokerConfigs{Own: own.Configs, Cluster: defaults.Configs, Static: sync.OnceValue(static)})
+	}
+	return all
+}
+
+// static returns those of a broker's configs that come from its properties file, or are its defaults.
+func (e effectiveConfigs) static() risks.StaticConfigs {
+	reported := map[string]*string{}
+	for _, c := range e.EffectiveConfigs {
+		isStatic := c.Source == "STATIC_BROKER_CONFIG" || c.Source == defaultSource
+		if isStatic && !c.Sensitive {
+			reported[c.Name] = c.Value
 		}
 	}
-	return risks
+	return risks.StaticConfigs{Reported: reported}
 }
 
-// quoteValue returns a value for a sentence. It hides a secret, such as the password in sasl.jaas.config.
-func quoteValue(kind int8, name, value string) string {
-	if value == unknown {
-		return "an unknown value"
+// values returns the values of a topic's config that are in effect on any broker.
+func (e effectiveConfigs) values(name string) (values []risks.ConfigValue) {
+	index := slices.IndexFunc(e.EffectiveConfigs, func(c effectiveConfig) bool { return c.Name == name })
+	if index < 0 {
+		return nil
 	}
-	return configs.Quote(query.PublicConfig(kind, name, value))
-}
 
-// numberOr parses a config, and returns the fallback if it is no number.
-func numberOr(value string, fallback int64) int64 {
-	number, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	if err != nil {
-		return fallback
-	}
-	return number
-}
-
-// lowersLimit compares two limits, of which a negative one is none.
-func lowersLimit(before, after string) bool {
-	limit := func(value string, fallback int64) int64 {
-		if number := numberOr(value, fallback); number >= 0 {
-			return number
+	for _, v := range e.EffectiveConfigs[index].allValues() {
+		if v.Value != nil {
+			values = append(values, risks.ConfigValue{Text: *v.Value, Known: true})
 		}
-		return math.MaxInt64
+		// A broker that has not answered may have another value than those that have, in its file or as a dynamic config.
+		if v.Value == nil || len(v.Brokers) > 0 && e.WhyConfigsUnknown != "" {
+			values = append(values, risks.ConfigValue{Known: false})
+		}
 	}
-	return limit(after, 0) < limit(before, math.MaxInt64)
+	return values
 }
-
-// addsCleanupPolicy compares two lists of policies. Each deletes messages that the other keeps, so only dropping one is safe.
-func addsCleanupPolicy(before, after string) bool {
-	if after == unknown {
-		after = "compact,delete"
-	}
-	isNew := func(policy string) bool { return !slices.Contains(cli.Entries(before), policy) }
-	return slices.ContainsFunc(cli.Entries(after), isNew)
-}
-
-// switchesTo returns a comparison that finds the change of a boolean to a dangerous value.
-func switchesTo(dangerous bool) func(before, after string) bool {
-	is := func(value string, wanted bool) bool {
-		on, ok := configs.ParseBool(value)
-		return ok && on == wanted
-	}
-	return func(before, after string) bool { return !is(before, dangerous) && !is(after, !dangerous) }
-}
-
-func differs(before, after string) bool { return before != after || before == unknown }

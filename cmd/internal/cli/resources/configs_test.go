@@ -4,14 +4,21 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"yakt/cmd/internal/config"
+	"yakt/controller/access"
+	"yakt/controller/plan"
+	"yakt/httpapi/risks"
 )
 
 func TestOnlyRiskyChangesOfATopicNeedYes(t *testing.T) {
-	c := newCluster(t, config.Default())
+	withBothReleases(t, testOnlyRiskyChangesOfATopicNeedYes)
+}
+
+func testOnlyRiskyChangesOfATopicNeedYes(_ *testing.T, c *cluster) {
 	c.wantRows("topics create orders -p 2 -r 2 -c retention.ms=1000 -c cleanup.policy=delete -c min.insync.replicas=1")
 	const alter = "topics alter orders "
 
@@ -43,12 +50,50 @@ func TestOnlyRiskyChangesOfATopicNeedYes(t *testing.T) {
 	c.wantRefusal(alter+"--set retention.ms=soon", "whole number")
 	c.wantRefusal(alter+"--set retention.ms=1 --delete retention.ms", "both set and deleted")
 	c.wantRefusal(alter, "no change")
+
+	c.wantRisk(alter+"--set max.message.bytes=2MiB", `to "2097152" (from 4.8 MiB to 2 MiB)`)
+	c.wantRefusal(alter+"--set retention.ms=1GiB", "not a time")
+
+	// The ISR counts, not the replicas.
+	c.wantHarmless(alter + "--set min.insync.replicas=1")
+	orders, _ := c.controller.Image().TopicByName("orders")
+	for _, p := range orders.Partitions() {
+		c.fenceBroker(p.Leader)
+		break
+	}
+	c.wantRisk(alter+"--set min.insync.replicas=2", "only 1 in-sync replica")
+}
+
+func (c *cluster) fenceBroker(id int32) {
+	fencing := plan.RegistrationChange{BrokerID: id, Fenced: new(true)}
+	if r, err := c.controller.ChangeRegistration(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
+		c.t.Fatal(err, r.Refusal)
+	}
+}
+
+func TestNewTopicThatCannotWorkIsCreatedWithAWarning(t *testing.T) {
+	c := newCluster(t, config.Default())
+	for line, want := range map[string][]risks.Code{
+		"topics create a -r 2 -c min.insync.replicas=2 -c max.message.bytes=1KiB -c retention.ms=7d": nil,
+		"topics create b -r 2 -c min.insync.replicas=3 -c max.message.bytes=10":                      {risks.MessageLimitLowered, risks.MinISRTooHigh},
+	} {
+		var result findings
+		if c.decode(line, &result); !slices.Equal(result.RiskCodes, want) {
+			t.Errorf("%s: want %v, got %+v", line, want, result)
+		}
+	}
+	c.wantTopics(2)
+	c.wantRows("topics describe a", "retention.ms 604800000", "max.message.bytes 1024")
 }
 
 func TestOnlyRiskyChangesOfBrokersNeedYes(t *testing.T) {
-	c := newCluster(t, config.Default())
+	withBothReleases(t, testOnlyRiskyChangesOfBrokersNeedYes)
+}
+
+func testOnlyRiskyChangesOfBrokersNeedYes(t *testing.T, c *cluster) {
 	c.wantRows("topics create orders -r 2")
 
+	c.wantRisk("brokers alter --all --set message.max.bytes=10", "to 10 B")
 	c.wantHarmless("brokers alter --all --set message.max.bytes=5000000")
 	c.wantRisk("brokers alter --all --set log.retention.ms=1000", "from an unknown value")
 	c.wantHarmless("brokers alter --all --set log.retention.ms=2000")
@@ -137,12 +182,13 @@ func TestUnknownBrokerConfigGetsAWarning(t *testing.T) {
 	if out := c.wantRows("brokers alter --all --set log.retention.msec=1000"); !strings.Contains(out, "Kafka knows no broker config") {
 		t.Errorf("want a warning, got\n%s", out)
 	}
+}
 
-	edits := configEdits{"removed.key": nil}
-	for _, name := range []string{"log.retention.ms", "retention.ms", "listener.name.a.plain.sasl.jaas.config"} {
-		edits[name] = new("1")
-	}
-	if warnings := unknownConfigWarnings(edits, false); len(warnings) > 0 {
-		t.Errorf("want no warnings, got %q", warnings)
-	}
+func TestDummyBrokerHasKafkasLimitOnMessages(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create orders")
+	c.wantHarmless("topics alter orders --set max.message.bytes=2MiB")
+	c.wantRisk("topics alter orders --delete max.message.bytes", "to 1 MiB")
+	c.wantRisk("brokers alter --all --set message.max.bytes=100kB", "from 1 MiB")
+	c.wantHarmless("brokers alter --all --delete message.max.bytes")
 }

@@ -12,24 +12,11 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
 const featuresPath = "/v1/features"
-
-// upgradeRisks has the features whose upgrade cannot be undone.
-var upgradeRisks = map[string]string{
-	records.FeatureMetadataVersion: "raising metadata.version may be irreversible, and brokers of older Kafka releases can no longer join",
-	records.FeatureKRaftVersion:    "kraft.version can never be lowered again",
-}
-
-// risksOfTurningOff has the features whose downgrade to level 0 is unsafe.
-var risksOfTurningOff = map[string]string{
-	records.FeatureELRVersion:     "without eligible leader replicas, an election after a crash can lose acknowledged messages",
-	records.FeatureGroupVersion:   "consumers with group.protocol=consumer are locked out of their groups",
-	records.FeatureShareVersion:   "share consumers are locked out of their groups",
-	records.FeatureStreamsVersion: "applications with group.protocol=streams are locked out of their groups",
-}
 
 // Features has the subcommands of `yakt features`.
 type Features struct {
@@ -120,10 +107,11 @@ func (c *SetFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	changed := map[string]int16{}
 	body := map[string]any{"features": changed}
 	ch := requestChange(ctx, cluster, "PATCH", featuresPath, body)
+	ch.localRisks = func() ([]risks.Risk, error) { return risks.OfFeatures(present, changed), nil }
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		from, isKnown := present[name]
 		to := wanted[name]
-		verb, risk := "raise", upgradeRisks[name]
+		verb := "raise"
 		switch {
 		case !isKnown:
 			return nil, fmt.Errorf("there is no feature %.60q; see `yakt features list`", name)
@@ -133,27 +121,16 @@ func (c *SetFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 			return nil, fmt.Errorf("%s is %s, so %s is a downgrade; add --downgrade", name, levelText(name, from), levelText(name, to))
 		case to < from:
 			body["allowDowngrade"] = true
-			verb, risk = "lower", downgradeRisk(name, to)
+			verb = "lower"
 		}
 
 		changed[name] = to
 		ch.actions = append(ch.actions, fmt.Sprintf("%s %s from %s to %s", verb, name, levelText(name, from), levelText(name, to)))
-		if risk != "" {
-			ch.risks = append(ch.risks, risk)
-		}
 	}
 	if len(changed) == 0 {
-		return outcome{Actions: []string{}, Risks: []string{}}, nil
+		return newOutcome(nil, nil), nil
 	}
 	return c.carryOut(ch)
-}
-
-// downgradeRisk returns why lowering a feature to a level is unsafe, or "".
-func downgradeRisk(name string, level int16) string {
-	if level > 0 {
-		return ""
-	}
-	return risksOfTurningOff[name]
 }
 
 // levelsOfRelease returns the levels that --release-version asks for. Without --downgrade, a feature that is above its

@@ -3,7 +3,6 @@ package resources
 // This file has `yakt quotas`. Quotas belong to an entity: a user, a client id, a pair of the two, or an IP address.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,21 +15,17 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi/risks"
+	"yakt/records"
 )
 
 const quotasPath = "/v1/quotas"
 
-// lowestUsableQuotas has for each quota the value below which a broker delays even a modest client beyond its timeouts.
-// Such a value is often a mistake in the unit.
-var lowestUsableQuotas = map[string]struct {
-	value float64
-	unit  string
-}{
-	"producer_byte_rate":       {1024, "bytes per second"},
-	"consumer_byte_rate":       {1024, "bytes per second"},
-	"request_percentage":       {1, "percent of one thread"},
-	"controller_mutation_rate": {0.1, "partitions per second"},
-	"connection_creation_rate": {2, "connections per second"},
+// quotaKeys has the quotas that Kafka knows.
+var quotaKeys = []string{
+	"connection_creation_rate", "consumer_byte_rate", "controller_mutation_rate", "producer_byte_rate", "request_percentage",
 }
 
 // Quotas has the subcommands of `yakt quotas`.
@@ -54,16 +49,16 @@ type Entity struct {
 type entityPart struct {
 	name      *string
 	isDefault bool
-	// noun is what sentences call the part. The others are the parameters of the HTTP API for a name and for the default.
-	noun, byName, asDefault string
+	// inKafka is the part's type. The others are the parameters of the HTTP API for a name and for the default.
+	inKafka, byName, asDefault string
 }
 
-// parts returns the parts in the order of their weight in Kafka's precedence of quotas.
+// parts returns the parts in the order of the list's columns.
 func (e Entity) parts() []entityPart {
 	return []entityPart{
-		{e.User, e.DefaultUser, "user", "user", "defaultUser"},
-		{e.ClientID, e.DefaultClientID, "client id", "clientId", "defaultClientId"},
-		{e.IP, e.DefaultIP, "IP address", "ip", "defaultIp"},
+		{e.User, e.DefaultUser, image.QuotaUser, "user", "defaultUser"},
+		{e.ClientID, e.DefaultClientID, image.QuotaClientID, "clientId", "defaultClientId"},
+		{e.IP, e.DefaultIP, image.QuotaIP, "ip", "defaultIp"},
 	}
 }
 
@@ -89,19 +84,18 @@ func (e Entity) path() (string, error) {
 	return withQuery(quotasPath, e.query()), nil
 }
 
-// describe names the entity in a sentence.
-func (e Entity) describe() string {
-	var names []string
+// inKafka returns the entity as the metadata has it.
+func (e Entity) inKafka() (entity risks.QuotaEntity) {
 	for _, part := range e.parts() {
-		if part.name != nil {
-			names = append(names, fmt.Sprintf("the %s %q", part.noun, *part.name))
-		}
-		if part.isDefault {
-			names = append(names, "the default "+part.noun)
+		if part.name != nil || part.isDefault {
+			entity = append(entity, records.QuotaEntity{Type: part.inKafka, Name: part.name})
 		}
 	}
-	return strings.Join(names, " with ")
+	return entity
 }
+
+// describe names the entity in a sentence.
+func (e Entity) describe() string { return e.inKafka().String() }
 
 // entityQuotas is an entry of GET /v1/quotas.
 type entityQuotas struct {
@@ -162,7 +156,7 @@ type SetQuotas struct {
 	cli.Format
 	Consent
 	Entity
-	Values []string `arg:"" sep:"none" name:"KEY=VALUE" help:"Quotas on each broker: producer_byte_rate and consumer_byte_rate in bytes per second, request_percentage, controller_mutation_rate, or connection_creation_rate for an IP address."`
+	Values []string `arg:"" sep:"none" name:"KEY=VALUE" help:"Quotas on each broker: producer_byte_rate and consumer_byte_rate in bytes per second (such as 10MiB), request_percentage, controller_mutation_rate, or connection_creation_rate for an IP address."`
 }
 
 // Run implements cli.Command.
@@ -183,8 +177,8 @@ func (c *SetQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	ch := requestChange(ctx, cluster, "PATCH", path, map[string]any{"quotas": quotas})
 	for _, key := range slices.Sorted(maps.Keys(quotas)) {
 		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), formatQuota(quotas[key])))
-		ch.risks = append(ch.risks, lowQuotaRisks(c.Entity, key, quotas[key])...)
 	}
+	ch.localRisks = func() ([]risks.Risk, error) { return risks.OfQuotas(c.inKafka(), quotas), nil }
 	return c.carryOut(ch)
 }
 
@@ -200,23 +194,25 @@ func parseQuotas(args []string) (map[string]float64, error) {
 
 	quotas := map[string]float64{}
 	for key, text := range texts {
-		value, err := strconv.ParseFloat(text, 64)
-		isDecimal := strings.Trim(text, "0123456789.+-eE") == "" // Go also reads 0x10 and Inf.
-		if err != nil || !isDecimal {
-			return nil, fmt.Errorf("%.60q cannot be %.60q; give a number without a unit", key, text)
+		if quotas[key], err = parseQuota(key, text); err != nil {
+			return nil, fmt.Errorf("quota %.60q: %w", key, err)
 		}
-		quotas[key] = value
 	}
 	return quotas, nil
 }
 
-// lowQuotaRisks returns the risk of a quota that is too low to work with, if it is.
-func lowQuotaRisks(e Entity, key string, value float64) []string {
-	lowest, isKnown := lowestUsableQuotas[key]
-	if !isKnown || value >= lowest.value {
-		return nil
+// parseQuota reads a number. A rate of bytes may have a unit.
+func parseQuota(key, text string) (float64, error) {
+	value, err := strconv.ParseFloat(text, 64)
+	isDecimal := strings.Trim(text, "0123456789.+-eE") == "" // Go also reads 0x10 and Inf.
+	if err == nil && isDecimal {
+		return value, nil
 	}
-	return []string{fmt.Sprintf("%s of %s allows only %s %s, which can lock its clients out", key, e.describe(), formatQuota(value), lowest.unit)}
+	if !strings.HasSuffix(key, "_byte_rate") {
+		return 0, fmt.Errorf("it cannot be %.60q; give a number without a unit", text)
+	}
+	bytes, err := query.ParseBytes(text)
+	return float64(bytes), err
 }
 
 // DeleteQuotas deletes quotas of one entity.
@@ -242,13 +238,13 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	if err != nil {
 		return nil, err
 	}
-	all, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", nil)
+	matches, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", c.query())
 	if err != nil {
 		return nil, err
 	}
 
 	var stored map[string]float64
-	for _, e := range all.fields() {
+	for _, e := range matches.fields() { // A user also matches its pairs with client ids.
 		if e.describe() == c.describe() {
 			stored = e.Quotas
 		}
@@ -264,64 +260,28 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		if isSet {
 			removals[key] = nil
 			ch.actions = append(ch.actions, fmt.Sprintf("delete %s of %s (was %s)", key, c.describe(), formatQuota(value)))
-			ch.risks = append(ch.risks, fallbackRisks(c.Entity, key, all.fields())...)
-		} else if _, isKnown := lowestUsableQuotas[key]; !isKnown { // Like Kafka's, the controller would ignore it.
-			return nil, fmt.Errorf("%.60q is not a quota; use one of %s", key, cli.List(slices.Sorted(maps.Keys(lowestUsableQuotas))))
+		} else if !slices.Contains(quotaKeys, key) { // Like Kafka's, the controller would ignore it.
+			return nil, fmt.Errorf("%.60q is not a quota; use one of %s", key, cli.List(quotaKeys))
 		}
 	}
+	ch.localRisks = func() ([]risks.Risk, error) { return c.localRisks(ctx, cluster, slices.Sorted(maps.Keys(removals))) }
 	return c.carryOut(ch)
 }
 
-// fallbackRisks returns the risks of the quotas that apply to the clients of an entity once it has lost one of its own.
-func fallbackRisks(e Entity, key string, all []entityQuotas) []string {
-	slices.SortFunc(all, func(a, b entityQuotas) int { return cmp.Compare(a.precedence(), b.precedence()) })
-
-	var risks []string
-	for _, other := range all {
-		value, isSet := other.Quotas[key]
-		some, each := other.appliesToClientsOf(e)
-		if !isSet || !some || other.precedence() <= e.precedence() {
-			continue
-		}
-		for _, risk := range lowQuotaRisks(other.Entity, key, value) {
-			risks = append(risks, "another quota applies instead: "+risk)
-		}
-		if each {
-			break
-		}
+// localRisks has to read the quotas of all entities, since many can apply in the place of the removed ones.
+func (c *DeleteQuotas) localRisks(ctx context.Context, cluster *client.Client, removed []string) ([]risks.Risk, error) {
+	entities, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", nil)
+	if err != nil {
+		return nil, err
 	}
-	return risks
-}
 
-// precedence returns the rank of an entity. Of the entities that apply to a client, brokers use the one with the lowest.
-func (e Entity) precedence() int {
-	const named, byDefault, missing, levels = 0, 1, 2, 3
-	rank := 0
-	for _, part := range e.parts() {
-		switch {
-		case part.name != nil:
-			rank = rank*levels + named
-		case part.isDefault:
-			rank = rank*levels + byDefault
-		default:
-			rank = rank*levels + missing
+	var all []*image.Quota
+	for _, e := range entities.fields() {
+		quota := &image.Quota{Entity: e.inKafka()}
+		for _, key := range slices.Sorted(maps.Keys(e.Quotas)) {
+			quota.Values = append(quota.Values, image.QuotaValue{Key: key, Value: e.Quotas[key]})
 		}
+		all = append(all, quota)
 	}
-	return rank
-}
-
-// appliesToClientsOf reports whether e applies to some of the clients of another entity, and to each of them.
-func (e Entity) appliesToClientsOf(other Entity) (some, each bool) {
-	each = true
-	for i, part := range e.parts() {
-		theirs := other.parts()[i].name
-		switch {
-		case part.name == nil:
-		case theirs == nil:
-			each = false
-		case *theirs != *part.name:
-			return false, false
-		}
-	}
-	return true, each
+	return risks.OfQuotaRemoval(c.inKafka(), removed, slices.Values(all)), nil
 }

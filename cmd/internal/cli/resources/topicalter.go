@@ -7,14 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"slices"
-	"sync"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/httpapi/risks"
 )
 
 // AlterTopic changes the configs of a topic, and adds partitions.
@@ -30,7 +27,7 @@ type AlterTopic struct {
 // Help implements kong.HelpProvider.
 func (*AlterTopic) Help() string {
 	return "To change the replication factor, use `yakt replicas TOPIC N --yes`. For example:\n\n" +
-		"    yakt topics alter orders --set retention.ms=86400000 --delete max.message.bytes --yes"
+		"    yakt topics alter orders --set retention.ms=1d --delete max.message.bytes --yes"
 }
 
 // alterRequest is the body of PATCH /v1/topics/{name}.
@@ -47,7 +44,7 @@ type alteredTopic struct {
 
 // Run implements cli.Command.
 func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	edits, err := c.edits("retention.ms=86400000")
+	edits, err := c.edits(image.ConfigTopic, "retention.ms=7d")
 	if err := errors.Join(err, checkTopicNames(c.Topic)); err != nil {
 		return nil, err
 	}
@@ -71,79 +68,9 @@ func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	owner := "topic " + c.Topic
 	ch := requestChange(ctx, cluster, "PATCH", pathOfTopic(c.Topic), alterRequest{NumPartitions: c.Partitions, Configs: edits})
 	ch.actions = edits.actions(image.ConfigTopic, owner, current.Configs)
-	ch.risks, err = c.configRisks(ctx, cluster, current, edits)
-	if err != nil {
-		return nil, err
-	}
-
+	ch.localRisks = func() ([]risks.Risk, error) { return c.localRisks(ctx, cluster, current, edits) }
 	if c.Partitions != nil && int(*c.Partitions) != len(current.Partitions) {
 		ch.actions = append(ch.actions, fmt.Sprintf("change the partitions of %s from %d to %d", owner, len(current.Partitions), *c.Partitions))
 	}
-	if c.Partitions != nil && int(*c.Partitions) > len(current.Partitions) {
-		ch.risks = append(ch.risks, "partitions can never be removed, and messages with the same key then go to another partition")
-	}
 	return c.carryOut(ch)
-}
-
-// configRisks compares the values in effect before and after the edits. It asks the brokers only for values that matter.
-func (c *AlterTopic) configRisks(ctx context.Context, cluster *client.Client, t alteredTopic, edits configEdits) ([]string, error) {
-	reported := sync.OnceValues(func() (effectiveConfigs, error) { return readEffectiveConfigs(ctx, cluster, pathOfTopic(c.Topic)) })
-	brokers := sync.OnceValues(func() ([]brokerLayers, error) { return readBrokerLayers(ctx, cluster, t.brokers()) })
-
-	var risks []string
-	for _, name := range edits.names() {
-		rule, hasRule := topicRules[name]
-		if name == configs.MinISR {
-			rule, hasRule = minISRRule(t.smallestISR()), true
-		}
-		stored, isSet := t.Configs[name]
-		if !hasRule || !isSet && edits[name] == nil {
-			continue
-		}
-		def, _ := configs.Topic(name)
-
-		before := []string{stored}
-		if !isSet && len(def.Synonyms) == 0 {
-			before = []string{def.Default}
-		} else if !isSet {
-			inEffect, err := reported()
-			if err != nil {
-				return nil, err
-			}
-			before = inEffect.values(name)
-		}
-
-		var after []string
-		if edits[name] != nil {
-			after = []string{*edits[name]}
-		} else {
-			all, err := brokers()
-			if err != nil {
-				return nil, err
-			}
-			for _, layers := range all {
-				after = append(after, layers.value(def))
-			}
-		}
-		risks = append(risks, rule.risks(image.ConfigTopic, name, before, distinct(after))...)
-	}
-	return risks, nil
-}
-
-// brokers returns the brokers with a replica of the topic.
-func (t alteredTopic) brokers() []int32 {
-	var ids []int32
-	for _, p := range t.Partitions {
-		ids = append(ids, p.Replicas...)
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
-func (t alteredTopic) smallestISR() int {
-	smallest := math.MaxInt32
-	for _, p := range t.Partitions {
-		smallest = min(smallest, len(p.ISR))
-	}
-	return smallest
 }

@@ -1,19 +1,20 @@
 package resources
 
-// This file has the commands that create and delete topics. They send one request for each topic.
+// This file has the commands that create and delete topics. Each topic succeeds or fails by itself.
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/controller/image"
+	"yakt/httpapi/risks"
 )
 
 // CreateTopics creates topics with the same settings.
@@ -23,7 +24,7 @@ type CreateTopics struct {
 	Topics      []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the new topics."`
 	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
 	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor)."`
-	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=60000. Can be repeated."`
+	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=7d. Can be repeated."`
 	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is."`
 	DryRun      bool     `aliases:"dry" help:"Have the controller check the topics, and create nothing."`
 }
@@ -38,7 +39,7 @@ type createRequest struct {
 
 // Run implements cli.Command.
 func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	configs, err := parseKeyValues("--topic-config", c.TopicConfig, "retention.ms=60000")
+	configs, err := parseConfigs(image.ConfigTopic, "--topic-config", c.TopicConfig, "retention.ms=7d")
 	if err != nil {
 		return nil, err
 	}
@@ -48,27 +49,44 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	}
 
 	result := createdTopics{Topics: []object[topic]{}, dryRun: c.DryRun}
+	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
 		request := createRequest{Name: name, NumPartitions: c.Partitions, ReplicationFactor: c.Replicas, Configs: configs}
-		var created object[topic]
-		var err error
-		if c.DryRun {
-			err = validateOnly(ctx, cluster, "POST", topicsPath, request, &created)
-		} else {
-			err = cluster.ChangeOnce(ctx, "POST", topicsPath, request, &created)
-		}
+		created, itsRisks, err := c.create(ctx, cluster, request)
 
 		problem, isRefusal := errors.AsType[*client.Problem](err)
 		switch {
 		case err == nil:
 			result.Topics = append(result.Topics, created)
+			found = risks.Distinct(found, itsRisks)
 		case c.IfNotExists && isRefusal && problem.Name == kerr.TopicAlreadyExists.Message:
 			result.Existing = append(result.Existing, name)
 			return nil
 		}
 		return err
 	})
+	result.findings = newFindings(found)
 	return result, err
+}
+
+// create validates a topic, and creates it unless this is a dry run. Its risks are only warnings.
+func (c *CreateTopics) create(ctx context.Context, cluster *client.Client, request createRequest) (object[topic], []risks.Risk, error) {
+	var created object[topic]
+	judgement, err := Consent{DryRun: c.DryRun}.judge(change{
+		validate: func() (r response, err error) {
+			if err := validateOnly(ctx, cluster, "POST", topicsPath, request, &r); err != nil {
+				return r, err
+			}
+			return r, created.UnmarshalJSON(r.original)
+		},
+		localRisks: func() ([]risks.Risk, error) {
+			return risks.OfNewTopic(request.Configs, created.fields.ReplicationFactor), nil
+		},
+	})
+	if err == nil && !c.DryRun {
+		err = cluster.ChangeOnce(ctx, "POST", topicsPath, request, &created)
+	}
+	return created, judgement.Risks, err
 }
 
 // createdTopics is the result of CreateTopics.
@@ -76,7 +94,8 @@ type createdTopics struct {
 	Topics []object[topic] `json:"topics"`
 	// Existing has the topics that --if-not-exists has skipped.
 	Existing []string `json:"existing,omitempty"`
-	dryRun   bool
+	findings
+	dryRun bool
 }
 
 func (c createdTopics) Text(w io.Writer) {
@@ -103,6 +122,7 @@ func (c createdTopics) Text(w io.Writer) {
 		printRow(table, name, "exists", "", "")
 	}
 	table.Flush()
+	c.findings.print(w)
 	if c.dryRun {
 		cli.Line(w, "This was a dry run, so nothing has changed.")
 	}
@@ -114,7 +134,7 @@ type DeleteTopics struct {
 	cli.Format
 	Topics []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the topics."`
 	Yes    bool     `help:"Confirm the deletion. Without this flag, the command fails and deletes nothing."`
-	DryRun bool     `aliases:"dry" help:"Check that the topics exist, and delete nothing, even with --yes."`
+	DryRun bool     `aliases:"dry" help:"Have the controller check the deletion, and delete nothing, even with --yes."`
 }
 
 // Run implements cli.Command.
@@ -122,14 +142,8 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 	if err := checkTopicNames(c.Topics...); err != nil {
 		return nil, err
 	}
-	if c.DryRun {
+	if c.DryRun || !c.Yes {
 		return c.preview(ctx)
-	}
-	if !c.Yes {
-		return nil, c.askForConsent(ctx)
-	}
-	for _, warning := range internalTopicWarnings(c.Topics) {
-		cli.Line(screen, "Warning: %s.", warning)
 	}
 	cluster, err := c.HTTPClient()
 	if err != nil {
@@ -138,6 +152,12 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 
 	result := deletedTopics{Topics: []object[topic]{}}
 	err = changeEach(c.Topics, func(name string) error {
+		for _, risk := range risks.OfTopicDeletion(name) {
+			if risk.Code != risks.TopicDeleted { // That one goes without saying.
+				cli.Line(screen, "Warning: %s.", risk.Message)
+			}
+		}
+
 		var deleted object[topic]
 		err := cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, &deleted)
 		if err == nil {
@@ -148,72 +168,50 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 	return result, err
 }
 
-// preview shows the deletion of the topics that exist, and fails for the others.
+// preview shows the deletions that the controller would accept, and fails for the others. Without --dry-run, it always fails.
 func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 	cluster, err := clientForChange(c.Flags)
 	if err != nil {
 		return nil, err
 	}
 
-	var found []string
-	result := outcome{Warnings: []string{"only the deletion itself checks your permission, and whether a topic is protected"}}
+	var accepted, actions []string
+	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
-		err := read(ctx, cluster, pathOfTopic(name), new(topic))
-		if client.Status(err) == forbidden { // Delete on the cluster allows a deletion without Describe.
-			result.Warnings = append(result.Warnings, fmt.Sprintf("you may not describe topic %s, so it may not exist", name))
-		} else if err != nil {
+		ch := requestChange(ctx, cluster, "DELETE", pathOfTopic(name), nil)
+		ch.previewsAlone = true
+		ch.localRisks = func() ([]risks.Risk, error) { return localTopicDeletionRisks(ctx, cluster, name) }
+		judgement, err := Consent{DryRun: true}.judge(ch)
+		if err != nil {
 			return err
 		}
-		found = append(found, name)
-		result.Actions = append(result.Actions, "delete topic "+name)
+		accepted = append(accepted, name)
+		actions = append(actions, "delete topic "+name)
+		found = append(found, judgement.Risks...)
 		return nil
 	})
-	if len(found) == 0 {
+
+	result := newOutcome(actions, risks.Distinct(found))
+	if len(accepted) == 0 && !c.JSON {
 		return nil, err
 	}
-	result.Risks = topicDeletionRisks(found)
+	if len(accepted) > 0 && !c.DryRun {
+		offer := fmt.Errorf("%s; add --yes to delete %s", strings.Join(result.Risks, "; "), cli.List(accepted))
+		return result, errors.Join(offer, err)
+	}
 	return result, err
 }
 
-// askForConsent returns the error for a missing --yes. It does not offer to delete a topic that is known not to exist.
-func (c *DeleteTopics) askForConsent(ctx context.Context) error {
-	cluster, err := clientForChange(c.Flags)
-	if err != nil {
-		return err
-	}
+// localTopicDeletionRisks can only check that the topic exists.
+func localTopicDeletionRisks(ctx context.Context, cluster *client.Client, name string) ([]risks.Risk, error) {
+	unchecked := risks.Unchecked("your permission and the protection of topics", "this server cannot validate a deletion")
+	found := append(risks.OfTopicDeletion(name), unchecked)
 
-	var missing []string
-	failures := changeEach(c.Topics, func(name string) error {
-		err := read(ctx, cluster, pathOfTopic(name), new(topic))
-		switch client.Status(err) {
-		case forbidden:
-			return nil
-		case notFound:
-			missing = append(missing, name)
-		}
-		return err
-	})
-	offered := slices.DeleteFunc(slices.Clone(c.Topics), func(name string) bool { return slices.Contains(missing, name) })
-	if len(offered) == 0 {
-		return failures
+	err := read(ctx, cluster, pathOfTopic(name), new(topic))
+	if client.Status(err) == forbidden { // Delete on the cluster allows a deletion without Describe.
+		return append(found, risks.Unchecked("whether topic "+name+" exists", "you may not describe it")), nil
 	}
-	offer := fmt.Errorf("%s; add --yes to delete %s", strings.Join(topicDeletionRisks(offered), "; "), cli.List(offered))
-	return errors.Join(offer, failures)
-}
-
-// topicDeletionRisks says what the deletion of some topics loses.
-func topicDeletionRisks(names []string) []string {
-	return append(internalTopicWarnings(names), "deleting a topic permanently removes all its records")
-}
-
-// internalTopicWarnings says what the deletion of each internal topic among some topics loses.
-func internalTopicWarnings(names []string) (warnings []string) {
-	for _, name := range names {
-		if contents := internalContents[name]; contents != "" {
-			warnings = append(warnings, fmt.Sprintf("%s is an internal topic of Kafka, and its deletion loses %s", name, contents))
-		}
-	}
-	return warnings
+	return found, err
 }
 
 // changeEach sends the request for each topic. It returns the errors of those that have failed.

@@ -19,14 +19,6 @@ import (
 
 const topicsPath = "/v1/topics"
 
-// internalContents says what the brokers store in each of their own topics.
-var internalContents = map[string]string{
-	image.OffsetsTopic:      "the committed offsets of all consumer groups",
-	image.TransactionsTopic: "the state of all transactions",
-	image.ShareGroupsTopic:  "the state of all share groups",
-	image.RemoteLogTopic:    "the list of all segments in tiered storage",
-}
-
 // Topics has the subcommands of `yakt topics`.
 type Topics struct {
 	List     ListTopics    `cmd:"" default:"withargs" help:"List the topics. This is the default."`
@@ -155,7 +147,7 @@ func (l topicList) Text(w io.Writer) {
 			cells = append(cells, bytesCell(t.SizeBytes), bytesCell(t.DiskBytes))
 		}
 		state := orDash(t.State)
-		if internalContents[t.Name] != "" {
+		if image.InternalTopic(t.Name) || t.Name == image.RemoteLogTopic {
 			state += " (internal topic)"
 		}
 		return append(cells, state)
