@@ -107,7 +107,7 @@ func isDryRun(line *kong.Context) bool {
 
 	confirmed, hasYesFlag := isSet["yes"]
 	isPreferredElection := line.Selected().Name == "elect" && !isSet["unclean"]
-	_, asksOnlyForRisks := isSet["dry-run"]
+	asksOnlyForRisks := strings.HasSuffix(line.Selected().Target.Type().PkgPath(), "/resources")
 	needsNoConsent := isPreferredElection || asksOnlyForRisks || isSet["undo"] || isSet["plan"] || isSet["check"]
 	return hasYesFlag && !confirmed && !needsNoConsent
 }

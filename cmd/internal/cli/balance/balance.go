@@ -97,6 +97,7 @@ func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error
 type Options struct {
 	client.Flags
 	cli.Format
+	cli.DryRunFlag
 	Yes  bool   `help:"Store the goal, which starts the work. Otherwise only show a preview."`
 	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C cancels nothing."`
 	Undo bool   `help:"Remove the goal, and cancel its running moves. Finished moves stay."`
@@ -143,6 +144,12 @@ func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind quer
 
 // run previews, stores or removes goals. Afterwards it writes the file of --plan, or waits for --wait.
 func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal) (cli.Result, error) {
+	if err := o.CheckUndo(o.Undo); err != nil {
+		return nil, err
+	}
+	o.Yes = o.Confirms(o.Yes)
+	o.Wait = o.Wait && !o.DryRun
+
 	request, err := o.newRequest(goals)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/migration"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
@@ -112,6 +113,10 @@ func TestLossWithoutABackup(t *testing.T) {
 	checkRestored(t, in.DataDir, first.DataDir)
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, undo, io.Discard), "yakt migrate out")
 
+	dryRun := &Recover{Dir: first.DataDir, Yes: true, DryRunFlag: cli.DryRunFlag{DryRun: true}}
+	if result, err := dryRun.Run(t.Context(), io.Discard); err != nil || result.(*recovery).Done {
+		t.Fatalf("the dry run has returned %+v, %v", result, err)
+	}
 	if err := cmdtest.Execute(t, &Recover{Dir: first.DataDir, Yes: true}, io.Discard); err != nil {
 		t.Fatal(err)
 	}

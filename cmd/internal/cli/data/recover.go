@@ -29,6 +29,7 @@ type Recover struct {
 	Dir string `arg:"" help:"The surviving data directory with the highest last epoch, then offset."`
 	Yes bool   `help:"Perform the recovery. Otherwise only print the consequences."`
 	cli.Format
+	cli.DryRunFlag
 }
 
 // maxPrintedBatches limits how many uncommitted batches --json prints.
@@ -62,6 +63,8 @@ type recovery struct {
 
 // Run implements cli.Command.
 func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err error) {
+	c.Yes = c.Confirms(c.Yes)
+
 	layout := datadir.Inspect(c.Dir)
 	owner := datadir.OwnerOf(layout.Data)
 	defer func() { // This runs after the database is closed, and has written its last file.

@@ -37,10 +37,13 @@ type Restore struct {
 	Yes       bool   `help:"Write the new directory."`
 	Check     bool   `help:"Only check that the backup is complete and readable. This needs no -d."`
 	cli.Format
+	cli.DryRunFlag
 }
 
 // Run implements cli.Command.
 func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
+	c.Yes = c.Confirms(c.Yes)
+
 	if c.Check {
 		return c.check(screen)
 	}

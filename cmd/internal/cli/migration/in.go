@@ -36,10 +36,16 @@ type In struct {
 
 	client.Flags `set:"server_help=Replicate the log from these running controllers until they stop. Alias: --from."`
 	cli.Format
+	cli.DryRunFlag
 }
 
 // Run implements cli.Command.
 func (c *In) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	if err := c.CheckUndo(c.Undo); err != nil {
+		return nil, err
+	}
+	c.Yes = c.Confirms(c.Yes)
+
 	cluster, err := c.Client()
 	if err != nil {
 		return nil, err

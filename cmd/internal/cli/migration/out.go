@@ -38,10 +38,16 @@ type Out struct {
 	Undo         bool   `help:"Remove the directories in --to, and let the node start again."`
 	AcceptLoss   bool   `help:"Continue although a majority of the other nodes is still running. Their newer changes are lost."`
 	cli.Format
+	cli.DryRunFlag
 }
 
 // Run implements cli.Command.
 func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	if err := c.CheckUndo(c.Undo); err != nil {
+		return nil, err
+	}
+	c.Yes = c.Confirms(c.Yes)
+
 	if !c.hasFlagsForStoppedNode() {
 		c.Flags = c.OrVariable()
 	}

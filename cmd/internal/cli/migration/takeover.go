@@ -26,10 +26,13 @@ type TakeOver struct {
 
 	Yes bool `help:"Remove the Apache voters from the quorum, and import their log."`
 	cli.Format
+	cli.DryRunFlag
 }
 
 // Run implements cli.Command.
 func (c *TakeOver) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	c.Yes = c.Confirms(c.Yes)
+
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return nil, err

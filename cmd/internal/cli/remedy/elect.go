@@ -29,6 +29,7 @@ const maxAttempts = 5
 type Elect struct {
 	client.Flags
 	cli.Format
+	cli.DryRunFlag
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"The partition number (default: all partitions)."`
 	Unclean   bool    `help:"Elect the live replica with the highest leader epoch, then the longest log. May lose records."`
@@ -44,6 +45,11 @@ func (*Elect) Help() string {
 
 // Run implements cli.Command.
 func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	if c.DryRun && !c.Unclean {
+		return nil, errors.New("only an unclean election has a preview, so nothing has changed; leave out --dry-run")
+	}
+	c.Yes = c.Confirms(c.Yes)
+
 	// An empty name is refused. It may come from an empty variable of a script, and must not stand for all topics.
 	if c.Topic != nil {
 		if err := image.CheckTopicName(*c.Topic); err != nil {
@@ -57,7 +63,7 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	}
 
 	switch {
-	case result.DryRun && result.Elected > 0:
+	case result.DryRun && result.Elected > 0 && !c.DryRun:
 		return result, errors.New("nothing has changed; to keep the records, bring back a broker that has them, " +
 			"on its original disk if that still exists; to accept the loss instead, add --yes")
 	case result.Failed > 0:

@@ -3,6 +3,7 @@ package remedy
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -165,4 +166,18 @@ func TestUnregisterWorksAfterTheAdviceOfItsRefusal(t *testing.T) {
 
 	harness.StartFakeBrokerOf(t, c.Nodes[0].Log().ClusterID(), 104, c.Nodes[0].Addr())
 	c.expect(&Unregister{Flags: c.Flags, Broker: 104}, false, "Broker 104 is running", "stop it")
+}
+
+func TestDryRunElectsNobody(t *testing.T) {
+	c := newCluster(t, 1)
+	c.fence(101, true)
+	c.fence(102, true)
+	c.fence(101, false)
+
+	dryRun := cli.DryRunFlag{DryRun: true}
+	c.expect(&Elect{Flags: c.Flags, DryRunFlag: dryRun, Unclean: true, Yes: true}, true, "would lead")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Elect{Flags: c.Flags, DryRunFlag: dryRun}, io.Discard), "--dry-run")
+	if c.count(offline) != 1 {
+		t.Error("the partition has a leader")
+	}
 }
