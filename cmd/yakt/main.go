@@ -200,7 +200,10 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	dropDefaultCommands(parser.Model.Node, args)
 
 	line, err := parser.Parse(args)
-	return line, suggestServerFlag(hidePassword(err, args), args)
+	if err != nil {
+		return line, suggestServerFlag(hidePassword(err, args), args)
+	}
+	return line, checkRepeatedFlags(line)
 }
 
 // rewordedError replaces the text of an error of the parser, which still decides the usage and the exit code.
