@@ -50,7 +50,7 @@ func settings(addr string) []string {
 		"YAKT_SERVER=" + addr, "YAKT_ENVIRONMENT=true", "YAKT_IMAGE=true", "YAKT_TAKE_OVER=true", "YAKT_ACCEPT_LOSS=true",
 		"YAKT_OPTS=--unknown", "YAKT_JAVA_HOME=/nonexistent", "KAFKA_HOME=/nonexistent", "KAFKA_NODE_ID=none", "CLUSTER_ID=none",
 		"KAFKA_OPTS=" + missingLogin, "JAVA_TOOL_OPTIONS=" + missingLogin, "STRIMZI_KAFKA_GC_LOG_ENABLED=false",
-		"NOTIFY_SOCKET=/nonexistent", "COLUMNS=20",
+		"YAKT_COMMAND_CONFIG=/nonexistent", "NOTIFY_SOCKET=/nonexistent", "COLUMNS=20",
 		"HTTP_PROXY=" + proxy, "http_proxy=" + proxy, "HTTPS_PROXY=" + proxy, "https_proxy=" + proxy, "NO_PROXY=", "no_proxy=",
 	}
 }

@@ -3,6 +3,7 @@
 //	client.go         the flags of all such commands, and connections for Kafka's protocol
 //	servers.go        finds the servers: in the flag, in a variable, or on this host
 //	commandconfig.go  TLS and SASL from the file of --command-config
+//	namedcluster.go   refuses a change if that file is for another cluster
 //	ask.go            tries one server after the other, and retries
 //	probes.go         skips an address that hangs
 //	routes.go         reaches advertised addresses from behind a forwarded port
@@ -23,6 +24,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,7 +45,7 @@ const clientID = "yakt-quorum"
 type Flags struct {
 	Server        string        `aliases:"from" placeholder:"HOST:PORT,…" help:"${server_help}"`
 	Timeout       time.Duration `default:"30s" help:"Fail if no controller is active within this time (default: 30s)."`
-	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
+	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools (default: $YAKT_COMMAND_CONFIG)."`
 
 	// serverIsDefault says that the user gave no --server, so that Client may replace it with a better guess.
 	serverIsDefault bool
@@ -85,6 +87,8 @@ type Client struct {
 	// controllerAddr is the address of the controller whose credentials this client uses. It is empty if the client
 	// has credentials of its own, or none.
 	controllerAddr string
+	// namedControllers has the entries of bootstrap.controllers in a client's file.
+	namedControllers []string
 	// connectHint is added to the error of a server that does not answer. It says why that server was tried, or in which way.
 	// It may be empty.
 	connectHint string
@@ -93,8 +97,14 @@ type Client struct {
 }
 
 // Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection, except to
-// find out whether the default server of a read-only command answers.
+// find out whether the default server of a read-only command answers, or whether that of a change is in the file's cluster.
 func (f Flags) Client() (*Client, error) {
+	configOrigin := "--command-config"
+	if file := strings.TrimSpace(os.Getenv(commandConfigVariable)); file != "" && f.CommandConfig == "" {
+		f.CommandConfig = file
+		configOrigin = commandConfigVariable
+	}
+
 	// In one of Strimzi's pods, the node's own file has the only credentials that its controllers accept.
 	if file := config.StrimziFile(os.Environ()); file != "" && f.CommandConfig == "" {
 		f.CommandConfig = file
@@ -109,7 +119,7 @@ func (f Flags) Client() (*Client, error) {
 
 	if c.HasConfig {
 		if err := c.loadCommandConfig(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
-			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
+			return nil, fmt.Errorf("%s %s: %w", configOrigin, f.CommandConfig, err)
 		}
 	}
 	if needsTLS {
@@ -131,6 +141,13 @@ func (f Flags) Client() (*Client, error) {
 		}
 	case f.serverIsDefault:
 		c.considerPackagedFile(packagedFile, f.readOnly, os.Stderr)
+	}
+
+	// This comes before the routes, since a detour would lead the file's addresses to the default server.
+	if f.serverIsDefault && !f.readOnly {
+		if err := c.checkNamedCluster(); err != nil {
+			return nil, err
+		}
 	}
 	c.routes = newRoutes(c.Servers)
 	return c, nil

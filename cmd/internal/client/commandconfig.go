@@ -17,6 +17,9 @@ import (
 	"yakt/cmd/internal/security"
 )
 
+// commandConfigVariable stands in for --command-config.
+const commandConfigVariable = "YAKT_COMMAND_CONFIG"
+
 // loadCommandConfig reads the properties file of a client or of a controller, and applies it.
 func (c *Client) loadCommandConfig(file string, environ []string, warnings io.Writer) error {
 	// An error here may only concern a client, such as a JAAS file without a section for one.
@@ -40,6 +43,7 @@ func (c *Client) loadCommandConfig(file string, environ []string, warnings io.Wr
 	if clientErr != nil {
 		return clientErr
 	}
+	c.namedControllers = config.SplitList(properties[bootstrapControllersKey])
 	d, err := dialer.FromProperties(list, warnings)
 	c.TLS, c.Login = d.TLS, d.Login
 	return err

@@ -6,3 +6,10 @@ import "io"
 func (c *Client) ConsiderPackagedFile(file string, readOnly bool, notices io.Writer) {
 	c.considerPackagedFile(file, readOnly, notices)
 }
+
+// WithDefaultServer lets a test choose the server that a command uses without --server.
+func (f Flags) WithDefaultServer(addr string) Flags {
+	f.Server = addr
+	f.serverIsDefault = true
+	return f
+}
