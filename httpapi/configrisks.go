@@ -139,7 +139,6 @@ func staticConfigsIn(answer []kmsg.DescribeConfigsResponseResourceConfig) risks.
 		}
 		if isStatic(config.Source) {
 			static.Reported[config.Name] = config.Value
-			continue
 		}
 		for _, synonym := range slices.Backward(config.ConfigSynonyms) { // The first synonym wins.
 			if isStatic(synonym.Source) && synonym.Value != nil {

@@ -50,6 +50,8 @@ func TestConfigRisksFollowFromTheValuesInEffect(t *testing.T) {
 			},
 		}}
 	}
+	overriddenHours := overridden("log.retention.hours")
+	overriddenHours[0].Value, overriddenHours[0].Source = new("168"), inFile
 
 	const topic, all, one = "/v1/topics/a", "/v1/cluster/configs", "/v1/brokers/1/configs"
 	const lowered, unchecked = "MESSAGE_LIMIT_LOWERED consent=true", "NOT_CHECKED consent=false"
@@ -74,7 +76,7 @@ func TestConfigRisksFollowFromTheValuesInEffect(t *testing.T) {
 		{topic, "retention.ms=86400000", "", static, 1, ""},
 		{topic, "retention.ms=3600000", "", static, 1, "(from 1d to 1h)"},
 		{topic, "retention.ms=86400000", "", nil, 1, "RETENTION_LOWERED consent=true"},
-		{all, "log.retention.ms", "log.retention.ms=1000", overridden("log.retention.ms"), 1, "(from 1s to probably 5s)"},
+		{all, "log.retention.ms", "log.retention.ms=1000", overriddenHours, 1, "(from 1s to probably 5000h)"},
 		{topic, "message.timestamp.after.max.ms=1", "log.message.timestamp.after.max.ms=2", nil, 0, "TIMESTAMP_LIMIT_LOWERED consent=false"},
 		{topic, "message.timestamp.after.max.ms=3", "log.message.timestamp.after.max.ms=2", nil, 0, ""},
 

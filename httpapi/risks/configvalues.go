@@ -31,7 +31,7 @@ type BrokerConfigs struct {
 type StaticConfigs struct {
 	// Reported has those that the broker applies now, with nil for a config without a value.
 	Reported map[string]*string
-	// Presumed has those that no broker is seen to apply: a dynamic config overrides them, or the broker is a dummy.
+	// Presumed stands in for the others: those that a dynamic config overrides, and those of a dummy broker.
 	Presumed map[string]string
 }
 
@@ -46,12 +46,15 @@ func (b BrokerConfigs) Value(def *configs.Def) ConfigValue {
 	}
 
 	static := b.Static()
-	effective := def.Effective(configs.Layers{Static: withConfigEdits(static.Presumed, static.Reported)})
 	if _, isReported := static.Reported[def.Synonyms[0].Name]; isReported {
-		return knownValue(*effective.Value)
+		reported := def.Effective(configs.Layers{Static: withConfigEdits(nil, static.Reported)})
+		return knownValue(*reported.Value)
 	}
-	if len(static.Presumed) > 0 && effective.Source == kmsg.ConfigSourceStaticBrokerConfig {
-		return ConfigValue{Text: *effective.Value}
+
+	// While log.retention.ms is overridden, the reported log.retention.hours need not be that of the file.
+	presumed := def.Effective(configs.Layers{Static: static.Presumed})
+	if presumed.Source == kmsg.ConfigSourceStaticBrokerConfig {
+		return ConfigValue{Text: *presumed.Value}
 	}
 	return ConfigValue{}
 }
