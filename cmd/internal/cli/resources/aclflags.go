@@ -56,10 +56,8 @@ func (f ACLFlags) combinations(patternType string, principals []string) ([]acl, 
 	if err := f.checkNoneEmpty(principals); err != nil {
 		return nil, err
 	}
-	allowed, allowErr := subjects(allow, f.AllowPrincipal, f.AllowHost)
-	denied, denyErr := subjects(deny, f.DenyPrincipal, f.DenyHost)
-	either, eitherErr := subjects("", principals, nil)
-	if err := errors.Join(allowErr, denyErr, eitherErr); err != nil {
+	selected, err := f.selectedSubjects(principals)
+	if err != nil {
 		return nil, err
 	}
 
@@ -69,7 +67,7 @@ func (f ACLFlags) combinations(patternType string, principals []string) ([]acl, 
 		if err != nil {
 			return nil, err
 		}
-		for _, entry := range orAny(slices.Concat(allowed, denied, either)) {
+		for _, entry := range orAny(selected) {
 			entry.pattern = resource
 			if resource.Type == "" {
 				entry.PatternType = strings.ToUpper(patternType)
@@ -91,6 +89,31 @@ func (f ACLFlags) checkNoneEmpty(principals []string) error {
 		return errors.New("a flag has an empty value; give it a name, or leave the flag out")
 	}
 	return nil
+}
+
+// selectedSubjects returns the principals of the flags, each with its hosts and its permission type.
+//
+// A host only ever narrows the principals. As an alternative to them, it would make a deletion hit other users' ACLs.
+func (f ACLFlags) selectedSubjects(ofEitherType []string) ([]acl, error) {
+	namesPrincipal := len(f.AllowPrincipal)+len(f.DenyPrincipal)+len(ofEitherType) > 0
+	ofType := func(permissionType string, principals, hosts []string) ([]acl, error) {
+		if len(hosts) == 0 {
+			return subjects(permissionType, principals, nil)
+		}
+		principals = slices.Concat(principals, ofEitherType)
+		if namesPrincipal && len(principals) == 0 {
+			return nil, fmt.Errorf("--%s-host needs --%[1]s-principal", strings.ToLower(permissionType))
+		}
+		return subjects(permissionType, principals, hosts)
+	}
+	allowed, allowErr := ofType(allow, f.AllowPrincipal, f.AllowHost)
+	denied, denyErr := ofType(deny, f.DenyPrincipal, f.DenyHost)
+	if len(f.AllowHost)+len(f.DenyHost) > 0 {
+		return slices.Concat(allowed, denied), errors.Join(allowErr, denyErr)
+	}
+
+	either, eitherErr := subjects("", ofEitherType, nil)
+	return slices.Concat(allowed, denied, either), errors.Join(allowErr, denyErr, eitherErr)
 }
 
 // subjects returns each combination of some principals and hosts, or nil if there are neither.

@@ -82,3 +82,25 @@ func TestACLsAreListedAndDeletedByTheirFlags(t *testing.T) {
 	c.wantRefusal("acls create --allow-principal a --allow-host 192.0.2.1,bad/9 --operation read --topic t --yes", "(1) have been created")
 	c.wantACLs("", 8)
 }
+
+func TestHostsNarrowThePrincipalsOfAFilter(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	c.wantRows("acls create --allow-principal alice --allow-principal bob --allow-host 192.0.2.7,192.0.2.8 " +
+		"--deny-principal alice --deny-principal bob --deny-host 192.0.2.7,192.0.2.9 --operation read --topic orders --yes")
+	for filter, n := range map[string]int{
+		"--principal alice":                                              4,
+		"--allow-host 192.0.2.7":                                         2,
+		"--principal alice --deny-host 192.0.2.7":                        1,
+		"--principal alice --allow-host 192.0.2.7 --deny-host 192.0.2.9": 2,
+		"--principal alice --allow-principal bob --allow-host 192.0.2.7": 2,
+		"--principal alice --deny-principal bob":                         6,
+	} {
+		c.wantACLs(filter, n)
+	}
+	c.wantRefusal("acls delete --allow-principal alice --deny-host 192.0.2.7 --topic orders --yes", "needs --deny-principal")
+	c.wantRefusal("acls delete --deny-principal alice --allow-host 192.0.2.7 --topic orders --yes", "needs --allow-principal")
+
+	c.wantRows("acls delete --principal alice --allow-host 192.0.2.7 --topic orders --yes")
+	c.wantACLs("--principal alice", 3)
+	c.wantACLs("--principal bob", 4)
+}
