@@ -31,6 +31,12 @@ type acls struct {
 // Callers must not modify them.
 func (i *Image) ACLs() iter.Seq[*records.AccessControlEntry] { return cow.Values(&i.acls.byPattern) }
 
+// ACL returns the access control entry with an id, or nil. Callers must not modify it.
+func (i *Image) ACL(id records.UUID) *records.AccessControlEntry {
+	acl, _ := cow.Get(&i.acls.byID, string(id[:]))
+	return acl
+}
+
 // HasACLs reports whether the image contains any ACL.
 func (i *Image) HasACLs() bool {
 	for range i.ACLs() {

@@ -183,8 +183,6 @@ type operation struct {
 	// brokersAtChanges has the brokers as they were at the last change of a partition.
 	brokersAtChanges *image.Image
 
-	// removedACLs caches the ACLs that the operation removes, by their ids.
-	removedACLs map[records.UUID]*records.AccessControlEntry
 	// restarts caches the results of restarted, by broker.
 	restarts map[int32]bool
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/records"
@@ -23,7 +22,7 @@ func (op *operation) securityRecord(r records.Record) {
 	case *records.AccessControlEntry:
 		op.add(events.Event{Type: events.ACLCreated, Values: aclValues(r, true)})
 	case *records.RemoveAccessControlEntry:
-		op.add(events.Event{Type: events.ACLDeleted, Values: aclValues(op.removedACL(r.ID), false)})
+		op.add(events.Event{Type: events.ACLDeleted, Values: aclValues(op.before().ACL(r.ID), false)})
 
 	case *records.UserScramCredential:
 		op.credential(r.Name, r.Mechanism, true)
@@ -38,26 +37,6 @@ func (op *operation) securityRecord(r records.Record) {
 	case *records.ClientQuota:
 		op.quota(r)
 	}
-}
-
-// removedACL returns the ACL that the current record removes, which has only its id. To find one takes a pass over
-// all ACLs, so the first call finds those of all later records too.
-func (op *operation) removedACL(id records.UUID) *records.AccessControlEntry {
-	if acl := op.removedACLs[id]; acl != nil {
-		return acl
-	}
-
-	for _, r := range op.records[op.current:] {
-		if removal, ok := r.(*records.RemoveAccessControlEntry); ok {
-			collections.Put(&op.removedACLs, removal.ID, nil)
-		}
-	}
-	for acl := range op.before().ACLs() {
-		if _, wanted := op.removedACLs[acl.ID]; wanted {
-			op.removedACLs[acl.ID] = acl
-		}
-	}
-	return op.removedACLs[id]
 }
 
 // aclValues returns the fields of an ACL: as the values after the event if it is created, and otherwise as those before.
