@@ -47,10 +47,13 @@ func (f *Filter) Problem() string {
 // Candidates iterates over the ACLs that may match, without a look at most of the others. ACLs with
 // the same pattern follow each other.
 func (f *Filter) Candidates(i *image.Image) iter.Seq[*records.AccessControlEntry] {
-	if f.ResourceName == nil || f.ResourceType == kmsg.ACLResourceTypeAny {
-		return i.ACLs()
+	switch {
+	case f.ResourceName != nil && f.ResourceType != kmsg.ACLResourceTypeAny:
+		return i.MatchingACLs(int8(f.ResourceType), *f.ResourceName)
+	case f.Principal != nil:
+		return i.ACLsOfPrincipal(*f.Principal)
 	}
-	return i.MatchingACLs(int8(f.ResourceType), *f.ResourceName)
+	return i.ACLs()
 }
 
 // Matches reports whether the filter selects the ACL.

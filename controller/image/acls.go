@@ -19,12 +19,14 @@ const (
 	ACLPrefixed int8 = 4
 )
 
-// acls holds the ACLs of an image. Each is in both trees.
+// acls holds the ACLs of an image. Each is in all trees.
 type acls struct {
 	// byID has the ACLs by the 16 bytes of their ids, which is how a record removes one.
 	byID cow.Map[string, *records.AccessControlEntry]
 	// byPattern has the ACLs by patternKey, so in the order of resource type, pattern type, resource name and id.
 	byPattern cow.Map[string, *records.AccessControlEntry]
+	// byPrincipal has the ACLs by principalKey, so that the deletion of one user's ACLs need not read all others.
+	byPrincipal cow.Map[string, *records.AccessControlEntry]
 }
 
 // ACLs iterates over all access control entries. Those with the same pattern follow each other.
@@ -49,6 +51,15 @@ func (i *Image) HasACLs() bool {
 func (i *Image) ACLsOf(resourceType, patternType int8, resourceName string) iter.Seq[*records.AccessControlEntry] {
 	return func(yield func(*records.AccessControlEntry) bool) {
 		i.acls.eachWithPattern(patternPrefix(resourceType, patternType, resourceName), yield)
+	}
+}
+
+// ACLsOfPrincipal iterates over the access control entries with exactly this principal, in the order of [Image.ACLs].
+func (i *Image) ACLsOfPrincipal(principal string) iter.Seq[*records.AccessControlEntry] {
+	return func(yield func(*records.AccessControlEntry) bool) {
+		cow.ScanFrom(&i.acls.byPrincipal, principalKey(principal, ""), func(_ string, acl *records.AccessControlEntry) bool {
+			return acl.Principal == principal && yield(acl)
+		})
 	}
 }
 
@@ -148,6 +159,12 @@ func patternKey(acl *records.AccessControlEntry) string {
 	return patternPrefix(acl.ResourceType, acl.PatternType, acl.ResourceName) + string(acl.ID[:])
 }
 
+// principalKey returns the key of an ACL in acls.byPrincipal, given its key in acls.byPattern.
+func principalKey(principal, byPattern string) string {
+	var buf [keyBufferSize]byte
+	return string(appendKeyPart(buf[:0], principal)) + byPattern
+}
+
 func (e *Edit) replayAccessControlEntry(o *cow.Owner, r *records.AccessControlEntry, offset int64) {
 	if _, ok := cow.Get(&e.head.acls.byID, string(r.ID[:])); ok {
 		fail(r, offset, "ACL %v exists already", r.ID)
@@ -156,7 +173,9 @@ func (e *Edit) replayAccessControlEntry(o *cow.Owner, r *records.AccessControlEn
 	acl := *r
 	acl.Unknown = nil // An image drops unknown tagged fields.
 	cow.Set(&e.head.acls.byID, o, string(acl.ID[:]), &acl)
-	cow.Set(&e.head.acls.byPattern, o, patternKey(&acl), &acl)
+	key := patternKey(&acl)
+	cow.Set(&e.head.acls.byPattern, o, key, &acl)
+	cow.Set(&e.head.acls.byPrincipal, o, principalKey(acl.Principal, key), &acl)
 }
 
 func (e *Edit) replayRemoveAccessControlEntry(o *cow.Owner, r *records.RemoveAccessControlEntry, offset int64) {
@@ -166,5 +185,7 @@ func (e *Edit) replayRemoveAccessControlEntry(o *cow.Owner, r *records.RemoveAcc
 	}
 
 	cow.Delete(&e.head.acls.byID, o, string(r.ID[:]))
-	cow.Delete(&e.head.acls.byPattern, o, patternKey(acl))
+	key := patternKey(acl)
+	cow.Delete(&e.head.acls.byPattern, o, key)
+	cow.Delete(&e.head.acls.byPrincipal, o, principalKey(acl.Principal, key))
 }

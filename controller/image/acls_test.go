@@ -1,6 +1,7 @@
 package image
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,5 +23,27 @@ func TestLongNamesMatchACLsQuickly(t *testing.T) {
 	})
 	if allocated > 100 {
 		t.Errorf("%.0f allocations for one name", allocated)
+	}
+}
+
+func TestACLsOfAPrincipalFollowCreationsAndDeletions(t *testing.T) {
+	principals := []string{"User:a", "User:ab", "User:a\x00", "User:a\x02\x03", ""}
+	e := new(Image).Edit()
+	for n := range 30 {
+		e.Replay(&records.AccessControlEntry{
+			ID: records.UUID{1, byte(n)}, ResourceType: int8(n % 3), PatternType: ACLLiteral, Principal: principals[n%len(principals)],
+		}, int64(n))
+	}
+	before := e.Image()
+	e.Replay(&records.RemoveAccessControlEntry{ID: records.UUID{1, 5}}, 30)
+
+	for _, img := range []*Image{before, e.Image()} {
+		for _, principal := range append(principals, "User:") {
+			isOther := func(acl *records.AccessControlEntry) bool { return acl.Principal != principal }
+			want := slices.DeleteFunc(slices.Collect(img.ACLs()), isOther)
+			if got := slices.Collect(img.ACLsOfPrincipal(principal)); !slices.Equal(got, want) {
+				t.Errorf("%q: got %v, want %v", principal, got, want)
+			}
+		}
 	}
 }
