@@ -10,7 +10,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"yakt/wire/shares"
@@ -66,7 +68,7 @@ func (s *Server) Password(ctx context.Context, host, name, password string) (Ide
 	}
 
 	if s.config.Credentials == nil || password == "" {
-		return Identity{}, errWrongPassword
+		return Identity{}, s.wrongPassword()
 	}
 	if err := s.checkScramPassword(ctx, host, name, password); err != nil {
 		return Identity{}, err
@@ -112,7 +114,16 @@ func (s *Server) checkScramPassword(ctx context.Context, host, name, password st
 			return nil
 		}
 	}
-	return loginError(outdatedErr)
+	if outdatedErr != nil {
+		return loginError(outdatedErr)
+	}
+	return s.wrongPassword()
+}
+
+// wrongPassword returns the refusal of a password. HTTP negotiates no mechanism, so the password may be right for one that
+// this listener lacks. The text is the same for all users, and a SASL handshake shows the mechanisms to anybody.
+func (s *Server) wrongPassword() error {
+	return fmt.Errorf("%w, or the user has none of this listener's mechanisms (%s)", errWrongPassword, strings.Join(s.config.Mechanisms, ", "))
 }
 
 // derive returns the credential of a password, with the salt and iterations of like. It

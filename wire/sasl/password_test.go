@@ -122,3 +122,14 @@ func TestUnknownUsersTakeTheSameTime(t *testing.T) {
 		t.Errorf("hashes for two users and the unknown carol: %v", work)
 	}
 }
+
+func TestRefusedPasswordNamesTheMechanismsButNoUser(t *testing.T) {
+	s, _ := scramServer(t)
+	s.config.Mechanisms = []string{Plain}
+	want := errWrongPassword.Error() + ", or the user has none of this listener's mechanisms (PLAIN)"
+	for _, name := range []string{"alice", "nobody"} {
+		if _, err := s.Password(t.Context(), "host", name, "secret"); !errors.Is(err, ErrRefused) || err.Error() != want {
+			t.Errorf("%s: got %v, want %s", name, err, want)
+		}
+	}
+}
