@@ -56,19 +56,13 @@ func (e *Event) Recreation() string {
 		return ""
 	}
 
-	// Somebody will paste the command into a shell, so each text of the event is quoted.
-	words := []string{
-		"kafka-topics.sh --bootstrap-server BROKER --create",
-		shell.Word("--topic=" + e.Topic),
-		"--partitions", strconv.Itoa(e.Count),
-		"--replication-factor", shell.Word(factor),
-	}
+	flags := []string{"--partitions=" + strconv.Itoa(e.Count), "--replicas=" + factor}
 	for _, v := range e.Values {
 		isConfig := v.Name != replicationFactorName
 		isRecorded := !v.Secret && v.Before != nil
 		if isConfig && isRecorded {
-			words = append(words, "--config", shell.Word(v.Name+"="+*v.Before))
+			flags = append(flags, "--topic-config="+v.Name+"="+*v.Before)
 		}
 	}
-	return strings.Join(words, " ")
+	return shell.Command("topics create", []string{e.Topic}, flags...)
 }

@@ -64,8 +64,8 @@ func TestDeletedTopicCanBeCreatedAgainOnceItsProtectionIsLifted(t *testing.T) {
 	c.start(&Protect{flags, []string{"orders"}, true}).ends(true, "was not in the list")
 	c.start(&Protect{flags, []string{"ord*"}, true}).ends(true, "Protected topics: odrers\n")
 	c.Send("DELETE", "/v1/topics/orders", "")
-	c.start(&events.Command{Flags: c.Flags, Recreate: true}).ends(true, "\nkafka-topics.sh --bootstrap-server BROKER --create "+
-		"--topic=orders --partitions 6 --replication-factor 2 --config cleanup.policy=compact,delete\n")
+	c.start(&events.Command{Flags: c.Flags, Recreate: true}).ends(true, "\nyakt topics create --server "+c.Flags.Server+
+		" orders --partitions 6 --replicas 2 --topic-config cleanup.policy=compact,delete\n")
 }
 
 func TestPauseAndResumeSucceedWithNothingToPause(t *testing.T) {

@@ -113,7 +113,7 @@ func (p *preview) printNextStep(w io.Writer) {
 	case p.Stored && p.Endless != "":
 		cli.Line(w, "\nThe goal is stored.") // A note says why there is nothing to wait for.
 	case p.Stored:
-		flags := append([]string{"--wait"}, p.options.connectionFlags()...)
+		flags := append([]string{"--wait"}, p.options.ConnectionFlags()...)
 		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", query.Command("goals", nil, flags...))
 	case planPath == planOnStdout:
 		// The plan follows.
@@ -141,7 +141,7 @@ func (p *preview) printHowToStore(w io.Writer) {
 		aim = "keep it that way"
 	}
 
-	flags := p.options.connectionFlags()
+	flags := p.options.ConnectionFlags()
 	if p.options.Rate != 0 {
 		flags = append(flags, p.options.Rate.flag())
 	}
@@ -156,17 +156,6 @@ func (p *preview) printHowToStore(w io.Writer) {
 	}
 	flags = append(flags, "--yes", "--wait")
 	cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(flags...))
-}
-
-// connectionFlags returns the flags with which a further command reaches the same cluster.
-func (o *Options) connectionFlags() (flags []string) {
-	if o.Server != "" {
-		flags = append(flags, "--server="+o.Server)
-	}
-	if o.CommandConfig != "" {
-		flags = append(flags, "--command-config="+o.CommandConfig)
-	}
-	return flags
 }
 
 // progress is the response of GET /v1/goals.

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/escape"
 	"yakt/controller/events"
+	"yakt/controller/query"
 )
 
 // print prints and counts some events. It returns the error of the last one, since the writer keeps its first error.
@@ -30,7 +32,7 @@ func (r *reader) write(event events.Event) (err error) {
 	case r.flags.JSON:
 		err = cli.WriteJSON(r.out, event, "")
 	case r.flags.Recreate && event.Type == events.TopicDeleted:
-		_, err = fmt.Fprintf(r.out, "# %s\n%s\n", formatEvent(event), recreateCommand(event))
+		_, err = fmt.Fprintf(r.out, "# %s\n%s\n", formatEvent(event), recreateCommand(event, r.flags.Flags))
 	case r.flags.Recreate:
 		_, err = fmt.Fprintln(r.out, "#", formatEvent(event))
 	default:
@@ -40,12 +42,16 @@ func (r *reader) write(event events.Event) (err error) {
 }
 
 // recreateCommand returns the command that creates a deleted topic again, or a comment that says why there is none.
-func recreateCommand(deletion events.Event) string {
+func recreateCommand(deletion events.Event, cluster client.Flags) string {
 	command := deletion.Recreation()
 	if command == "" {
 		return "# Cannot recreate this topic: an earlier YAKt release did not record its settings, or you need DescribeConfigs on it."
 	}
-	return escape.Text(command)
+
+	// Without these flags, the command would create the topic in the default cluster.
+	const name = "topics create"
+	arguments := strings.TrimPrefix(command, query.Command(name, nil))
+	return escape.Text(query.Command(name, nil, cluster.ConnectionFlags()...) + arguments)
 }
 
 // formatEvent returns an event as one line for a terminal: its time, its id, what has happened, and at whose request.
