@@ -75,16 +75,42 @@ func (a *Authorizer) Trusts(from Caller) bool {
 	return a == nil || from.Internal || a.superUsers[from.Principal]
 }
 
-// Allowed reports whether the caller may do an operation on a resource. An ACL that denies it wins over those that
-// allow it. If the resource has no ACL at all, allow.everyone.if.no.acl.found decides.
+// A Basis is what a decision rests on.
+type Basis int8
+
+const (
+	// ByTrust means that the caller needs no ACL; see [Authorizer.Trusts].
+	ByTrust Basis = iota + 1
+	// ByDefault means that the resource has no ACL at all, so allow.everyone.if.no.acl.found decides.
+	ByDefault
+	// ByACL means that an ACL allows or denies the operation.
+	ByACL
+	// ByOmission means that the resource has ACLs, but none for this caller and operation.
+	ByOmission
+)
+
+// A Decision says whether an operation is allowed, and why.
+type Decision struct {
+	Allowed bool
+	Basis   Basis
+	// ACL is one of the ACLs that decide, if the basis is ByACL. Callers must not modify it.
+	ACL *records.AccessControlEntry
+}
+
+// Allowed reports whether the caller may do an operation on a resource.
 func (a *Authorizer) Allowed(i *image.Image, from Caller, op Operation, on Resource) bool {
+	return a.Decide(i, from, op, on).Allowed
+}
+
+// Decide is Allowed with the reason. An ACL that denies the operation wins over those that allow it.
+func (a *Authorizer) Decide(i *image.Image, from Caller, op Operation, on Resource) Decision {
 	if a.Trusts(from) {
-		return true
+		return Decision{Allowed: true, Basis: ByTrust}
 	}
 
 	host := NewHost(from.Host)
 	resourceHasACL := false
-	allowed := false
+	var allowing *records.AccessControlEntry
 	for acl := range i.MatchingACLs(int8(on.Type), on.Name) {
 		// Even an ACL for another caller ends the default for resources without ACLs.
 		resourceHasACL = true
@@ -94,17 +120,21 @@ func (a *Authorizer) Allowed(i *image.Image, from Caller, op Operation, on Resou
 
 		// A denial implies no other denial: a caller that must not READ may still be allowed to DESCRIBE.
 		granted := Operation(acl.Operation)
-		if acl.PermissionType != deny {
-			allowed = allowed || granted.includes(op)
-		} else if granted.standsFor(op) {
-			return false
+		if acl.PermissionType == deny && granted.standsFor(op) {
+			return Decision{Basis: ByACL, ACL: acl}
+		}
+		if acl.PermissionType != deny && allowing == nil && granted.includes(op) {
+			allowing = acl
 		}
 	}
 
-	if !resourceHasACL {
-		return a.allowIfNoACL
+	switch {
+	case !resourceHasACL:
+		return Decision{Allowed: a.allowIfNoACL, Basis: ByDefault}
+	case allowing == nil:
+		return Decision{Basis: ByOmission}
 	}
-	return allowed
+	return Decision{Allowed: true, Basis: ByACL, ACL: allowing}
 }
 
 // AllowedOnAny reports whether the caller may do an operation on at least one resource of a type. Unlike
