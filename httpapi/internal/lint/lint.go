@@ -98,13 +98,22 @@ func checkPrincipal(principal string) string {
 	return checkUserName(name)
 }
 
-// spaceInDN matches a distinguished name with a space between two of its attributes, as keytool and openssl print it.
-var spaceInDN = regexp.MustCompile(`^[A-Z]+=.*[^\\], +[A-Z]+=`)
+var (
+	// spaceInDN matches a distinguished name with a space between two of its attributes, as keytool prints it.
+	spaceInDN = regexp.MustCompile(`^[A-Za-z]+=.*[^\\], +[A-Za-z]+=`)
+	// opensslDN matches the beginnings of OpenSSL's formats: "subject=", "O = Shop" and "/O=Shop".
+	opensslDN = regexp.MustCompile(`^(subject ?=.*=|[A-Za-z]+ = |/[A-Za-z]+=)`)
+)
 
 // checkUserName returns why no client has a name, or "".
 func checkUserName(name string) string {
 	if name != strings.TrimSpace(name) {
 		return "The user name begins or ends with white space; remove it."
+	}
+	mayBeOpenSSLs := strings.Contains(name, " = ") || strings.HasPrefix(name, "/") || strings.HasPrefix(name, "subject")
+	if mayBeOpenSSLs && opensslDN.MatchString(name) {
+		return "Kafka writes the subject of a certificate like CN=app,O=Shop, in the reverse of OpenSSL's order; " +
+			"use what follows subject= in the output of openssl x509 -noout -subject -nameopt RFC2253."
 	}
 	if strings.Contains(name, ", ") && spaceInDN.MatchString(name) {
 		return "Kafka writes the subject of a certificate without spaces after the commas; remove the spaces."

@@ -43,8 +43,12 @@ func TestOnlySlipsInACLsAreFound(t *testing.T) {
 			[]string{
 				"User:*", "User:ANONYMOUS", "Group:admins", "User:a@EXAMPLE.COM", "User:Jane Doe", "User:system:serviceaccount:a:b",
 				"User:CN=*.example.com", `User:CN=Doe\, Jane,O=Example\, OU=Inc`, "User:Doe, Jane", "User:user:1",
+				"User:CN=a = b", "User:/apps/shop", "User:subject=7",
 			},
-			[]string{"user:alice", "USER:*", "User :a", "User: a", "User:", ":a", "User:app-*", "Group:*", "User:User:a", "User:CN=a, OU=b"},
+			[]string{
+				"user:alice", "USER:*", "User :a", "User: a", "User:", ":a", "User:app-*", "Group:*", "User:User:a", "User:CN=a, OU=b",
+				"User:O = Shop, CN = app", "User:CN = app", "User:/O=Shop/CN=app", "User:subject=CN=app,O=Shop", "User:cn=a, ou=b",
+			},
 		},
 		"host": {
 			func(a *acl, v string) { a.Host = v },
@@ -157,6 +161,30 @@ func TestFindingSaysIfAnUncheckedOperationImpliesDescribe(t *testing.T) {
 		acl.ResourceType, acl.Operation, acl.PermissionType = int8(test.resourceType), int8(test.operation), test.permission
 		if finding := checkOperation(acl); strings.Contains(finding, "only allows DESCRIBE") != test.implies {
 			t.Errorf("%+v: %s", test, finding)
+		}
+	}
+}
+
+func TestAmbiguousNamesAreNoSlips(t *testing.T) {
+	for _, test := range []struct {
+		resourceType    access.ResourceType
+		name, principal string
+		want            int
+	}{
+		{access.GroupType, "*", "User:*", 0},
+		{access.GroupType, "my group", "User:team:app", 0},
+		{access.UserType, "User:CN=a,O=b", "User:CN=a,O=b", 0},
+		{access.GroupType, "a,b", "team:app", 2},
+		{access.GroupType, "a ", "User:a,b", 2},
+		{access.GroupType, "*-eu", "User:*@example.com", 2},
+		{access.TransactionalIDType, "a;b", "User:CN=a;User:CN=b", 2},
+		{access.UserType, "alice", "User:emailAddress=a@example.com,CN=a", 2},
+	} {
+		acl := soundACL()
+		acl.ResourceType, acl.ResourceName, acl.Principal = int8(test.resourceType), test.name, test.principal
+		acl.Operation = int8(access.All)
+		if found := Ambiguities(acl); len(found) != test.want || ACL(acl) != nil {
+			t.Errorf("%+v: the ambiguities %q and the slips %q", test, found, ACL(acl))
 		}
 	}
 }
