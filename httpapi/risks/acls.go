@@ -1,0 +1,246 @@
+package risks
+
+// This file judges the creation and the deletion of ACLs. An ACL changes the access of its own principal. It changes that of
+// all others only as the first or the last ACL on a resource, because a resource without any follows a default.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/httpapi/internal/lint"
+	"yakt/records"
+)
+
+const (
+	// DenialAdded says that a new ACL denies a principal something.
+	DenialAdded Code = "DENIAL_ADDED"
+	// DenialRemoved says that a principal can gain access, because an ACL that denies it is deleted.
+	DenialRemoved Code = "DENIAL_REMOVED"
+	// GrantRemoved says that a principal can lose access, because an ACL that allows it is deleted.
+	GrantRemoved Code = "GRANT_REMOVED"
+	// FirstACL says that a resource gets its first ACL, which ends a default that allows everybody.
+	FirstACL Code = "FIRST_ACL"
+	// LastACL says that a resource loses its last ACL, so that the default can open it to everybody.
+	LastACL Code = "LAST_ACL"
+	// ACLWithoutEffect says that a new ACL can never match, or that it denies a super user.
+	ACLWithoutEffect Code = "ACL_WITHOUT_EFFECT"
+	// ACLOverridden says that another ACL still denies what the change allows, or still allows what it revokes.
+	ACLOverridden Code = "ACL_OVERRIDDEN"
+	// AmbiguousName says that a name in a new ACL probably does not mean what its author thinks.
+	AmbiguousName Code = "AMBIGUOUS_NAME"
+)
+
+const (
+	// anyPrincipal is the principal that stands for all others.
+	anyPrincipal = "User:*"
+	// aclWildcard stands for all resources as a literal name, and for all addresses as a host.
+	aclWildcard = "*"
+	// unnamed is part of no name in an ACL, because it is not valid UTF-8.
+	unnamed = "\xff"
+	// maxACLRisks limits the risks with the same code. One request can change 10,000 ACLs.
+	maxACLRisks = 100
+	// maxACLsCompared limits the ACLs of a change that are each compared with all others on their resource.
+	maxACLsCompared = 500
+)
+
+// An ACLChange creates or deletes ACLs in one step.
+type ACLChange struct {
+	// Created has the ACLs that do not exist yet, and Deleted has stored ones.
+	Created, Deleted []*records.AccessControlEntry
+	// Before has at least the stored ACLs that apply to the resources of Created. It is nil if they are unknown.
+	Before *image.Image
+	// After is the metadata with the change. Only the rules that need Security read it.
+	After *image.Image
+	// Security is nil if it is unknown. Otherwise both images must have all metadata.
+	Security *Security
+}
+
+// Risks returns who can lose or gain access, and which ACLs will not do what they seem to.
+func (c ACLChange) Risks() []Risk {
+	var found []Risk
+	for _, acl := range c.Created {
+		found = append(found, c.creationRisks(acl)...)
+	}
+	for _, acl := range c.Deleted {
+		found = append(found, aclDeletionRisk(acl))
+	}
+	if c.Before != nil {
+		found = append(found, c.firstACLRisks()...)
+	}
+	if c.Security != nil {
+		found = slices.Concat(found, c.lockouts(), c.lastACLRisks(), c.overrides())
+	}
+	return limitACLRisks(Distinct(found))
+}
+
+// creationRisks returns what follows from a new ACL alone.
+func (c ACLChange) creationRisks(acl *records.AccessControlEntry) []Risk {
+	var doubts []Risk
+	for _, slip := range lint.ACL(acl) {
+		doubts = append(doubts, warning(ACLWithoutEffect, "%s", slip))
+	}
+	for _, ambiguity := range lint.Ambiguities(acl) {
+		doubts = append(doubts, warning(AmbiguousName, "%s", ambiguity))
+	}
+	if !denies(acl) {
+		return doubts
+	}
+
+	if c.Security != nil && c.Security.showsSuperUser(acl.Principal) {
+		doubts = append(doubts, warning(ACLWithoutEffect, "%s is in the controller's super.users, and no denial applies to a super user",
+			principalOf(acl)))
+	}
+	// Nobody may conclude from the preview that a resource is protected when it is not.
+	if len(doubts) > 0 {
+		return append(doubts, danger(DenialAdded, "a denial wins over every other ACL, but the one for %s on %s may deny nothing",
+			principalOf(acl), resourcesOf(acl)))
+	}
+	return []Risk{danger(DenialAdded, "a denial wins over every other ACL, so %s loses access to %s", principalOf(acl), resourcesOf(acl))}
+}
+
+// aclDeletionRisk says what the principal of an ACL can lose or gain without it.
+func aclDeletionRisk(acl *records.AccessControlEntry) Risk {
+	switch {
+	case denies(acl):
+		return danger(DenialRemoved, "%s can gain access that is denied now", principalOf(acl))
+	case isOnCluster(acl):
+		return danger(GrantRemoved, "%s can lose access to the cluster; if that is a broker or you, it may take a super user to restore it",
+			principalOf(acl))
+	}
+	return danger(GrantRemoved, "%s can lose access", principalOf(acl))
+}
+
+// firstACLRisks finds the resources for which the default ends. The controller's own default does not excuse any of them,
+// because each broker decides with its own.
+func (c ACLChange) firstACLRisks() (found []Risk) {
+	staysOpen := map[access.Resource]bool{}
+	for _, acl := range c.Created {
+		isForAll := acl.Principal == anyPrincipal && acl.Host == aclWildcard && access.Operation(acl.Operation) == access.All
+		if isForAll && !denies(acl) {
+			staysOpen[sampleResource(acl)] = true
+		}
+	}
+
+	for _, acl := range c.Created {
+		if resource := sampleResource(acl); staysOpen[resource] || hasACL(c.Before, resource) {
+			continue
+		}
+		victims := "all other users, operations and hosts"
+		if isOnCluster(acl) {
+			victims = "all other users except super users, including you and the brokers, which then halt"
+		}
+		found = append(found, danger(FirstACL, "this is the first ACL on %s; if allow.everyone.if.no.acl.found=true is set, it locks out %s",
+			resourcesOf(acl), victims))
+	}
+	return found
+}
+
+// lastACLRisks finds the resources that return to the default.
+func (c ACLChange) lastACLRisks() (found []Risk) {
+	for _, acl := range c.Deleted {
+		resource := sampleResource(acl)
+		if isOnCluster(acl) {
+			resource = access.Cluster // Even a prefix matches no other.
+		}
+		if hasACL(c.After, resource) {
+			continue
+		}
+
+		opened := "it"
+		if strings.HasSuffix(resource.Name, unnamed) {
+			opened = "those without another ACL"
+		}
+		const opens = "this deletes the last ACL on %s; %s allow.everyone.if.no.acl.found=true is set, everybody gains full access to %s"
+		switch {
+		case !c.Security.SeesSettings:
+			found = append(found, warning(LastACL, opens, resourcesOf(acl), "if", opened))
+		case c.Security.Authorizer.Allowed(c.After, access.Caller{}, access.Describe, resource):
+			found = append(found, warning(LastACL, opens, resourcesOf(acl), "because", opened))
+		default:
+			found = append(found, Unchecked("whether the brokers, like the controller, deny access to what is left without ACLs",
+				"they do not report their default"))
+		}
+	}
+	return found
+}
+
+// overrides finds the ACLs whose creation or deletion does not have its effect, because another ACL decides.
+func (c ACLChange) overrides() (found []Risk) {
+	if len(c.Created)+len(c.Deleted) > maxACLsCompared {
+		return []Risk{Unchecked("whether other ACLs override the change", fmt.Sprintf("it has more than %d ACLs", maxACLsCompared))}
+	}
+
+	var byACLsAlone access.Authorizer
+	compare := func(acl *records.AccessControlEntry, meantToAllow bool) {
+		client := access.Caller{Principal: acl.Principal, Host: acl.Host}
+		decision := byACLsAlone.Decide(c.After, client, access.Operation(acl.Operation), sampleResource(acl))
+		if decision.Basis != access.ByACL || decision.Allowed == meantToAllow {
+			return
+		}
+		outcome := "denied"
+		if decision.Allowed {
+			outcome = "allowed"
+		}
+		found = append(found, warning(ACLOverridden, "%s is still %s %s on %s, by the ACL %s",
+			principalOf(acl), outcome, nameOrNumber(access.Operation(acl.Operation)), resourcesOf(acl), DescribeACL(decision.ACL)))
+	}
+	for _, acl := range c.Created {
+		compare(acl, !denies(acl))
+	}
+	for _, acl := range c.Deleted {
+		compare(acl, denies(acl))
+	}
+	return found
+}
+
+// sampleResource returns a resource that stands for the whole pattern of an ACL. Another ACL applies to it only if it
+// applies to all resources of that pattern.
+func sampleResource(acl *records.AccessControlEntry) access.Resource {
+	resource := access.Resource{Type: access.ResourceType(acl.ResourceType), Name: acl.ResourceName}
+	if acl.PatternType == image.ACLPrefixed {
+		resource.Name += unnamed
+	} else if acl.ResourceName == aclWildcard {
+		resource.Name = unnamed
+	}
+	return resource
+}
+
+func hasACL(img *image.Image, resource access.Resource) bool {
+	for range img.MatchingACLs(int8(resource.Type), resource.Name) {
+		return true
+	}
+	return false
+}
+
+func denies(acl *records.AccessControlEntry) bool {
+	return kmsg.ACLPermissionType(acl.PermissionType) == kmsg.ACLPermissionTypeDeny
+}
+
+func isOnCluster(acl *records.AccessControlEntry) bool {
+	return access.ResourceType(acl.ResourceType) == access.ClusterType
+}
+
+// limitACLRisks keeps maxACLRisks of each code. The last of them counts the rest.
+func limitACLRisks(all []Risk) (kept []Risk) {
+	total := map[Code]int{}
+	for _, risk := range all {
+		total[risk.Code]++
+	}
+
+	seen := map[Code]int{}
+	for _, risk := range all {
+		seen[risk.Code]++
+		if omitted := total[risk.Code] - maxACLRisks; omitted > 0 && seen[risk.Code] == maxACLRisks {
+			risk.Message += fmt.Sprintf(" (and likewise for %d more principals or resources of this change)", omitted)
+		}
+		if seen[risk.Code] <= maxACLRisks {
+			kept = append(kept, risk)
+		}
+	}
+	return kept
+}
