@@ -48,6 +48,23 @@ func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
 	c.checkLayout(t, "acls", "#access")
 
+	// A topic has the ACLs for its name, for its prefixes and for all topics, on pages of their own.
+	ask(t, y, "test", topics(101, "shop.orders"))
+	createACL(t, y, "ALLOW", "User:"+markup, "READ", "TOPIC", "LITERAL", "shop.orders")
+	c.waitText(t, "#topics", "shop.orders")
+	c.click(t, "#topics", "shop.orders")
+	c.waitText(t, "#topic-acls", "All topics", "Topics with the prefix shop.", "Topic shop.orders", "User:"+markup)
+	c.waitFor(t, "document.querySelectorAll('#topic-acls tbody tr').length", "7") // Three resources and four ACLs.
+	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
+	c.checkLayout(t, "topic-acls", "#topic")
+	for i := range 12 {
+		createACL(t, y, "ALLOW", fmt.Sprint("User:reader", 10+i), "READ", "TOPIC", "LITERAL", "shop.orders")
+	}
+	c.waitText(t, "#topic-acls", "Page 1 of 2")
+	c.click(t, "#topic-acls", "Next")
+	c.waitText(t, "#topic-acls", "Page 2 of 2", "User:reader21")
+	c.press(t, "Escape")
+
 	c.click(t, "#access", "Quotas")
 	c.waitText(t, "#access", "There are no client quotas.")
 	y.Send(t, "PATCH", "/v1/quotas?user=alice", `{"quotas":{"producer_byte_rate":1048576,"request_percentage":0.0001}}`)
@@ -141,7 +158,7 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 	c.waitText(t, "#access", denied)
 	c.checkLayout(t, "no-permission", "#topics")
 	c.click(t, "#topics", "orders")
-	c.waitText(t, "#topic", "Partitions", noSizes, "not authorized to describe the configs")
+	c.waitText(t, "#topic", "Partitions", noSizes, "not authorized to describe the configs", "cluster to see ACLs")
 
 	// The configs of a topic need no permission on the cluster.
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE_CONFIGS", "TOPIC", "LITERAL", "orders")

@@ -63,6 +63,18 @@ function resource({ resourceType, resourceName, patternType }) {
   return resourceName === '*' ? `All ${many}` : [`${one} `, literal(resourceName)];
 }
 
+// getTopicACLs returns one page of the ACLs that apply to a topic, or the problem: the rest of a topic needs fewer permissions.
+export const getTopicACLs = (name, paging, signal) =>
+  get('v1/acls', { resourceType: 'TOPIC', resourceName: name, patternType: 'MATCH', ...paging }, signal)
+    .then((page) => ({ page }), (problem) => ({ problem }));
+
+export function topicACLs({ page, problem }, paging) {
+  if (problem?.status === 403) return empty('You need DESCRIBE on the cluster to see ACLs.');
+  if (problem) return explain(problem);
+  if (page.total > 0) return [aclTable(page), paging.buttons(page)];
+  return empty('No ACL applies. Only super users have access, unless ', h('code', null, 'allow.everyone.if.no.acl.found'), ' is true.');
+}
+
 function aclTable({ acls }) {
   const row = (acl) => [
     JSON.stringify(acl),

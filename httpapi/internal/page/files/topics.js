@@ -1,6 +1,7 @@
 // Shows one page of the topics, and one topic in a dialog. The node searches, sorts and pages, so the size
 // of the cluster does not matter here.
 
+import { getTopicACLs, topicACLs } from './access.js';
 import { bind, link, parameter, sortingBy, topicLink, watch } from './address.js';
 import { get, Poller, Problem } from './api.js';
 import { BrokerInfo } from './brokerinfo.js';
@@ -62,7 +63,8 @@ addEventListener('keydown', (event) => {
 });
 
 const dialog = byId('topic');
-const partitionPager = new Pager(dialog, 50, () => showTopic(topic));
+const partitionPager = new Pager(byId('topic-detail'), 50, () => showTopic(topic));
+const aclPager = new Pager(byId('topic-acls'), 15, () => topic.now());
 const info = new BrokerInfo(() => showTopic(topic));
 
 export const topic = new Poller({
@@ -71,11 +73,12 @@ export const topic = new Poller({
     const name = parameter('show');
     if (name === '') return null;
     if (!/^(?!\.\.?$)[\w.-]+$/.test(name)) throw new Problem(400, 'This is not a valid topic name.');
-    const [detail, why] = await Promise.all([
+    const [detail, why, acls] = await Promise.all([
       get(`v1/topics/${name}`, {}, signal),
       get(`v1/why/${name}`, {}, signal).catch((problem) => ({ problem, partitions: [], total: 0 })),
+      getTopicACLs(name, aclPager.query, signal),
     ]);
-    return { detail, why };
+    return { detail, why, acls };
   },
   show: showTopic,
 });
@@ -83,6 +86,7 @@ export const topic = new Poller({
 function showTopic({ value, problem }) {
   info.follow(value && `v1/topics/${value.detail.name}`, value?.detail);
   show(byId('topic-detail'), notice(problem, value), value && describe(value));
+  show(byId('topic-acls'), value && section('ACLs', topicACLs(value.acls, aclPager)));
 }
 
 function describe({ detail, why }) {
@@ -118,6 +122,7 @@ function partitionTable(partitions, sizes) {
 drawer(dialog, 'show', (name) => {
   topic.value = topic.problem = null;
   partitionPager.reset();
+  aclPager.reset();
   show(byId('topic-name'), visible(name));
   byId('topic-history').href = `?${new URLSearchParams({ topic: name, show: '' })}#history`;
   showTopic(topic);
