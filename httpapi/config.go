@@ -17,6 +17,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -91,6 +92,8 @@ type Config struct {
 	Metrics http.Handler
 	// Authorizer checks the permissions of callers. If it is nil, everything is allowed.
 	Authorizer *access.Authorizer
+	// KnownLogins says as whom the nodes log in, for the risks of changes. If it is nil, no login is known.
+	KnownLogins func() risks.Logins
 	// Dial connects to the active controller. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Voters returns the voters with the addresses where they run now. The default is the voters of the

@@ -221,20 +221,26 @@ const unknownParameter = "Unknown parameter "
 
 // checkQuery returns a problem if the query string is invalid, or has an unknown or repeated parameter.
 func checkQuery(r *http.Request, known []string) *problem {
-	query, err := url.ParseQuery(r.URL.RawQuery)
+	_, p := parseQuery(r.URL.RawQuery, known)
+	return p
+}
+
+// parseQuery returns the parameters of a query string, or the problem of checkQuery.
+func parseQuery(text string, known []string) (url.Values, *problem) {
+	query, err := url.ParseQuery(text)
 	if err != nil {
-		return badRequest("The query string is invalid: %v. Escape its special characters.", err)
+		return nil, badRequest("The query string is invalid: %v. Escape its special characters.", err)
 	}
 
 	for name, values := range query {
 		if !slices.Contains(known, name) {
-			return badRequest(unknownParameter+"%s; %s.", quoted(name), acceptedNames("parameter", known))
+			return nil, badRequest(unknownParameter+"%s; %s.", quoted(name), acceptedNames("parameter", known))
 		}
 		if len(values) > 1 {
-			return badRequest("The parameter %s occurs twice; give it once.", name)
+			return nil, badRequest("The parameter %s occurs twice; give it once.", name)
 		}
 	}
-	return nil
+	return query, nil
 }
 
 // pathParameter returns a parameter of the path, unescaped.

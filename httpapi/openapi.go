@@ -186,7 +186,8 @@ func (r route) operation(builder *schemaBuilder) openAPIOperation {
 	takesBody := r.isChange() && r.change.body.NumField() > 0
 	if takesBody {
 		media := openAPIMedia{Schema: builder.ofBody(r.change.body)}
-		op.Body = &openAPIBody{Required: true, Content: map[string]openAPIMedia{"application/json": media}}
+		required := !r.change.body.Implements(reflect.TypeFor[optionalBody]())
+		op.Body = &openAPIBody{Required: required, Content: map[string]openAPIMedia{"application/json": media}}
 	}
 
 	responses := r.responses

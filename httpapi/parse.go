@@ -17,14 +17,14 @@ import (
 
 // parseBody reads a JSON object into the struct that into points to, by the struct's json tags. It refuses unknown and
 // repeated fields, because the sender expects an effect from them. Only pointers, slices and maps
-// are optional, and may be null. If the struct has no fields, the body may be empty.
+// are optional, and may be null. If the struct has no fields or is an optionalBody, the body may be empty.
 func parseBody(body []byte, into any) *problem {
 	fields := newBodyFields(into)
 	hasFields := len(fields.names) > 0
 
 	trimmed := bytes.TrimSpace(body)
 	if len(trimmed) == 0 {
-		if !hasFields {
+		if _, mayBeEmpty := into.(optionalBody); mayBeEmpty || !hasFields {
 			return nil
 		}
 		return badRequest("The body is missing; send a JSON object with %s.", strings.Join(fields.names, ", "))
@@ -40,6 +40,11 @@ func parseBody(body []byte, into any) *problem {
 	}
 
 	return fields.fill(body, fields.set)
+}
+
+// optionalBody is a body that a request may leave out.
+type optionalBody interface {
+	mayBeEmpty()
 }
 
 // bodyFields fills the fields of a struct from the members of a JSON object.

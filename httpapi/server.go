@@ -30,6 +30,8 @@
 //	topicstates.go     the state of a topic, and the filters of /v1/topics
 //	topicorder.go      the orders of /v1/topics
 //	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
+//	v1acldeletion.go v1aclcheck.go    DELETE /v1/acls, and /v1/acls/check
+//	securityrisks.go   validates and judges changes of ACLs and users
 //	v1users.go passwords.go    /v1/users, and the salting of their passwords
 //	v1features.go v1reassignments.go    /v1/features and /v1/reassignments
 //	validation.go      the parameter validateOnly of changes

@@ -1,8 +1,7 @@
 package httpapi
 
-// This file has the routes of /v1/acls: list, create and delete. A change builds Kafka's request (KIP-140) and passes it to
-// the controller, which checks the permission and the ACL. A list and a deletion take the same filter, so the list
-// shows what the deletion would remove.
+// This file has the table of /v1/acls, and lists and creates ACLs. A change builds Kafka's request (KIP-140) and passes it to
+// the controller, which checks the permission and the ACL.
 
 import (
 	"cmp"
@@ -19,6 +18,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/httpapi/internal/lint"
+	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -40,28 +40,41 @@ func (s *Server) aclRoutes() []route {
 		responses:       jsonOf[aclPageJSON](),
 		problemStatuses: []int{http.StatusConflict},
 	}, {
+		method:  "GET",
+		pattern: "/v1/acls/check",
+		summary: "Check whether a principal may do an operation, and why",
+		description: "The answer is that of this node's authorizer. It needs the permission Describe on the cluster, " +
+			"and DescribeConfigs to name a setting." + needsAuthorizer,
+		parameters:      accessCheckParameters(),
+		read:            s.checkAccess,
+		responses:       jsonOf[accessCheckJSON](),
+		problemStatuses: []int{http.StatusConflict},
+	}, {
 		method:  "POST",
 		pattern: "/v1/acls",
 		summary: "Create an ACL",
 		description: "It also succeeds if the ACL exists already. It needs the permission Alter on the cluster." +
 			needsAuthorizer,
-		change: changeBy(s.createACL),
-		status: http.StatusCreated,
+		parameters: []param{validateOnlyParameter()},
+		change:     changeBy(s.createACL),
+		status:     http.StatusCreated,
 	}, {
 		method:  "POST",
 		pattern: "/v1/acls/batch",
 		summary: "Create several ACLs at once",
 		description: "The ACLs take effect together. As in Kafka, the valid ones are created even if the controller refuses " +
 			"another, and the error then says so. It needs the permission Alter on the cluster." + needsAuthorizer,
-		change: changeBy(s.createACLs),
-		status: http.StatusCreated,
+		parameters: []param{validateOnlyParameter()},
+		change:     changeBy(s.createACLs),
+		status:     http.StatusCreated,
 	}, {
 		method:  "DELETE",
 		pattern: "/v1/acls",
 		summary: "Delete the ACLs that match a filter",
 		description: "The filter must have a `principal` or a `resourceName`, and may match up to 10,000 ACLs. A GET " +
-			"with the same parameters lists them. It needs the permission Alter on the cluster." + needsAuthorizer,
-		parameters: aclFilterParameters(),
+			"with the same parameters lists them. For several filters, send a body instead. " +
+			"It needs the permission Alter on the cluster." + needsAuthorizer,
+		parameters: append(aclFilterParameters(), validateOnlyParameter()),
 		change:     changeBy(s.deleteACLs),
 	}}
 }
@@ -286,6 +299,7 @@ type createdACLJSON struct {
 	aclBindingJSON
 	Offset   int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Warnings []string `json:"warnings,omitempty" doc:"Why the ACL never applies, although it is stored. Missing if no reason is known."`
+	validationJSON
 }
 
 // createACL creates one ACL.
@@ -294,7 +308,12 @@ func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON
 	if err != nil {
 		return createdACLJSON{}, err
 	}
-	return createdACLJSON{aclBindingJSON: batch.Created[0], Offset: batch.Offset, Warnings: batch.Warnings}, nil
+	return createdACLJSON{
+		aclBindingJSON: batch.Created[0],
+		Offset:         batch.Offset,
+		Warnings:       batch.Warnings,
+		validationJSON: batch.validationJSON,
+	}, nil
 }
 
 // binding returns the ACL with the defaults of kafka-acls.sh.
@@ -370,6 +389,7 @@ type createdACLsJSON struct {
 	Offset   int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Created  []aclBindingJSON `json:"created" doc:"The ACLs of the request, with their defaults."`
 	Warnings []string         `json:"warnings,omitempty" doc:"Why some of the ACLs never apply, although they are stored. Missing if no reason is known."`
+	validationJSON
 }
 
 // createACLs creates ACLs with one request, so that they take effect together. Sent one by one, the first ACL on a
@@ -380,6 +400,7 @@ func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJ
 	}
 
 	var result createdACLsJSON
+	var requested []*records.AccessControlEntry
 	req := &kmsg.CreateACLsRequest{Version: aclRequestsVersion}
 	for _, entry := range body.ACLs {
 		creation, p := entry.binding().creation()
@@ -388,27 +409,30 @@ func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJ
 		}
 		req.Creations = append(req.Creations, creation)
 		result.Created = append(result.Created, entry.binding())
-		result.Warnings = append(result.Warnings, lintCreation(creation)...)
+		acl := requestedACL(creation)
+		requested = append(requested, acl)
+		result.Warnings = append(result.Warnings, lint.ACL(acl)...)
 	}
 	slices.Sort(result.Warnings)
 	result.Warnings = slices.Compact(result.Warnings)
 
-	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	resp, planned, err := s.handleACLs(r, req)
 	if err != nil {
 		return createdACLsJSON{}, err
 	}
-	if err := firstACLError(resp.(*kmsg.CreateACLsResponse).Results); err != nil {
+	if err := firstACLError(resp.(*kmsg.CreateACLsResponse).Results, r.validateOnly); err != nil {
 		return createdACLsJSON{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	result.Offset = s.config.Controller.Image().EndOffset()
+	result.validationJSON = r.judged(func() []risks.Risk { return s.aclRisks(planned, requested) })
 	return result, nil
 }
 
 // firstACLError returns the first refusal among some results. Kafka's request stores the valid ACLs in spite of it, so
 // the error says whether there were any.
-func firstACLError(results []kmsg.CreateACLsResponseResult) error {
+func firstACLError(results []kmsg.CreateACLsResponseResult, validateOnly bool) error {
 	isRefused := func(r kmsg.CreateACLsResponseResult) bool { return r.ErrorCode != 0 }
 	index := slices.IndexFunc(results, isRefused)
 	if index < 0 {
@@ -417,15 +441,18 @@ func firstACLError(results []kmsg.CreateACLsResponseResult) error {
 
 	message := results[index].ErrorMessage
 	if valid := len(slices.DeleteFunc(slices.Clone(results), isRefused)); valid > 0 {
-		message = new(fmt.Sprintf("%s This is about ACL %d of %d; the valid ones (%d) have been created.",
-			valueOr(message, ""), index+1, len(results), valid))
+		outcome := fmt.Sprintf("the valid ones (%d) have been created", valid)
+		if validateOnly {
+			outcome = "none has been created"
+		}
+		message = new(fmt.Sprintf("%s This is about ACL %d of %d; %s.", valueOr(message, ""), index+1, len(results), outcome))
 	}
 	return kafkaError(results[index].ErrorCode, message)
 }
 
-// lintCreation returns the reasons why a new ACL never applies.
-func lintCreation(creation kmsg.CreateACLsRequestCreation) []string {
-	return lint.ACL(&records.AccessControlEntry{
+// requestedACL returns a new ACL as a record without an id.
+func requestedACL(creation kmsg.CreateACLsRequestCreation) *records.AccessControlEntry {
+	return &records.AccessControlEntry{
 		ResourceType:   int8(creation.ResourceType),
 		ResourceName:   creation.ResourceName,
 		PatternType:    int8(creation.ResourcePatternType),
@@ -433,51 +460,5 @@ func lintCreation(creation kmsg.CreateACLsRequestCreation) []string {
 		Host:           creation.Host,
 		Operation:      int8(creation.Operation),
 		PermissionType: int8(creation.PermissionType),
-	})
-}
-
-// deletedACLsJSON is the response to DELETE /v1/acls.
-type deletedACLsJSON struct {
-	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset  int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Deleted []aclBindingJSON `json:"deleted" doc:"All ACLs that were deleted. Each is a valid body to create it again."`
-}
-
-// deleteACLs deletes the ACLs that match a filter, all or none.
-func (s *Server) deleteACLs(r *changeRequest, _ noBody) (deletedACLsJSON, error) {
-	filter, p := parseACLFilter(r.URL.Query())
-	if p != nil {
-		return deletedACLsJSON{}, p
 	}
-
-	// Kafka accepts a filter that matches everything, which would lock out all clients. The other five parameters are
-	// no protection: in many clusters each ACL is ALLOW, LITERAL and for the host *.
-	if filter.Principal == nil && filter.ResourceName == nil {
-		return deletedACLsJSON{}, badRequest("A deletion of ACLs needs the parameter principal or resourceName, so " +
-			"that a mistake cannot remove them all. A GET with the same parameters lists what they match.")
-	}
-
-	req := &kmsg.DeleteACLsRequest{Version: aclRequestsVersion, Filters: []kmsg.DeleteACLsRequestFilter{filter}}
-	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
-	if err != nil {
-		return deletedACLsJSON{}, err
-	}
-	result := resp.(*kmsg.DeleteACLsResponse).Results[0]
-	if err := kafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
-		return deletedACLsJSON{}, err
-	}
-
-	deleted := []aclBindingJSON{}
-	for _, acl := range result.MatchingACLs {
-		deleted = append(deleted, aclBindingJSON{
-			ResourceType:   aclResourceTypes.name(int8(acl.ResourceType)),
-			ResourceName:   acl.ResourceName,
-			PatternType:    aclPatternTypes.name(int8(acl.ResourcePatternType)),
-			Principal:      acl.Principal,
-			Host:           acl.Host,
-			Operation:      aclOperations.name(int8(acl.Operation)),
-			PermissionType: aclPermissionTypes.name(int8(acl.PermissionType)),
-		})
-	}
-	return deletedACLsJSON{Offset: s.config.Controller.Image().EndOffset(), Deleted: deleted}, nil
 }

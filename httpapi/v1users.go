@@ -56,14 +56,14 @@ func (s *Server) userRoutes() []route {
 		summary: "Create a SCRAM user, or replace its password",
 		description: "All credentials of the request change together. Without TLS, a password is by default accepted " +
 			"only from the node's own machine. It needs the permission Alter on the cluster.",
-		parameters: []param{name, createOnly},
+		parameters: []param{name, createOnly, validateOnlyParameter()},
 		change:     put,
 	}, {
 		method:      "DELETE",
 		pattern:     "/v1/users/{name}",
 		summary:     "Delete a SCRAM user",
 		description: "Its ACLs, quotas and open connections stay. It needs the permission Alter on the cluster.",
-		parameters:  []param{name, mechanism},
+		parameters:  []param{name, mechanism, validateOnlyParameter()},
 		change:      changeBy(s.deleteUser),
 	}}
 }
@@ -180,6 +180,7 @@ type changedUserJSON struct {
 	Offset      int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 
 	Warnings []string `json:"warnings,omitempty" doc:"The credentials that keep their previous password. Missing if there are none."`
+	validationJSON
 }
 
 // putUser stores the credentials that saltPassword has put into the body.
@@ -226,12 +227,16 @@ var _ userChanger = (*controller.Controller)(nil)
 
 // changeUser applies a change to the user in the path.
 func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
+	change.Name = pathParameter(r.Request, "name")
+	if r.validateOnly {
+		return s.validateUserChange(r, change)
+	}
+
 	changer, ok := s.config.Controller.(userChanger)
 	if !ok {
 		return changedUserJSON{}, lacksMethod("ChangeUser")
 	}
 
-	change.Name = pathParameter(r.Request, "name")
 	response, err := changer.ChangeUser(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return changedUserJSON{}, err

@@ -120,6 +120,7 @@ var routes = map[string]struct {
 	"POST /v1/elections":                   {url: "/v1/elections", body: `{"topic":"none"}`},
 
 	"GET /v1/acls":        {url: "/v1/acls"},
+	"GET /v1/acls/check":  {url: "/v1/acls/check?principal=User:bob&operation=READ&resourceType=TOPIC&resourceName=t"},
 	"POST /v1/acls":       {url: "/v1/acls", body: newACL},
 	"POST /v1/acls/batch": {url: "/v1/acls/batch", body: `{"acls":[` + newACL + `]}`},
 	"DELETE /v1/acls":     {url: "/v1/acls?principal=User:nobody"},

@@ -157,6 +157,13 @@ func TestMistakesChangeNoACL(t *testing.T) {
 		expect(t, y, "DELETE", "/v1/acls"+filter, "", 400, message)
 	}
 	expect(t, y, "DELETE", "/v1/acls?principal=User:alice", `{"operation":"READ"}`, 400, "Unknown field")
+	expect(t, y, "DELETE", "/v1/acls?operation=READ", `{"filters":["principal=User:alice"]}`, 400, "either")
+	for filters, message := range map[string]string{
+		``: "at least one", `"principal=User:alice","operation=READ"`: "needs the parameter", `null`: "needs the parameter",
+		`"principal=User:alice&hots=a"`: "Unknown parameter", `"principal=User:alice&validateOnly=true"`: "Unknown parameter",
+	} {
+		expect(t, y, "DELETE", "/v1/acls", `{"filters":[`+filters+`]}`, 400, message)
+	}
 
 	const valid = `{"resourceType":"TOPIC","resourceName":"orders","principal":"User:alice","operation":"READ",` +
 		`"permissionType":"ALLOW"}`
@@ -218,4 +225,44 @@ func TestACLsNeedAnAuthorizer(t *testing.T) {
 	expect(t, y, "GET", "/v1/acls", "", 409, "No Authorizer is configured")
 	expect(t, y, "POST", "/v1/acls", string(body), 409, "authorizer.class.name")
 	expect(t, y, "DELETE", "/v1/acls?principal=User:alice", "", 409, "SECURITY_DISABLED")
+}
+
+func TestPreviewsAndChecksShowOnlyWhatTheCallerMaySee(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	_, expect := startSecuredQuorum(t)
+	const (
+		check    = "/v1/acls/check?principal=User:admin&operation=READ&resourceType=TOPIC&resourceName=t"
+		acls     = "/v1/acls?validateOnly=true"
+		ownUser  = "/v1/users/alice?validateOnly=true"
+		ownACLs  = `{"filters":["principal=User:alice","resourceName=kafka-cluster"]}`
+		password = `{"password":"alice-secret"}`
+		denied   = "CLUSTER_AUTHORIZATION_FAILED"
+	)
+	expect("admin", "PUT", "/v1/users/alice", password, 200, "")
+	expect("admin", "GET", check, "", 200, `"setting":"super.users"`)
+	expect("alice", "GET", check, "", 403, denied)
+
+	grantOnCluster(expect, "ALLOW", "DESCRIBE")
+	expect("alice", "GET", check, "", 200, `"setting":null`)
+	expect("alice", "POST", acls, newACL, 403, denied)
+	expect("alice", "DELETE", acls, ownACLs, 403, denied)
+	expect("alice", "DELETE", ownUser, "", 403, denied)
+
+	grantOnCluster(expect, "ALLOW", "ALTER")
+	expect("alice", "POST", acls, newACL, 201, "FIRST_ACL")
+	expect("alice", "DELETE", acls, ownACLs, 200, "CALLER_LOCKED_OUT")
+	expect("alice", "DELETE", ownUser, "", 200, "CALLER_LOCKED_OUT")
+	expect("alice", "DELETE", ownUser, "", 200, `"credentials":[]`)
+	expect("alice", "GET", "/v1/acls", "", 200, `"total":2`)
+
+	grantOnCluster(expect, "DENY", "DESCRIBE")
+	expect("alice", "POST", acls, newACL, 201, `"risks":[{"code":"NOT_CHECKED"`)
+	expect("alice", "PUT", ownUser, password, 200, `"credentials":null`)
+	expect("alice", "PUT", "/v1/users/nobody?validateOnly=true", password, 200, "PASSWORD_REPLACED")
+
+	// A risk refuses nothing, and a batch stores its valid ACLs.
+	expect("alice", "DELETE", "/v1/acls", ownACLs, 200, "DENY")
+	invalid := strings.Replace(newACL, "User:", "", 1)
+	expect("admin", "POST", "/v1/acls/batch", `{"acls":[`+newACL+","+invalid+`]}`, 400, "(1) have been created")
 }

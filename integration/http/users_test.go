@@ -43,7 +43,7 @@ func TestUsersChangeAsAWhole(t *testing.T) {
 	}{
 		{"GET", alice, "", 404, "RESOURCE_NOT_FOUND", ""},
 		{"DELETE", alice, "", 404, "RESOURCE_NOT_FOUND", ""},
-		{"PUT", alice + "?validateOnly=true", `{"password":"p4ss"}`, 400, "Unknown parameter", ""},
+		{"PUT", alice + "?validateOnly=true", `{"password":"p4ss"}`, 200, `"risks":[]`, ""},
 		{"PUT", alice + "?createOnly=true", `{"password":"p4ss","iterations":5000}`, 200, "", "1:5000 2:5000"},
 		{"PUT", alice + "?createOnly=true", `{"password":"p4ss"}`, 409, "already exists", "1:5000 2:5000"},
 		{"PUT", alice, `{"password":"p4ss","mechanism":"SCRAM-SHA-512","iterations":8192}`, 200, "SCRAM-SHA-256 keeps", "1:5000 2:8192"},

@@ -247,3 +247,13 @@ func (bc *Client) request(
 	bc.pool.put(b, c)
 	return resp, c.listener, nil
 }
+
+// Principal returns the user with whose password the client logs in, or "". For a certificate or a token, the brokers' own
+// rules decide on the principal.
+func (bc *Client) Principal() string {
+	login := bc.dialer.Login
+	if login == nil || login.User() == "" {
+		return ""
+	}
+	return "User:" + login.User()
+}

@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
 	"yakt/httpapi"
+	"yakt/httpapi/risks"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -162,6 +163,11 @@ func (n *Node) addRefusals(facts *httpapi.NodeFacts) {
 	facts.Redirected = n.refusals.Redirected()
 	facts.FailedLogins = n.refusals.FailedLogins()
 	facts.BrokerLogins = n.refusals.BrokerLogins(context.Background()) // The lookups of users do not wait.
+}
+
+// knownLogins says as whom the brokers log in at this node, and this node at the brokers.
+func (n *Node) knownLogins() risks.Logins {
+	return risks.Logins{Brokers: n.refusals.BrokerCallers(), BrokerClient: n.brokerClient.Principal()}
 }
 
 // unresolvedVoters returns the other voters whose host names this node cannot resolve, with the reasons.

@@ -3,6 +3,7 @@ package node_test
 import (
 	"crypto/tls"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,8 @@ func TestNodeKnowsThatAPasswordHasChangedBeforeAndAfterItFails(t *testing.T) {
 	if login := n.OwnFacts().BrokerLogins[101]; login.Principal != "User:brokers" || login.Outdated != "" {
 		t.Errorf("before any change: %+v", login)
 	}
+	preview := "http://brokers:one@" + addr + "/v1/users/brokers?validateOnly=true"
+	harness.WaitForAnswer(t, http.DefaultClient, "DELETE", preview, "the login of broker 101")
 
 	alter(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
 		Name: "brokers", Mechanism: image.ScramSHA512, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 64),

@@ -125,6 +125,8 @@ func (n *Node) httpConfig() httpapi.Config {
 		Metrics:    metrics.Handler(n.Metrics),
 		Logger:     n.logger,
 		OnPanic:    n.panics.record,
+
+		KnownLogins: n.knownLogins,
 	}
 }
 

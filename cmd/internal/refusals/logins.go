@@ -164,17 +164,26 @@ func (r *Recorder) BrokersWithoutACL(authorizer *access.Authorizer) map[int32]st
 		return nil
 	}
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
 	principals := map[int32]string{}
-	for id, login := range r.brokerLogins {
-		_, registered := img.Broker(id)
-		caller := access.Caller{Principal: login.caller.Principal, Host: login.caller.Host, Internal: login.caller.Controller}
-		byDefault := !authorizer.Trusts(caller) && authorizer.Allowed(img, caller, access.ClusterAction, access.Cluster)
-		if registered && byDefault {
+	for id, caller := range r.BrokerCallers() {
+		if !authorizer.Trusts(caller) && authorizer.Allowed(img, caller, access.ClusterAction, access.Cluster) {
 			principals[id] = caller.Principal
 		}
 	}
 	return principals
+}
+
+// BrokerCallers returns the latest login of each registered broker, as the authorizer sees it.
+func (r *Recorder) BrokerCallers() map[int32]access.Caller {
+	img := r.image()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	callers := map[int32]access.Caller{}
+	for id, login := range r.brokerLogins {
+		if _, registered := img.Broker(id); registered {
+			callers[id] = access.Caller{Principal: login.caller.Principal, Host: login.caller.Host, Internal: login.caller.Controller}
+		}
+	}
+	return callers
 }

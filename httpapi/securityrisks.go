@@ -1,0 +1,135 @@
+package httpapi
+
+// This file validates changes of ACLs and users, and gathers the facts for their risks. ALTER on the cluster usually
+// includes DESCRIBE. But an ACL can deny that, and the risks must then follow from the request and its response alone.
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/httpapi/risks"
+	"yakt/records"
+)
+
+// securityPlanner is the part of the controller that validates these changes. It is not in Controller, because other
+// programs may implement that interface.
+type securityPlanner interface {
+	PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error)
+	PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record)
+}
+
+var _ securityPlanner = (*controller.Controller)(nil)
+
+// securityPlan is a change that was only validated.
+type securityPlan struct {
+	// before has the caller, and the image on which the change was planned.
+	before  viewer
+	records []records.Record
+}
+
+// after returns the metadata as the change would leave it.
+func (p securityPlan) after() *image.Image {
+	edit := p.before.image.Edit()
+	for i, record := range p.records {
+		edit.Replay(record, p.before.image.EndOffset()+int64(i))
+	}
+	return edit.Image()
+}
+
+// hiddenSecurity stands in for the risks that would reveal ACLs, users or logins.
+var hiddenSecurity = risks.Unchecked("the stored ACLs, users and logins", "you lack DESCRIBE on the cluster")
+
+// handleACLs passes a change of ACLs to the controller. The plan is empty without validateOnly.
+func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Response, planned securityPlan, err error) {
+	if !r.validateOnly {
+		resp, err = s.config.Controller.Handle(r.ctx, r.caller, req)
+		return resp, planned, err
+	}
+
+	planner, ok := s.config.Controller.(securityPlanner)
+	if !ok {
+		return nil, planned, lacksMethod("PlanACLs")
+	}
+	planned.before = s.viewerOf(r.Request)
+	runInTurn(func() { resp, planned.records, err = planner.PlanACLs(planned.before.image, r.caller, req) })
+	return resp, planned, err
+}
+
+// aclRisks judges a change of ACLs. requested has the ACLs that it asks to create, including those that exist.
+func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessControlEntry) (found []risks.Risk) {
+	var change risks.ACLChange
+	for _, record := range planned.records {
+		switch record := record.(type) {
+		case *records.AccessControlEntry:
+			change.Created = append(change.Created, record)
+		case *records.RemoveAccessControlEntry:
+			change.Deleted = append(change.Deleted, planned.before.image.ACL(record.ID))
+		}
+	}
+	if !planned.before.may(access.Describe, access.Cluster) {
+		change.Created = requested
+		return append(change.Risks(), hiddenSecurity)
+	}
+
+	change.Before = planned.before.image
+	change.Security = s.securityFor(planned.before)
+	runInTurn(func() {
+		change.After = planned.after()
+		found = change.Risks()
+	})
+	return found
+}
+
+// validateUserChange answers a change of a user without making it.
+func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
+	planner, ok := s.config.Controller.(securityPlanner)
+	if !ok {
+		return changedUserJSON{}, lacksMethod("PlanUserChange")
+	}
+	before := s.viewerOf(r.Request)
+	response, planned := planner.PlanUserChange(before.image, r.caller, change)
+	if err := manualError(response, nil); err != nil {
+		return changedUserJSON{}, err
+	}
+
+	changed := changedUserJSON{Name: change.Name, Offset: response.Offset}
+	if before.may(access.Describe, access.Cluster) {
+		changed.Credentials = credentialsOf(securityPlan{before, planned}.after(), change.Name)
+	}
+	changed.validationJSON = r.judged(func() []risks.Risk { return s.userRisks(before, change) })
+	return changed, nil
+}
+
+// userRisks judges a valid change of a user.
+func (s *Server) userRisks(before viewer, asked plan.UserChange) []risks.Risk {
+	change := risks.UserChange{Name: asked.Name, Deletes: len(asked.Delete) > 0}
+	if !before.may(access.Describe, access.Cluster) {
+		// The caller must not learn whether the user exists, so a new password has the risks of both cases.
+		change.Creates = !change.Deletes
+		change.Replaces = !change.Deletes
+		return append(change.Risks(), hiddenSecurity)
+	}
+
+	change.Creates = len(credentialsOf(before.image, asked.Name)) == 0
+	change.Replaces = slices.ContainsFunc(asked.Set, func(set kmsg.AlterUserSCRAMCredentialsRequestUpsertion) bool {
+		_, exists := before.image.ScramCredential(asked.Name, set.Mechanism)
+		return exists
+	})
+	change.Before = before.image
+	change.Security = s.securityFor(before)
+	return change.Risks()
+}
+
+// securityFor returns what this node knows beside the metadata, for a caller that may describe the cluster.
+func (s *Server) securityFor(v viewer) *risks.Security {
+	security := &risks.Security{Authorizer: v.authorizer, Caller: v.caller, SeesSettings: v.may(access.DescribeConfigs, access.Cluster)}
+	if s.config.KnownLogins != nil {
+		security.Logins = s.config.KnownLogins()
+	}
+	return security
+}

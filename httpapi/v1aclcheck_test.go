@@ -1,0 +1,98 @@
+package httpapi
+
+import (
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"testing"
+
+	"yakt/controller/access"
+	"yakt/integration/harness"
+	"yakt/records"
+)
+
+// authorizerVector is a line of the file that controller/access tests its authorizer with.
+type authorizerVector struct {
+	Config   map[string]string
+	ACLs     [][7]string
+	Requests []struct {
+		Principal, Host string
+		Actions         [][4]string // operation, resource type, name, answer
+	}
+}
+
+func TestCheckAgreesWithTheRecordedAnswers(t *testing.T) {
+	harness.Slow(t)
+	file, err := os.Open("../controller/access/testdata/authorizer.jsonl.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	unpacked, err := gzip.NewReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	fake := new(fakeController)
+	s := serverOf(fake)
+	checked := 0
+	for lines := json.NewDecoder(unpacked); lines.More(); {
+		var v authorizerVector
+		if err := lines.Decode(&v); err != nil {
+			t.Fatal(err)
+		}
+		s.config.Authorizer, _ = access.New(v.Config["super.users"], v.Config["allow.everyone.if.no.acl.found"])
+		edit := emptyImage().Edit()
+		for i, a := range v.ACLs {
+			creation, _ := aclBindingJSON{a[0], a[2], a[1], a[3], a[4], a[5], a[6]}.creation()
+			acl := requestedACL(creation)
+			acl.ID = records.UUID{1, byte(i >> 8), byte(i)}
+			edit.Replay(acl, int64(i+1))
+		}
+		fake.image = edit.Image()
+		checked += v.checkAt(t, s)
+	}
+	if checked == 0 {
+		t.Fatal("the file has no answers")
+	}
+}
+
+// checkAt compares the answers of the route with those of the vector, and counts them.
+func (v authorizerVector) checkAt(t *testing.T, s *Server) (checked int) {
+	asController := context.WithValue(t.Context(), senderKey{}, Sender{Controller: true})
+	r := httptest.NewRequestWithContext(asController, "GET", "/v1/acls/check", nil)
+	for _, client := range v.Requests {
+		for _, a := range client.Actions {
+			r.URL.RawQuery = url.Values{
+				"principal": {client.Principal}, "host": {client.Host}, "operation": {a[0]}, "resourceType": {a[1]}, "resourceName": {a[2]},
+			}.Encode()
+			w := httptest.NewRecorder()
+			s.ServeHTTP(w, r)
+
+			var got accessCheckJSON
+			if json.Unmarshal(w.Body.Bytes(), &got) != nil || w.Code != 200 || got.Allowed != (a[3] == "ALLOWED") {
+				t.Fatalf("%s: want %s, got %s", r.URL, a[3], w.Body)
+			}
+			if got.ACL != nil && got.Allowed != (got.ACL.PermissionType == "ALLOW") {
+				t.Fatalf("%s: the ACL contradicts the decision: %s", r.URL, w.Body)
+			}
+			checked++
+		}
+	}
+	return checked
+}
+
+func TestCheckNeedsAnAuthorizerAndOneRealRequest(t *testing.T) {
+	const path = "/v1/acls/check?resourceType=TOPIC&resourceName=t&"
+	s := serverOf(new(fakeController))
+	checkProblem(t, get(s, path+"principal=User:a&operation=READ"), 409)
+	for _, query := range []string{
+		"operation=READ", "principal=a&operation=READ", "principal=User:a&operation=ALL", "principal=User:a&operation=ANY",
+		"principal=User:a&operation=READ&host=", "principal=User:a&operation=READ&host=app.example.com",
+	} {
+		checkProblem(t, get(s, path+query), 400)
+	}
+}

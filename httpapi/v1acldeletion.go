@@ -1,0 +1,125 @@
+package httpapi
+
+// This file has DELETE /v1/acls. It takes the filter of a list, so the list shows what the deletion would remove.
+//
+// It also takes several filters, because only their joint effect can be judged: each of two may leave an ACL on a topic,
+// although together they open it to everybody.
+
+import (
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/httpapi/risks"
+)
+
+// deleteACLsBody is the optional body of DELETE /v1/acls.
+type deleteACLsBody struct {
+	Filters aclFilterList `json:"filters" doc:"Instead of the parameters: filters whose matches are deleted together. Each is a query string, such as principal=User:alice&operation=READ."`
+}
+
+func (deleteACLsBody) mayBeEmpty() {}
+
+// aclFilterList has filters, each in the form of a query string.
+type aclFilterList []string
+
+func (*aclFilterList) expected() string { return "a list of query strings" }
+
+func (*aclFilterList) schema() schema {
+	return schema{Type: jsonTypes{"array"}, Items: new(nonEmptyStringSchema()), MinItems: 1}
+}
+
+// filters returns the filters of the body, or else the one of the query string.
+func (body deleteACLsBody) filters(query url.Values) ([]kmsg.DeleteACLsRequestFilter, *problem) {
+	query.Del(validateOnlyName)
+	texts := body.Filters
+	if texts == nil {
+		texts = aclFilterList{query.Encode()}
+	} else if len(texts) == 0 || len(query) > 0 {
+		return nil, badRequest("Give either the parameters of one filter, or at least one filter in the field filters.")
+	}
+
+	names := route{parameters: aclFilterParameters()}.queryNames()
+	var filters []kmsg.DeleteACLsRequestFilter
+	for _, text := range texts {
+		filter, p := parseDeletionFilter(text, names)
+		if p != nil {
+			return nil, p
+		}
+		filters = append(filters, filter)
+	}
+	return filters, nil
+}
+
+// parseDeletionFilter returns the filter in a query string that may have some parameters.
+func parseDeletionFilter(text string, names []string) (filter kmsg.DeleteACLsRequestFilter, p *problem) {
+	// A parameter that was skipped would widen the deletion.
+	query, p := parseQuery(text, names)
+	if p != nil {
+		return filter, badRequest("The filter %s is refused. %s", quoted(text), p.Detail)
+	}
+	if filter, p = parseACLFilter(query); p != nil {
+		return filter, p
+	}
+
+	// Kafka accepts a filter that matches everything, which would lock out all clients. The other five parameters are
+	// no protection: in many clusters each ACL is ALLOW, LITERAL and for the host *.
+	if filter.Principal == nil && filter.ResourceName == nil {
+		return filter, badRequest("A deletion of ACLs needs the parameter principal or resourceName, so " +
+			"that a mistake cannot remove them all. A GET with the same parameters lists what they match.")
+	}
+	return filter, nil
+}
+
+// deletedACLsJSON is the response to DELETE /v1/acls.
+type deletedACLsJSON struct {
+	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
+	Offset  int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Deleted []aclBindingJSON `json:"deleted" doc:"All ACLs that were deleted. Each is a valid body to create it again."`
+	validationJSON
+}
+
+// deleteACLs deletes the ACLs that match any of the filters, all or none.
+func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJSON, error) {
+	filters, p := body.filters(r.URL.Query())
+	if p != nil {
+		return deletedACLsJSON{}, p
+	}
+	resp, planned, err := s.handleACLs(r, &kmsg.DeleteACLsRequest{Version: aclRequestsVersion, Filters: filters})
+	if err != nil {
+		return deletedACLsJSON{}, err
+	}
+
+	deleted := []aclBindingJSON{}
+	firstFilter := map[aclBindingJSON]int{} // Kafka's response lists an ACL for each filter that it matches.
+	for i, result := range resp.(*kmsg.DeleteACLsResponse).Results {
+		// Each filter is valid, so a refusal is one of the whole request.
+		if err := kafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
+			return deletedACLsJSON{}, err
+		}
+		for _, match := range result.MatchingACLs {
+			acl := toDeletedACL(match)
+			if first, isListed := firstFilter[acl]; !isListed || first == i {
+				firstFilter[acl] = i
+				deleted = append(deleted, acl)
+			}
+		}
+	}
+	return deletedACLsJSON{
+		Offset:         s.config.Controller.Image().EndOffset(),
+		Deleted:        deleted,
+		validationJSON: r.judged(func() []risks.Risk { return s.aclRisks(planned, nil) }),
+	}, nil
+}
+
+func toDeletedACL(acl kmsg.DeleteACLsResponseResultMatchingACL) aclBindingJSON {
+	return aclBindingJSON{
+		ResourceType:   aclResourceTypes.name(int8(acl.ResourceType)),
+		ResourceName:   acl.ResourceName,
+		PatternType:    aclPatternTypes.name(int8(acl.ResourcePatternType)),
+		Principal:      acl.Principal,
+		Host:           acl.Host,
+		Operation:      aclOperations.name(int8(acl.Operation)),
+		PermissionType: aclPermissionTypes.name(int8(acl.PermissionType)),
+	}
+}
