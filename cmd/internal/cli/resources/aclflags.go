@@ -28,9 +28,10 @@ type ACLFlags struct {
 	DelegationToken []string `sep:"none" placeholder:"ID" help:"A delegation token."`
 	UserPrincipal   []string `sep:"none" placeholder:"PRINCIPAL" help:"A user, as the owner of delegation tokens."`
 
-	Operation []string `sep:"none" placeholder:"NAME,…" help:"Operations, such as read, write, describe-configs or all."`
-	Producer  bool     `help:"Short for write, describe and create on the topics, and write and describe on the transactional ids."`
-	Consumer  bool     `help:"Short for read and describe on the topics, and read on the groups."`
+	Operation  []string `sep:"none" placeholder:"NAME,…" help:"Operations, such as read, write, describe-configs or all."`
+	Producer   bool     `help:"Short for write, describe and create on the topics, and write and describe on the transactional ids."`
+	Consumer   bool     `help:"Short for read and describe on the topics, and read on the groups."`
+	Idempotent bool     `help:"With --producer, also idempotent-write on the cluster. Since Kafka 2.8, write on a topic is enough."`
 }
 
 // These are values of the fields of an ACL, as the HTTP API writes them.
@@ -40,8 +41,6 @@ const (
 	literal  = "LITERAL"
 	prefixed = "PREFIXED"
 	wildcard = "*"
-	// everybody is the principal that stands for all others.
-	everybody = "User:*"
 )
 
 // producerOperations and consumerOperations are what --producer and --consumer stand for, as in kafka-acls.sh.
@@ -164,7 +163,7 @@ func (f ACLFlags) resources(patternType string) []pattern {
 	add(access.DelegationTokenType, f.DelegationToken)
 	add(access.UserType, f.UserPrincipal)
 
-	if f.Cluster {
+	if f.Cluster || f.Idempotent {
 		if patternType == prefixed {
 			patternType = literal // There is only one cluster, so the prefix is meant for the other resources.
 		}
@@ -175,6 +174,9 @@ func (f ACLFlags) resources(patternType string) []pattern {
 
 // operationsOn returns the operations that the flags give for a type of resources, which may be empty.
 func (f ACLFlags) operationsOn(resourceType string) ([]string, error) {
+	if f.Idempotent && !f.Producer {
+		return nil, errors.New("--idempotent needs --producer")
+	}
 	if !f.Producer && !f.Consumer {
 		return parseOperations(f.Operation)
 	}
@@ -194,6 +196,9 @@ func (f ACLFlags) operationsOn(resourceType string) ([]string, error) {
 	}
 	if f.Consumer {
 		operations = append(operations, consumerOperations[resourceType]...)
+	}
+	if f.Idempotent && resourceType == access.ClusterType.String() {
+		operations = append(operations, access.IdempotentWrite.String())
 	}
 	if len(operations) == 0 {
 		return nil, fmt.Errorf("this role has no operation on the resource type %s; remove that resource, or use --operation", resourceType)

@@ -1,9 +1,10 @@
 package resources
 
-// This file has `yakt acls`. The HTTP API takes one filter at a time, so a command may send several requests.
+// This file has `yakt acls`. The HTTP API lists by one filter at a time, so a command may send several requests.
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,20 +12,27 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/httpapi/risks"
+	"yakt/records"
 )
 
 const aclsPath = "/v1/acls"
 
 // ACLs has the subcommands of `yakt acls`.
 type ACLs struct {
-	List   ListACLs   `cmd:"" default:"withargs" help:"List the ACLs that match all flags. This is the default."`
-	Create CreateACLs `cmd:"" help:"Create an ACL for each combination of principal, host, resource and operation."`
-	Delete DeleteACLs `cmd:"" help:"Delete the ACLs that match all flags."`
+	List   ListACLs    `cmd:"" default:"withargs" help:"List the ACLs that match all flags. This is the default."`
+	Create CreateACLs  `cmd:"" help:"Create an ACL for each combination of principal, host, resource and operation."`
+	Delete DeleteACLs  `cmd:"" help:"Delete the ACLs that match all flags."`
+	Check  CheckAccess `cmd:"" help:"Say whether a principal may do an operation on a resource, and which ACL or setting decides."`
 }
 
 // pattern is the part of an ACL that names its resources.
@@ -32,31 +40,6 @@ type pattern struct {
 	Type        string `json:"resourceType"`
 	Name        string `json:"resourceName"`
 	PatternType string `json:"patternType"`
-}
-
-func (p pattern) isCluster() bool  { return p.Type == access.ClusterType.String() }
-func (p pattern) isWildcard() bool { return p.PatternType == literal && p.Name == wildcard }
-
-// contains reports whether p applies to each resource that another pattern of the same type applies to.
-func (p pattern) contains(other pattern) bool {
-	if p.PatternType == prefixed {
-		return !other.isWildcard() && strings.HasPrefix(other.Name, p.Name)
-	}
-	return p.isWildcard() || p == other
-}
-
-// String names the resources in a sentence.
-func (p pattern) String() string {
-	noun := strings.ToLower(strings.ReplaceAll(p.Type, "_", " "))
-	switch {
-	case p.isCluster():
-		return "the cluster"
-	case p.isWildcard():
-		return "all " + noun + "s"
-	case p.PatternType == prefixed:
-		return fmt.Sprintf("the %ss with the prefix %q", noun, p.Name)
-	}
-	return fmt.Sprintf("the %s %q", noun, p.Name)
 }
 
 // acl is an entry of GET /v1/acls, and the body of a POST. As a filter, its empty fields match everything.
@@ -69,12 +52,44 @@ type acl struct {
 }
 
 // String describes the ACL in a sentence.
-func (a acl) String() string {
-	text := fmt.Sprintf("%s %s %s on %s", a.PermissionType, a.Principal, a.Operation, a.pattern)
-	if a.Host != wildcard {
-		text += " from " + a.Host
+func (a acl) String() string { return risks.DescribeACL(a.record()) }
+
+// record returns the ACL with Kafka's numbers, and without an id.
+func (a acl) record() *records.AccessControlEntry {
+	// A name that only a later Kafka has becomes UNKNOWN.
+	patternType, _ := kmsg.ParseACLResourcePatternType(a.PatternType)
+	permissionType, _ := kmsg.ParseACLPermissionType(a.PermissionType)
+	return &records.AccessControlEntry{
+		ResourceType:   enumNumber(access.TopicType, a.Type),
+		ResourceName:   a.Name,
+		PatternType:    int8(patternType),
+		Principal:      a.Principal,
+		Host:           a.Host,
+		Operation:      enumNumber(access.All, a.Operation),
+		PermissionType: int8(permissionType),
 	}
-	return text
+}
+
+// enumNumber returns the number of an operation or a type of resources, given the first value of its enumeration.
+func enumNumber[E interface {
+	~int8
+	Valid() bool
+	String() string
+}](first E, name string) int8 {
+	for value := first; value.Valid(); value++ {
+		if value.String() == name {
+			return int8(value)
+		}
+	}
+	number, _ := strconv.ParseInt(name, 10, 8) // The API shows an unknown value as its number.
+	return int8(number)
+}
+
+func aclRecords(acls []acl) (all []*records.AccessControlEntry) {
+	for _, a := range acls {
+		all = append(all, a.record())
+	}
+	return all
 }
 
 // query returns the parameters of a filter.
@@ -207,12 +222,36 @@ func (c *CreateACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	existing := stored.fields()
 	missing := slices.DeleteFunc(wanted, func(a acl) bool { return slices.Contains(existing, a) })
 
-	return c.carryOut(change{
-		actions: describeACLs("create", missing),
-		risks:   creationRisks(missing, existing),
-		apply:   func() (response, error) { return createACLs(ctx, cluster, missing) },
-	})
+	if len(missing) == 0 {
+		return c.carryOut(emptyChange(nil))
+	}
+
+	// After the first of several requests, the caller or the brokers could be locked out.
+	ch := requestChange(ctx, cluster, "POST", aclsPath+"/batch", map[string]any{"acls": missing})
+	ch.actions = describeACLs("create", missing)
+	ch.previewsAlone = true
+	ch.localRisks = func() ([]risks.Risk, error) {
+		return risks.ACLChange{Created: aclRecords(missing), Before: imageWithACLs(existing)}.Risks(), nil
+	}
+	return c.carryOut(ch)
 }
+
+// emptyChange returns a change that sends nothing, and has a fixed response.
+func emptyChange(original json.RawMessage) change {
+	return change{apply: func() (response, error) { return response{original: original}, nil }}
+}
+
+// imageWithACLs returns metadata that consists of some ACLs.
+func imageWithACLs(acls []acl) *image.Image {
+	edit := new(image.Image).Edit()
+	for i, record := range aclRecords(acls) {
+		record.ID = records.RandomUUID(rand.Reader)
+		edit.Replay(record, int64(i))
+	}
+	return edit.Image()
+}
+
+var errNoResource = errors.New("no resource is given; add a flag such as --topic, --group or --cluster")
 
 // wanted returns the ACLs that the flags stand for.
 func (c *CreateACLs) wanted() ([]acl, error) {
@@ -231,7 +270,7 @@ func (c *CreateACLs) wanted() ([]acl, error) {
 		case a.Principal == "":
 			return nil, errors.New("no principal is given; add --allow-principal or --deny-principal")
 		case a.Type == "":
-			return nil, errors.New("no resource is given; add a flag such as --topic, --group or --cluster")
+			return nil, errNoResource
 		case a.Operation == "":
 			return nil, errors.New("no operation is given; add --operation, --producer or --consumer")
 		case a.Host == "":
@@ -247,39 +286,6 @@ func describeACLs(verb string, acls []acl) []string {
 		actions = append(actions, fmt.Sprintf("%s the ACL %s", verb, a))
 	}
 	return actions
-}
-
-// creationRisks says whom some new ACLs can lock out. existing has the stored ACLs that apply to their resources.
-func creationRisks(created, existing []acl) []string {
-	var risks []string
-	for _, a := range created {
-		if a.PermissionType == deny {
-			risks = append(risks, fmt.Sprintf("a denial wins over every other ACL, so %s loses access to %s", a.Principal, a.pattern))
-		}
-
-		// Even an ACL that allows something ends the default for resources without ACLs. The brokers decide with their own
-		// allow.everyone.if.no.acl.found, which this command does not know.
-		covers := func(other acl) bool { return other.Type == a.Type && other.contains(a.pattern) }
-		opensToAll := acl{pattern: a.pattern, Principal: everybody, Host: wildcard, Operation: access.All.String(), PermissionType: allow}
-		if slices.ContainsFunc(existing, covers) || slices.Contains(created, opensToAll) {
-			continue
-		}
-		victims := "all other users"
-		if a.isCluster() {
-			victims = "all other users except super users, including you and the brokers, which then halt"
-		}
-		risks = append(risks, fmt.Sprintf("this is the first ACL on %s; if allow.everyone.if.no.acl.found=true is set, it locks out %s",
-			a.pattern, victims))
-	}
-	return distinct(risks)
-}
-
-// createACLs creates ACLs with one request. After the first of several requests, the caller or the brokers could be locked out.
-func createACLs(ctx context.Context, cluster *client.Client, acls []acl) (response, error) {
-	if len(acls) == 0 {
-		return response{}, nil
-	}
-	return send(ctx, cluster, "POST", aclsPath+"/batch", map[string]any{"acls": acls})
 }
 
 // DeleteACLs deletes the ACLs that match a filter.
@@ -313,30 +319,51 @@ func (c *DeleteACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 	if len(matches.entries) == 0 {
-		filters = nil // An ACL that appears from now on has not been shown, and must stay.
+		// An ACL that appears from now on has not been shown, and must stay.
+		return c.carryOut(emptyChange(json.RawMessage(`{"deleted":[]}`)))
 	}
-
-	return c.carryOut(change{
-		actions: describeACLs("delete", matches.fields()),
-		risks:   deletionRisks(matches.fields()),
-		apply:   func() (response, error) { return deleteACLs(ctx, cluster, filters) },
-	})
+	return c.carryOut(aclDeletion(ctx, cluster, filters, matches.fields()))
 }
 
-// deletionRisks says who loses or gains access without some ACLs.
-func deletionRisks(deleted []acl) []string {
-	var risks []string
-	for _, a := range deleted {
-		switch {
-		case a.PermissionType == deny:
-			risks = append(risks, a.Principal+" can gain access that is denied now")
-		case a.isCluster():
-			risks = append(risks, a.Principal+" can lose access to the cluster; if that is a broker or you, it may take a super user to restore it")
-		default:
-			risks = append(risks, a.Principal+" can lose access")
-		}
+// These are the limits of one deletion: the controller's for the matches, and half of its limit for a body, which leaves
+// room for JSON's escapes.
+const (
+	maxDeletedACLs    = 10_000
+	maxACLFilterBytes = 512 << 10
+)
+
+// aclDeletion returns the change that deletes the matches of some filters. It is one request, unless the controller is too
+// old or the change too large for that. After the first of several, the caller could be locked out.
+func aclDeletion(ctx context.Context, cluster *client.Client, filters, matches []acl) change {
+	var queries []string
+	for _, filter := range filters {
+		queries = append(queries, filter.query().Encode())
 	}
-	return distinct(risks)
+	atOnce := requestChange(ctx, cluster, "DELETE", aclsPath, map[string]any{"filters": queries})
+	isTooLarge := len(matches) > maxDeletedACLs || len(strings.Join(queries, "")) > maxACLFilterBytes
+	local := risks.ACLChange{Deleted: aclRecords(matches)}
+
+	isValidated := false
+	return change{
+		actions:       describeACLs("delete", matches),
+		previewsAlone: true,
+		localRisks:    func() ([]risks.Risk, error) { return local.Risks(), nil },
+		validate: func() (r response, err error) {
+			if isTooLarge && len(filters) > 1 {
+				r.fields.Risks = append(local.Risks(), risks.Unchecked("the effect on other users", "the deletion needs several requests"))
+				return r, nil
+			}
+			r, err = atOnce.validate()
+			isValidated = err == nil
+			return r, err
+		},
+		apply: func() (response, error) {
+			if isValidated {
+				return atOnce.apply()
+			}
+			return deleteACLs(ctx, cluster, filters)
+		},
+	}
 }
 
 // deleteACLs deletes the matches of one filter after the other, and stops at the first failure.

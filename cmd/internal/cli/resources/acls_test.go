@@ -1,6 +1,11 @@
 package resources
 
 import (
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,6 +70,7 @@ func TestACLsAreListedAndDeletedByTheirFlags(t *testing.T) {
 		"delete --operation read --yes":                             "could match all ACLs",
 		"delete --principal alice --topic= --yes":                   "empty",
 		"delete --principal= --topic orders --yes":                  "empty",
+		"create --allow-principal a --idempotent --topic t":         "needs --producer",
 		"create --allow-principal a --topic t":                      "no operation",
 		"create --allow-principal a --operation read":               "no resource",
 		"create --topic t --operation read":                         "no principal",
@@ -79,8 +85,8 @@ func TestACLsAreListedAndDeletedByTheirFlags(t *testing.T) {
 	}
 	c.wantACLs("", 7)
 
-	c.wantRefusal("acls create --allow-principal a --allow-host 192.0.2.1,bad/9 --operation read --topic t --yes", "(1) have been created")
-	c.wantACLs("", 8)
+	c.wantRefusal("acls create --allow-principal a --allow-host 192.0.2.1,bad/9 --operation read --topic t --yes", "none has been created")
+	c.wantACLs("", 7)
 }
 
 func TestHostsNarrowThePrincipalsOfAFilter(t *testing.T) {
@@ -103,4 +109,88 @@ func TestHostsNarrowThePrincipalsOfAFilter(t *testing.T) {
 	c.wantRows("acls delete --principal alice --allow-host 192.0.2.7 --topic orders --yes")
 	c.wantACLs("--principal alice", 3)
 	c.wantACLs("--principal bob", 4)
+}
+
+// wantPreview checks the codes of a dry run.
+func (c *cluster) wantPreview(line, codes string) {
+	c.t.Helper()
+	var preview struct{ RiskCodes []string }
+	if c.decode(line+" --dry-run", &preview); strings.Join(preview.RiskCodes, " ") != codes {
+		c.t.Errorf("%s: want the codes %s, got %v", line, codes, preview.RiskCodes)
+	}
+}
+
+func TestFiltersAreJudgedAndDeletedTogether(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	c.wantRows("acls create --allow-principal alice --operation read,write --topic orders --yes")
+	c.wantPreview("acls delete --topic orders --operation read", "GRANT_REMOVED")
+	c.wantPreview("acls delete --topic orders --operation read,write", "GRANT_REMOVED LAST_ACL")
+
+	const producer = "acls create --allow-principal alice --producer --idempotent --topic orders"
+	c.wantPreview(producer, "FIRST_ACL CALLER_LOCKED_OUT")
+	c.wantRows("acls create --allow-principal ANONYMOUS --operation alter,describe,create --cluster --yes")
+	c.wantRows(producer, "create the ACL ALLOW User:alice IDEMPOTENT_WRITE on the cluster")
+
+	// The first filter alone would take away the permission for the second.
+	c.wantRisk("acls delete --cluster --operation alter,create", "you cannot undo")
+	c.wantACLs("--principal ANONYMOUS", 1)
+	c.wantRefusal("acls delete --topic orders --dry-run", "permission ALTER")
+}
+
+func TestCheckNamesWhatDecides(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	const check = "acls check --principal alice --topic orders --operation "
+	c.wantRows(check+"read", "Allowed. The resource has no ACL, and allow.everyone.if.no.acl.found is true.")
+	c.wantRows("acls create --allow-principal alice --deny-principal * --deny-host 192.0.2.7 --operation read --topic * --yes")
+	c.wantRows(check+"describe", "Allowed. The ACL ALLOW User:alice READ on all topics decides.",
+		"Note: The resource has ACLs for particular hosts, which were left out; give the client's host.")
+	c.wantRows(check+"read --host 192.0.2.7", "Denied. The ACL DENY User:* READ on all topics from 192.0.2.7 decides.")
+	c.wantRows(check+"create", "Denied. The resource has ACLs, but none allows this operation for this principal and host.",
+		"Note: The principal has CREATE on the cluster, which is enough to create any topic.")
+	c.wantRefusal(check+"read --topic other", "once for each")
+	c.wantRefusal("acls check --principal alice --operation read", "no resource")
+}
+
+func TestOnboardingATenantPrintsNoWarning(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/administration.md")
+	commands := regexp.MustCompile(`(?m)^    admin (.*)$`).FindAllStringSubmatch(string(page), -1)
+	if len(commands) < 4 {
+		t.Fatalf("the manual has the commands %q: %v", commands, err)
+	}
+
+	c := newClusterWithAuthorizer(t)
+	for _, match := range commands {
+		line := strings.Replace(match[1], "users create", "users create --password-file "+fileWith(t, "secret"), 1)
+		var result struct{ Warnings []string }
+		if c.decode(line, &result); len(result.Warnings) > 0 {
+			t.Errorf("%s: %q", line, result.Warnings)
+		}
+	}
+}
+
+func TestOlderControllerNeedsTheSameConsentForACLsAndUsers(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.addr})
+	node.Transport = &http.Transport{DisableKeepAlives: true}
+	c.flags = []string{"--server", serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Query().Has("validateOnly"):
+			http.Error(w, `{"detail": "Unknown parameter \"validateOnly\"."}`, http.StatusBadRequest)
+		case r.Method == http.MethodDelete && r.ContentLength > 0:
+			http.Error(w, `{"detail": "Unknown field."}`, http.StatusBadRequest)
+		default:
+			node.ServeHTTP(w, r)
+		}
+	})}
+
+	c.wantRisk("acls create --allow-principal alice --producer --topic shop. --pattern-type prefixed", "first ACL")
+	c.wantHarmless("acls create --allow-principal bob --producer --topic shop.orders")
+	c.wantPreview("acls create --deny-principal team:app --producer --topic shop.orders", "AMBIGUOUS_NAME DENIAL_ADDED NOT_CHECKED")
+	c.wantRisk("acls delete --principal alice --principal bob", "User:bob can lose access")
+	c.wantACLs("", 0)
+
+	bob := "bob --password-file " + fileWith(t, "secret")
+	c.wantHarmless("users create " + bob)
+	c.wantRefusal("users update "+bob, "--yes")
+	c.wantRisk("users delete bob", "locked out")
 }

@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/risks"
 )
 
 const usersPath = "/v1/users"
@@ -160,28 +161,59 @@ func (c *PasswordChange) credentialsToSet(stored iterationsByMechanism) (iterati
 
 // setPassword returns a change that sets credentials. It asks for the password only if it is applied.
 func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client, path string, wanted iterationsByMechanism) change {
-	return change{apply: func() (response, error) {
-		password, err := readPassword(ctx, c.PasswordFile)
-		if err != nil {
-			return response{}, err
-		}
-
-		var credentials []map[string]any
-		for _, mechanism := range slices.Sorted(maps.Keys(wanted)) {
-			salt := []byte(rand.Text())
-			salted, err := plan.SaltPassword(scramMechanisms[mechanism], password, salt, wanted[mechanism])
+	withPassword := func(password string) (change, error) {
+		body, err := wanted.salted(password)
+		return requestChange(ctx, cluster, "PUT", path, body), err
+	}
+	return change{
+		previewsAlone: true,
+		validate: func() (response, error) {
+			// The controller gets only a hash, so any password is as valid as the real one.
+			request, err := withPassword(rand.Text())
 			if err != nil {
 				return response{}, err
 			}
-			credentials = append(credentials,
-				map[string]any{"mechanism": mechanism, "iterations": wanted[mechanism], "salt": salt, "saltedPassword": salted})
+			return request.validate()
+		},
+		apply: func() (response, error) {
+			password, err := readPassword(ctx, c.PasswordFile)
+			if err != nil {
+				return response{}, err
+			}
+			request, err := withPassword(password)
+			if err != nil {
+				return response{}, err
+			}
+			return request.apply()
+		},
+	}
+}
+
+// salted returns the body of a request that gives these credentials a password.
+func (c iterationsByMechanism) salted(password string) (map[string]any, error) {
+	var credentials []map[string]any
+	for _, mechanism := range slices.Sorted(maps.Keys(c)) {
+		salt := []byte(rand.Text())
+		salted, err := plan.SaltPassword(scramMechanisms[mechanism], password, salt, c[mechanism])
+		if err != nil {
+			return nil, err
 		}
-		return send(ctx, cluster, "PUT", path, map[string]any{"salted": credentials})
-	}}
+		credentials = append(credentials,
+			map[string]any{"mechanism": mechanism, "iterations": c[mechanism], "salt": salt, "saltedPassword": salted})
+	}
+	return map[string]any{"salted": credentials}, nil
+}
+
+// localUserRisks returns the value of change.localRisks.
+func localUserRisks(c risks.UserChange) func() ([]risks.Risk, error) {
+	return func() ([]risks.Risk, error) { return c.Risks(), nil }
 }
 
 // CreateUser creates a user.
-type CreateUser struct{ PasswordChange }
+type CreateUser struct {
+	PasswordChange
+	IfNotExists bool `help:"Succeed if the user exists already, and leave its password and mechanisms as they are."`
+}
 
 // Run implements cli.Command.
 func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
@@ -189,22 +221,31 @@ func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(stored) > 0 {
-		return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `yakt users update NAME`", c.Name)
-	}
 	wanted, err := c.credentialsToSet(stored)
 	if err != nil {
 		return nil, err
+	}
+	if len(stored) > 0 {
+		return c.keepExisting()
 	}
 
 	// With createOnly, a user that somebody else has created meanwhile keeps its password too.
 	ch := c.setPassword(ctx, cluster, c.path()+"?createOnly=true", wanted)
 	ch.actions = []string{fmt.Sprintf("create user %q with %s", c.Name, wanted.names())}
-	if name, isPrincipal := strings.CutPrefix(c.Name, "User:"); isPrincipal {
-		ch.risks = []string{fmt.Sprintf("this user has the principal %q, so the ACLs of %q do not apply to it; you probably mean the name %q",
-			"User:"+c.Name, c.Name, name)}
+	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Creates: true})
+	result, err := c.carryOut(ch)
+	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Name == kerr.DuplicateResource.Message {
+		return c.keepExisting()
 	}
-	return c.carryOut(ch)
+	return result, err
+}
+
+// keepExisting ends the command for a user that exists.
+func (c *CreateUser) keepExisting() (cli.Result, error) {
+	if c.IfNotExists {
+		return c.carryOut(emptyChange(nil))
+	}
+	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `yakt users update NAME`", c.Name)
 }
 
 // UpdateUser sets the password of an existing user.
@@ -226,9 +267,7 @@ func (c *UpdateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 	ch := c.setPassword(ctx, cluster, c.path(), wanted)
 	ch.actions = []string{fmt.Sprintf("set the password of user %q for %s", c.Name, wanted.names())}
-	if replaced := c.selected(stored); len(replaced) > 0 {
-		ch.risks = []string{"clients, brokers and controllers that use the old password are locked out at their next login"}
-	}
+	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Replaces: len(c.selected(stored)) > 0})
 	return c.carryOut(ch)
 }
 
@@ -250,9 +289,9 @@ func (c *DeleteUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if c.Mechanism != nil {
 		path += "?mechanism=" + *c.Mechanism
 	}
-	return c.carryOut(change{
-		actions: []string{fmt.Sprintf("delete the password of user %q for %s", c.Name, deleted.names())},
-		risks:   []string{"clients, brokers and controllers that use it are locked out at their next login"},
-		apply:   func() (response, error) { return send(ctx, cluster, "DELETE", path, nil) },
-	})
+	ch := requestChange(ctx, cluster, "DELETE", path, nil)
+	ch.actions = []string{fmt.Sprintf("delete the password of user %q for %s", c.Name, deleted.names())}
+	ch.previewsAlone = true
+	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Deletes: true})
+	return c.carryOut(ch)
 }

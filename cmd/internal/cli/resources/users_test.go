@@ -53,6 +53,7 @@ func TestOnlyConsentReplacesOrDeletesAPassword(t *testing.T) {
 	c.wantRows("users create "+name+" --dry-run", "Not applied. The command would:")
 	c.wantHarmless("users create " + name + first + " --mechanism scram-sha-512 --iterations 5000")
 	c.wantRefusal("users create "+name+second+" --yes", "already exists")
+	c.wantRows("users create "+name+second+" --if-not-exists", "There is nothing to change.")
 	c.wantHarmless("users update " + name + first + " --mechanism SCRAM-SHA-256")
 	c.wantRefusal("users update "+name+second, "--yes")
 	c.wantPassword(name, "pä55")
@@ -66,7 +67,7 @@ func TestOnlyConsentReplacesOrDeletesAPassword(t *testing.T) {
 	c.wantRisk("users delete "+name, "locked out")
 	c.wantRefusal("users delete "+name+" --yes", "does not exist")
 
-	c.wantRisk("users create User:bob"+first, `you probably mean the name "bob"`)
+	c.wantRisk("users create User:bob --if-not-exists"+first, `you probably mean the name "bob"`)
 }
 
 func TestPasswordFilesHaveOneMeaningOrAreRefused(t *testing.T) {
