@@ -104,16 +104,30 @@ func TestACLChangesHaveExactlyTheirRisks(t *testing.T) {
 	} {
 		wantSecurityCodes(t, list, aclChangeOf(list, true).Risks(), want)
 	}
+	withoutClient := aclChangeOf("+allow a read *", true)
+	withoutClient.Security.Logins.BrokerClient = ""
+	wantSecurityCodes(t, "no login at the brokers", withoutClient.Risks(), "FIRST_ACL!")
 	wantSecurityCodes(t, "a closed default", aclChangeOf("-allow a read t", false).Risks(), "GRANT_REMOVED! NOT_CHECKED")
 }
 
 func TestRisksOfACLsRevealNoHiddenSetting(t *testing.T) {
-	const list = "-allow client read *, +deny root read t"
+	const list = "-allow client read *, +deny root read t, -allow client all cluster, allow * alter cluster, allow broker all cluster"
 	open, closed := aclChangeOf(list, true), aclChangeOf(list, false)
 	open.Security.SeesSettings = false
 	closed.Security = &Security{Authorizer: new(access.Authorizer)}
 	if !slices.Equal(open.Risks(), closed.Risks()) {
 		t.Errorf("the risks depend on the settings:\n%v\n%v", open.Risks(), closed.Risks())
+	}
+	if !slices.Contains(open.Risks(), hiddenLogins) {
+		t.Errorf("want the hidden check to be named, got %v", open.Risks())
+	}
+}
+
+func TestOnlyASoundDenialPromisesALossOfAccess(t *testing.T) {
+	for user, want := range map[string]string{"a": "User:a loses access", "a,b": "may deny nothing"} {
+		if found := aclChangeOf("+deny "+user+" read t", false).Risks(); !strings.Contains(fmt.Sprint(found), want) {
+			t.Errorf("want %q, got %v", want, found)
+		}
 	}
 }
 

@@ -3,14 +3,16 @@ package risks
 import (
 	"testing"
 
+	"yakt/controller/image"
 	"yakt/records"
 )
 
 func TestUsersOnWhichTheClusterDependsAreNamed(t *testing.T) {
-	cluster := aclChangeOf("allow peer cluster_action cluster 10.0.0.1, allow bob describe cluster, deny bob all cluster", false)
+	cluster := aclChangeOf("allow peer cluster_action cluster 10.0.0.1, allow ops all cluster, "+
+		"allow bob describe cluster, deny bob all cluster", false)
 	for name, want := range map[string]string{
 		"bob": "", "User:bob": "", "me": " CALLER_LOCKED_OUT", "broker": " BROKERS_LOCKED_OUT", "client": " CONTROLLERS_LOCKED_OUT",
-		"root": " PRIVILEGED_USER", "peer": " PRIVILEGED_USER",
+		"root": " PRIVILEGED_USER", "peer": " PRIVILEGED_USER", "ops": " PRIVILEGED_USER",
 	} {
 		c := UserChange{Name: name, Before: cluster.Before, Security: cluster.Security}
 		wantSecurityCodes(t, name+" gets a second mechanism", c.Risks(), "")
@@ -46,4 +48,13 @@ func TestBrokerWithAnUnknownLoginIsNamed(t *testing.T) {
 			wantSecurityCodes(t, "bob", deletion.Risks(), "PASSWORD_DELETED!"+unchecked)
 		}
 	}
+}
+
+func TestUsersOfAClusterWithoutSecurityGetNoWarning(t *testing.T) {
+	edit := new(image.Image).Edit()
+	edit.Replay(&records.RegisterBroker{BrokerID: 1}, 0) // A dummy broker has no incarnation.
+	c := UserChange{Name: "User:bob", Deletes: true, Before: edit.Image(), Security: &Security{SeesSettings: true}}
+	wantSecurityCodes(t, "a deletion", c.Risks(), "PASSWORD_DELETED!")
+	c.Deletes, c.Creates = false, true
+	wantSecurityCodes(t, "a creation", c.Risks(), "USER_NAMED_LIKE_PRINCIPAL!")
 }
