@@ -60,9 +60,9 @@ func TestReplicaInAFailedDirectoryCostsNoOtherItsClaim(t *testing.T) {
 	}
 }
 
-func TestFailedDirectoryDoesNotHastenAReassignment(t *testing.T) {
+func TestMoveOffAFailedDirectoryEndsOnceItsTargetLeads(t *testing.T) {
 	p := afterFailedDirectory(records.Partition{EligibleLeaderReplicas: []int32{2}, RemovingReplicas: []int32{1}})
-	if p.Leader != 2 || !slices.Equal(p.Replicas, []int32{1, 2}) {
-		t.Errorf("the partition is %+v, want the leader 2, and both replicas until its next change", p)
+	if p.Leader != 2 || p.RecoveryState == image.Recovering || !slices.Equal(p.Replicas, []int32{2}) {
+		t.Errorf("the partition is %+v, want a clean election of broker 2, and no other replica", p)
 	}
 }

@@ -122,6 +122,7 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 		if unclean || slices.Contains(c.elr, leader) {
 			c.isr = []int32{leader}
 			c.elr = collections.Without(c.elr, leader)
+			c.completeAfterElection(leader)
 		}
 	}
 	c.settleNewReplicas(leader)
@@ -161,6 +162,22 @@ func (c *partitionChange) completeReassignment() {
 	c.replicas = replicas
 	c.removing = nil
 	c.adding = nil
+}
+
+// completeAfterElection ends a reassignment that has only waited for the new leader to be in sync. If the other replicas
+// never return, no later change of the ISR would end it.
+func (c *partitionChange) completeAfterElection(leader int32) {
+	if len(c.removing) == 0 && len(c.adding) == 0 {
+		return
+	}
+
+	// The leader's log is now that of the partition, even if it is in a new directory.
+	c.located = append(slices.Clip(c.located), leader)
+	c.completeReassignment()
+
+	// A removed replica deletes its log, so it must not stay eligible.
+	removed := collections.Without(c.old.Replicas, c.replicas...)
+	c.elr = collections.Without(c.elr, removed...)
 }
 
 // mayCompleteReassignment reports whether the reassignment may end, given the ISR and the replicas that would remain.

@@ -120,24 +120,19 @@ func (v *View) reassign(
 	return nil
 }
 
-// moveTo starts a reassignment to these replicas, which replaces the current one. Replicas that the current one has
-// added are to be removed again, unless the new one also needs them.
-//
-// If the new one adds no replica, the current list of added replicas stays, and likewise the list of removed ones.
-// Kafka does the same. It makes a repeated request change nothing.
-func (c *partitionChange) moveTo(replicas []int32) {
+// moveTo starts a reassignment to a target, which replaces the current one. Both lists follow from the new target: a leftover
+// of the earlier one would delete a wanted replica, or wait for ever for one that is leaving.
+func (c *partitionChange) moveTo(target []int32) {
 	c.election = electOnline // The topic's permission for unclean elections does not apply to a reassignment.
-	removing := collections.Without(c.old.Replicas, replicas...)
-	adding := collections.Without(replicas, c.old.Replicas...)
 
-	c.replicas = slices.Clone(replicas)
-	if len(removing) > 0 {
-		c.removing = slices.Sorted(slices.Values(removing))
-		c.replicas = append(c.replicas, c.removing...)
-	}
-	if len(adding) > 0 {
-		c.adding = slices.Sorted(slices.Values(adding))
-	}
+	// A replica that was being added must still catch up before any other is removed.
+	established := collections.Without(c.old.Replicas, c.old.Adding...)
+	adding := collections.Without(target, established...)
+	removing := collections.Without(c.old.Replicas, target...)
+
+	c.adding = slices.Sorted(slices.Values(adding))
+	c.removing = slices.Sorted(slices.Values(removing))
+	c.replicas = slices.Concat(target, c.removing)
 }
 
 // cancelReassignment removes the added replicas from the wanted state, and keeps those that were to be removed. After

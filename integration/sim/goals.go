@@ -254,8 +254,7 @@ func (op *operator) setFinalGoals(n *node) {
 	for t := range img.Topics() {
 		for _, p := range t.Partitions() {
 			most = max(most, len(p.Replicas))
-			// As with Apache's controller, a reassignment that adds and removes one replica never ends.
-			if !p.HasLeader() || len(without(p.Adding, p.Removing)) < len(p.Adding) {
+			if !p.HasLeader() {
 				op.waiting = true
 				req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{t.Name}}
 				c := &retriedCall{conn: w.recovery.conn, node: &w.recovery.node, timeout: w.pace.session}

@@ -194,8 +194,9 @@ func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
 			fail("elr-outside-isr", "eligible leader replicas are replicas outside the ISR")
 		}
 	}
-	// As in Apache's controller, both lists can contain a replica: one reassignment adds it, and
-	// the next one removes it and adds none.
+	if len(without(p.Adding, p.Removing)) < len(p.Adding) {
+		fail("reassigned-within-replicas", "no replica is both added and removed")
+	}
 	if len(without(p.Adding, p.Replicas)) > 0 || len(without(p.Removing, p.Replicas)) > 0 {
 		fail("reassigned-within-replicas", "replicas that are added or removed are among the replicas")
 	}

@@ -227,18 +227,13 @@ func (o *oracle) checkReassignment(
 	asked := &req.Topics[0].Partitions[0]
 	cancels := asked.Replicas == nil
 	partition := byTopicName(req.Topics[0].Topic, asked.Partition)
-	reassigning := partition.is(func(p *image.Partition) bool { return p.Reassigning() })
 	notReassigning := partition.is(func(p *image.Partition) bool { return !p.Reassigning() })
 	switch code := resp.Topics[0].Partitions[0].ErrorCode; {
 	case code == 0 && cancels:
 		o.checkDone(k, "the reassignment was cancelled", notReassigning)
 	case code == 0:
-		// As in Apache's controller, an earlier reassignment still removes its replicas if the new
-		// one removes none.
-		changed := o.wasTrue(k, reassigning)
 		o.checkDone(k, "the reassignment was started", partition.is(func(p *image.Partition) bool {
-			target := without(p.Replicas, p.Removing)
-			return slices.Equal(target, asked.Replicas) || changed && len(without(target, asked.Replicas)) == 0
+			return slices.Equal(without(p.Replicas, p.Removing), asked.Replicas)
 		}))
 	case code == kerr.UnknownTopicOrPartition.Code:
 		o.checkClaim(k, "the partition does not exist", not(partition.exists))

@@ -113,11 +113,10 @@ func (p *partitionCase) reassigning() image.Partition {
 		state.RecoveryState = proposal.LeaderRecoveryState
 	}
 	if target := p.requestedReplicas(); target != nil {
-		removed := slices.Sorted(slices.Values(collections.Without(p.old.Replicas, target...)))
-		state.Replicas = slices.Concat(target, removed)
-		if len(removed) > 0 {
-			state.Removing = removed
-		}
+		established := collections.Without(p.old.Replicas, p.old.Adding...)
+		state.Adding = slices.Sorted(slices.Values(collections.Without(target, established...)))
+		state.Removing = slices.Sorted(slices.Values(collections.Without(p.old.Replicas, target...)))
+		state.Replicas = slices.Concat(target, state.Removing)
 	}
 
 	state.Directories = nil
@@ -125,6 +124,9 @@ func (p *partitionCase) reassigning() image.Partition {
 		dir, assigned := p.requestedDirectory(id)
 		if !assigned {
 			dir, _ = p.old.Directory(id)
+		}
+		if b, registered := p.Before.Broker(id); registered && !p.old.HasReplica(id) {
+			dir = firstDirectory(b)
 		}
 		state.Directories = append(state.Directories, dir)
 	}

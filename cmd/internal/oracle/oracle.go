@@ -9,6 +9,7 @@
 //	requestrules.go     rules for what the controllers answer differently
 //	configrules.go      the same for configs
 //	partitionrules.go   rules for partitions that they change differently
+//	moverules.go        the same for the target and the end of a reassignment
 //	expected.go         the result that those rules expect where Apache's cannot show it
 //	elections.go        rules for elections that no single request shows
 //

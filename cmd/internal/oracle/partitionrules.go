@@ -46,6 +46,7 @@ var partitionRules = []partitionRule{
 	{"controlled shutdown", (*partitionCase).continueShutdown},
 	{ruleLostDirectory, (*partitionCase).replaceLostDirectories},
 	{ruleLostDiskMove, (*partitionCase).continueReassignment},
+	{ruleNewTarget, (*partitionCase).followNewTarget},
 	{RuleTwoEffects, (*partitionCase).keepFailedDirectory},
 	{RuleTwoEffects, (*partitionCase).undoElectionOnFailedDisk},
 	{ruleNewDisk, (*partitionCase).dropNewDiskFromELR},
@@ -57,6 +58,7 @@ var partitionRules = []partitionRule{
 	{ruleELROff, (*partitionCase).clearClaims},
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},
 	{"the last member of the ISR and the ELR", (*partitionCase).rememberLastCandidate},
+	{ruleElectionEndsMove, (*partitionCase).completeAfterElection},
 }
 
 // explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not. The rules change a copy of

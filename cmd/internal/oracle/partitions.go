@@ -73,6 +73,7 @@ func (p partitionCase) leavesISR() bool {
 	p.deriveELR()
 	p.deriveLeader()
 	p.rememberLastCandidate()
+	p.completeAfterElection()
 	return p.same(p.want, p.got)
 }
 

@@ -34,7 +34,7 @@ func (t *trial) partitionRequests() []reading {
 	var readings []reading
 	switch {
 	case t.Kind == Reassignment:
-		return t.reassignments(r)
+		return list(t.reassignment(r))
 	case t.Kind == ISRChange:
 		readings = append(readings, t.isrChange(r))
 	case !old.HasLeader():
@@ -48,7 +48,7 @@ func (t *trial) partitionRequests() []reading {
 		readings = append(readings, t.election(r, preferredElection))
 	}
 	if change.incidental() {
-		readings = append(readings, t.reassignments(r)...)
+		readings = append(readings, t.reassignment(r))
 	}
 	return readings
 }
@@ -81,29 +81,24 @@ func (t *trial) election(r *records.PartitionChange, electionType int8) reading 
 	return readingOf(plan.ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionType, Topics: list(topic)})
 }
 
-// reassignments returns the requests that begin, change or cancel a reassignment with this result.
-func (t *trial) reassignments(r *records.PartitionChange) []reading {
-	change := t.transitionOf(r)
-	old, now := &change.old, &change.now
+// reassignment returns the request that begins, changes or cancels a reassignment with this result.
+func (t *trial) reassignment(r *records.PartitionChange) reading {
+	partition := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.PartitionID}
+	if change := t.transitionOf(r); !change.cancels() {
+		partition.Replicas = requestedTarget(change.now)
+	}
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(partition)}
+	req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: list(topic)}
+	return readingOf(plan.AlterPartitionAssignments, req)
+}
 
-	var targets [][]int32
-	if change.cancels() {
-		targets = append(targets, nil)
+// requestedTarget returns the replicas that a request has named. They come first, and those that it removes follow.
+func requestedTarget(p image.Partition) []int32 {
+	staying := collections.Without(p.Replicas, p.Removing...)
+	if slices.Equal(p.Replicas, slices.Concat(staying, p.Removing)) {
+		return staying
 	}
-	targets = append(targets, collections.Without(now.Replicas, now.Removing...))
-	if len(old.Removing) > 0 {
-		// A target that removes no replica keeps the earlier list of those to remove.
-		targets = append(targets, slices.Concat(now.Replicas, collections.Without(old.Removing, now.Replicas...)))
-	}
-
-	var readings []reading
-	for _, target := range targets {
-		partition := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.PartitionID, Replicas: target}
-		topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(partition)}
-		req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: list(topic)}
-		readings = append(readings, readingOf(plan.AlterPartitionAssignments, req))
-	}
-	return readings
+	return p.Replicas
 }
 
 func (t *trial) directoryAssignment() reading {

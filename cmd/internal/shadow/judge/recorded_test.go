@@ -98,8 +98,8 @@ func TestRecordedLogsHaveNoUnknownDifference(t *testing.T) {
 		}
 
 		t.Logf("%d requests in a batch: %+v, effects %v", perBatch, total, effects)
-		if total.NotJudged*100 >= total.Sum() || total.Same*10 < total.Sum()*9 {
-			t.Error("want under 1% not judged, and at least 90% the same")
+		if total.NotJudged*100 >= total.Sum() || total.Same*100 < total.Sum()*85 {
+			t.Error("want under 1% not judged, and at least 85% the same")
 		}
 	}
 }

@@ -123,8 +123,7 @@ func (t *transition) assigned() int32 {
 	return noBroker
 }
 
-// completes reports whether a reassignment reaches its target. One that removes just the replicas that it adds never does:
-// they cannot be in the final ISR, so it takes a request to end it.
+// completes reports whether a reassignment reaches its target. A change that also fits a cancellation counts as that.
 func (t *transition) completes() bool {
 	ends := t.old.Reassigning() && !t.now.Reassigning()
 	return ends && slices.Equal(t.now.Replicas, collections.Without(t.old.Replicas, t.old.Removing...)) && !t.cancels()
