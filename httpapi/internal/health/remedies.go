@@ -71,6 +71,7 @@ const (
 	OpenListener     Action = "open-listener"
 	CheckLeader      Action = "check-leader"
 	Reassign         Action = "reassign"
+	RepeatTarget     Action = "repeat-target"
 	RaiseThrottle    Action = "raise-throttle"
 	StopFewer        Action = "stop-fewer"
 	Wait             Action = "wait"
@@ -246,6 +247,7 @@ var sentences = []struct {
 	{CheckLeader, "Check that followers can fetch from NODES: look at the listener, its certificate and the firewall."},
 	{Reassign, "Move the replicas of the unregistered NODES with `yakt drain ID --yes`. " +
 		"If too few brokers are left for all replicas, add a broker first."},
+	{RepeatTarget, "Request the target again for each reassignment that cannot end by itself."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
 	{Wait, "Wait for NODES to catch up."},

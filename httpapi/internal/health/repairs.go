@@ -20,6 +20,9 @@ func (c *cluster) addStepsToHeal(fix *remedy, p *partition, awaited []int32) {
 		return
 	}
 
+	if c.isEndless(p) {
+		c.addStepToEndReassignment(fix, p)
+	}
 	if fault := c.faultOfLeader(p); fault != noLeaderFault {
 		c.addStepsToReplaceLeader(fix, p, fault)
 	}

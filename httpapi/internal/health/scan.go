@@ -82,7 +82,6 @@ type stateGroup struct {
 
 // addToGroup adds count partitions like p to the group of their state.
 func (c *cluster) addToGroup(group *stateGroup, p *partition, count int) {
-	isFirst := group.total == 0
 	group.total += count
 
 	awaited := c.waitsFor(p, group.scratch)
@@ -93,7 +92,7 @@ func (c *cluster) addToGroup(group *stateGroup, p *partition, count int) {
 
 	// The group has only one hint. That for an operator's own reassignment wins over that for a move of the balancer.
 	c.addStepsToHeal(&group.remedy, p, awaited)
-	if p.state == Stuck && (isFirst || !c.isBalancerMove(p)) {
+	if p.state == Stuck && !c.isEndless(p) && (group.remedy.hint == "" || !c.isBalancerMove(p)) {
 		group.remedy.hint = c.cancelHint(p)
 	}
 

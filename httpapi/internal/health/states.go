@@ -94,7 +94,7 @@ func (c *cluster) classify(topic *image.Topic, id int32, stored *image.Partition
 		p.unelected = c.unelectedReplicas(&p)
 	case len(p.ISR) < p.margin.NeededByLeader:
 		p.state = BelowMinISR
-	case p.Reassigning() && (c.reassignmentIsBlocked(&p) || c.isOverdue(&p)):
+	case p.Reassigning() && (c.isEndless(&p) || c.reassignmentIsBlocked(&p) || c.isOverdue(&p)):
 		p.state = Stuck
 	case len(p.ISR) < len(p.Replicas) && p.hasOutOfSyncReplica():
 		p.state = UnderReplicated
@@ -140,7 +140,7 @@ func (c *cluster) reassignmentIsBlocked(p *partition) bool {
 
 // reassignmentWaitsFor reports whether a reassignment cannot end before a replica has joined the ISR.
 func (p *partition) reassignmentWaitsFor(broker int32) bool {
-	if p.InISR(broker) {
+	if p.InISR(broker) || slices.Contains(p.Removing, broker) {
 		return false
 	}
 	if slices.Contains(p.Adding, broker) {
@@ -148,8 +148,7 @@ func (p *partition) reassignmentWaitsFor(broker int32) bool {
 	}
 
 	// A reassignment that shrinks the partition waits for all replicas that remain.
-	shrinks := len(p.Adding) < len(p.Removing)
-	return shrinks && !slices.Contains(p.Removing, broker)
+	return len(p.Adding) < len(p.Removing)
 }
 
 // canServe reports whether both the broker and the log directory of a replica are online.

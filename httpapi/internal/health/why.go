@@ -244,7 +244,7 @@ func (c *cluster) explain(p *partition) Partition {
 	var fix remedy
 	c.addStepsToHeal(&fix, p, awaited)
 	c.addStepsToEndStalls(&fix, stalled)
-	if p.state == Stuck {
+	if p.state == Stuck && !c.isEndless(p) {
 		fix.hint = c.cancelHint(p)
 	}
 	if p.state == Offline {
@@ -271,8 +271,12 @@ func (c *cluster) explainOnline(p *partition, awaited []int32) string {
 		return fmt.Sprintf("Only %s, so producers with acks=all fail: %s.", inSync, missing)
 	case p.state == UnderReplicated:
 		return fmt.Sprintf("Only %s: %s.", inSync, missing)
+	case c.isEndless(p):
+		return "The reassignment cannot end until its target is requested again."
 	case p.state == Stuck && c.reassignmentIsBlocked(p):
 		return fmt.Sprintf("The reassignment cannot finish: %s.", missing)
+	case p.state == Stuck && missing == "":
+		return "The reassignment has been running for over an hour."
 	case p.state == Stuck:
 		return fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
 	case p.Reassigning():

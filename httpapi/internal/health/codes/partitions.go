@@ -35,10 +35,11 @@ var partitionCodes = []codeEntry{
 	},
 	{
 		code: "REASSIGNMENT_STUCK", severity: health.Warning,
-		meaning: `A reassignment is waiting for a broker or disk that is down, or has run for over an hour. A large partition may
+		meaning: `A reassignment is waiting for a broker or disk that is down, cannot end by itself, or has run for over an hour. A large partition may
 			just be slow. The hour does not apply to the [balancer's](balancing.md) moves while it knows the partition sizes.`,
 		action: `Bring back the broker, raise the replication throttle, or run {yakt reassign cancel TOPIC PARTITION}. For the
-			balancer's moves, use {yakt goals --rate RATE} or {--undo} instead; the balancer replaces a target broker that stays down.`,
+			balancer's moves, use {yakt goals --rate RATE} or {--undo} instead; the balancer replaces a target broker that stays down.
+			If it cannot end by itself, run the command in the remedy.`,
 	},
 	{
 		code: "REASSIGNMENT_RUNNING", severity: health.Note,
