@@ -24,6 +24,8 @@ type cluster struct {
 	active Node
 	// recoveries has the elections in that report that go by the replicas' logs.
 	recoveries recoveryIndex
+	// racks is nil unless the cluster has several racks.
+	racks query.Racks
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
 	// list is only valid until the next call.
 	marginOf func(*image.Topic, *image.Partition) query.Margin
@@ -119,6 +121,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 		img:                  img,
 		facts:                facts,
 		sight:                sight,
+		racks:                query.RacksOf(img),
 		scanned:              img.EachPartition,
 		lostDirs:             map[int32][]records.UUID{},
 		droppedByLeader:      map[int32][]int32{},

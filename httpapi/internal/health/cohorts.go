@@ -21,6 +21,8 @@ type cohort struct {
 	size  int32
 	// rank is the place of their state in AllStates.
 	rank int
+	// confined says that their replicas are all in one rack.
+	confined bool
 }
 
 // scanAll gives the result of a scan of all partitions. It takes those beyond limit cohorts one by one.
@@ -55,10 +57,12 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 	// A partition is a cohort by itself if the report lists it, if the facts say something about its election, or if a
 	// throttle may be the cause of its state.
 	var numVisible [len(AllStates)]int
-	standsAlone := func(topic *image.Topic, id int32, rank int) bool {
+	numConfined := 0
+	standsAlone := func(topic *image.Topic, id int32, like *cohort) bool {
 		_, hasRecovery := c.recoveries.listed[image.PartitionKey{Topic: topic.ID, ID: id}]
-		mayBeThrottled := AllStates[rank] != Well && c.throttledTopicOf(topic) != nil
-		return hasRecovery || mayBeThrottled || (numVisible[rank] < MaxListed && c.visible(topic))
+		mayBeThrottled := AllStates[like.rank] != Well && c.throttledTopicOf(topic) != nil
+		listHasRoom := numVisible[like.rank] < MaxListed || (like.confined && numConfined < MaxListed)
+		return hasRecovery || mayBeThrottled || (listHasRoom && c.visible(topic))
 	}
 
 	index := cohortIndex{img: c.img, byMinISR: map[string]map[image.Shape]int{}}
@@ -66,7 +70,7 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 	var stored image.Partition
 	c.img.EachShape(func(topic *image.Topic, id int32, shape image.Shape) bool {
 		positions := index.of(topic)
-		if i, known := positions[shape]; known && !standsAlone(topic, id, cohorts[i].rank) {
+		if i, known := positions[shape]; known && !standsAlone(topic, id, &cohorts[i]) {
 			cohorts[i].size++
 			joins++
 			return true
@@ -78,14 +82,18 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 
 		stored, _ = topic.Partition(id)
 		rank := c.classify(topic, id, &stored).state.rank()
+		added := cohort{topic: topic, id: id, size: 1, rank: rank, confined: c.confiningRack(&stored) != ""}
 		// Each reassignment has its own age.
-		if !standsAlone(topic, id, rank) && !stored.Reassigning() {
+		if !standsAlone(topic, id, &added) && !stored.Reassigning() {
 			positions[shape] = len(cohorts)
 		}
-		cohorts = append(cohorts, cohort{topic: topic, id: id, size: 1, rank: rank})
+		cohorts = append(cohorts, added)
 
 		if numVisible[rank] < MaxListed && c.visible(topic) {
 			numVisible[rank]++
+		}
+		if added.confined && numConfined < MaxListed && c.visible(topic) {
+			numConfined++
 		}
 		return true
 	})

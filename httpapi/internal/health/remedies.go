@@ -31,6 +31,7 @@ const (
 	CompareLogs      Action = "compare-logs"
 	AdmitAddress     Action = "admit-address"
 	ListAddresses    Action = "list-addresses"
+	SpreadReplicas   Action = "spread-replicas"
 	SetRack          Action = "set-rack"
 	StopCopy         Action = "stop-copy"
 	RepairCalls      Action = "repair-calls"
@@ -267,6 +268,7 @@ var sentences = []struct {
 		"`yakt brokers alter --all --set min.insync.replicas=N`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
+	{SpreadReplicas, "Unless it is intended, move a replica of each such partition to another rack."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate RATE`."},
 	{Unblock, "Fix the cause, and the balancer resumes automatically. " +

@@ -20,6 +20,8 @@ type scanResult struct {
 	needs brokerNeeds
 	// blocked has the partitions that accept no writes because of their leaders, by fault.
 	blocked [numLeaderFaults]blockedWrites
+	// confined has the partitions whose replicas are all in one rack.
+	confined finding
 }
 
 // scan classifies some partitions. It also notes in the cluster which brokers have a replica on a failed disk.
@@ -50,6 +52,7 @@ func (c *cluster) addToScan(result *scanResult, topic *image.Topic, id int32, st
 		c.addNeeds(&result.needs, &p, count)
 	}
 	c.addBlockedWrites(result, &p, count)
+	c.addIfConfined(&result.confined, &p, count)
 	c.addRisk(&result.nextFailure, &p, count)
 }
 

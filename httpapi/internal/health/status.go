@@ -132,6 +132,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkInternalTopicsDeleted(&checks)
 	c.checkUnplacedTopics(&checks)
 	c.checkRacks(&checks)
+	c.checkRackSpread(&checks, partitions.confined)
 	c.checkUnevenBrokers(&checks, partitions)
 
 	// Will clients trip over something that the brokers have registered?

@@ -103,6 +103,11 @@ var balancerCodes = []codeEntry{
 		action: `Preview a rebalance with {yakt rebalance}.`,
 	},
 	{
+		code: "PARTITIONS_IN_ONE_RACK", severity: health.Note,
+		meaning: `All replicas of a replicated partition are in one of several racks, so it goes offline if that rack fails.`,
+		action:  `Unless that is intended, [reassign](administration.md#reassignments) a replica to another rack.`,
+	},
+	{
 		code: "BROKER_WITHOUT_RACK", severity: health.Note,
 		meaning: `Only some brokers have a rack. As with Apache's controller, the others count as one more rack, so they can get a
 			replica of every new partition. {yakt rebalance} refuses to run.`,
