@@ -23,9 +23,10 @@ type historyLookup struct {
 	// ctx is the context of the request.
 	ctx     context.Context
 	history events.History
-	// addedDisks and addedPartitions are shared by all requests.
+	// addedDisks, addedPartitions and moveStarts are shared by all requests.
 	addedDisks      *addedDisks
 	addedPartitions *addedPartitions
+	moveStarts      *moveStarts
 	// viewer decides what the caller may see of an event.
 	viewer *eventViewer
 	// deadline is the time at which all lookups for this request give up.
@@ -44,6 +45,7 @@ func (s *Server) newHistoryLookup(ctx context.Context, viewer *eventViewer) hist
 		history:         s.config.History,
 		addedDisks:      &s.addedDisks,
 		addedPartitions: &s.addedPartitions,
+		moveStarts:      &s.moveStarts,
 		viewer:          viewer,
 		deadline:        time.Now().Add(lookupTimeout),
 	}
@@ -92,11 +94,11 @@ func (l historyLookup) LastChanges(
 	})
 }
 
-// ReassignmentStarts returns the event with which the latest reassignment of each of some partitions began.
+// ReassignmentStarts returns when the latest reassignment of each of some partitions began.
 func (l historyLookup) ReassignmentStarts(partitions []events.PartitionID) events.Found[events.PartitionID] {
-	return lookUp(l, func(ctx context.Context) (events.Found[events.PartitionID], error) {
-		return events.ReassignmentStarts(ctx, l.history, partitions)
-	})
+	ctx, cancel := context.WithDeadline(l.ctx, l.deadline)
+	defer cancel()
+	return l.moveStarts.lookUp(ctx, l.history, partitions)
 }
 
 // LastFencings returns the event with which each of some brokers was last fenced.

@@ -108,6 +108,8 @@ type Server struct {
 	addedDisks addedDisks
 	// addedPartitions caches when partitions were added to the internal topics.
 	addedPartitions addedPartitions
+	// moveStarts caches when the running reassignments began.
+	moveStarts moveStarts
 	// aclLists, quotaLists and userLists cache the order of the lists that clients are paging through.
 	aclLists   listCache[records.AccessControlEntry]
 	quotaLists listCache[image.Quota]

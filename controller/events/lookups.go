@@ -72,10 +72,18 @@ func (e *Event) firstCreatedPartition() int {
 
 // ReassignmentStarts returns the event with which the latest reassignment of each partition began.
 func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID) (Found[PartitionID], error) {
+	wanted := map[PartitionID]bool{}
+	for _, id := range partitions {
+		wanted[id] = true
+	}
+
 	q := Query{ByTopic: true, Types: []Type{ReassignmentStarted}}
 	return lookUp(ctx, h, q, partitions, func(e Event, offer func(PartitionID, Event)) {
 		for _, p := range e.Partitions {
-			offer(PartitionID{Topic: e.Topic, Partition: p.ID}, e.narrowedTo(p))
+			// Narrowing builds a sentence, which is too costly for each partition of a large plan.
+			if id := (PartitionID{Topic: e.Topic, Partition: p.ID}); wanted[id] {
+				offer(id, e.narrowedTo(p))
+			}
 		}
 	})
 }
