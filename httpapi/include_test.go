@@ -165,6 +165,32 @@ func TestPageWithoutTotalsLooksOnlyAtItsOwnTopics(t *testing.T) {
 	}
 }
 
+func TestPagesByStateDoNotEachScanAllTopics(t *testing.T) {
+	v := viewer{image: newAskingController().image}
+	asked := topicListRequest{pageRequest: pageRequest{limit: 1}, order: topicOrder{column: "state"}}
+	listed := ""
+	fullScans := 0
+	for next := new(""); next != nil; {
+		asked.after = *next
+		seen := map[string]bool{}
+		page := v.topicPage(asked, func(t *image.Topic, _ int32, _ *image.Partition) health.State {
+			seen[t.Name] = true
+			if t.Name == "c" {
+				return health.Offline
+			}
+			return health.Well
+		}, nil)
+		if len(seen) == v.image.NumTopics() {
+			fullScans++
+		}
+		listed += strings.Join(page.names(), "")
+		next = page.Next
+	}
+	if listed != "cabde" || fullScans != 3 {
+		t.Errorf("listed %s with %d full scans, want cabde with one for the first page and one at the end of each state", listed, fullScans)
+	}
+}
+
 func TestIncludeNeedsKafkasPermissions(t *testing.T) {
 	ofTopic, ofCluster := entry(access.Topic("orders"), access.Describe), entry(access.Cluster, access.Describe)
 	for _, c := range []struct {

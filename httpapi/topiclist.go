@@ -85,7 +85,13 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 
 	listsAll := asked.search == "" && asked.filter.selectsAll() && v.authorizer.Trusts(v.caller)
 	sorted := asked.order.topicsAfter(v.image, asked.after)
+	if !asked.totals {
+		// Most pages lie within one rank. Only the others need a look at all topics.
+		sameRank := asked.order.restOfRank(v.image, asked.after, stateOf)
+		first = takeFirst(wanted, filtered(sameRank, func(t placedTopic) bool { return matches(t.Topic) }))
+	}
 	switch {
+	case len(first) == wanted:
 	case sorted != nil && listsAll:
 		// The image has the totals, so the page needs no look at the other topics.
 		page.Total = v.image.NumTopics()
@@ -95,6 +101,7 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 		first = takeFirst(wanted, filtered(sorted, func(t placedTopic) bool { return matches(t.Topic) }))
 	default:
 		// The totals need the name of each topic, and some filters and orders also need its partitions.
+		first = nil
 		for t := range filtered(v.image.Topics(), matches) {
 			page.count(t)
 			cursor := asked.order.cursorOf(t, stateOf)

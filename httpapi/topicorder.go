@@ -94,6 +94,24 @@ func (o topicOrder) topicsAfter(img *image.Image, after string) iter.Seq[placedT
 	}
 }
 
+// restOfRank returns the topics that follow a cursor and have its state or its number of partitions. Those sort by name, as the
+// image does. It returns none for a first page, and for the other orders.
+func (o topicOrder) restOfRank(img *image.Image, after string, stateOf partitionStateFunc) iter.Seq[placedTopic] {
+	return func(yield func(placedTopic) bool) {
+		rank, name, hasRank := strings.Cut(after, ".")
+		if !hasRank || (o.column != "state" && o.column != "partitions") {
+			return
+		}
+		prefix := rank + "."
+		for t := range topicsAfterName(img, name) {
+			cursor := o.cursorOf(t, stateOf)
+			if strings.HasPrefix(cursor, prefix) && !yield(placedTopic{Topic: t, cursor: cursor}) {
+				return
+			}
+		}
+	}
+}
+
 // topicsAfterName returns the topics whose names sort after a given one.
 func topicsAfterName(img *image.Image, name string) iter.Seq[*image.Topic] {
 	return img.TopicsFrom(name + "\x00") // That is the first possible name after it.
