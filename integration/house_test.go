@@ -167,7 +167,7 @@ var mayImport = map[string][]string{
 		"controller/internal/minisr", "controller/internal/ownstate",
 	},
 	"controller": {
-		"controller/configs",
+		"controller/configs", "controller/internal/workplan",
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/balance", "controller/internal/brokerinfo", "controller/internal/goals",

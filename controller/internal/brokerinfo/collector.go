@@ -8,6 +8,7 @@
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and log directories
 //	summary.go    the sizes that people see, without estimates
+//	partial.go    the sizes so far, for a preview that must not wait for a hung broker
 //	sample.go     how far a new replica is behind its leader
 //	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
 //	minisr.go     what they say about min.insync.replicas

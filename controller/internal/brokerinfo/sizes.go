@@ -144,6 +144,14 @@ func (s *Sizes) CopySize(at image.PartitionKey) int64 {
 	return topic.copySizes[at.ID]
 }
 
+// KnowsCopySize reports whether an in-sync replica has reported its size. Otherwise CopySize may be too low.
+func (s *Sizes) KnowsCopySize(at image.PartitionKey, p *image.Partition) bool {
+	return slices.ContainsFunc(p.ISR, func(broker int32) bool {
+		_, reported := s.report(at, broker)
+		return reported
+	})
+}
+
 // SpaceNeeded returns the room that a new replica of a partition needs. If any disk is known, that is at least one
 // byte, so that not even an empty partition fits a full disk.
 func (s *Sizes) SpaceNeeded(at image.PartitionKey) int64 {
@@ -250,6 +258,14 @@ func (s *Sizes) Room(broker int32, limitPercent int) (bytes int64, known bool) {
 		bytes = min(bytes, room)
 	}
 	return bytes, len(s.usableDirs[broker]) > 0
+}
+
+// WhyNoRoom says why the Room of a broker is unknown, as a part of a sentence about that broker.
+func (s *Sizes) WhyNoRoom(broker int32) string {
+	if err := s.failures[broker]; err != nil {
+		return fmt.Sprintf("the controller cannot fetch its disk usage (%v)", err)
+	}
+	return "the controller has not collected its disk usage"
 }
 
 // DescribeFullest describes the fullest directory of a broker whose room is known. The text begins with a space, so

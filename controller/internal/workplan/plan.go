@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
@@ -242,6 +243,15 @@ func closeUnplannedDrains(brokers []planner.Broker, s goals.State, v *Scan) {
 	}
 }
 
+// roomInAllDirs returns the room of a broker, given that of its fullest directory and the size of the largest move. Each move
+// has to fit that directory. If each does, they will spread over all directories.
+func roomInAllDirs(inFullest, largest int64, dirs []brokerinfo.Directory) int64 {
+	if inFullest < largest {
+		return inFullest
+	}
+	return inFullest * int64(len(dirs))
+}
+
 // setRooms sets the bytes that each broker may receive below a disk limit. It returns descriptions of the first few
 // brokers that could get replicas, but lack the room for the largest partition.
 func setRooms(brokers []planner.Broker, v *Scan, limit int) (fullDirNotes []string) {
@@ -253,10 +263,7 @@ func setRooms(brokers []planner.Broker, v *Scan, limit int) (fullDirNotes []stri
 			continue
 		}
 
-		// Each move has to fit the fullest directory. If each does, they will spread over all directories.
-		if room >= v.largest {
-			room *= int64(len(v.Sizes.UsableDirs(b.ID)))
-		}
+		room = roomInAllDirs(room, v.largest, v.Sizes.UsableDirs(b.ID))
 		b.Room = room - v.Incoming[b.ID]
 
 		getsReplicas := b.Open && !b.Drain

@@ -76,9 +76,8 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 			continue
 		}
 
-		// A difference of one replica between two racks cannot always be avoided.
 		before, after := c.replicasPerRack(task)
-		if skew(after) > max(skew(before), 1) {
+		if isLessEven(before, after) {
 			lessEven++
 			example = fmt.Sprintf("from %s to %s", countsText(before), countsText(after))
 		}
@@ -140,6 +139,9 @@ func (c *Cluster) countInRacks(brokers []int32, racks []string) []int {
 	}
 	return counts
 }
+
+// isLessEven compares the results of replicasPerRack. A difference of one replica between two racks cannot always be avoided.
+func isLessEven(before, after []int) bool { return skew(after) > max(skew(before), 1) }
 
 // skew returns the difference between the highest and the lowest of some counts.
 func skew(counts []int) int {
