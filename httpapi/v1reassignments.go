@@ -1,20 +1,19 @@
 package httpapi
 
-// This file has the routes of /v1/reassignments (KIP-455): list, start and cancel. Changes build Kafka's
+// This file has the routes of /v1/reassignments (KIP-455): list and start; v1cancellations.go cancels. Changes build Kafka's
 // AlterPartitionReassignments, so they set no throttle, unlike the goals of the balancer.
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"math"
 	"net/http"
 	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller"
@@ -22,27 +21,27 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/httpapi/risks"
 )
 
-const (
-	// alterAssignmentsVersion is the newest version of Kafka's AlterPartitionReassignments.
-	alterAssignmentsVersion = 1
-	// cancellationsAtOnce is the most partitions in one such request. It is below the number that one request may change.
-	cancellationsAtOnce = 5000
-	// maxListedFailures limits the failed cancellations that a response explains.
-	maxListedFailures = 100
-)
+// alterAssignmentsVersion is the newest version of Kafka's AlterPartitionReassignments.
+const alterAssignmentsVersion = 1
 
 // reassignmentRoutes returns the routes of /v1/reassignments.
 func (s *Server) reassignmentRoutes() []route {
 	topic := param{name: "topic", description: "Only the partitions of this topic.", schema: nonEmptyStringSchema()}
+	totals := param{
+		name:        "totals",
+		description: "If false, `total` counts only this page, which is quicker in a large cluster.",
+		schema:      booleanSchema(),
+	}
 	paging := pageParameters("Only topics with this text in their name.", stringSchema())
 	return []route{{
 		method:        "GET",
 		pattern:       "/v1/reassignments",
 		summary:       "List the reassignments in progress",
 		description:   "Like Kafka's ListPartitionReassignments, the list covers all topics.",
-		parameters:    append([]param{topic}, paging...),
+		parameters:    append([]param{topic, totals}, paging...),
 		needsDescribe: true,
 		read:          s.listReassignments,
 		responses:     jsonOf[reassignmentPageJSON](),
@@ -68,8 +67,17 @@ func (s *Server) reassignmentRoutes() []route {
 			topic,
 			{name: "partition", description: "Only this partition of that topic.", schema: integerIn(0, math.MaxInt32)},
 			{name: "all", description: "If true, the partitions of all topics, instead of `topic`.", schema: booleanSchema()},
+			validateOnlyParameter(),
 		},
 		change: changeBy(s.deleteReassignments),
+	}, {
+		method:  "POST",
+		pattern: "/v1/reassignments/cancellations",
+		summary: "Cancel the reassignments of a list of partitions",
+		description: "A refused partition does not affect the others or the status, so check `failed`. " +
+			"It needs the permission Alter on the cluster.",
+		parameters: []param{validateOnlyParameter()},
+		change:     changeBy(s.postCancellations),
 	}}
 }
 
@@ -100,41 +108,76 @@ func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error
 	if p != nil {
 		return p
 	}
-
-	v := s.viewerOf(r)
-	all := reassigning(v.image, topic)
-	all = slices.DeleteFunc(all, func(at image.Place) bool { return !asked.matches(at.Topic) })
-	page := reassignmentPageJSON{Reassignments: []reassignmentJSON{}}
-	page.Offset = v.image.EndOffset()
-	page.Total = len(all)
-
-	rest := slices.DeleteFunc(all, func(at image.Place) bool { return cursorOfPlace(at) <= asked.after })
-	rest, page.Next = cutPage(rest, asked, cursorOfPlace)
-	for _, at := range rest {
-		page.Reassignments = append(page.Reassignments, v.reassignmentAt(at))
+	totals, p := booleanParameter(r.URL.Query(), "totals", true)
+	if p != nil {
+		return p
 	}
+
+	// A large cluster takes long to scan, so this waits for its share of the processors.
+	var page reassignmentPageJSON
+	v := s.viewerOf(r)
+	runInTurn(func() { page = v.reassignmentPage(asked, topic, totals) })
 	writeJSON(w, http.StatusOK, page)
 	return nil
+}
+
+// reassignmentPage returns one page. It begins to scan at the cursor, so only the totals need a look at the other pages.
+func (v viewer) reassignmentPage(asked pageRequest, topic *string, totals bool) reassignmentPageJSON {
+	var first []image.Place
+	for at := range reassigning(v.image, topic, placeOfCursor(asked.after)) {
+		if asked.matches(at.Topic) && cursorOfPlace(at) > asked.after {
+			first = append(first, at)
+		}
+		if len(first) > asked.limit {
+			break
+		}
+	}
+
+	page := reassignmentPageJSON{Reassignments: []reassignmentJSON{}}
+	page.Offset = v.image.EndOffset()
+	first, page.Next = cutPage(first, asked, cursorOfPlace)
+	for _, at := range first {
+		page.Reassignments = append(page.Reassignments, v.reassignmentAt(at))
+	}
+
+	if !totals {
+		page.Total = len(first)
+		return page
+	}
+	for at := range reassigning(v.image, topic, image.Place{}) {
+		if asked.matches(at.Topic) {
+			page.Total++
+		}
+	}
+	return page
 }
 
 // cursorOfPlace returns a cursor that sorts by topic, and then by partition. The star comes before all characters of topics.
 func cursorOfPlace(at image.Place) string { return fmt.Sprintf("%s*%010d", at.Topic, at.Partition) }
 
-// reassigning returns the partitions that are being reassigned, sorted. If topic is not nil, it returns only those of it.
-func reassigning(img *image.Image, topic *string) (all []image.Place) {
-	// A large cluster takes long to scan, so this waits for its share of the processors.
-	runInTurn(func() {
-		img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-			if p.Reassigning() && t.Name == valueOr(topic, t.Name) {
-				all = append(all, image.Place{Topic: t.Name, Partition: id})
+// placeOfCursor reverses cursorOfPlace. Without a valid partition, it returns the beginning of the topic.
+func placeOfCursor(cursor string) image.Place {
+	topic, number, _ := strings.Cut(cursor, "*")
+	id, err := parseIntIn(number, 0, image.MaxPartitions)
+	if err != nil {
+		return image.Place{Topic: topic}
+	}
+	return image.Place{Topic: topic, Partition: int32(id)}
+}
+
+// reassigning yields the partitions that are being reassigned, in order, from a place on. If topic is not nil, it yields only its own.
+func reassigning(img *image.Image, topic *string, from image.Place) iter.Seq[image.Place] {
+	if topic != nil && from.Topic < *topic {
+		from = image.Place{Topic: *topic}
+	}
+	return func(yield func(image.Place) bool) {
+		img.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
+			if topic != nil && t.Name != *topic {
+				return false
 			}
-			return true
+			return !p.Reassigning() || yield(image.Place{Topic: t.Name, Partition: id})
 		})
-	})
-	slices.SortFunc(all, func(a, b image.Place) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return all
+	}
 }
 
 // reassignmentAt describes the reassignment of a partition that exists.
@@ -160,13 +203,18 @@ type assignment struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Replicas  idList     `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
-	LogDirs   stringList `json:"log_dirs" doc:"Each entry must be any, because only a broker can move a replica between its directories."`
+	LogDirs   stringList `json:"log_dirs" doc:"Not applied, because only a broker can move a replica between its directories."`
 }
 
 // refine says in /openapi.json that an entry must have replicas.
 func (assignment) refine(s *schema) { s.need("replicas") }
 
-// assignmentList is a list of assignments, which toKafka parses one by one so that a problem can name its entry.
+// namesLogDir reports whether the entry asks for a particular log directory, as the rollback file of Kafka's tool does.
+func (a assignment) namesLogDir() bool {
+	return slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" })
+}
+
+// assignmentList is a list of assignments, which is parsed entry by entry so that a problem can name its entry.
 type assignmentList []json.RawMessage
 
 func (*assignmentList) expected() string {
@@ -177,8 +225,8 @@ func (*assignmentList) schema() schema {
 	return schema{Type: jsonTypes{"array"}, Items: new(new(schemaBuilder).ofBody(reflect.TypeFor[assignment]()))}
 }
 
-// toKafka returns the list as the topics of Kafka's request.
-func (l assignmentList) toKafka() (topics []kmsg.AlterPartitionAssignmentsRequestTopic, _ *problem) {
+// parse returns the entries of the list.
+func (l assignmentList) parse() (entries []assignment, _ *problem) {
 	seen := map[image.Place]bool{}
 	for i, text := range l {
 		var a assignment
@@ -190,17 +238,14 @@ func (l assignmentList) toKafka() (topics []kmsg.AlterPartitionAssignmentsReques
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
 			return nil, badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
-		case slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" }):
-			return nil, badRequest("Entry %d of partitions names a log directory, which only a broker can change; "+
-				"remove log_dirs, or use kafka-reassign-partitions.sh.", i+1)
 		case seen[at]:
 			return nil, badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
 				i+1, a.Partition, quoted(a.Topic))
 		}
 		seen[at] = true
-		topics = appendAssignment(topics, at, a.Replicas)
+		entries = append(entries, a)
 	}
-	return topics, nil
+	return entries, nil
 }
 
 // appendAssignment adds a partition to the topics of Kafka's request. Nil replicas cancel its reassignment.
@@ -230,8 +275,10 @@ func (postReassignmentsBody) refine(s *schema) {
 
 // startedReassignmentsJSON is the response to POST /v1/reassignments.
 type startedReassignmentsJSON struct {
-	Offset   int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Accepted int   `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
+	Offset   int64                  `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Accepted int                    `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
+	Warnings []string               `json:"warnings,omitempty" doc:"The parts of the request that have no effect."`
+	Rollback []query.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
 	validationJSON
 }
 
@@ -257,8 +304,12 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 	if req.AllowReplicationFactorChange, p = booleanParameter(r.URL.Query(), "allowReplicationFactorChange", true); p != nil {
 		return startedReassignmentsJSON{}, p
 	}
-	if req.Topics, p = body.Partitions.toKafka(); p != nil {
+	entries, p := body.Partitions.parse()
+	if p != nil {
 		return startedReassignmentsJSON{}, p
+	}
+	for _, a := range entries {
+		req.Topics = appendAssignment(req.Topics, image.Place{Topic: a.Topic, Partition: a.Partition}, a.Replicas)
 	}
 
 	starter, ok := s.config.Controller.(reassigner)
@@ -269,112 +320,17 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 	if err := manualError(response, err); err != nil {
 		return startedReassignmentsJSON{}, err
 	}
-	return startedReassignmentsJSON{Offset: response.Offset, Accepted: len(body.Partitions), validationJSON: r.validation()}, nil
-}
 
-// cancelledReassignmentsJSON is the response to DELETE /v1/reassignments.
-type cancelledReassignmentsJSON struct {
-	Offset    int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Cancelled int      `json:"cancelled" doc:"The number of reassignments that were cancelled."`
-	Failed    int      `json:"failed" doc:"The number of reassignments that could not be cancelled."`
-	Failures  []string `json:"failures" doc:"The partition and the reason, for up to 100 of those."`
-}
-
-// deleteReassignments cancels reassignments. Like Kafka's request, it goes on after a refusal: one partition must not
-// keep an operator from stopping the traffic of all others.
-func (s *Server) deleteReassignments(r *changeRequest, _ noBody) (cancelledReassignmentsJSON, error) {
-	selected, err := s.reassignmentsToCancel(r)
-	if err != nil {
-		return cancelledReassignmentsJSON{}, err
+	result := startedReassignmentsJSON{Offset: response.Offset, Accepted: len(entries)}
+	var found []risks.Risk
+	if r.validateOnly {
+		found, result.Rollback = s.previewReassignments(r, entries)
 	}
-
-	result := cancelledReassignmentsJSON{Failures: []string{}}
-	var firstRefusal *problem
-	for chunk := range slices.Chunk(selected, cancellationsAtOnce) {
-		refusals, err := s.cancelReassignments(r, chunk)
-		if err != nil && result.Cancelled > 0 {
-			return cancelledReassignmentsJSON{}, unknownOutcome() // Another status could promise that nothing has changed.
-		}
-		if err != nil {
-			return cancelledReassignmentsJSON{}, err
-		}
-
-		result.Cancelled += len(chunk) - len(refusals)
-		result.Failed += len(refusals)
-		for _, refusal := range refusals[:min(len(refusals), maxListedFailures-len(result.Failures))] {
-			firstRefusal = cmp.Or(firstRefusal, refusal)
-			result.Failures = append(result.Failures, refusal.Detail)
-		}
+	if slices.ContainsFunc(entries, assignment.namesLogDir) {
+		ignored := risks.IgnoredLogDirs()
+		found = append(found, ignored)
+		result.Warnings = []string{ignored.Message}
 	}
-	if result.Cancelled == 0 && firstRefusal != nil {
-		return cancelledReassignmentsJSON{}, firstRefusal
-	}
-
-	// Kafka's response has no offset. But the change is committed, so the present image contains it.
-	result.Offset = s.config.Controller.Image().EndOffset()
+	result.validationJSON = r.judged(func() []risks.Risk { return found })
 	return result, nil
-}
-
-// reassignmentsToCancel returns the partitions that the query string selects.
-func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) {
-	parameters := r.URL.Query()
-	topic, p := nameParameter(parameters, "topic")
-	if p != nil {
-		return nil, p
-	}
-	all, p := booleanParameter(parameters, "all", false)
-	if p != nil {
-		return nil, p
-	}
-	if all == (topic != nil) || (all && parameters.Has("partition")) {
-		return nil, badRequest("Give either the parameter topic, with an optional partition, or all=true.")
-	}
-
-	if parameters.Has("partition") {
-		text := parameters.Get("partition")
-		id, err := parseIntIn(text, 0, math.MaxInt32)
-		if err != nil {
-			return nil, badRequest("The parameter partition must be an integer from 0 to %d, not %s.", math.MaxInt32, quoted(text))
-		}
-		return []image.Place{{Topic: *topic, Partition: int32(id)}}, nil
-	}
-
-	// A client of Kafka would have to list the reassignments. And with an empty list, the controller checks nothing.
-	for _, operation := range []access.Operation{access.Alter, access.Describe} {
-		if p := s.checkPermission(r.Request, operation, access.Cluster); p != nil {
-			return nil, p
-		}
-	}
-	img := s.config.Controller.Image()
-	if _, exists := img.TopicByName(valueOr(topic, "")); !all && !exists {
-		return nil, unknownTopic(*topic)
-	}
-	return reassigning(img, topic), nil
-}
-
-// cancelReassignments sends Kafka's request, and returns the refusals of single partitions.
-func (s *Server) cancelReassignments(r *changeRequest, partitions []image.Place) (refusals []*problem, _ error) {
-	req := &kmsg.AlterPartitionAssignmentsRequest{Version: alterAssignmentsVersion, AllowReplicationFactorChange: true}
-	for _, at := range partitions {
-		req.Topics = appendAssignment(req.Topics, at, nil)
-	}
-
-	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
-	if err != nil {
-		return nil, err
-	}
-	altered := resp.(*kmsg.AlterPartitionAssignmentsResponse)
-	if err := kafkaError(altered.ErrorCode, altered.ErrorMessage); err != nil {
-		return nil, err
-	}
-
-	for _, topic := range altered.Topics {
-		for _, answer := range topic.Partitions {
-			if e := kerr.TypedErrorForCode(answer.ErrorCode); e != nil {
-				message := fmt.Sprintf("Cannot cancel %.249s-%d. %s", topic.Topic, answer.Partition, valueOr(answer.ErrorMessage, ""))
-				refusals = append(refusals, kafkaProblem(e, message))
-			}
-		}
-	}
-	return refusals, nil
 }

@@ -140,6 +140,9 @@ var routes = map[string]struct {
 	"GET /v1/reassignments":    {url: "/v1/reassignments"},
 	"POST /v1/reassignments":   {url: "/v1/reassignments", body: `{"partitions":[{"topic":"none","partition":0,"replicas":[5]}]}`},
 	"DELETE /v1/reassignments": {url: "/v1/reassignments?all=true"},
+	"POST /v1/reassignments/cancellations": {
+		url: "/v1/reassignments/cancellations", body: `{"partitions":[{"topic":"none","partition":0}]}`,
+	},
 
 	"GET /v1/cluster/configs":           {url: "/v1/cluster/configs"},
 	"PATCH /v1/cluster/configs":         {url: "/v1/cluster/configs", body: `{"configs":{"a":"b"}}`},

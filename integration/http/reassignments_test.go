@@ -9,7 +9,7 @@ import (
 	"yakt/integration/harness"
 )
 
-const reassignments = "/v1/reassignments"
+const reassignments, cancellations = "/v1/reassignments", "/v1/reassignments/cancellations"
 
 // moves returns the body that reassigns some partitions of a topic to the same replicas.
 func moves(topic, replicas string, partitions ...int) string {
@@ -38,7 +38,6 @@ func TestReassignmentsStartTogetherAndCancelSeparately(t *testing.T) {
 		moves("t", "[]", 0):                             "at least one broker",
 		moves("t", "[null]", 0):                         "Entry 1",
 		moves("t", "[7]", 0):                            "Broker 7 is not registered",
-		moves("t", `[9],"log_dirs":["/data"]`, 0):       "only a broker",
 		`{"partitions":[{"topic":"t","replicas":[9]}]}`: "partition is missing",
 		`{"partitions":[null]}`:                         "Entry 1",
 		`{"version":2}`:                                 "must be 1",
@@ -48,6 +47,8 @@ func TestReassignmentsStartTogetherAndCancelSeparately(t *testing.T) {
 	expect(t, y, "POST", reassignments, moves("t", "[9]", 0, 11), 404, "because of t-11")
 	expect(t, y, "POST", reassignments+"?allowReplicationFactorChange=false", moves("t", "[101,9]", 0), 400, "INVALID_REPLICATION_FACTOR")
 	expect(t, y, "POST", reassignments+"?validateOnly=true", moves("t", "[9]", 0), 200, `"validateOnly":true`)
+	expect(t, y, "POST", reassignments+"?validateOnly=true", moves("t", "[101]", 0), 200, `"risks":[]`)
+	expect(t, y, "POST", reassignments, moves("t", `[101],"log_dirs":["/data"]`, 0), 200, "log_dirs are not applied")
 	expect(t, y, "GET", reassignments, "", 200, `"total":0`)
 
 	expect(t, y, "POST", reassignments, moves("t", `[9],"log_dirs":["any"]`, 10, 2, 0), 200, `"accepted":3`)
@@ -78,7 +79,15 @@ func TestReassignmentsStartTogetherAndCancelSeparately(t *testing.T) {
 	expect(t, y, "DELETE", reassignments+"?topic=none", "", 404, "")
 	expect(t, y, "DELETE", reassignments+"?topic=t&partition=1", "", 409, "NO_REASSIGNMENT_IN_PROGRESS")
 	expect(t, y, "DELETE", reassignments+"?topic=t&partition=2", "", 200, `"cancelled":1`)
-	expect(t, y, "DELETE", reassignments+"?topic=t", "", 200, `"cancelled":2`)
+	expect(t, y, "DELETE", reassignments+"?topic=t&validateOnly=true", "", 200, `"risks":[]`)
+	expect(t, y, "GET", reassignments+"?limit=1&after=t*0000099999", "", 200, `"total":3,"next":null,"reassignments":[{"topic":"t-1"`)
+
+	const list = `{"partitions":[{"topic":"none","partition":0},{"topic":"t","partition":-1},{"topic":"t","partition":10}]}`
+	expect(t, y, "POST", cancellations, `{"partitions":[]}`, 400, "no partition")
+	expect(t, y, "POST", cancellations, `{"partitions":[{"topic":"t"}]}`, 400, "partition is missing")
+	expect(t, y, "POST", cancellations+"?validateOnly=true", list, 200, `"cancelled":1,"failed":2`)
+	expect(t, y, "POST", cancellations, list, 200, `"cancelled":1,"failed":2`)
+	expect(t, y, "DELETE", reassignments+"?topic=t", "", 200, `"cancelled":1`)
 	expect(t, y, "DELETE", reassignments+"?all=true", "", 200, `"cancelled":1`)
 	expect(t, y, "GET", reassignments, "", 200, `"total":0`)
 }
@@ -98,8 +107,11 @@ func TestStandbyReassignsAndChangesFeaturesAsItsCaller(t *testing.T) {
 	expect("alice", "POST", reassignments+"?validateOnly=true", moves("none", "[9]", 0), 403, denied)
 	expect("alice", "DELETE", reassignments+"?topic=none", "", 403, denied) // not 404, which would tell her too much
 	expect("alice", "DELETE", reassignments+"?topic=none&partition=0", "", 403, denied)
+	expect("alice", "DELETE", reassignments+"?topic=none&partition=0&validateOnly=true", "", 403, denied)
 
 	grantOnCluster(expect, "ALLOW", "ALTER")
+	expect("alice", "POST", reassignments+"?validateOnly=true", moves("t", "[9]", 0), 200,
+		`"accepted":1,"validateOnly":true,"risks":[{"code":"NOT_CHECKED"`) // She may not describe the topic.
 	expect("alice", "PATCH", "/v1/features", downgrade, 200, "")
 	expect("alice", "GET", "/v1/features", "", 200, `"name":"group.version","level":0`)
 	expect("alice", "POST", reassignments, moves("t", "[9]", 0), 200, "")

@@ -1,0 +1,127 @@
+package httpapi
+
+// This file gathers the facts for the risks of reassignments, as far as the caller may see them.
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi/risks"
+)
+
+// reassignmentPreviewer is the part of the controller that previews need. It is not in Controller, because other programs may
+// implement that interface.
+type reassignmentPreviewer interface {
+	ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast
+	PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error)
+}
+
+var _ reassignmentPreviewer = (*controller.Controller)(nil)
+
+// previewReassignments returns the risks of a valid plan, and the plan that would undo it.
+func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (found []risks.Risk, rollback []query.PartitionOrder) {
+	previewer, ok := s.config.Controller.(reassignmentPreviewer)
+	if !ok {
+		return []risks.Risk{risks.Unchecked("the plan", "this server's controller lacks the method ForecastReassignments")}, nil
+	}
+
+	v := s.viewerOf(r.Request)
+	var visible []query.PartitionOrder
+	for _, a := range entries {
+		if v.seesTopic(a.Topic) {
+			visible = append(visible, query.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})
+		}
+	}
+	var unchecked []risks.Risk
+	if len(visible) < len(entries) {
+		unchecked = append(unchecked, risks.Unchecked("some partitions", "that needs DESCRIBE on their topics"))
+	}
+
+	forecast := previewer.ForecastReassignments(r.ctx, visible)
+	if hidden := v.hideStalls(&forecast); hidden {
+		unchecked = append(unchecked, risks.Unchecked("writes during the move", "that needs DESCRIBE_CONFIGS on the topic"))
+	}
+	var inactive map[int32]string
+	if v.may(access.Describe, access.Cluster) {
+		inactive = inactiveBrokers(v.image)
+	} else {
+		forecast = withoutClusterFacts(forecast)
+		unchecked = append(unchecked, risks.Unchecked("brokers, disks, racks and goals", "that needs DESCRIBE on the cluster"))
+	}
+
+	for _, move := range forecast.Moves {
+		rollback = append(rollback, query.PartitionOrder{Topic: move.Topic, Partition: move.Partition, Replicas: move.Settled})
+	}
+	return append(risks.OfReassignments(forecast, inactive), unchecked...), rollback
+}
+
+// hideStalls removes what would reveal a min.insync.replicas that the caller may not see. It reports whether that leaves a
+// check out, whatever its result was.
+func (v viewer) hideStalls(forecast *query.Forecast) (hidden bool) {
+	for i := range forecast.Moves {
+		move := &forecast.Moves[i]
+		if !v.seesConfigs(image.ConfigTopic, move.Topic) {
+			move.Stalls = false
+			move.WhyStallUnknown = ""
+			hidden = true
+		}
+	}
+	return hidden && len(forecast.Receivers) > 0
+}
+
+// withoutClusterFacts keeps only what follows from the topics and their configs.
+func withoutClusterFacts(forecast query.Forecast) (kept query.Forecast) {
+	for _, m := range forecast.Moves {
+		move := query.MoveForecast{PartitionOrder: m.PartitionOrder, Settled: m.Settled, Factor: m.Factor, Stalls: m.Stalls}
+		kept.Moves = append(kept.Moves, move)
+	}
+	for _, r := range forecast.Receivers {
+		kept.Receivers = append(kept.Receivers, query.ReceiverForecast{Broker: r.Broker})
+	}
+	return kept
+}
+
+// inactiveBrokers returns the state of each broker that is fenced or stopping.
+func inactiveBrokers(img *image.Image) map[int32]string {
+	states := map[int32]string{}
+	for b := range img.Brokers() {
+		if !b.Active() {
+			states[b.ID] = brokerState(b)
+		}
+	}
+	return states
+}
+
+// cancellationRisks returns the risks for those of some partitions that are being reassigned.
+func (v viewer) cancellationRisks(selected []image.Place, refusals []refusedCancellation) []risks.Risk {
+	messages := map[image.Place]string{}
+	for _, refusal := range refusals {
+		messages[refusal.at] = refusal.problem.Detail
+	}
+
+	seesGoals := v.may(access.Describe, access.Cluster)
+	var cancellations []risks.Cancellation
+	for _, at := range selected {
+		t, exists := v.image.TopicByName(at.Topic)
+		if !exists {
+			continue
+		}
+		if p, _ := t.Partition(at.Partition); !p.Reassigning() {
+			continue
+		}
+		running := v.reassignmentAt(at)
+		cancellations = append(cancellations, risks.Cancellation{
+			Place:      at,
+			Adding:     running.AddingReplicas,
+			ISR:        running.ISR,
+			ByBalancer: seesGoals && isTrue(running.ByBalancer),
+			Refusal:    messages[at],
+		})
+	}
+	return risks.OfCancellations(cancellations)
+}

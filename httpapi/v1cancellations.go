@@ -1,0 +1,235 @@
+package httpapi
+
+// This file cancels reassignments. Like Kafka's request, it goes on after a refusal: one partition must not keep an operator
+// from stopping the traffic of all others.
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/httpapi/risks"
+)
+
+const (
+	// cancellationsAtOnce is the most partitions in one request to the controller. It is below the number that one may change.
+	cancellationsAtOnce = 5000
+	// maxListedFailures limits the failed cancellations that a response explains.
+	maxListedFailures = 100
+)
+
+// cancelledReassignmentsJSON is the response of both routes.
+type cancelledReassignmentsJSON struct {
+	Offset    int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Cancelled int      `json:"cancelled" doc:"The number of reassignments that were cancelled."`
+	Failed    int      `json:"failed" doc:"The number of reassignments that could not be cancelled."`
+	Failures  []string `json:"failures" doc:"The partition and the reason, for up to 100 of those."`
+	validationJSON
+}
+
+// deleteReassignments cancels the reassignments that the query string selects. It fails if all of them do.
+func (s *Server) deleteReassignments(r *changeRequest, _ noBody) (cancelledReassignmentsJSON, error) {
+	selected, err := s.reassignmentsToCancel(r)
+	if err != nil {
+		return cancelledReassignmentsJSON{}, err
+	}
+	refusals, err := s.cancelReassignments(r, selected)
+	if err != nil {
+		return cancelledReassignmentsJSON{}, err
+	}
+	if len(refusals) > 0 && len(refusals) == len(selected) {
+		return cancelledReassignmentsJSON{}, refusals[0].problem
+	}
+	return s.describeCancellations(r, selected, refusals), nil
+}
+
+// reassignmentsToCancel returns the partitions that the query string selects.
+func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) {
+	parameters := r.URL.Query()
+	topic, p := nameParameter(parameters, "topic")
+	if p != nil {
+		return nil, p
+	}
+	all, p := booleanParameter(parameters, "all", false)
+	if p != nil {
+		return nil, p
+	}
+	if all == (topic != nil) || (all && parameters.Has("partition")) {
+		return nil, badRequest("Give either the parameter topic, with an optional partition, or all=true.")
+	}
+
+	if parameters.Has("partition") {
+		text := parameters.Get("partition")
+		id, err := parseIntIn(text, 0, math.MaxInt32)
+		if err != nil {
+			return nil, badRequest("The parameter partition must be an integer from 0 to %d, not %s.", math.MaxInt32, quoted(text))
+		}
+		return []image.Place{{Topic: *topic, Partition: int32(id)}}, nil
+	}
+
+	// A client of Kafka would have to list the reassignments. And with an empty list, the controller checks nothing.
+	for _, operation := range []access.Operation{access.Alter, access.Describe} {
+		if p := s.checkPermission(r.Request, operation, access.Cluster); p != nil {
+			return nil, p
+		}
+	}
+	img := s.config.Controller.Image()
+	if _, exists := img.TopicByName(valueOr(topic, "")); !all && !exists {
+		return nil, unknownTopic(*topic)
+	}
+
+	// A large cluster takes long to scan, so this waits for its share of the processors.
+	var selected []image.Place
+	runInTurn(func() { selected = slices.Collect(reassigning(img, topic, image.Place{})) })
+	return selected, nil
+}
+
+// postCancellationsBody is the body of POST /v1/reassignments/cancellations.
+type postCancellationsBody struct {
+	Partitions cancellationList `json:"partitions" doc:"The partitions, each once."`
+}
+
+// refine says in /openapi.json that the body must have partitions.
+func (postCancellationsBody) refine(s *schema) { s.need("partitions") }
+
+// cancellation is an entry of a cancellationList.
+type cancellation struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+// cancellationList is parsed entry by entry so that a problem can name its entry.
+type cancellationList []json.RawMessage
+
+func (*cancellationList) expected() string {
+	return `a list such as [{"topic": "orders", "partition": 0}]`
+}
+
+func (*cancellationList) schema() schema {
+	return schema{Type: jsonTypes{"array"}, Items: new(new(schemaBuilder).ofBody(reflect.TypeFor[cancellation]()))}
+}
+
+// parse returns the partitions of the list.
+func (l cancellationList) parse() (places []image.Place, _ *problem) {
+	if len(l) == 0 {
+		return nil, badRequest("The request names no partition; add an entry to the field partitions.")
+	}
+	seen := map[cancellation]bool{}
+	for i, text := range l {
+		var c cancellation
+		if p := parseBody(text, &c); p != nil {
+			return nil, badRequest("Entry %d of partitions is invalid. %s", i+1, p.Detail)
+		}
+		if seen[c] {
+			return nil, badRequest("Entry %d of partitions repeats an earlier one; give each partition once.", i+1)
+		}
+		seen[c] = true
+		places = append(places, image.Place(c))
+	}
+	return places, nil
+}
+
+// postCancellations cancels the reassignments that the body lists.
+func (s *Server) postCancellations(r *changeRequest, body postCancellationsBody) (cancelledReassignmentsJSON, error) {
+	selected, p := body.Partitions.parse()
+	if p != nil {
+		return cancelledReassignmentsJSON{}, p
+	}
+	refusals, err := s.cancelReassignments(r, selected)
+	if err != nil {
+		return cancelledReassignmentsJSON{}, err
+	}
+	return s.describeCancellations(r, selected, refusals), nil
+}
+
+// refusedCancellation is the controller's refusal of one partition.
+type refusedCancellation struct {
+	at      image.Place
+	problem *problem
+}
+
+// cancelReassignments cancels the reassignments of some partitions in few commits, and returns the refusals of single ones.
+func (s *Server) cancelReassignments(r *changeRequest, selected []image.Place) (refusals []refusedCancellation, _ error) {
+	cancelled := 0
+	for chunk := range slices.Chunk(selected, cancellationsAtOnce) {
+		refused, err := s.cancelChunk(r, chunk)
+		if err != nil && cancelled > 0 && !r.validateOnly {
+			return nil, unknownOutcome() // Another status could promise that nothing has changed.
+		}
+		if err != nil {
+			return nil, err
+		}
+		cancelled += len(chunk) - len(refused)
+		refusals = append(refusals, refused...)
+	}
+	return refusals, nil
+}
+
+// cancelChunk is cancelReassignments for the partitions of one Kafka request.
+func (s *Server) cancelChunk(r *changeRequest, partitions []image.Place) (refusals []refusedCancellation, _ error) {
+	req := &kmsg.AlterPartitionAssignmentsRequest{Version: alterAssignmentsVersion, AllowReplicationFactorChange: true}
+	for _, at := range partitions {
+		req.Topics = appendAssignment(req.Topics, at, nil)
+	}
+
+	resp, err := s.alterAssignments(r, req)
+	if err != nil {
+		return nil, err
+	}
+	altered := resp.(*kmsg.AlterPartitionAssignmentsResponse)
+	if err := kafkaError(altered.ErrorCode, altered.ErrorMessage); err != nil {
+		return nil, err
+	}
+
+	for _, topic := range altered.Topics {
+		for _, answer := range topic.Partitions {
+			if e := kerr.TypedErrorForCode(answer.ErrorCode); e != nil {
+				at := image.Place{Topic: topic.Topic, Partition: answer.Partition}
+				message := fmt.Sprintf("Cannot cancel %.249s-%d. %s", at.Topic, at.Partition, valueOr(answer.ErrorMessage, ""))
+				refusals = append(refusals, refusedCancellation{at: at, problem: kafkaProblem(e, message)})
+			}
+		}
+	}
+	return refusals, nil
+}
+
+// alterAssignments passes a request to the controller. Kafka's request has no flag validateOnly, so a preview takes another way.
+func (s *Server) alterAssignments(r *changeRequest, req *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
+	if !r.validateOnly {
+		return s.config.Controller.Handle(r.ctx, r.caller, req)
+	}
+	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
+		return nil, p
+	}
+	previewer, ok := s.config.Controller.(reassignmentPreviewer)
+	if !ok {
+		return nil, lacksMethod("PlanReassignments")
+	}
+	return previewer.PlanReassignments(r.ctx, r.caller, req)
+}
+
+// describeCancellations returns the response after cancelReassignments.
+func (s *Server) describeCancellations(
+	r *changeRequest, selected []image.Place, refusals []refusedCancellation,
+) cancelledReassignmentsJSON {
+	v := s.viewerOf(r.Request)
+	result := cancelledReassignmentsJSON{
+		// Kafka's response has no offset. But the change is committed, so the present image contains it.
+		Offset:         v.image.EndOffset(),
+		Cancelled:      len(selected) - len(refusals),
+		Failed:         len(refusals),
+		Failures:       []string{},
+		validationJSON: r.judged(func() []risks.Risk { return v.cancellationRisks(selected, refusals) }),
+	}
+	for _, refusal := range refusals[:min(len(refusals), maxListedFailures)] {
+		result.Failures = append(result.Failures, refusal.problem.Detail)
+	}
+	return result
+}
