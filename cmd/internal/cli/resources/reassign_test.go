@@ -1,6 +1,9 @@
 package resources
 
 import (
+	"io"
+	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,11 +23,7 @@ func TestReassignmentsAreStartedListedAndCancelled(t *testing.T) {
 	c.wantRefusal("reassign start orders 2 101", "orders-2")
 	c.wantRefusal("reassign start --file "+fileWith(t, `{"partitions":[{"topic":"orders","replicas":[101]}]}`), "partition is missing")
 
-	// A fenced broker never catches up, so its reassignments stay in progress.
-	fencing := plan.RegistrationChange{BrokerID: 101, Fenced: new(true)}
-	if r, err := c.controller.ChangeRegistration(t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
-		t.Fatal(r.Refusal, err)
-	}
+	c.stallMovesTo(101)
 	const waits = "Warning: broker 101 is fenced, so a move onto it waits until it is active again."
 	if out := c.wantRows("reassign start orders 0 103,101 --dry-run", waits); strings.Count(out, "Warning") != 2 ||
 		!strings.Contains(out, "no throttle") {
@@ -44,20 +43,70 @@ func TestReassignmentsAreStartedListedAndCancelled(t *testing.T) {
 	c.wantRows("reassign cancel --all", "There is nothing to change.")
 }
 
-func TestCancellationIsRiskyUnlessTheInSyncReplicasStay(t *testing.T) {
-	for _, test := range []struct {
-		isr  []int32
-		risk string
-	}{
-		{[]int32{1}, ""},
-		{[]int32{1, 2}, "loses its in-sync replicas on 2"},
-		{[]int32{2}, "messages can be lost"},
-		{[]int32{}, "messages can be lost"},
-		{nil, "unknown"},
-	} {
-		got := cancellationRisk(reassignment{Replicas: []int32{2, 3, 1}, AddingReplicas: []int32{2, 3}, ISR: test.isr})
-		if !strings.Contains(got, test.risk) || (got == "") != (test.risk == "") {
-			t.Errorf("the ISR %v has the risk %q, want %q", test.isr, got, test.risk)
+// stallMovesTo fences a broker. It never catches up then, so its reassignments stay in progress.
+func (c *cluster) stallMovesTo(broker int32) {
+	fencing := plan.RegistrationChange{BrokerID: broker, Fenced: new(true)}
+	if r, err := c.controller.ChangeRegistration(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
+		c.t.Fatal(r.Refusal, err)
+	}
+}
+
+func TestRollbackFileUndoesAMoveAndIsNeverReplaced(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create orders -p 1 -r 3")
+	c.wantRows("reassign start orders 0 101,102 --yes --wait", "Completed 1 reassignment.")
+	c.stallMovesTo(103)
+
+	file := filepath.Join(t.TempDir(), "back.json")
+	for range 2 {
+		c.wantRows("reassign start orders 0 101,103 --rollback-file "+file, "Applied:")
+	}
+	c.wantRows("reassign start --wait --file "+file, "Completed 1 reassignment.")
+	c.wantRows("reassign start orders 0 102,101", "reassign orders-0 from 101,102 to 102,101")
+
+	c.wantRefusal("reassign start orders 0 101,103 --rollback-file "+file, "choose another name")
+	c.wantRows("reassign start --file "+file, "reassign orders-0 from 102,101 to 101,102")
+}
+
+func TestMoveThatStallsWritesNeedsYesFromThoseWhoMaySeeThat(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	c.wantRows("topics create orders -p 2 -r 1")
+	c.wantRows("topics alter orders --set min.insync.replicas=2 --yes")
+	c.wantRisk("reassign start orders 0 101,102", "rejects writes with acks=all")
+
+	c.wantRows("acls create --allow-principal ANONYMOUS --operation describe --topic orders --yes")
+	c.wantRows("reassign start orders 1 101,102", "Applied:",
+		"Warning: writes during the move could not be checked, because that needs DESCRIBE_CONFIGS on the topic.")
+}
+
+func TestWaitFailsIfAMoveEndsElsewhere(t *testing.T) {
+	addr := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"risks": [], "partitions": [{"replicas": [1]}], "reassignments": [], "next": null}`)
+	})
+	c := &cluster{t: t, flags: []string{"--server", addr}}
+	if _, err := c.run("reassign", "start", "t", "0", "2", "--wait"); err == nil || !strings.Contains(err.Error(), "on 1 instead of 2") {
+		t.Errorf("got %v, want the replicas on which the move has ended", err)
+	}
+}
+
+func TestOlderControllerGetsCancellationsOneByOne(t *testing.T) {
+	deletions := make(chan string, 2)
+	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.Method {
+		case http.MethodPost:
+			http.NotFound(w, r)
+			return
+		case http.MethodDelete:
+			deletions <- r.URL.RawQuery
 		}
+		io.WriteString(w, `{"next": null, "reassignments": [{"topic": "t", "replicas": [1, 2, 3], "addingReplicas": [2, 3], "isr": [1, 2]}]}`)
+	})
+	c := &cluster{t: t, flags: []string{"--server", addr}}
+	if out, err := c.run("reassign", "cancel", "--all"); err == nil || !strings.Contains(out, "loses its in-sync replicas on 2") {
+		t.Fatalf("want the risk, got %v and\n%s", err, out)
+	}
+	c.wantRows("reassign cancel --all --yes", "Applied:")
+	if len(deletions) != 1 || <-deletions != "partition=0&topic=t" {
+		t.Error("want one request that names the partition")
 	}
 }

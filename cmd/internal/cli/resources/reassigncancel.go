@@ -1,0 +1,181 @@
+package resources
+
+// This file has `yakt reassign cancel`. Its requests name each partition, because all=true would also cancel reassignments that
+// have started since the risks were checked.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
+	"yakt/controller/image"
+	"yakt/httpapi/risks"
+)
+
+const (
+	cancellationsPath = reassignmentsPath + "/cancellations"
+	// cancellationsPerRequest keeps a body below the controller's limit of 1 MiB, even with the longest names of topics.
+	cancellationsPerRequest = 3500
+)
+
+// CancelReassignments cancels the reassignments of a partition, a topic or the cluster.
+type CancelReassignments struct {
+	client.Flags
+	cli.Format
+	Consent
+	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The topic."`
+	Partition *string `arg:"" optional:"" name:"PARTITION" help:"The number of a partition (default: all of the topic)."`
+	All       bool    `help:"Cancel the reassignments of all topics."`
+}
+
+// Run implements cli.Command.
+func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	if c.All == (c.Topic != nil) {
+		return nil, errors.New("give either a topic, with an optional partition, or --all")
+	}
+	cluster, err := clientForChange(c.Flags)
+	if err != nil {
+		return nil, err
+	}
+	selected, err := c.selectRunning(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+
+	ch := change{
+		validate:      func() (response, error) { return c.preview(ctx, cluster, selected) },
+		previewsAlone: true,
+		localRisks:    func() ([]risks.Risk, error) { return localCancellationRisks(selected), nil },
+		apply:         func() (response, error) { return response{}, cancelAll(ctx, cluster, selected) },
+	}
+	for _, r := range selected {
+		ch.actions = append(ch.actions, fmt.Sprintf("cancel the reassignment of %s, which keeps %s", r.name(), joinIDs(r.original())))
+	}
+	return c.carryOut(ch)
+}
+
+// selectRunning returns the reassignments that the arguments name. Only --all may find none.
+func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client.Client) ([]reassignment, error) {
+	running, err := readReassignments(ctx, cluster, c.Topic)
+	if err != nil {
+		return nil, err
+	}
+	selected := running.fields()
+	if c.Partition != nil {
+		partition, err := parseID("partition", *c.Partition)
+		if err != nil {
+			return nil, err
+		}
+		selected = slices.DeleteFunc(selected, func(r reassignment) bool { return r.Partition != partition })
+	}
+	if len(selected) == 0 && !c.All {
+		return nil, errors.New("no such reassignment is in progress; see the topics and partitions in `yakt reassign list`")
+	}
+	return selected, nil
+}
+
+// preview asks the controller for the risks of all cancellations.
+func (c *CancelReassignments) preview(ctx context.Context, cluster *client.Client, selected []reassignment) (response, error) {
+	var found []risks.Risk
+	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
+		var judgement responseFields
+		err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement)
+		if errors.Is(err, client.ErrNoRoute) {
+			return response{}, errCannotValidate
+		}
+		// --dry-run also serves those who may only look, and at a shadow.
+		if c.DryRun && client.Status(err) == forbidden {
+			found = append(localCancellationRisks(selected), risks.Unchecked("the controller's response", "it does not permit this request"))
+			break
+		}
+		if err != nil {
+			return response{}, err
+		}
+		found = append(found, judgement.Risks...)
+	}
+	return response{fields: responseFields{Risks: risks.Distinct(found)}}, nil
+}
+
+// localCancellationRisks judges cancellations by the list of reassignments.
+func localCancellationRisks(selected []reassignment) []risks.Risk {
+	var all []risks.Cancellation
+	for _, r := range selected {
+		at := image.Place{Topic: r.Topic, Partition: r.Partition}
+		all = append(all, risks.Cancellation{Place: at, Adding: r.AddingReplicas, ISR: r.ISR, ByBalancer: r.ByBalancer})
+	}
+	return risks.OfCancellations(all)
+}
+
+// cancellationsBody returns the body for cancellationsPath.
+func cancellationsBody(selected []reassignment) any {
+	type entry struct {
+		Topic     string `json:"topic"`
+		Partition int32  `json:"partition"`
+	}
+	var entries []entry
+	for _, r := range selected {
+		entries = append(entries, entry{Topic: r.Topic, Partition: r.Partition})
+	}
+	return map[string][]entry{"partitions": entries}
+}
+
+// cancellationResult counts the successes of some cancellations, and has the reasons of those that were refused.
+type cancellationResult struct {
+	Cancelled int
+	Failures  []string
+}
+
+// cancelAll cancels some reassignments, and goes on after the refusal of a partition.
+func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment) error {
+	var failures []error
+	cancelled := 0
+	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
+		var result cancellationResult
+		err := cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(chunk), &result)
+		if errors.Is(err, client.ErrNoRoute) {
+			result, err = cancelOneByOne(ctx, cluster, chunk)
+		}
+
+		cancelled += result.Cancelled
+		for _, reason := range result.Failures {
+			failures = append(failures, errors.New(escape.Text(reason)))
+		}
+		if err != nil {
+			failures = append(failures, err)
+			break
+		}
+	}
+	if len(failures) > 0 {
+		return fmt.Errorf("cancelled %d of %s; see `yakt reassign list`\n%w",
+			cancelled, cli.Amount(len(selected), "reassignment"), errors.Join(failures...))
+	}
+	return nil
+}
+
+// cancelOneByOne is for an older controller, which takes no list. After an error, the result counts the requests before it.
+func cancelOneByOne(ctx context.Context, cluster *client.Client, selected []reassignment) (result cancellationResult, _ error) {
+	for _, r := range selected {
+		partition := url.Values{"topic": {r.Topic}, "partition": {fmt.Sprint(r.Partition)}}
+		_, err := send(ctx, cluster, "DELETE", withQuery(reassignmentsPath, partition), nil)
+		switch {
+		case err == nil:
+			result.Cancelled++
+		case concernsOnlyItsPartition(err):
+			result.Failures = append(result.Failures, err.Error())
+		default:
+			return result, err
+		}
+	}
+	return result, nil
+}
+
+// concernsOnlyItsPartition reports whether other cancellations may succeed after this error.
+func concernsOnlyItsPartition(err error) bool {
+	return slices.Contains([]int{badRequest, notFound, conflict}, client.Status(err))
+}

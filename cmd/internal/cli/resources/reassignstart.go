@@ -1,0 +1,188 @@
+package resources
+
+// This file has `yakt reassign start`.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/query"
+	"yakt/httpapi/risks"
+)
+
+// StartReassignments starts the reassignment of one partition, or those of a file.
+type StartReassignments struct {
+	client.Flags
+	cli.Format
+	Consent
+	Topic     *string  `arg:"" optional:"" name:"TOPIC" help:"The topic."`
+	Partition *string  `arg:"" optional:"" name:"PARTITION" help:"The number of the partition."`
+	Replicas  []string `arg:"" optional:"" sep:"none" name:"REPLICAS" help:"All brokers that will hold it, the preferred leader first, such as 101,102,103."`
+	File      *string  `aliases:"reassignment-json-file" placeholder:"FILE" help:"Instead of the arguments: the JSON file of kafka-reassign-partitions.sh (- is standard input)."`
+
+	RollbackFile *string `placeholder:"FILE" help:"First save the present replicas in this new file, which --file accepts."`
+	Wait         bool    `help:"Wait until the partitions are on their new replicas. Ctrl-C cancels nothing."`
+}
+
+// reassignmentPlan is the file of kafka-reassign-partitions.sh.
+type reassignmentPlan struct {
+	Version    int            `json:"version,omitempty"`
+	Partitions []reassignment `json:"partitions"`
+}
+
+// Run implements cli.Command.
+func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	body, err := c.requestBody()
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := clientForChange(c.Flags)
+	if err != nil {
+		return nil, err
+	}
+
+	// The controller parses more strictly than encoding/json. A plan that it accepts has only one meaning.
+	var preview struct {
+		responseFields
+		Rollback []reassignment
+	}
+	if err := validateOnly(ctx, cluster, "POST", reassignmentsPath, body, &preview); err != nil {
+		return nil, err
+	}
+	var wanted reassignmentPlan
+	if err := json.Unmarshal(body, &wanted); err != nil {
+		return nil, err
+	}
+	moves, err := readPlannedMoves(ctx, cluster, wanted)
+	if err != nil {
+		return nil, err
+	}
+	if c.RollbackFile != nil && len(preview.Rollback) != len(moves) {
+		return nil, errors.New("the controller has sent no complete rollback plan; upgrade all controllers, or leave out --rollback-file")
+	}
+
+	ch := change{
+		validate:   func() (response, error) { return response{fields: preview.responseFields}, nil },
+		localRisks: func() ([]risks.Risk, error) { return localMoveRisks(ctx, cluster, moves) },
+	}
+	for _, move := range moves {
+		ch.actions = append(ch.actions, move.action())
+	}
+	ch.apply = func() (response, error) {
+		if c.RollbackFile != nil {
+			if err := saveRollback(*c.RollbackFile, preview.Rollback); err != nil {
+				return response{}, fmt.Errorf("no reassignment has started, because --rollback-file cannot be written: %w", err)
+			}
+		}
+		// If a replication factor rises meanwhile, this keeps the plan from lowering it unseen.
+		changesFactor := slices.ContainsFunc(moves, plannedMove.changesFactor)
+		return send(ctx, cluster, "POST", reassignmentsPath+"?allowReplicationFactorChange="+strconv.FormatBool(changesFactor), body)
+	}
+
+	result, err := c.carryOut(ch)
+	if err != nil || c.DryRun || !c.Wait {
+		return result, err
+	}
+	result.Text(screen) // Its warnings may say why the wait will be long.
+	return shownResult{result}, awaitReassignments(ctx, cluster, wanted, screen)
+}
+
+// requestBody returns the plan in the file or in the arguments.
+func (c *StartReassignments) requestBody() (json.RawMessage, error) {
+	replicas := cli.Entries(c.Replicas...)
+	if c.File != nil && c.Topic == nil {
+		text, err := readText(*c.File)
+		if err == nil {
+			err = json.Unmarshal([]byte(text), new(any))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--file must be the JSON of kafka-reassign-partitions.sh: %w", err)
+		}
+		return json.RawMessage(text), nil
+	}
+	if c.File != nil || len(replicas) == 0 {
+		return nil, errors.New("give either a topic, a partition and its replicas, such as `orders 0 101,102,103`, or --file")
+	}
+
+	partition, err := parseID("partition", *c.Partition)
+	if err != nil {
+		return nil, err
+	}
+	entry := reassignment{Topic: *c.Topic, Partition: partition}
+	for _, text := range replicas {
+		id, err := parseID("broker", text)
+		if err != nil {
+			return nil, err
+		}
+		entry.Replicas = append(entry.Replicas, id)
+	}
+	return json.Marshal(reassignmentPlan{Partitions: []reassignment{entry}})
+}
+
+// plannedMove is an entry of a plan, with the present state of its partition.
+type plannedMove struct{ wanted, present reassignment }
+
+func (m plannedMove) changesFactor() bool { return len(m.wanted.Replicas) != len(m.present.target()) }
+
+func (m plannedMove) action() string {
+	action := fmt.Sprintf("reassign %s from %s to %s", m.wanted.name(), joinIDs(m.present.original()), joinIDs(m.wanted.Replicas))
+	if len(m.present.AddingReplicas)+len(m.present.RemovingReplicas) > 0 {
+		action += ", instead of its running reassignment to " + joinIDs(m.present.target())
+	}
+	return action
+}
+
+// readPlannedMoves reads the partitions of a valid plan.
+func readPlannedMoves(ctx context.Context, cluster *client.Client, wanted reassignmentPlan) ([]plannedMove, error) {
+	var moves []plannedMove
+	partitionsOf := map[string][]reassignment{}
+	for _, entry := range wanted.Partitions {
+		if partitionsOf[entry.Topic] == nil {
+			var topic struct{ Partitions []reassignment }
+			if err := read(ctx, cluster, "/v1/topics/"+url.PathEscape(entry.Topic), &topic); err != nil {
+				return nil, err
+			}
+			partitionsOf[entry.Topic] = topic.Partitions
+		}
+		if int(entry.Partition) >= len(partitionsOf[entry.Topic]) {
+			return nil, fmt.Errorf("the controller does not know %s yet; retry in a moment", entry.name())
+		}
+		moves = append(moves, plannedMove{wanted: entry, present: partitionsOf[entry.Topic][entry.Partition]})
+	}
+	return moves, nil
+}
+
+// localMoveRisks judges a plan by what an older controller shows: the replicas, and the states of the brokers.
+func localMoveRisks(ctx context.Context, cluster *client.Client, moves []plannedMove) ([]risks.Risk, error) {
+	var forecast query.Forecast
+	var receivers []int32
+	for _, m := range moves {
+		order := query.PartitionOrder{Topic: m.wanted.Topic, Partition: m.wanted.Partition, Replicas: m.wanted.Replicas}
+		forecast.Moves = append(forecast.Moves, query.MoveForecast{PartitionOrder: order, Factor: len(m.present.target())})
+		receivers = append(receivers, except(m.wanted.Replicas, m.present.original())...)
+	}
+	slices.Sort(receivers)
+	for _, id := range slices.Compact(receivers) {
+		forecast.Receivers = append(forecast.Receivers, query.ReceiverForecast{Broker: id})
+	}
+
+	registered, err := readList[broker](ctx, cluster, "/v1/brokers", "brokers", nil)
+	if ignoreRefusal(err) != nil {
+		return nil, err
+	}
+	inactive := map[int32]string{}
+	for _, b := range registered.fields() {
+		if b.State != "active" {
+			inactive[b.BrokerID] = b.State
+		}
+	}
+	return risks.OfReassignments(forecast, inactive), nil
+}

@@ -1,0 +1,77 @@
+package resources
+
+// This file has `yakt reassign start --wait`.
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+)
+
+// movePollInterval is the time between two looks at the running reassignments.
+const movePollInterval = time.Second
+
+// shownResult is a result whose text is on the screen already. Only --json prints it.
+type shownResult struct{ result cli.Result }
+
+func (shownResult) Text(io.Writer) {}
+
+// MarshalJSON implements json.Marshaler.
+func (s shownResult) MarshalJSON() ([]byte, error) { return json.Marshal(s.result) }
+
+// awaitReassignments waits until the partitions of a plan are on their targets. A cancelled move leaves the list too, so it
+// checks the replicas: a script must not go on to retire a broker that still holds them.
+func awaitReassignments(ctx context.Context, cluster *client.Client, wanted reassignmentPlan, screen io.Writer) error {
+	if err := awaitEndOfMoves(ctx, cluster, wanted, screen); err != nil {
+		return fmt.Errorf("stopped waiting, but the reassignments go on; see `yakt reassign list`\n%w", err)
+	}
+
+	moves, err := readPlannedMoves(ctx, cluster, wanted)
+	if err != nil {
+		return fmt.Errorf("the reassignments have ended, but their result is unknown: %w", err)
+	}
+	for _, m := range moves {
+		if !slices.Equal(m.present.Replicas, m.wanted.Replicas) {
+			return fmt.Errorf("%s is on %s instead of %s, because its reassignment was cancelled or replaced; see `yakt events`",
+				m.wanted.name(), joinIDs(m.present.Replicas), joinIDs(m.wanted.Replicas))
+		}
+	}
+	cli.Line(screen, "Completed %s.", cli.Amount(len(moves), "reassignment"))
+	return nil
+}
+
+// awaitEndOfMoves waits until no partition of a plan is being reassigned, and shows how many are left.
+func awaitEndOfMoves(ctx context.Context, cluster *client.Client, wanted reassignmentPlan, screen io.Writer) error {
+	planned := map[string]bool{}
+	for _, entry := range wanted.Partitions {
+		planned[entry.name()] = true
+	}
+
+	shown := 0
+	for {
+		running, err := readReassignments(ctx, cluster, nil)
+		if err != nil {
+			return err
+		}
+		left := slices.DeleteFunc(running.fields(), func(r reassignment) bool { return !planned[r.name()] })
+		if len(left) == 0 {
+			return nil
+		}
+		if len(left) != shown {
+			cli.Line(screen, "Waiting for %d of %s.", len(left), cli.Amount(len(planned), "reassignment"))
+			shown = len(left)
+		}
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(movePollInterval):
+		}
+	}
+}
