@@ -2,6 +2,7 @@ package apache
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,7 +22,8 @@ const (
 )
 
 // TestPartitionMovesToAnotherBroker moves a partition and its records with Kafka's own tools. Both
-// brokers have two log directories, and must report the one that they choose.
+// brokers have two log directories, and must report the one that they choose. A move that is rolled back or changed keeps
+// the records too.
 func TestPartitionMovesToAnotherBroker(t *testing.T) {
 	y := harness.StartYakt(t)
 	dir := harness.TempDir(t)
@@ -96,6 +98,34 @@ func TestPartitionMovesToAnotherBroker(t *testing.T) {
 		t.Errorf("kafka-reassign-partitions still lists a reassignment:\n%s", out)
 	}
 	consume(t, ctx, client, 1000)
+
+	// A frozen broker copies nothing, so each move onto it still runs when its target changes.
+	moveTo := func(replicas string) {
+		t.Helper()
+		y.Send(t, "POST", "/v1/reassignments", `{"partitions":[{"topic":"moved","partition":0,"replicas":[`+replicas+`]}]}`)
+	}
+	thaw, err := from.Process().Freeze()
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Skip("changed moves need a system that can freeze a process")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	moveTo("101")
+	moveTo("102")
+	await("the move is rolled back", 102, 102)
+	moveTo("101")
+	moveTo("102,101")
+	if err := thaw(); err != nil {
+		t.Fatal(err)
+	}
+	await("the changed move keeps both replicas", 102, 102, 101)
+
+	// A new client has fetched nothing in advance.
+	consume(t, ctx, to.Client(t, kgo.ConsumeTopics("moved")), 1000)
+	moveTo("101")
+	await("the copy leads", 101, 101)
+	consume(t, ctx, from.Client(t, kgo.ConsumeTopics("moved")), 1000)
 	to.Stop(t)
 	from.Stop(t)
 }
