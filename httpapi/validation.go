@@ -26,11 +26,6 @@ type validationJSON struct {
 	Risks []risks.Risk `json:"risks,omitzero" doc:"With validateOnly, what the change would put at risk. Earlier releases leave it out."`
 }
 
-// validation returns that part of the response to a request.
-func (r *changeRequest) validation() validationJSON {
-	return validationJSON{ValidateOnly: r.validateOnly}
-}
-
 // judged returns that part of the response to a request. Only a request with validateOnly pays for finding its risks.
 func (r *changeRequest) judged(findRisks func() []risks.Risk) validationJSON {
 	if !r.validateOnly {

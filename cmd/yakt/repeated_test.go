@@ -17,7 +17,7 @@ func TestEachFlagSaysWhatItsRepetitionMeans(t *testing.T) {
 	// These flags say how a change is made, or give its new value.
 	lastWins := []string{
 		"server", "timeout", "command-config", "partitions", "replicas", "release-version", "password-file", "iterations",
-		"plan", "rate", "disk-limit", "node-id", "advertise", "listener-name",
+		"plan", "rate", "disk-limit", "node-id", "advertise", "listener-name", "rollback-file",
 	}
 
 	found := map[string][]string{}

@@ -53,8 +53,6 @@ func clientForChange(flags client.Flags) (*client.Client, error) {
 type change struct {
 	// actions say what it does, in the imperative: "set retention.ms of topic orders to 1000".
 	actions []string
-	// risks say how it can delete messages or lock users out, or why it cannot be undone. A change with any needs --yes.
-	risks []string
 	// warnings say what else the user should know. They need no consent.
 	warnings []string
 	// validate has the controller check the change without storing it. It is nil if the route cannot do that.
@@ -135,7 +133,6 @@ func (c Consent) carryOut(ch change) (cli.Result, error) {
 		return nil, err
 	}
 	result := newOutcome(ch.actions, judgement.Risks)
-	result.Risks = append(result.Risks, ch.risks...)
 	result.addWarnings(ch.warnings)
 
 	isConfirmed := c.Yes || len(result.Risks) == 0
