@@ -51,6 +51,8 @@ type conditions struct {
 	SnapshotBytes                int64
 	// Preemptions, Stalls and LargeEntries are probabilities.
 	Preemptions, Stalls, LargeEntries float64
+	// SameVictim is the probability that a fault hits the node that the last one has hit.
+	SameVictim float64
 }
 
 func drawConditions(d *dice) conditions {
@@ -66,6 +68,7 @@ func drawConditions(d *dice) conditions {
 		Preemptions:   pick(d, 0, 0.01, 0.1),
 		Stalls:        pick(d, 0, 0.1, 0.3),
 		LargeEntries:  pick(d, 0, 0, 0, 0.05),
+		SameVictim:    pick(d, 0, 0.5, 0.8),
 	}
 }
 
@@ -83,6 +86,8 @@ type schedule struct {
 	hosts   []*host
 	history *history
 
+	// lastVictim is that of the latest fault, or nil.
+	lastVictim *host
 	// faults counts those that have not ended.
 	faults sync.WaitGroup
 	// replacing has a token while a directory is being replaced. A quorum of three does not survive the loss of two.

@@ -29,6 +29,7 @@ var faultKinds = []faultKind{
 	{"firewall", fault.firewall},
 	{"packet loss", fault.packetLoss},
 	{"slow link", fault.slowLink},
+	{"MTU black hole", fault.blackHole},
 	{"connection reset", fault.connectionReset},
 	{"crash", fault.crash},
 	{"power failure", fault.powerFailure},
@@ -58,6 +59,10 @@ func (s *schedule) inject(kind faultKind) {
 	if leaders := s.leaders(); f.dice.chance(0.3) && len(leaders) > 0 {
 		f.victim = leaders[0].host
 	}
+	if f.dice.chance(s.SameVictim) && s.lastVictim != nil {
+		f.victim = s.lastVictim
+	}
+	s.lastVictim = f.victim
 
 	s.note("%s at node %d for %v", kind.name, f.victim.id, f.length.Round(time.Millisecond))
 	s.faults.Go(func() { kind.run(f) })
@@ -114,6 +119,15 @@ func (f fault) slowLink() {
 	f.changeRoutesOf(f.victim, func(r *route) { r.bytesPerSecond = slowRate })
 	elapse(f.length)
 	f.changeRoutesOf(f.victim, func(r *route) { r.bytesPerSecond = 0 })
+}
+
+// blackHole lets heartbeats reach the victim, but hardly any entries. It lasts long, because nobody notices it.
+func (f fault) blackHole() {
+	length := 3 * f.length
+	for _, other := range f.hosts {
+		f.net.change(other.address, f.victim.address, func(r *route) { r.dropsLargeUntil = later(r.dropsLargeUntil, time.Now().Add(length)) })
+	}
+	elapse(length)
 }
 
 func (f fault) connectionReset() { f.net.reset(f.victim.address) }

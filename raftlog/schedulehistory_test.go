@@ -140,6 +140,12 @@ type standing struct {
 	endOffset      int64
 	epoch          int32
 	membersVersion uint64
+	appliedIndex   uint64
+}
+
+func (s standing) isBehind(other standing) bool {
+	return s.endOffset < other.endOffset || s.epoch < other.epoch ||
+		s.membersVersion < other.membersVersion || s.appliedIndex < other.appliedIndex
 }
 
 // observe checks a process after each change of its leader or its members, and regularly, until it is killed.
@@ -152,8 +158,8 @@ func (p *process) observe() {
 	for p.isAlive() {
 		leader, epoch := p.Leader()
 		members, version := p.membership()
-		now := standing{endOffset: p.EndOffset(), epoch: epoch, membersVersion: version}
-		if now.endOffset < before.endOffset || now.epoch < before.epoch || now.membersVersion < before.membersVersion {
+		now := standing{endOffset: p.EndOffset(), epoch: epoch, membersVersion: version, appliedIndex: p.raft.AppliedIndex()}
+		if now.isBehind(before) {
 			h.violate("node %d goes back from %+v to %+v", h.id, before, now)
 		}
 		before = now

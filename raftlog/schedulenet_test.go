@@ -19,6 +19,8 @@ const (
 	tcpSegmentSize     = 16 << 10
 	firstRetransmit    = 200 * time.Millisecond
 	longestLossBackoff = 10 * time.Second
+	// smallSegmentSize is a little more than a heartbeat needs.
+	smallSegmentSize = 400
 )
 
 // A route is the way from one address to another.
@@ -29,6 +31,8 @@ type route struct {
 	// loss is the probability that a packet is lost. All are until downUntil.
 	loss      float64
 	downUntil time.Time
+	// dropsLargeUntil is the time until which only small segments pass.
+	dropsLargeUntil time.Time
 	// rejects counts the firewalls that refuse new connections.
 	rejects int
 }
@@ -195,7 +199,13 @@ func (c *tcpConn) wait(woken chan struct{}, times ...time.Time) {
 
 // send needs the lock.
 func (c *tcpConn) send(data []byte) {
-	arrival := c.on.arrival(c.route, time.Now().Add(c.on.stall()))
+	departure := time.Now().Add(c.on.stall())
+	// A connection that has tried for long pauses for long, so a newer one can overtake it.
+	for backoff := firstRetransmit; len(data) > smallSegmentSize && departure.Before(c.route.dropsLargeUntil); backoff *= 2 {
+		departure = departure.Add(backoff)
+	}
+
+	arrival := c.on.arrival(c.route, departure)
 	arrival = later(arrival, c.lastArrival)
 	if rate := c.route.bytesPerSecond; rate > 0 {
 		arrival = arrival.Add(time.Duration(len(data)) * time.Second / time.Duration(rate))
