@@ -12,6 +12,7 @@
 //	log.go          Log: read, wait
 //	open.go         start; close.go stops, also after a failure
 //	append.go       append a batch; proposals.go brings it through raft
+//	overlap.go      lets the followers write while the leader does
 //	fsm.go          committed entries: which batches count, and their delivery
 //	replay.go       whether a node has caught up after its start
 //	offsets.go      maps offsets to raft entries and epochs to offsets

@@ -328,8 +328,9 @@ func (l *Log) openRaft() error {
 
 	withTerms := snapshotsWithTerms{Store: l.snapshots, log: l}
 	snapshots := stagingSnapshots{SnapshotStore: withTerms, log: l}
+	logs := offeringLogs{LogStore: l.store, log: l}
 
-	parts := raftParts{logs: l.store, snapshots: snapshots, transport: l.transport}
+	parts := raftParts{logs: logs, snapshots: snapshots, transport: l.transport}
 	if l.config.wrapRaft != nil {
 		l.config.wrapRaft(&parts)
 	}

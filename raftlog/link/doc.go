@@ -16,6 +16,7 @@
 //
 //	transport.go    raft's transport, and the requests that it sends
 //	pipeline.go     sends entries to a follower without waiting for its responses
+//	unsynced.go     sends entries while the leader is still writing them
 //	snapshot*.go    send and receive snapshots
 //	notices.go      tells the followers of a commit
 //	inbound.go      checks the requests of other nodes, and passes them to raft

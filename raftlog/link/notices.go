@@ -57,7 +57,7 @@ func (t *Transport) AnnounceCommit(index uint64) {
 	}
 }
 
-// noteRequest takes a request that raft sends in a pipeline. It replaces the pipeline's notice by one that follows it.
+// noteRequest takes a request that leaves in a pipeline. It replaces the pipeline's notice by one that follows it.
 func (n *commitNotices) noteRequest(p *pipeline, req *raft.AppendEntriesRequest) {
 	notice := noticeAfter(req)
 	n.mu.Lock()
@@ -82,14 +82,9 @@ func (n *commitNotices) noteRequest(p *pipeline, req *raft.AppendEntriesRequest)
 
 // noticeAfter returns the notice that the last entry which a request names is committed.
 func noticeAfter(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	notice := *req
-	notice.PrevLogEntry = lastIndexOf(req)
-	if len(req.Entries) > 0 {
-		notice.PrevLogTerm = req.Entries[len(req.Entries)-1].Term
-	}
-	notice.Entries = nil
+	notice := emptyRequestAfter(req)
 	notice.LeaderCommitIndex = notice.PrevLogEntry
-	return &notice
+	return notice
 }
 
 // isDue reports whether a pipeline has a notice of exactly the latest commit. The caller holds the lock.

@@ -17,22 +17,25 @@ import (
 const maxRequestsInFlight = 6
 
 // A pipeline is raft's own pipeline to one follower, in which requests do not wait for each other's responses.
-// It adds the checks and the notes that Transport.AppendEntries makes for a single request, and the commit notices.
+// It adds the checks and the notes that Transport.AppendEntries makes for a single request, the commit notices, and the
+// entries that the leader is still writing.
 type pipeline struct {
 	raft.AppendPipeline
 	transport *Transport
 	// sending holds a token while a request is sent, because raft's pipeline allows only one sender at a time. That
 	// may wait for the follower, and in a mutex it would stop the virtual time of tests.
 	sending chan struct{}
+	// next is the empty request that would continue the last one, or nil before the first. The token guards it.
+	next *raft.AppendEntriesRequest
 	// noticeTimer calls sendNotice.
 	noticeTimer *time.Timer
 	// responses passes the completed requests on to raft.
 	responses chan raft.AppendFuture
 
-	// done is closed by Close, and ends relayResponses.
-	done      chan struct{}
-	relaying  sync.WaitGroup
-	closeOnce sync.Once
+	// done is closed by Close, and ends the goroutines.
+	done       chan struct{}
+	goroutines sync.WaitGroup
+	closeOnce  sync.Once
 }
 
 // newPipeline wraps raft's pipeline to a follower.
@@ -45,7 +48,8 @@ func (t *Transport) newPipeline(id raft.ServerID, inner raft.AppendPipeline) *pi
 		done:           make(chan struct{}),
 	}
 	p.noticeTimer = time.AfterFunc(math.MaxInt64, p.sendNotice) // It runs only once commitNotices has set it.
-	p.relaying.Go(func() { p.relayResponses(id) })
+	p.goroutines.Go(func() { p.relayResponses(id) })
+	p.goroutines.Go(p.followWrites)
 	return p
 }
 
@@ -59,6 +63,9 @@ func (p *pipeline) relayResponses(id raft.ServerID) {
 			return
 		}
 
+		if !p.awaitOwnSync(future.Request()) {
+			return
+		}
 		if future.Error() == nil {
 			p.transport.progress.noteResponse(id, future.Start(), future.Request(), future.Response())
 			p.transport.conns.traffic.responses.Add(1)
@@ -79,7 +86,8 @@ func (p *pipeline) relayResponses(id raft.ServerID) {
 	}
 }
 
-// AppendEntries implements raft.AppendPipeline.
+// AppendEntries implements raft.AppendPipeline. A request whose entries have left already gets no future. raft reads the
+// futures only from Consumer.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.sending <- struct{}{}
@@ -88,8 +96,38 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	if err := p.transport.checkMaySend(req.Term); err != nil {
 		return nil, err
 	}
+	if p.isOvertaken(req) {
+		return nil, nil
+	}
+
+	future, err := p.send(req, resp)
+	if err != nil {
+		return nil, err
+	}
+	p.sendUnsynced() // The leader's next write may have begun before this request.
+	return future, nil
+}
+
+// send puts a request on the wire. The caller holds the token.
+func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.transport.notices.noteRequest(p, req)
-	return p.AppendPipeline.AppendEntries(req, resp)
+	future, err := p.AppendPipeline.AppendEntries(req, resp)
+	if err != nil {
+		return nil, err
+	}
+	p.next = emptyRequestAfter(req)
+	return future, nil
+}
+
+// emptyRequestAfter returns a request without entries that continues another one.
+func emptyRequestAfter(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	next := *req
+	next.PrevLogEntry = lastIndexOf(req)
+	if len(req.Entries) > 0 {
+		next.PrevLogTerm = req.Entries[len(req.Entries)-1].Term
+	}
+	next.Entries = nil
+	return &next
 }
 
 // Consumer implements raft.AppendPipeline.
@@ -97,9 +135,9 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
-	p.transport.notices.forget(p)
 	err := p.AppendPipeline.Close()
 	p.closeOnce.Do(func() { close(p.done) })
-	p.relaying.Wait()
+	p.goroutines.Wait()
+	p.transport.notices.forget(p) // Until now, followWrites could add another.
 	return err
 }

@@ -44,6 +44,8 @@ type pipelineRig struct {
 	mu sync.Mutex
 	// commits has the commit index of each request without entries.
 	commits []uint64
+	// received has the index of each entry. Read it after synctest.Wait.
+	received []uint64
 }
 
 func newPipelineRig(t *testing.T) *pipelineRig {
@@ -86,6 +88,9 @@ func (r *pipelineRig) follow(requests <-chan raft.RPC) {
 		select {
 		case rpc := <-requests:
 			req := rpc.Command.(*raft.AppendEntriesRequest)
+			for _, entry := range req.Entries {
+				r.received = append(r.received, entry.Index)
+			}
 			if len(req.Entries) == 0 {
 				if req.LeaderCommitIndex > req.PrevLogEntry {
 					r.t.Errorf("a notice commits entry %d, but proves only %d", req.LeaderCommitIndex, req.PrevLogEntry)

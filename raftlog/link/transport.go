@@ -71,7 +71,7 @@ type logGuard interface {
 //   - An accepted AppendEntries or InstallSnapshot proves the leader of its term. Nothing else
 //     proves it without a race.
 //   - Each response shows how far a follower is, see progress.go.
-//   - Followers learn of a commit at once, see notices.go.
+//   - Followers write while the leader does, see unsynced.go. They learn of a commit at once, see notices.go.
 //   - A leader sends nothing while its disk hangs, so that another node can win. It sends no
 //     heartbeats while only those get through, see undelivered.go.
 //   - A deposed leader sends nothing. raft may wait ten seconds before its replication to an
@@ -107,6 +107,8 @@ type Transport struct {
 	delivery deliveryWatch
 	// notices knows which followers have to be told of a commit.
 	notices commitNotices
+	// writes has the entries that this leader is writing.
+	writes leaderWrites
 
 	// transfer has the change of leader that this node has announced, or has been told of. It is nil without one.
 	transfer atomic.Pointer[announcement]
@@ -169,6 +171,7 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		addresses:     addressTable{known: map[raft.ServerID]string{}},
 		unreachable:   unreachableFollowers{recovered: map[raft.ServerID]chan struct{}{}},
 		notices:       commitNotices{pending: map[*pipeline]*raft.AppendEntriesRequest{}},
+		writes:        leaderWrites{begun: make(chan struct{})},
 		silence:       leaderSilence{limitReached: make(chan struct{}, 1)},
 		toRaft:        make(chan raft.RPC),
 		started:       make(chan struct{}),
