@@ -23,9 +23,6 @@ func withVoterThatNeedsASnapshot(t *testing.T) (c *cluster, leader *node, laggin
 	c.converge()
 	lagging = c.others(leader)[0]
 	c.stop(lagging)
-
-	// raft keeps one request ready for the stopped voter. If that had the later entries, no snapshot would be needed.
-	time.Sleep(time.Second)
 	leader.compact()
 	leader.set("after", "1")
 	return c, leader, lagging

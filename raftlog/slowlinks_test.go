@@ -68,6 +68,9 @@ func (n *node) fill(entries int) {
 
 // compact makes the node drop its entries so far, so that a follower needs a snapshot.
 func (n *node) compact() {
+	// raft keeps one request ready for a stopped voter. If that had the following entries, no snapshot would be needed.
+	time.Sleep(time.Second)
+
 	for range 3 {
 		n.set("a", "1")
 		n.snapshot()
