@@ -75,7 +75,7 @@ func (c ACLChange) Risks() []Risk {
 	if c.Security != nil {
 		found = slices.Concat(found, c.lockouts(), c.lastACLRisks(), c.overrides())
 	}
-	return limitACLRisks(Distinct(found))
+	return firstOfEachCode(found, maxACLRisks)
 }
 
 // creationRisks returns what follows from a new ACL alone.
@@ -223,24 +223,4 @@ func denies(acl *records.AccessControlEntry) bool {
 
 func isOnCluster(acl *records.AccessControlEntry) bool {
 	return access.ResourceType(acl.ResourceType) == access.ClusterType
-}
-
-// limitACLRisks keeps maxACLRisks of each code. The last of them counts the rest.
-func limitACLRisks(all []Risk) (kept []Risk) {
-	total := map[Code]int{}
-	for _, risk := range all {
-		total[risk.Code]++
-	}
-
-	seen := map[Code]int{}
-	for _, risk := range all {
-		seen[risk.Code]++
-		if omitted := total[risk.Code] - maxACLRisks; omitted > 0 && seen[risk.Code] == maxACLRisks {
-			risk.Message += fmt.Sprintf(" (and likewise for %d more principals or resources of this change)", omitted)
-		}
-		if seen[risk.Code] <= maxACLRisks {
-			kept = append(kept, risk)
-		}
-	}
-	return kept
 }

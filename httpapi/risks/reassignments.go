@@ -39,6 +39,9 @@ const (
 	CancelRefused Code = "CANCEL_REFUSED"
 )
 
+// maxMoveRisks limits the risks with the same code. A plan can have thousands of partitions.
+const maxMoveRisks = 10
+
 // OfReassignments returns the risks of starting some reassignments. inactive has the state of each broker that is not active.
 func OfReassignments(forecast query.Forecast, inactive map[int32]string) []Risk {
 	var ofMoves, ofReceivers []Risk
@@ -49,7 +52,7 @@ func OfReassignments(forecast query.Forecast, inactive map[int32]string) []Risk 
 		ofReceivers = append(ofReceivers, ofReceiver(receiver, inactive[receiver.Broker])...)
 	}
 
-	found := slices.Concat(firstOfEachCode(ofMoves), firstOfEachCode(ofReceivers))
+	found := slices.Concat(firstOfEachCode(ofMoves, maxMoveRisks), firstOfEachCode(ofReceivers, maxMoveRisks))
 	if len(forecast.Receivers) > 0 {
 		found = append(found, warning(MoveUnthrottled, "this change sets no throttle, so the copying can slow down clients; "+
 			"`yakt drain`, `yakt rebalance` and `yakt replicas` throttle their moves"))
@@ -159,26 +162,5 @@ func OfCancellations(all []Cancellation) []Risk {
 				"the balancer may start its own moves again; to stop it, run `yakt goals --pause`"))
 		}
 	}
-	return firstOfEachCode(found)
-}
-
-// firstOfEachCode keeps the first few risks of each code, and counts the others. A plan can have thousands of partitions.
-func firstOfEachCode(all []Risk) (kept []Risk) {
-	const limit = 10
-	counts := map[Code]int{}
-	lastKept := map[Code]int{}
-	for _, risk := range Distinct(all) {
-		counts[risk.Code]++
-		if counts[risk.Code] <= limit {
-			lastKept[risk.Code] = len(kept)
-			kept = append(kept, risk)
-		}
-	}
-
-	for code, count := range counts {
-		if count > limit {
-			kept[lastKept[code]].Message += fmt.Sprintf(" (and %d more of this kind)", count-limit)
-		}
-	}
-	return kept
+	return firstOfEachCode(found, maxMoveRisks)
 }

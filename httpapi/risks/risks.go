@@ -52,3 +52,23 @@ func Distinct(lists ...[]Risk) []Risk {
 	}
 	return distinct
 }
+
+// firstOfEachCode keeps a limited number of distinct risks with each code. The last of them counts the rest.
+func firstOfEachCode(all []Risk, limit int) (kept []Risk) {
+	counts := map[Code]int{}
+	lastKept := map[Code]int{}
+	for _, risk := range Distinct(all) {
+		counts[risk.Code]++
+		if counts[risk.Code] <= limit {
+			lastKept[risk.Code] = len(kept)
+			kept = append(kept, risk)
+		}
+	}
+
+	for code, count := range counts {
+		if count > limit {
+			kept[lastKept[code]].Message += fmt.Sprintf(" (and %d more of this kind)", count-limit)
+		}
+	}
+	return kept
+}
