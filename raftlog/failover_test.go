@@ -256,11 +256,12 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 		}
 		delays[c.index(l)].Store(0)
 		if err := <-pending; err == nil {
-			t.Fatal("the old leader acknowledges a batch that is lost")
+			t.Fatal("the old leader acknowledges a batch after its term")
 		}
 		c.converge()
-		if a, b := l.machine.get("a"), l.machine.get("b"); a != "1" || b != "2" {
-			t.Fatal(a, b)
+		// The followers got the batch when the write began, so the next leader has committed it.
+		if a, b := l.machine.get("a"), l.machine.get("b"); a != "hangs" || b != "2" {
+			t.Fatalf("the old leader has a=%s and b=%s, expected hangs and 2", a, b)
 		}
 	})
 }
