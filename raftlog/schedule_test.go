@@ -26,11 +26,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-const (
-	faultsPerSchedule = 25
-	// progressLimit is how long a healthy majority may take for anything. It covers TCP's backoff and raft's.
-	progressLimit = 2 * time.Minute
-)
+// progressLimit is how long a healthy majority may take for anything. It covers TCP's backoff and raft's.
+const progressLimit = 2 * time.Minute
 
 // A formation is the way in which empty directories become a quorum.
 type formation string
@@ -46,29 +43,34 @@ type conditions struct {
 	Formation formation
 	// RoundTrip and DiskWrite are typical durations.
 	RoundTrip, DiskWrite time.Duration
+	// Faults is their number. It is often small, because a later restart can hide the damage of an earlier fault.
+	Faults int
 	// FaultInterval and WriteInterval are the longest pauses between two faults, and between two rounds of writes.
 	FaultInterval, WriteInterval time.Duration
 	SnapshotBytes                int64
 	// Preemptions, Stalls and LargeEntries are probabilities.
 	Preemptions, Stalls, LargeEntries float64
-	// SameVictim is the probability that a fault hits the node that the last one has hit.
-	SameVictim float64
+	// LeaderVictim and SameVictim are the probabilities that a fault hits the leader, and the node that the last one has hit.
+	LeaderVictim, SameVictim float64
 }
 
 func drawConditions(d *dice) conditions {
 	const ms = time.Millisecond
+	faultInterval := pick(d, 2*time.Second, 5*time.Second, 5*time.Second, 12*time.Second)
 	return conditions{
-		Nodes:         pick(d, 3, 3, 5),
+		Nodes:         pick(d, 3, 3, 3, 5),
 		Formation:     pick(d, fromVoterList, byJoining),
 		RoundTrip:     pick(d, ms/5, 2*ms, 60*ms),
 		DiskWrite:     pick(d, ms/5, 5*ms, 50*ms),
-		FaultInterval: pick(d, 2*time.Second, 5*time.Second, 15*time.Second),
-		WriteInterval: pick(d, 500*ms, 2*time.Second, 8*time.Second),
+		Faults:        pick(d, 5, 5, 10, 10, 25),
+		FaultInterval: faultInterval,
+		WriteInterval: pick(d, faultInterval/4, faultInterval, 4*faultInterval),
 		SnapshotBytes: pick[int64](d, 1, 1000, 5000, 1<<20),
 		Preemptions:   pick(d, 0, 0.01, 0.1),
 		Stalls:        pick(d, 0, 0.1, 0.3),
 		LargeEntries:  pick(d, 0, 0, 0, 0.05),
-		SameVictim:    pick(d, 0, 0.5, 0.8),
+		LeaderVictim:  pick(d, 0.1, 0.8),
+		SameVictim:    pick(d, 0, 0, 0.5, 0.8),
 	}
 }
 
@@ -137,6 +139,8 @@ func (s *schedule) run() {
 
 	s.checkAnyMajorityCommits()
 	s.checkNodesAgree()
+	s.net.deliverAll() // What is still under way is outdated by now.
+	s.checkNodesAgree()
 	s.checkEachCanLead() // Before the restart, which would hide damage in memory.
 	s.checkAllRestart()
 	s.checkNodesAgree()
@@ -148,7 +152,7 @@ func (s *schedule) injectFaults() {
 	defer s.delays.enabled.Store(false)
 
 	kinds := drawFaultKinds(s.plan)
-	for range faultsPerSchedule {
+	for range s.Faults {
 		s.inject(pick(s.plan, kinds...))
 		select {
 		case <-time.After(s.plan.between(s.FaultInterval/20, s.FaultInterval)):

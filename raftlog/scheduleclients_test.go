@@ -32,9 +32,14 @@ type writer struct {
 // write starts rounds of writes until ctx ends.
 func (s *schedule) write(ctx context.Context) {
 	for sleepWithin(ctx, s.noise.between(s.WriteInterval/20, s.WriteInterval)) == nil {
-		for _, p := range s.leaders() {
-			go p.writeRound(pick(s.noise, 1, 1, 1, 2, 4, 8))
-		}
+		s.writeThroughLeaders()
+	}
+}
+
+// writeThroughLeaders starts one round of writes at each leader.
+func (s *schedule) writeThroughLeaders() {
+	for _, p := range s.leaders() {
+		go p.writeRound(pick(s.noise, 1, 1, 1, 2, 4, 8))
 	}
 }
 

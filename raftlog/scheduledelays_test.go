@@ -81,7 +81,7 @@ func (d *delays) stall() time.Duration {
 	if !d.enabled.Load() || !d.dice.chance(probability) {
 		return 0
 	}
-	return d.dice.between(2*time.Second, 30*time.Second)
+	return d.dice.between(2*time.Second, time.Minute)
 }
 
 // preempt sometimes delays the calling goroutine.

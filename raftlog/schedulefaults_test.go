@@ -27,6 +27,7 @@ var faultKinds = []faultKind{
 	{"partition", fault.partition},
 	{"one-way partition", fault.oneWayPartition},
 	{"firewall", fault.firewall},
+	{"one-way firewall", fault.oneWayFirewall},
 	{"packet loss", fault.packetLoss},
 	{"slow link", fault.slowLink},
 	{"MTU black hole", fault.blackHole},
@@ -56,7 +57,7 @@ func (s *schedule) inject(kind faultKind) {
 	f := fault{schedule: s, dice: s.plan.fork()}
 	f.length = f.dice.between(s.FaultInterval/10, 2*s.FaultInterval)
 	f.victim = pick(f.dice, s.hosts...)
-	if leaders := s.leaders(); f.dice.chance(0.3) && len(leaders) > 0 {
+	if leaders := s.leaders(); f.dice.chance(s.LeaderVictim) && len(leaders) > 0 {
 		f.victim = leaders[0].host
 	}
 	if f.dice.chance(s.SameVictim) && s.lastVictim != nil {
@@ -65,7 +66,28 @@ func (s *schedule) inject(kind faultKind) {
 	s.lastVictim = f.victim
 
 	s.note("%s at node %d for %v", kind.name, f.victim.id, f.length.Round(time.Millisecond))
-	s.faults.Go(func() { kind.run(f) })
+	startsAfter := f.dice.between(10*time.Microsecond, s.RoundTrip+s.DiskWrite)
+	writesAfter := f.dice.between(10*time.Microsecond, s.RoundTrip+s.DiskWrite)
+	s.faults.Go(func() {
+		elapse(startsAfter)
+		kind.run(f)
+	})
+	// By chance alone, a fault would rarely meet a write in flight.
+	time.AfterFunc(writesAfter, s.writeThroughLeaders)
+}
+
+// oneDirection chooses the routes from the victim or those to it, and returns the function that changes them.
+func (f fault) oneDirection() (changeRoutes func(change func(*route))) {
+	isOutgoing := f.dice.chance(0.5)
+	return func(change func(*route)) {
+		for _, other := range f.hosts {
+			if isOutgoing {
+				f.net.change(f.victim.address, other.address, change)
+			} else {
+				f.net.change(other.address, f.victim.address, change)
+			}
+		}
+	}
 }
 
 func (s *schedule) changeRoutesOf(h *host, change func(*route)) {
@@ -88,15 +110,18 @@ func (f fault) partition() {
 }
 
 func (f fault) oneWayPartition() {
-	isOutgoing := f.dice.chance(0.5)
-	for _, other := range f.hosts {
-		if isOutgoing {
-			f.net.change(f.victim.address, other.address, f.dropPackets)
-		} else {
-			f.net.change(other.address, f.victim.address, f.dropPackets)
-		}
-	}
+	changeRoutes := f.oneDirection()
+	changeRoutes(f.dropPackets)
 	elapse(f.length)
+}
+
+// oneWayFirewall lets only one side open connections, which then work both ways.
+func (f fault) oneWayFirewall() {
+	changeRoutes := f.oneDirection()
+	changeRoutes(func(r *route) { r.rejects++ })
+	f.net.reset(f.victim.address)
+	elapse(f.length)
+	changeRoutes(func(r *route) { r.rejects-- })
 }
 
 // firewall makes the victim's port look closed to one node, as if its process had ended.
@@ -121,13 +146,12 @@ func (f fault) slowLink() {
 	f.changeRoutesOf(f.victim, func(r *route) { r.bytesPerSecond = 0 })
 }
 
-// blackHole lets heartbeats reach the victim, but hardly any entries. It lasts long, because nobody notices it.
+// blackHole lets heartbeats pass, but hardly any entries. It lasts long, because nobody notices it.
 func (f fault) blackHole() {
-	length := 3 * f.length
-	for _, other := range f.hosts {
-		f.net.change(other.address, f.victim.address, func(r *route) { r.dropsLargeUntil = later(r.dropsLargeUntil, time.Now().Add(length)) })
-	}
-	elapse(length)
+	end := time.Now().Add(2 * f.length)
+	changeRoutes := f.oneDirection()
+	changeRoutes(func(r *route) { r.dropsLargeUntil = later(r.dropsLargeUntil, end) })
+	elapse(time.Until(end))
 }
 
 func (f fault) connectionReset() { f.net.reset(f.victim.address) }

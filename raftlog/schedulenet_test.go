@@ -109,6 +109,19 @@ func (n *tcpNetwork) reset(addr string) {
 	}
 }
 
+// deliverAll lets all segments that are under way arrive at once.
+func (n *tcpNetwork) deliverAll() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.open {
+		for i := range c.incoming {
+			c.incoming[i].arrival = time.Now()
+		}
+		c.peer.lastArrival = time.Now()
+		c.wake()
+	}
+}
+
 func (n *tcpNetwork) dial(ctx context.Context, from, to string) (net.Conn, error) {
 	n.mu.Lock()
 	requested := n.arrival(n.route(from, to), time.Now())

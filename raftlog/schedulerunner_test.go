@@ -17,12 +17,13 @@ import (
 	"testing"
 	"time"
 
+	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
 )
 
 var (
 	seedFlag     = flag.Uint64("seed", 0, "`seed` of the first random schedule; 0: YAKT_SEED or the checked-in one")
-	runsFlag     = flag.Uint64("runs", 3, "least `number` of random schedules")
+	runsFlag     = flag.Uint64("runs", 5, "least `number` of random schedules")
 	durationFlag = flag.Duration("duration", 0, "start further random schedules for this `time`")
 	tracesFlag   = flag.String("traces", "", "`folder` for the whole trace of each failed schedule")
 	childFlag    = flag.Bool("child", false, "run the schedule of -seed in this process; the test sets this for its children")
@@ -45,10 +46,19 @@ func TestRandomSchedules(t *testing.T) {
 		return
 	}
 
-	first := cmp.Or(*seedFlag, testenv.Seed())
+	runSchedules(t, cmp.Or(*seedFlag, testenv.Seed()), *runsFlag)
+}
+
+// TestManySchedules continues with the next seeds, for about two minutes.
+func TestManySchedules(t *testing.T) {
+	harness.Long(t)
+	runSchedules(t, testenv.Seed()+*runsFlag, 300)
+}
+
+func runSchedules(t *testing.T, first, leastRuns uint64) {
 	began := time.Now()
 	var runs uint64
-	for ; runs < *runsFlag || time.Since(began) < *durationFlag; runs++ {
+	for ; runs < leastRuns || time.Since(began) < *durationFlag; runs++ {
 		seed := first + runs
 		if trace, err := runChild(t, seed); err != nil {
 			t.Errorf("seed %d: %v\n%s\nrepeat: go test ./raftlog -run RandomSchedules -seed %[1]d -runs 1 -count 10", seed, err, abridge(trace))
@@ -62,7 +72,7 @@ func runChild(t *testing.T, seed uint64) (trace string, _ error) {
 	ctx, cancel := context.WithTimeout(t.Context(), childTimeout)
 	defer cancel()
 
-	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$", "-child", fmt.Sprint("-seed=", seed))
+	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestRandomSchedules$", "-child", fmt.Sprint("-seed=", seed))
 	// Virtual time passes only while all goroutines wait, so further threads would mostly wake each other.
 	child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=200")
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) } // It prints its goroutines.
