@@ -55,3 +55,17 @@ func TestOnlyAHostThatHasHandedBackCanShowThat(t *testing.T) {
 		t.Errorf("the status names action %d for controller %d", action, i+1)
 	}
 }
+
+func TestHostWithTheNewestLogShowsTheHandBack(t *testing.T) {
+	const inYAKt, afterHandBack = 20_000_000, 40_000_000
+	action, i := NextStep([]Controller{
+		{Node: 1, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt, End: 30},
+		{Node: 2, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 20},
+		{Node: 3, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 21},
+		{Node: 4, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 22, Reason: Bound}, // it must keep its seal
+		{Node: 5, Runs: RoleYAKt, Epoch: inYAKt},
+	}, "")
+	if action != ShowHandBack || i != 2 {
+		t.Errorf("the status names action %d for controller %d", action, i+1)
+	}
+}

@@ -22,6 +22,8 @@ type coverage struct {
 	rounds  [4]int // runs by their number of take-overs; the last counts all further ones too
 }
 
+func newCoverage() *coverage { return &coverage{states: map[uint64]bool{}, endings: map[string]int{}} }
+
 // simulate runs one seed. The operator does anything for a while, and then follows the status.
 func simulate(w *world, c *coverage) (e ending) {
 	defer func() {
@@ -44,9 +46,22 @@ func simulate(w *world, c *coverage) (e ending) {
 	return e
 }
 
+// pinnedSeeds have once broken a property.
+var pinnedSeeds = []uint64{
+	1026542103, // A node hands back although it was removed, and a voter misses the hand-back.
+}
+
+func TestPinnedSeedsEndWithAWorkingQuorum(t *testing.T) {
+	for _, seed := range pinnedSeeds {
+		if e := simulate(newWorld(seed), newCoverage()); e.name != endsWorking {
+			t.Errorf("seed %d ends with %q: %s", seed, e.name, e.details)
+		}
+	}
+}
+
 func TestNoMigrationLosesARecord(t *testing.T) {
 	harness.Slow(t)
-	c := &coverage{states: map[uint64]bool{}, endings: map[string]int{}}
+	c := newCoverage()
 	for seed := *fromFlag; seed < *fromFlag+*seedsFlag; seed++ {
 		w := newWorld(seed)
 		if *seedsFlag == 1 {

@@ -35,6 +35,8 @@ type Controller struct {
 	// LastEpoch is the epoch of the last batch in a waiting node's log. A host that was never replaced may know a
 	// later Epoch.
 	LastEpoch int32
+	// End is the end offset of a waiting node's log.
+	End int64
 
 	// Leads means that this is the active controller.
 	Leads bool
@@ -142,7 +144,7 @@ func rules(all []Controller, active Role) []rule {
 		// None of Apache's controllers is left.
 		{StartNode, runs(Silent)},
 		{FollowAdvice, Controller.needsOperator},
-		{ShowHandBack, func(c Controller) bool { return active == "" && c.hasHandBackThatOthersMissed(all) }},
+		{ShowHandBack, func(c Controller) bool { return active == "" && c.shouldShowHandBack(all) }},
 		{FollowAdvice, runs(Waiting)},
 	}
 }
@@ -170,6 +172,18 @@ func replaceAction(all []Controller, active Role) Action {
 	}
 	return Replace
 }
+
+// shouldShowHandBack reports whether this node has the newest log of those with a hand-back that others have missed. A node
+// with an older log may have missed its own removal from the voters, and the others accept only a voter's directory as proof.
+func (c Controller) shouldShowHandBack(all []Controller) bool {
+	isBetter := func(other Controller) bool {
+		return compareLogs(other.log(), c.log()) > 0 && other.hasHandBackThatOthersMissed(all)
+	}
+	return c.hasHandBackThatOthersMissed(all) && !slices.ContainsFunc(all, isBetter)
+}
+
+// log returns what the status knows of a waiting node's log.
+func (c Controller) log() Log { return Log{Node: c.Node, LastEpoch: c.LastEpoch, End: c.End} }
 
 // hasHandBackThatOthersMissed reports whether this node has handed back and waits to take over again, while another
 // one still runs in the quorum from before. That one learns of the hand-back only from Apache's controller.

@@ -227,7 +227,8 @@ func (w *world) status() (_ Action, _, leader *host) {
 			c.Runs = HandingBack
 		case h.runs == Waiting:
 			c.Reason, _ = WaitReason(h.facts())
-			c.Epoch, c.LastEpoch = h.describe().Epoch, h.describe().LastEpoch
+			log := h.describe()
+			c.Epoch, c.LastEpoch, c.End = log.Epoch, log.LastEpoch, log.End
 			c.Blocks = c.Reason != "" || !h.rehearsed || !h.sealed
 		}
 		if leader != nil {

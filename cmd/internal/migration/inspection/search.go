@@ -196,6 +196,7 @@ func (s *search) ask(ctx context.Context, addr string) *Controller {
 		c.facts.Reason = status.Reason
 		c.facts.Epoch = status.State.Epoch
 		c.facts.LastEpoch = status.State.LastEpoch
+		c.facts.End = status.State.End
 		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
 
