@@ -207,10 +207,11 @@ var mayImport = map[string][]string{
 	"controller/internal/suspension": {"records", "controller/image", "controller/internal/ownstate"},
 	"controller/internal/brokergate": {
 		"records", "controller/image", "controller/internal/brokerinfo", "controller/internal/suspension", "wire/minrate",
+		"controller/internal/signals",
 	},
 	"controller/internal/brokerinfo": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/bestlog",
-		"controller/internal/minisr", "controller/configs", "wire/minrate",
+		"controller/internal/minisr", "controller/configs", "wire/minrate", "controller/internal/signals",
 	},
 
 	"controller/internal/bestlog":   {"records", "controller/image"},
@@ -221,6 +222,7 @@ var mayImport = map[string][]string{
 	"controller/internal/planner":   {},
 	"controller/internal/printed":   {},
 	"controller/internal/shell":     {},
+	"controller/internal/signals":   {},
 	"controller/internal/goals": {
 		"records", "controller/image", "controller/internal/printed", "controller/internal/ownstate",
 	},

@@ -14,6 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/signals"
 	"yakt/wire/minrate"
 )
 
@@ -26,6 +27,13 @@ const (
 	maxChecksPerTick = 5
 )
 
+// check is one of the gate's own requests, with the lane that it takes.
+type check struct {
+	lane    *lane
+	request request
+	isProbe bool
+}
+
 // beginChecks begins the checks that are due. The caller holds mu.
 func (g *Gate) beginChecks(img *image.Image, now time.Time) {
 	begun := 0
@@ -34,8 +42,8 @@ func (g *Gate) beginChecks(img *image.Image, now time.Time) {
 		if p == nil || p.checking || b.Fenced || b.Manual() {
 			continue
 		}
-		if l := g.takeDueCheck(img, b, p, now); l != nil {
-			g.beginCheck(p, l, now)
+		if due := g.dueCheck(img, b, p, now); due != nil {
+			g.beginCheck(p, due, now)
 			begun++
 		}
 		if begun == maxChecksPerTick {
@@ -44,8 +52,8 @@ func (g *Gate) beginChecks(img *image.Image, now time.Time) {
 	}
 }
 
-// takeDueCheck returns a lane with the request that is due for a broker, or nil. The caller holds mu, and must begin it.
-func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now time.Time) *lane {
+// dueCheck returns the check that is due for a broker, or nil. The caller holds mu.
+func (g *Gate) dueCheck(img *image.Image, b *image.Broker, p *process, now time.Time) *check {
 	if now.Sub(p.contact.checkedAt) < followUpInterval {
 		return nil
 	}
@@ -53,17 +61,18 @@ func (g *Gate) takeDueCheck(img *image.Image, b *image.Broker, p *process, now t
 	for _, id := range repeatingLanes {
 		// Under a mark, another controller has already sent its repeat.
 		if l := &p.lanes[id]; l.needsRepeat() && !p.isSuspended() {
-			return l
+			return &check{lane: l, request: l.request}
 		}
 	}
 
 	if l := &p.lanes[routineLane]; g.canProbe() && l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, &p.contact, now) {
-		l.request = func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
-		return l
+		probe := func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
+		return &check{lane: l, request: probe, isProbe: true}
 	}
 
 	if g.cfg.Transport.Versions != nil && g.isPingDue(img, p, now) {
-		return &lane{request: func(ctx context.Context) (any, error) { return nil, g.cfg.Transport.Versions(ctx, b) }}
+		ping := func(ctx context.Context) (any, error) { return nil, g.cfg.Transport.Versions(ctx, b) }
+		return &check{lane: new(lane), request: ping}
 	}
 	return nil
 }
@@ -90,15 +99,15 @@ func (g *Gate) isPingDue(img *image.Image, p *process, now time.Time) bool {
 	return g.cfg.Watches && isQuiet && (c.answers || p.isSuspended())
 }
 
-// beginCheck begins an attempt in a lane, and notes in the background what it shows. The caller holds mu.
-func (g *Gate) beginCheck(p *process, l *lane, now time.Time) {
+// beginCheck begins an attempt at a check, and notes in the background what it shows. The caller holds mu.
+func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 	p.checking = true
 	p.contact.checkedAt = now
 	p.contact.needsPing = false
-	isProbe := l == &p.lanes[routineLane] && l.isFree()
+	due.lane.request = due.request
 
 	ctx, cancel := minrate.WithTimeout(g.ctx, answerTimeout)
-	a := g.begin(ctx, p, l)
+	a := g.begin(ctx, p, due.lane)
 	go func() {
 		defer cancel()
 		select {
@@ -112,10 +121,10 @@ func (g *Gate) beginCheck(p *process, l *lane, now time.Time) {
 		if !p.contact.checkedAt.Equal(now) {
 			return // A fencing, a new term or the end of a suspension has voided the check.
 		}
-		if isProbe {
+		if due.isProbe {
 			p.contact.awaitsProbe = false
 		}
-		if !isClosed(a.sent) {
+		if !signals.IsClosed(a.sent) {
 			p.contact.noteConnect(a.err)
 		}
 	}()

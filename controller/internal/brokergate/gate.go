@@ -25,7 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/suspension"
+	"yakt/controller/internal/signals"
 )
 
 // Transport has the functions that send requests. Each may be nil. controller.Config describes them.
@@ -62,14 +62,15 @@ type Gate struct {
 	processes map[int32]*process
 	// anyAnswers says that some unfenced broker answers this node, as of the latest Tick.
 	anyAnswers bool
+	marks      marksCache
 }
 
 // process is the gate's record of one registration of a broker. The next process has all its handlers again.
 type process struct {
 	epoch int64
 	lanes [numLanes]lane
-	// changed is closed and replaced whenever a lane may have become free or stuck.
-	changed chan struct{}
+	// changed is signalled whenever a lane may have become free or stuck.
+	changed signals.Cond
 	mark    markState
 	// contact is what the present term has seen since the broker was unfenced.
 	contact contact
@@ -130,7 +131,7 @@ func (g *Gate) observe(img *image.Image) {
 		}
 	}
 
-	marks := suspension.Read(img)
+	marks := g.marks.read(img)
 	g.anyAnswers = false
 	for b := range img.Brokers() {
 		p := g.processOf(b)
@@ -159,7 +160,7 @@ func (g *Gate) processOf(b *image.Broker) *process {
 		}
 		known.abandonStuckRequests()
 	}
-	g.processes[b.ID] = &process{epoch: b.Epoch, changed: make(chan struct{})}
+	g.processes[b.ID] = &process{epoch: b.Epoch}
 	return g.processes[b.ID]
 }
 
@@ -170,11 +171,5 @@ func (p *process) abandonStuckRequests() {
 			p.lanes[i].clear()
 		}
 	}
-	p.announceChange()
-}
-
-// announceChange wakes the callers that wait for a lane.
-func (p *process) announceChange() {
-	close(p.changed)
-	p.changed = make(chan struct{})
+	p.changed.Broadcast()
 }

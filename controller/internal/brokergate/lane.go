@@ -7,6 +7,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"yakt/controller/internal/signals"
 )
 
 // laneID names one of the lanes to a broker.
@@ -58,20 +60,22 @@ type attempt struct {
 func (l *lane) isFree() bool { return len(l.attempts) == 0 }
 
 // isSent reports whether the broker has received the lane's request.
-func (l *lane) isSent() bool { return !l.isFree() && isClosed(l.attempts[0].sent) }
+func (l *lane) isSent() bool { return !l.isFree() && signals.IsClosed(l.attempts[0].sent) }
 
 // isStuck reports whether the lane's request is overdue.
-func (l *lane) isStuck() bool { return !l.isFree() && isClosed(l.attempts[0].overdue) }
+func (l *lane) isStuck() bool { return !l.isFree() && signals.IsClosed(l.attempts[0].overdue) }
 
 // needsRepeat reports whether the request is overdue, and has not been repeated.
 func (l *lane) needsRepeat() bool { return l.isStuck() && len(l.attempts) == 1 }
 
 // isExhausted reports whether the repeat is overdue too.
-func (l *lane) isExhausted() bool { return len(l.attempts) == 2 && isClosed(l.attempts[1].overdue) }
+func (l *lane) isExhausted() bool {
+	return len(l.attempts) == 2 && signals.IsClosed(l.attempts[1].overdue)
+}
 
 // awaitsLateAnswer reports whether an overdue request still has its connection, so that the end of the hang would show.
 func (l *lane) awaitsLateAnswer() bool {
-	return slices.ContainsFunc(l.attempts, func(a *attempt) bool { return isClosed(a.overdue) && !isClosed(a.ended) })
+	return slices.ContainsFunc(l.attempts, func(a *attempt) bool { return signals.IsClosed(a.overdue) && !signals.IsClosed(a.ended) })
 }
 
 // remove drops an attempt that occupies no handler.
@@ -85,13 +89,4 @@ func (l *lane) clear() {
 		a.abandon()
 	}
 	*l = lane{}
-}
-
-func isClosed(signal <-chan struct{}) bool {
-	select {
-	case <-signal:
-		return true
-	default:
-		return false
-	}
 }

@@ -13,6 +13,20 @@ import (
 	"yakt/records"
 )
 
+// marksCache keeps the marks of the latest image, because reading them scans all of the controller's own configs.
+type marksCache struct {
+	img   *image.Image
+	marks suspension.Marks
+}
+
+// read returns the marks of an image. The caller must not change them.
+func (c *marksCache) read(img *image.Image) suspension.Marks {
+	if c.img != img {
+		*c = marksCache{img: img, marks: suspension.Read(img)}
+	}
+	return c.marks
+}
+
 // markState is what the gate knows about the mark of one process.
 type markState struct {
 	// stored says that the metadata has the mark.
@@ -47,7 +61,10 @@ type MetadataProgress func(*image.Broker) (offset int64, stalled bool)
 // MarkChanges returns the records that set and clear marks, so that an image matches the gate's evidence. The active controller
 // calls it at each tick, unless it is still writing the last result.
 func (g *Gate) MarkChanges(img *image.Image, progress MetadataProgress) (recs []records.Record) {
-	marks := suspension.Read(img)
+	g.mu.Lock()
+	marks := g.marks.read(img)
+	g.mu.Unlock()
+
 	for _, id := range slices.Sorted(maps.Keys(marks)) {
 		b, registered := img.Broker(id)
 		if !registered || !marks.Covers(b) || g.hasRecovered(b, progress) {

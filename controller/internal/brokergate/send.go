@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/signals"
 	"yakt/wire/minrate"
 )
 
@@ -42,9 +43,9 @@ func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req re
 	switch {
 	case a.err == nil:
 		return a.resp, nil
-	case isClosed(a.overdue):
+	case signals.IsClosed(a.overdue):
 		return nil, errNoAnswerYet
-	case !isClosed(a.sent) && (ctx.Err() != nil || isTimeout(a.err)):
+	case !signals.IsClosed(a.sent) && (ctx.Err() != nil || isTimeout(a.err)):
 		return nil, g.connectTimedOut(p, a.err)
 	}
 	return a.resp, a.err
@@ -77,7 +78,8 @@ func (g *Gate) admit(ctx context.Context, b *image.Broker, lanes []laneID, req r
 			return nil, nil, g.whyClosed(p, lanes[0])
 		}
 
-		if changed := g.awaitChange(ctx, p); !changed {
+		p.changed.Wait(ctx, &g.mu)
+		if ctx.Err() != nil {
 			return nil, nil, g.whyStillBusy(p, busy)
 		}
 	}
@@ -94,20 +96,6 @@ func (g *Gate) whyClosed(p *process, id laneID) error {
 		return errBusy
 	}
 	return nil
-}
-
-// awaitChange waits for a change of a broker's lanes, and returns false if ctx has ended. The caller holds mu, which is
-// released meanwhile.
-func (g *Gate) awaitChange(ctx context.Context, p *process) bool {
-	changed := p.changed
-	g.mu.Unlock()
-	defer g.mu.Lock()
-
-	select {
-	case <-changed:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // sendingKey is the key under which the context of an attempt has the function behind Sending.
@@ -142,7 +130,7 @@ func (g *Gate) begin(ctx context.Context, p *process, l *lane) *attempt {
 func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if isClosed(a.sent) {
+	if signals.IsClosed(a.sent) {
 		return a.lifetime
 	}
 	close(a.sent)
@@ -162,9 +150,9 @@ func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 
 // noteOverdue notes that an attempt may block a handler, unless it is over.
 func (p *process) noteOverdue(a *attempt) {
-	if a.lifetime.Err() == nil && !isClosed(a.overdue) {
+	if a.lifetime.Err() == nil && !signals.IsClosed(a.overdue) {
 		close(a.overdue)
-		p.announceChange()
+		p.changed.Broadcast()
 	}
 }
 
@@ -173,7 +161,7 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	answered := a.err == nil || (isClosed(a.sent) && !isUnanswered(a.err))
+	answered := a.err == nil || (signals.IsClosed(a.sent) && !isUnanswered(a.err))
 	switch {
 	case !slices.Contains(l.attempts, a):
 		// The lane was cleared, and may have another request by now.
@@ -189,5 +177,5 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 
 	a.abandon()
 	close(a.ended)
-	p.announceChange()
+	p.changed.Broadcast()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/signals"
 	"yakt/wire/minrate"
 )
 
@@ -39,8 +40,8 @@ type ConfigCache struct {
 	entries map[process]*configsEntry
 	// stored has the min.insync.replicas that the metadata sets for each broker, as of the last call of Observe.
 	stored map[int32]storedMinISR
-	// changed is closed and replaced whenever a request ends or becomes slow.
-	changed chan struct{}
+	// changed is signalled whenever a request ends or becomes slow.
+	changed signals.Cond
 	// warned says that the log has a warning about missing defaults which no success has followed.
 	warned bool
 }
@@ -80,7 +81,6 @@ func NewConfigCache(ask func(context.Context, *image.Broker) (Configs, error), l
 		ctx:     ctx,
 		cancel:  cancel,
 		entries: map[process]*configsEntry{},
-		changed: make(chan struct{}),
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *ConfigCache) Defaults(ctx context.Context, img *image.Image, now time.T
 		}
 	}
 	for ctx.Err() == nil && c.findBroker(img, isUnfencedWithConfigs) == nil && c.findBroker(img, mayAnswerSoon) != nil {
-		c.awaitChange(ctx)
+		c.changed.Wait(ctx, &c.mu)
 	}
 
 	source := c.findBroker(img, isUnfencedWithConfigs)
@@ -167,7 +167,7 @@ func (c *ConfigCache) fetch(ctx context.Context, b *image.Broker, now time.Time)
 		if err := ctx.Err(); err != nil {
 			return Configs{}, err
 		}
-		c.awaitChange(ctx)
+		c.changed.Wait(ctx, &c.mu)
 	}
 
 	if e.configs == nil {
@@ -217,7 +217,7 @@ func (c *ConfigCache) request(b *image.Broker, e *configsEntry) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		e.slow = true
-		c.announceChange()
+		c.changed.Broadcast()
 	})
 	configs, err := c.ask(ctx, b)
 	wasQuick := releaseClients.Stop()
@@ -237,23 +237,5 @@ func (c *ConfigCache) request(b *image.Broker, e *configsEntry) {
 		}
 		e.failures++
 	}
-	c.announceChange()
-}
-
-// announceChange wakes all callers of awaitChange. The caller holds mu.
-func (c *ConfigCache) announceChange() {
-	close(c.changed)
-	c.changed = make(chan struct{})
-}
-
-// awaitChange waits until a request ends or becomes slow, or until ctx ends. The caller holds mu, which is released meanwhile.
-func (c *ConfigCache) awaitChange(ctx context.Context) {
-	changed := c.changed
-	c.mu.Unlock()
-	defer c.mu.Lock()
-
-	select {
-	case <-changed:
-	case <-ctx.Done():
-	}
+	c.changed.Broadcast()
 }

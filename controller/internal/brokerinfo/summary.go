@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/signals"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -61,16 +62,7 @@ func awaitUntil(ctx context.Context, done <-chan struct{}, deadline time.Time) b
 	case <-done:
 	case <-ctx.Done():
 	}
-	return isClosed(done)
-}
-
-func isClosed(done <-chan struct{}) bool {
-	select {
-	case <-done:
-		return true
-	default:
-		return false
-	}
+	return signals.IsClosed(done)
 }
 
 // latestCollection returns the last collection that has ended, or nil.
