@@ -15,8 +15,8 @@ import (
 
 // registrations returns the registration after an unclean shutdown, and the one after a clean shutdown unless the records
 // rule that out.
-func (t *trial) registrations() []reading {
-	r := t.Records[len(t.Records)-1].(*records.RegisterBroker)
+func (rp *replay) registrations() []candidateRequest {
+	r := rp.Records[len(rp.Records)-1].(*records.RegisterBroker)
 	unclean := kmsg.BrokerRegistrationRequest{
 		BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, LogDirs: plainIDs(r.LogDirs),
 		IsMigratingZkBroker: r.IsMigratingZkBroker, PreviousBrokerEpoch: -1,
@@ -31,34 +31,34 @@ func (t *trial) registrations() []reading {
 			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,
 		})
 	}
-	readings := []reading{readingOf(plan.RegisterBroker, &unclean)}
+	candidates := []candidateRequest{candidateOf(plan.RegisterBroker, &unclean)}
 
-	if old, known := t.before.Broker(r.BrokerID); known && !t.leavesELR() {
+	if old, known := rp.before.Broker(r.BrokerID); known && !rp.leavesELR() {
 		clean := unclean
 		clean.PreviousBrokerEpoch = old.Epoch
-		readings = append(readings, readingOf(plan.RegisterBroker, &clean))
+		candidates = append(candidates, candidateOf(plan.RegisterBroker, &clean))
 	}
-	return readings
+	return candidates
 }
 
 // leavesELR reports whether the operation takes its broker out of an ELR.
-func (t *trial) leavesELR() bool {
-	return slices.ContainsFunc(all[*records.PartitionChange](t.Records), func(r *records.PartitionChange) bool {
-		change := t.transitionOf(r)
-		return slices.Contains(change.old.ELR, t.Broker) && !slices.Contains(change.now.ELR, t.Broker)
+func (rp *replay) leavesELR() bool {
+	return slices.ContainsFunc(all[*records.PartitionChange](rp.Records), func(r *records.PartitionChange) bool {
+		change := rp.transitionOf(r)
+		return slices.Contains(change.before.ELR, rp.Broker) && !slices.Contains(change.after.ELR, rp.Broker)
 	})
 }
 
 // heartbeats returns the heartbeat that leads to a change of a registered broker.
-func (t *trial) heartbeats() []reading {
-	b, _ := t.before.Broker(t.Broker) // The replay of the record has found it.
+func (rp *replay) heartbeats() []candidateRequest {
+	b, _ := rp.before.Broker(rp.Broker) // The replay of the record has found it.
 	req := &kmsg.BrokerHeartbeatRequest{
-		BrokerID: b.ID, BrokerEpoch: b.Epoch, CurrentMetadataOffset: t.before.EndOffset(), WantFence: b.Fenced,
+		BrokerID: b.ID, BrokerEpoch: b.Epoch, CurrentMetadataOffset: rp.before.EndOffset(), WantFence: b.Fenced,
 	}
-	r := readingOf(plan.Heartbeat, req)
-	last, _ := t.Records[len(t.Records)-1].(*records.BrokerRegistrationChange)
+	r := candidateOf(plan.Heartbeat, req)
+	last, _ := rp.Records[len(rp.Records)-1].(*records.BrokerRegistrationChange)
 
-	switch t.Kind {
+	switch rp.Kind {
 	case Fencing:
 		// The end of a session has the same effect as this heartbeat, but can also meet a broker that is fenced already.
 		req.WantFence = true
@@ -72,23 +72,23 @@ func (t *trial) heartbeats() []reading {
 	case Cordon:
 		req.CordonedLogDirs = plainIDs(last.CordonedLogDirs)
 	}
-	return []reading{r}
+	return []candidateRequest{r}
 }
 
 // hasUnpermittedElection reports whether a replica without any claim wins an offline partition whose topic does not allow that.
-func (t *trial) hasUnpermittedElection(settings *plan.Settings) bool {
-	return slices.ContainsFunc(all[*records.PartitionChange](t.Records), func(r *records.PartitionChange) bool {
-		old := partitionOf(t.before, r)
+func (rp *replay) hasUnpermittedElection(settings *plan.Settings) bool {
+	return slices.ContainsFunc(all[*records.PartitionChange](rp.Records), func(r *records.PartitionChange) bool {
+		old := partitionOf(rp.before, r)
 		claimants := old.ISR
-		lastMemberLeaves := t.Kind != Unfencing && slices.Equal(old.ISR, list(t.Broker))
+		lastMemberLeaves := rp.Kind != Unfencing && slices.Equal(old.ISR, list(rp.Broker))
 		if len(claimants) == 0 || lastMemberLeaves {
 			claimants = slices.Concat(old.ISR, old.ELR)
 		}
-		if len(claimants) == 0 && t.before.ELREnabled() {
+		if len(claimants) == 0 && rp.before.ELREnabled() {
 			claimants = old.LastKnownELR
 		}
 		unclean := !old.HasLeader() && r.Leader >= 0 && !slices.Contains(claimants, r.Leader)
-		return unclean && !oracle.AllowsUnclean(t.before, settings, t.topicName(r.TopicID))
+		return unclean && !oracle.AllowsUnclean(rp.before, settings, rp.topicName(r.TopicID))
 	})
 }
 

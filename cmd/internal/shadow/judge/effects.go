@@ -35,28 +35,28 @@ type effect struct {
 	reason  string
 }
 
-// comparison is the result of one reading of an operation.
+// comparison is the result of one candidate request for an operation.
 type comparison struct {
-	reading     reading
+	candidate   candidateRequest
 	planned     oracle.Outcome
 	differences []oracle.Difference
 }
 
 // withEffects completes the decision on a comparison with YAKt's next elections, and with the effects of both.
-func (t *trial) withEffects(c comparison, settings *plan.Settings) Decision {
-	places := t.affectedPartitions(c.planned)
-	start, planned := t.before, c.planned.State
+func (rp *replay) withEffects(c comparison, settings *plan.Settings) Decision {
+	places := rp.affectedPartitions(c.planned)
+	start, planned := rp.before, c.planned.State
 	onNewDisk := map[image.Place]bool{}
-	if len(t.newReplicas) > 0 {
-		start = t.withDeferredAssignments(settings)
-		planned = t.planAll(start, c.reading, settings).State
-		for _, replica := range t.newReplicas {
-			onNewDisk[t.placeOf(replica.partition)] = true
+	if len(rp.newReplicas) > 0 {
+		start = rp.withDeferredAssignments(settings)
+		planned = rp.planAll(start, c.candidate, settings).State
+		for _, replica := range rp.newReplicas {
+			onNewDisk[rp.placeOf(replica.partition)] = true
 		}
 	}
 	yakt := planned
-	if !t.failsLastDirectory() {
-		yakt = t.electOffline(planned, places, settings)
+	if !rp.failsLastDirectory() {
+		yakt = rp.electOffline(planned, places, settings)
 	}
 
 	differing := map[image.Place]bool{}
@@ -70,23 +70,23 @@ func (t *trial) withEffects(c comparison, settings *plan.Settings) Decision {
 	var effects []effect
 	for _, place := range places {
 		outcome := outcomes{
-			old: partitionAt(t.before, place), apache: partitionAt(t.after, place), yakt: partitionAt(yakt, place),
+			before: partitionAt(rp.before, place), apache: partitionAt(rp.after, place), yakt: partitionAt(yakt, place),
 			topic: place.Topic, onNewDisk: onNewDisk[place],
 		}
-		if outcome.old.Replicas == nil || outcome.apache.Replicas == nil || outcome.yakt.Replicas == nil {
+		if outcome.before.Replicas == nil || outcome.apache.Replicas == nil || outcome.yakt.Replicas == nil {
 			continue // The operation creates or deletes the partition.
 		}
-		if e, matters := t.effectOn(outcome, settings); matters {
+		if e, matters := rp.effectOn(outcome, settings); matters {
 			effects = append(effects, e)
 		}
 
 		if outcome.apache.Leader != outcome.yakt.Leader && !differing[place] {
 			election := oracle.Election{
-				Settings: settings, Place: place, Offline: partitionAt(planned, place), Apache: t.after, YAKt: yakt,
-				OnNewDisk: outcome.onNewDisk, UncleanRequested: requestsUncleanElection(c.reading.request),
+				Settings: settings, Place: place, Offline: partitionAt(planned, place), Apache: rp.after, YAKt: yakt,
+				OnNewDisk: outcome.onNewDisk, UncleanRequested: requestsUncleanElection(c.candidate.request),
 			}
 			if outcome.onNewDisk {
-				election.Offline = t.offlineAtElection(start, place)
+				election.Offline = rp.offlineAtElection(start, place)
 			}
 			c.differences = append(c.differences, oracle.CompareLeaders(election)...)
 		}
@@ -95,23 +95,23 @@ func (t *trial) withEffects(c comparison, settings *plan.Settings) Decision {
 	d := resultOf(c.differences)
 	d.effects = effects
 	if len(effects) == 0 {
-		d.effects = t.refusals(c.differences)
+		d.effects = rp.refusals(c.differences)
 	}
 	return d
 }
 
 // failsLastDirectory reports whether the broker has lost all its disks. It then stops, although the metadata would let it lead.
-func (t *trial) failsLastDirectory() bool {
-	r, changesBroker := t.Records[len(t.Records)-1].(*records.BrokerRegistrationChange)
-	return t.Kind == DirectoryFailure && changesBroker && len(r.LogDirs) == 0
+func (rp *replay) failsLastDirectory() bool {
+	r, changesBroker := rp.Records[len(rp.Records)-1].(*records.BrokerRegistrationChange)
+	return rp.Kind == DirectoryFailure && changesBroker && len(r.LogDirs) == 0
 }
 
 // offlineAtElection returns a partition as the operation's election finds it. A broker that registers has left the ELR by then,
 // or else the registration would not have made an election possible.
-func (t *trial) offlineAtElection(start *image.Image, place image.Place) image.Partition {
+func (rp *replay) offlineAtElection(start *image.Image, place image.Place) image.Partition {
 	p := partitionAt(start, place)
-	if t.Kind == Registration {
-		p.ELR = collections.Without(p.ELR, t.Broker)
+	if rp.Kind == Registration {
+		p.ELR = collections.Without(p.ELR, rp.Broker)
 	}
 	return p
 }
@@ -122,7 +122,7 @@ func requestsUncleanElection(request kmsg.Request) bool {
 }
 
 // affectedPartitions returns the partitions that either controller changes, and the offline ones whose rules for elections change.
-func (t *trial) affectedPartitions(planned oracle.Outcome) []image.Place {
+func (rp *replay) affectedPartitions(planned oracle.Outcome) []image.Place {
 	var places []image.Place
 	seen := map[image.Place]bool{}
 	add := func(place image.Place) {
@@ -134,7 +134,7 @@ func (t *trial) affectedPartitions(planned oracle.Outcome) []image.Place {
 	// addOffline takes the empty name for all topics.
 	addOffline := func(name string) {
 		from := image.Place{Topic: name}
-		t.after.EachPartitionOfBrokerFrom(from, records.NoLeader, func(topic *image.Topic, id int32, _ *image.Partition) bool {
+		rp.after.EachPartitionOfBrokerFrom(from, records.NoLeader, func(topic *image.Topic, id int32, _ *image.Partition) bool {
 			concerned := name == "" || topic.Name == name
 			if concerned {
 				add(image.Place{Topic: topic.Name, Partition: id})
@@ -143,10 +143,10 @@ func (t *trial) affectedPartitions(planned oracle.Outcome) []image.Place {
 		})
 	}
 
-	for _, record := range slices.Concat(t.Records, planned.Records) {
+	for _, record := range slices.Concat(rp.Records, planned.Records) {
 		switch r := record.(type) {
 		case *records.PartitionChange:
-			add(t.placeOf(image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}))
+			add(rp.placeOf(image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}))
 		case *records.ClearELR:
 			addOffline(r.TopicName)
 		case *records.Config:
@@ -162,9 +162,9 @@ func (t *trial) affectedPartitions(planned oracle.Outcome) []image.Place {
 
 // electOffline returns the state after the elections that YAKt holds without a request, as soon as they are possible. It asks
 // for these partitions only, because a search of all offline partitions after each decision would not keep up with an outage.
-func (t *trial) electOffline(img *image.Image, places []image.Place, settings *plan.Settings) *image.Image {
+func (rp *replay) electOffline(img *image.Image, places []image.Place, settings *plan.Settings) *image.Image {
 	var recs []records.Record
-	view := t.view(img, settings) // One view decodes the deferred assignments only once.
+	view := rp.view(img, settings) // One view decodes the deferred assignments only once.
 	for _, place := range places {
 		if isOnline(img, place) {
 			continue
@@ -186,22 +186,22 @@ func (t *trial) electOffline(img *image.Image, places []image.Place, settings *p
 
 // outcomes is one partition before a decision, and after that of each controller.
 type outcomes struct {
-	topic             string
-	old, apache, yakt image.Partition
+	topic                string
+	before, apache, yakt image.Partition
 	// onNewDisk says that Apache's leader is a new replica.
 	onNewDisk bool
 }
 
 // effectOn returns the effect of the decision on a partition, if it has one that matters.
-func (t *trial) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters bool) {
+func (rp *replay) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters bool) {
 	e := effect{topic: o.topic, apache: o.apache.Leader, yakt: o.yakt.Leader, broker: noBroker}
 	switch {
-	case t.keepsOnlyCopies(o):
+	case rp.keepsOnlyCopies(o):
 		e.kind = ReassignmentContinued
 	case e.apache == e.yakt:
-		e.kind = t.effectOfSameLeader(o, settings)
+		e.kind = rp.effectOfSameLeader(o, settings)
 		if e.kind == BrokerFailed {
-			e.broker = t.Broker
+			e.broker = rp.Broker
 		}
 	case o.onNewDisk && !o.yakt.HasLeader():
 		e.kind = NewDiskElected
@@ -209,11 +209,11 @@ func (t *trial) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters
 		e.kind = NewDiskPreferred
 	case !o.yakt.HasLeader():
 		e.kind = KeptOffline
-		e.unclean = isUnclean(o.old, o.apache)
+		e.unclean = isUnclean(o.before, o.apache)
 	case o.apache.HasLeader():
 		e.kind = OtherLeader
-		e.unclean = isUnclean(o.old, o.apache)
-	case isUnclean(o.old, o.yakt):
+		e.unclean = isUnclean(o.before, o.apache)
+	case isUnclean(o.before, o.yakt):
 		e.kind = EarlierUncleanElection
 	default:
 		e.kind = KeptOnline
@@ -222,27 +222,27 @@ func (t *trial) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters
 }
 
 // keepsOnlyCopies reports whether only Apache's controller ends a reassignment whose remaining in-sync replicas have lost their disks.
-func (t *trial) keepsOnlyCopies(o outcomes) bool {
+func (rp *replay) keepsOnlyCopies(o outcomes) bool {
 	if len(o.yakt.Removing) == 0 || !slices.Equal(o.apache.Replicas, collections.Without(o.yakt.Replicas, o.yakt.Removing...)) {
 		return false
 	}
 	remaining := collections.Without(o.yakt.ISR, o.yakt.Removing...)
-	hasDisk := func(id int32) bool { return !oracle.LacksDirectory(t.before, o.old, id) }
+	hasDisk := func(id int32) bool { return !oracle.LacksDirectory(rp.before, o.before, id) }
 	return len(remaining) > 0 && !slices.ContainsFunc(remaining, hasDisk)
 }
 
 // effectOfSameLeader returns the kind of incident in which records may be lost, or a running YAKt uses more than the metadata,
 // or "".
-func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) IncidentKind {
+func (rp *replay) effectOfSameLeader(o outcomes, settings *plan.Settings) IncidentKind {
 	leader := o.apache.Leader
-	if !o.apache.HasLeader() || leader == o.old.Leader {
+	if !o.apache.HasLeader() || leader == o.before.Leader {
 		return ""
 	}
 
-	if !isUnclean(o.old, o.apache) {
-		b, registered := t.before.Broker(t.Broker)
-		unannounced := registered && b.Active() && (t.Kind == Fencing || t.Kind == Registration)
-		if unannounced && o.old.Leader == t.Broker {
+	if !isUnclean(o.before, o.apache) {
+		b, registered := rp.before.Broker(rp.Broker)
+		unannounced := registered && b.Active() && (rp.Kind == Fencing || rp.Kind == Registration)
+		if unannounced && o.before.Leader == rp.Broker {
 			return BrokerFailed
 		}
 		if o.onNewDisk {
@@ -253,10 +253,10 @@ func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) Incident
 
 	others := collections.Without(o.apache.Replicas, leader)
 	runs := func(id int32) bool {
-		b, registered := t.after.Broker(id)
+		b, registered := rp.after.Broker(id)
 		return registered && b.Active()
 	}
-	waitsForAll := slices.Contains(o.old.LastKnownELR, leader) && !oracle.AllowsUnclean(t.after, settings, o.topic)
+	waitsForAll := slices.Contains(o.before.LastKnownELR, leader) && !oracle.AllowsUnclean(rp.after, settings, o.topic)
 	switch {
 	case waitsForAll && len(others) > 0:
 		return LastLeaderElected
@@ -267,18 +267,18 @@ func (t *trial) effectOfSameLeader(o outcomes, settings *plan.Settings) Incident
 }
 
 // isUnclean reports whether a change elects a leader that is not known to have all acknowledged records.
-func isUnclean(old, now image.Partition) bool {
-	elected := now.HasLeader() && now.Leader != old.Leader
-	return elected && now.RecoveryState == image.Recovering && !old.InISR(now.Leader) && !slices.Contains(old.ELR, now.Leader)
+func isUnclean(before, after image.Partition) bool {
+	elected := after.HasLeader() && after.Leader != before.Leader
+	return elected && after.RecoveryState == image.Recovering && !before.InISR(after.Leader) && !slices.Contains(before.ELR, after.Leader)
 }
 
 // refusals returns the effect of a request that YAKt refuses, if it does.
-func (t *trial) refusals(differences []oracle.Difference) []effect {
+func (rp *replay) refusals(differences []oracle.Difference) []effect {
 	for _, d := range differences {
 		if d.Refusal != "" {
 			return list(effect{
-				kind: Refused, topic: t.topic(), apache: records.NoLeader, yakt: records.NoLeader, broker: noBroker,
-				request: t.Kind, reason: d.Refusal,
+				kind: Refused, topic: rp.topic(), apache: records.NoLeader, yakt: records.NoLeader, broker: noBroker,
+				request: rp.Kind, reason: d.Refusal,
 			})
 		}
 	}
@@ -286,16 +286,16 @@ func (t *trial) refusals(differences []oracle.Difference) []effect {
 }
 
 // topic returns the topic of the operation's first record, or "".
-func (t *trial) topic() string {
-	switch r := t.Records[0].(type) {
+func (rp *replay) topic() string {
+	switch r := rp.Records[0].(type) {
 	case *records.Topic:
 		return r.Name
 	case *records.RemoveTopic:
-		return t.topicName(r.TopicID)
+		return rp.topicName(r.TopicID)
 	case *records.Partition:
-		return t.topicName(r.TopicID)
+		return rp.topicName(r.TopicID)
 	case *records.PartitionChange:
-		return t.topicName(r.TopicID)
+		return rp.topicName(r.TopicID)
 	case *records.Config:
 		if r.ResourceType == image.ConfigTopic {
 			return r.ResourceName
@@ -304,8 +304,8 @@ func (t *trial) topic() string {
 	return ""
 }
 
-func (t *trial) placeOf(id image.PartitionKey) image.Place {
-	return image.Place{Topic: t.topicName(id.Topic), Partition: id.ID}
+func (rp *replay) placeOf(id image.PartitionKey) image.Place {
+	return image.Place{Topic: rp.topicName(id.Topic), Partition: id.ID}
 }
 
 // partitionAt returns a partition. If the image lacks it, the result has neither replicas nor a leader.

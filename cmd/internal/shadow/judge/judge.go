@@ -96,10 +96,10 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 			after = oracle.After(before, op.Records)
 		}
 		if op.Kind != NoDecision {
-			t := trial{Operation: op, before: before, after: after, random: random}
-			d := t.decide(settings)
+			rp := replay{Operation: op, before: before, after: after, random: random}
+			d := rp.decide(settings)
 			if d.Result == Differs && i > 0 && mayShareHeartbeat(s.Operations[i-1], op) {
-				d = t.asSecondEffect(d, beforePrevious, settings)
+				d = rp.asSecondEffect(d, beforePrevious, settings)
 			}
 			d.Kind = op.Kind
 			d.Offset = before.EndOffset()
@@ -111,8 +111,8 @@ func (s *Stretch) Decisions(settings Settings) []Decision {
 	return decisions
 }
 
-// trial is an operation between the two states of Apache's controller.
-type trial struct {
+// replay is an operation to plan again, with the states of Apache's controller before and after it.
+type replay struct {
 	Operation
 	// If after is nil, decide computes it.
 	before, after *image.Image
@@ -120,39 +120,39 @@ type trial struct {
 	random *rand.Rand
 }
 
-// reading is a request that may have caused an operation.
-type reading struct {
+// candidateRequest is a request that may have caused an operation.
+type candidateRequest struct {
 	request kmsg.Request
 	plan    func(*plan.View) plan.Result
 }
 
-// readingOf joins a request, in its newest version, with its plan.
-func readingOf[Req kmsg.Request](decide func(*plan.View, Req) plan.Result, req Req) reading {
+// candidateOf joins a request, in its newest version, with its plan.
+func candidateOf[Req kmsg.Request](decide func(*plan.View, Req) plan.Result, req Req) candidateRequest {
 	req.SetVersion(req.MaxVersion())
-	return reading{request: req, plan: func(v *plan.View) plan.Result { return decide(v, req) }}
+	return candidateRequest{request: req, plan: func(v *plan.View) plan.Result { return decide(v, req) }}
 }
 
-// readings returns the requests that fit the operation, the likeliest first.
-func (t *trial) readings() []reading {
-	switch t.Kind {
+// candidates returns the requests that fit the operation, the likeliest first.
+func (rp *replay) candidates() []candidateRequest {
+	switch rp.Kind {
 	case Registration:
-		return t.registrations()
+		return rp.registrations()
 	case Fencing, Unfencing, Shutdown, DirectoryFailure, Cordon:
-		return t.heartbeats()
+		return rp.heartbeats()
 	case Unregistration:
-		return []reading{readingOf(plan.UnregisterBroker, &kmsg.UnregisterBrokerRequest{BrokerID: t.Broker})}
+		return []candidateRequest{candidateOf(plan.UnregisterBroker, &kmsg.UnregisterBrokerRequest{BrokerID: rp.Broker})}
 	case DirectoryAssignment:
-		return []reading{t.directoryAssignment()}
+		return []candidateRequest{rp.directoryAssignment()}
 	case ISRChange, Election, Reassignment:
-		return t.partitionRequests()
+		return rp.partitionRequests()
 	}
-	return t.adminRequests()
+	return rp.adminRequests()
 }
 
 // decide compares the operation with what YAKt would do.
-func (t *trial) decide(settings Settings) (d Decision) {
-	if t.doubt != "" {
-		return notJudged(t.doubt)
+func (rp *replay) decide(settings Settings) (d Decision) {
+	if rp.doubt != "" {
+		return notJudged(rp.doubt)
 	}
 	defer func() {
 		if value := recover(); value != nil {
@@ -160,25 +160,25 @@ func (t *trial) decide(settings Settings) (d Decision) {
 		}
 	}()
 
-	if t.after == nil {
-		t.after = oracle.After(t.before, t.Records)
+	if rp.after == nil {
+		rp.after = oracle.After(rp.before, rp.Records)
 	}
-	planSettings := t.planSettings(settings)
+	planSettings := rp.planSettings(settings)
 	// A registration says exactly where it begins, so no other request can be among its records.
-	if t.Kind != Registration && len(t.Records) > 1 && t.hasUnpermittedElection(planSettings) {
+	if rp.Kind != Registration && len(rp.Records) > 1 && rp.hasUnpermittedElection(planSettings) {
 		return notJudged(reasonAmbiguous)
 	}
-	best, found := t.closest(planSettings)
+	best, found := rp.closest(planSettings)
 	if !found {
 		return notJudged(reasonNoRequest)
 	}
-	d = t.withEffects(best, planSettings)
-	if d.Result == Differs && t.unclearCut {
+	d = rp.withEffects(best, planSettings)
+	if d.Result == Differs && rp.unclearCut {
 		return notJudged(reasonUnclearCut)
 	}
 	if d.Result == Differs && !settings.Known {
 		planSettings.UncleanElection = !planSettings.UncleanElection
-		if other, _ := t.closest(planSettings); t.withEffects(other, planSettings).Result != Differs {
+		if other, _ := rp.closest(planSettings); rp.withEffects(other, planSettings).Result != Differs {
 			return notJudged(reasonSetting)
 		}
 	}
@@ -187,8 +187,8 @@ func (t *trial) decide(settings Settings) (d Decision) {
 
 // asSecondEffect judges an operation that differs again, from the state at the start of the request that it may be a part of.
 // YAKt plans a second effect from the result of the first. That explains the difference only if the plans agree from this state.
-func (t *trial) asSecondEffect(d Decision, start *image.Image, settings Settings) Decision {
-	fromStart := trial{Operation: t.Operation, before: start, random: t.random}
+func (rp *replay) asSecondEffect(d Decision, start *image.Image, settings Settings) Decision {
+	fromStart := replay{Operation: rp.Operation, before: start, random: rp.random}
 	switch again := fromStart.decide(settings); again.Result {
 	case NotJudged:
 		return again
@@ -212,14 +212,14 @@ func panicked(value any) Decision {
 	return Decision{Result: Differs, Differences: []oracle.Difference{{Subject: "the plan", Apache: "a result", YAKt: text}}}
 }
 
-// closest returns the comparison with the best result among those of all readings. found is false if no request fits.
-func (t *trial) closest(settings *plan.Settings) (best comparison, found bool) {
+// closest returns the comparison with the best result among those of all candidates. found is false if no request fits.
+func (rp *replay) closest(settings *plan.Settings) (best comparison, found bool) {
 	bestResult := NotJudged
-	for _, r := range t.readings() {
-		c := comparison{reading: r, planned: t.planAll(t.before, r, settings)}
+	for _, r := range rp.candidates() {
+		c := comparison{candidate: r, planned: rp.planAll(rp.before, r, settings)}
 		c.differences = oracle.Compare(oracle.Decision{
-			Before: t.before, Settings: settings, Request: r.request,
-			Apache: oracle.Outcome{Records: t.Records, State: t.after}, YAKt: c.planned,
+			Before: rp.before, Settings: settings, Request: r.request,
+			Apache: oracle.Outcome{Records: rp.Records, State: rp.after}, YAKt: c.planned,
 		})
 		switch result := resultOf(c.differences).Result; {
 		case result == Same:
@@ -256,13 +256,13 @@ func resultOf(differences []oracle.Difference) Decision {
 const maxSteps = 1000
 
 // planAll runs all steps of a plan from a state.
-func (t *trial) planAll(img *image.Image, r reading, settings *plan.Settings) oracle.Outcome {
-	result := r.plan(t.view(img, settings))
+func (rp *replay) planAll(img *image.Image, r candidateRequest, settings *plan.Settings) oracle.Outcome {
+	result := r.plan(rp.view(img, settings))
 	recs := result.Records
 	for steps := 1; result.Rest != nil && steps < maxSteps; steps++ {
 		img = oracle.After(img, result.Records)
-		view := t.view(img, settings)
-		view.Sessions = sessions{broker: t.Broker, stopping: t.Kind == Shutdown}
+		view := rp.view(img, settings)
+		view.Sessions = sessions{broker: rp.Broker, stopping: rp.Kind == Shutdown}
 		result = result.Rest(view)
 		recs = append(recs, result.Records...)
 	}
@@ -271,14 +271,14 @@ func (t *trial) planAll(img *image.Image, r reading, settings *plan.Settings) or
 
 // view returns the input of a plan. Apache's controller has accepted the request, so it assumes what that has needed: the
 // caller has its permissions, a broker has checked any configs, and a directory that is named but not registered has failed.
-func (t *trial) view(img *image.Image, settings *plan.Settings) *plan.View {
+func (rp *replay) view(img *image.Image, settings *plan.Settings) *plan.View {
 	return &plan.View{
 		Caller:     access.Caller{Internal: true, Forwarder: "a broker"},
 		Image:      img,
 		Now:        time.UnixMilli(img.Timestamp()),
-		NextOffset: t.before.EndOffset(),
-		Sessions:   sessions{broker: t.Broker},
-		Rand:       t.random,
+		NextOffset: rp.before.EndOffset(),
+		Sessions:   sessions{broker: rp.Broker},
+		Rand:       rp.random,
 		Settings:   settings,
 
 		DirectoryFailed: func(int32, int64, records.UUID) bool { return true },
@@ -290,14 +290,14 @@ func (t *trial) view(img *image.Image, settings *plan.Settings) *plan.View {
 // authorizer lets the plans accept requests about ACLs. Its empty settings are valid.
 var authorizer, _ = access.New("", "")
 
-func (t *trial) planSettings(s Settings) *plan.Settings {
-	self, _ := t.before.Leader()
+func (rp *replay) planSettings(s Settings) *plan.Settings {
+	self, _ := rp.before.Leader()
 	if self < 0 {
 		self = s.ControllerID
 	}
 	isController := func(id int32) bool {
-		_, registered := t.after.Controller(id)
-		_, isBroker := t.after.Broker(id) // With YAKt, a combined node is only a broker.
+		_, registered := rp.after.Controller(id)
+		_, isBroker := rp.after.Broker(id) // With YAKt, a combined node is only a broker.
 		return (registered || id == self) && !isBroker
 	}
 
@@ -312,7 +312,7 @@ func (t *trial) planSettings(s Settings) *plan.Settings {
 	if minISR, err := strconv.ParseInt(strings.TrimSpace(s.Properties[configs.MinISR]), 10, 32); err == nil {
 		settings.MinISR = int32(minISR)
 	}
-	if t.Kind == Unfencing {
+	if rp.Kind == Unfencing {
 		settings.StepRecords = math.MaxInt // A controller leaves the elections beyond one step to its next periodic task.
 	}
 	return settings

@@ -63,16 +63,16 @@ func (n newReplicas) assign(move newReplica, leavesLostDirectory bool) {
 
 // withDeferredAssignments returns the state before the operation as YAKt would have had it: the new replicas are in their
 // lost directories, and YAKt has answered their assignments.
-func (t *trial) withDeferredAssignments(settings *plan.Settings) *image.Image {
-	edit := t.before.Edit()
+func (rp *replay) withDeferredAssignments(settings *plan.Settings) *image.Image {
+	edit := rp.before.Edit()
 	byBroker := map[int32][]newReplica{}
-	for _, replica := range t.newReplicas {
+	for _, replica := range rp.newReplicas {
 		undo := records.NewPartitionChange(replica.partition.Topic, replica.partition.ID)
 		p := partitionOf(edit.View(), undo)
 		if i := slices.Index(p.Replicas, replica.broker); i >= 0 {
 			undo.Directories = slices.Clone(p.Directories)
 			undo.Directories[i] = replica.from
-			edit.Replay(undo, t.before.EndOffset())
+			edit.Replay(undo, rp.before.EndOffset())
 			byBroker[replica.broker] = append(byBroker[replica.broker], replica)
 		}
 	}
@@ -80,11 +80,11 @@ func (t *trial) withDeferredAssignments(settings *plan.Settings) *image.Image {
 	img := edit.Image()
 	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
 		for replicas := range slices.Chunk(byBroker[broker], requestSize) {
-			req := &kmsg.AssignReplicasToDirsRequest{BrokerID: broker, BrokerEpoch: t.epochOf(broker)}
+			req := &kmsg.AssignReplicasToDirsRequest{BrokerID: broker, BrokerEpoch: rp.epochOf(broker)}
 			for _, replica := range replicas {
 				req.Directories = append(req.Directories, assignmentOf(replica.partition, replica.to))
 			}
-			img = oracle.After(img, plan.AssignReplicasToDirs(t.view(img, settings), req).Records)
+			img = oracle.After(img, plan.AssignReplicasToDirs(rp.view(img, settings), req).Records)
 		}
 	}
 	return img

@@ -21,75 +21,75 @@ const (
 )
 
 // transitionOf returns the partition of a record before and after the whole operation.
-func (t *trial) transitionOf(r *records.PartitionChange) *transition {
-	return newTransition(partitionOf(t.before, r), t.after, r)
+func (rp *replay) transitionOf(r *records.PartitionChange) *transition {
+	return newTransition(partitionOf(rp.before, r), rp.after, r)
 }
 
 // partitionRequests returns the requests that fit an operation of one PartitionChange.
-func (t *trial) partitionRequests() []reading {
-	r := t.Records[0].(*records.PartitionChange)
-	change := t.transitionOf(r)
-	old, now := &change.old, &change.now
+func (rp *replay) partitionRequests() []candidateRequest {
+	r := rp.Records[0].(*records.PartitionChange)
+	change := rp.transitionOf(r)
+	before, after := &change.before, &change.after
 
-	var readings []reading
+	var candidates []candidateRequest
 	switch {
-	case t.Kind == Reassignment:
-		return list(t.reassignment(r))
-	case t.Kind == ISRChange:
-		readings = append(readings, t.isrChange(r))
-	case !old.HasLeader():
-		readings = append(readings, t.election(r, uncleanElection))
-	case change.followsDepartureOf(old.Leader):
+	case rp.Kind == Reassignment:
+		return list(rp.reassignment(r))
+	case rp.Kind == ISRChange:
+		candidates = append(candidates, rp.isrChange(r))
+	case !before.HasLeader():
+		candidates = append(candidates, rp.election(r, uncleanElection))
+	case change.followsDepartureOf(before.Leader):
 		return nil // A leader only leaves in an operation on its broker, whose record is missing.
 	}
 
-	keepsISR := slices.Equal(now.ISR, change.remainingISR())
-	if change.incidental() || keepsISR && now.Leader != old.Leader || t.Kind == Election {
-		readings = append(readings, t.election(r, preferredElection))
+	keepsISR := slices.Equal(after.ISR, change.remainingISR())
+	if change.incidental() || keepsISR && after.Leader != before.Leader || rp.Kind == Election {
+		candidates = append(candidates, rp.election(r, preferredElection))
 	}
 	if change.incidental() {
-		readings = append(readings, t.reassignment(r))
+		candidates = append(candidates, rp.reassignment(r))
 	}
-	return readings
+	return candidates
 }
 
-func (t *trial) isrChange(r *records.PartitionChange) reading {
-	change := t.transitionOf(r)
+func (rp *replay) isrChange(r *records.PartitionChange) candidateRequest {
+	change := rp.transitionOf(r)
 	proposal := kmsg.AlterPartitionRequestTopicPartition{
-		Partition: r.PartitionID, LeaderEpoch: change.old.LeaderEpoch, PartitionEpoch: change.old.PartitionEpoch,
-		LeaderRecoveryState: change.now.RecoveryState,
+		Partition: r.PartitionID, LeaderEpoch: change.before.LeaderEpoch, PartitionEpoch: change.before.PartitionEpoch,
+		LeaderRecoveryState: change.after.RecoveryState,
 	}
 
 	// The leader has proposed itself too, even if the end of a reassignment has then removed it.
-	isr := change.now.ISR
-	if !change.now.HasReplica(t.Broker) {
-		isr = append(slices.Clone(isr), t.Broker)
+	isr := change.after.ISR
+	if !change.after.HasReplica(rp.Broker) {
+		isr = append(slices.Clone(isr), rp.Broker)
 	}
 	for _, id := range isr {
-		member := kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: t.epochOf(id)}
+		member := kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: rp.epochOf(id)}
 		proposal.NewEpochISR = append(proposal.NewEpochISR, member)
 	}
 
 	topic := kmsg.AlterPartitionRequestTopic{TopicID: r.TopicID, Partitions: list(proposal)}
-	req := &kmsg.AlterPartitionRequest{BrokerID: t.Broker, BrokerEpoch: t.epochOf(t.Broker), Topics: list(topic)}
-	return readingOf(plan.AlterPartition, req)
+	req := &kmsg.AlterPartitionRequest{BrokerID: rp.Broker, BrokerEpoch: rp.epochOf(rp.Broker), Topics: list(topic)}
+	return candidateOf(plan.AlterPartition, req)
 }
 
 // election returns an operator's request. The periodic elections of a controller follow the same rules.
-func (t *trial) election(r *records.PartitionChange, electionType int8) reading {
-	topic := kmsg.ElectLeadersRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(r.PartitionID)}
-	return readingOf(plan.ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionType, Topics: list(topic)})
+func (rp *replay) election(r *records.PartitionChange, electionType int8) candidateRequest {
+	topic := kmsg.ElectLeadersRequestTopic{Topic: rp.topicName(r.TopicID), Partitions: list(r.PartitionID)}
+	return candidateOf(plan.ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionType, Topics: list(topic)})
 }
 
 // reassignment returns the request that begins, changes or cancels a reassignment with this result.
-func (t *trial) reassignment(r *records.PartitionChange) reading {
+func (rp *replay) reassignment(r *records.PartitionChange) candidateRequest {
 	partition := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.PartitionID}
-	if change := t.transitionOf(r); !change.cancels() {
-		partition.Replicas = requestedTarget(change.now)
+	if change := rp.transitionOf(r); !change.cancels() {
+		partition.Replicas = requestedTarget(change.after)
 	}
-	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.topicName(r.TopicID), Partitions: list(partition)}
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: rp.topicName(r.TopicID), Partitions: list(partition)}
 	req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: list(topic)}
-	return readingOf(plan.AlterPartitionAssignments, req)
+	return candidateOf(plan.AlterPartitionAssignments, req)
 }
 
 // requestedTarget returns the replicas that a request has named. They come first, and those that it removes follow.
@@ -101,10 +101,10 @@ func requestedTarget(p image.Partition) []int32 {
 	return p.Replicas
 }
 
-func (t *trial) directoryAssignment() reading {
-	req := &kmsg.AssignReplicasToDirsRequest{BrokerID: t.Broker, BrokerEpoch: t.epochOf(t.Broker)}
+func (rp *replay) directoryAssignment() candidateRequest {
+	req := &kmsg.AssignReplicasToDirsRequest{BrokerID: rp.Broker, BrokerEpoch: rp.epochOf(rp.Broker)}
 	seen := map[image.PartitionKey]bool{}
-	for _, r := range all[*records.PartitionChange](t.Records) {
+	for _, r := range all[*records.PartitionChange](rp.Records) {
 		id := image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}
 		if seen[id] {
 			break // The assignments are followed by their consequences.
@@ -113,12 +113,12 @@ func (t *trial) directoryAssignment() reading {
 
 		replicas := r.Replicas
 		if replicas == nil {
-			replicas = partitionOf(t.before, r).Replicas
+			replicas = partitionOf(rp.before, r).Replicas
 		}
-		dir := r.Directories[slices.Index(replicas, t.Broker)]
+		dir := r.Directories[slices.Index(replicas, rp.Broker)]
 		req.Directories = append(req.Directories, assignmentOf(id, dir))
 	}
-	return readingOf(plan.AssignReplicasToDirs, req)
+	return candidateOf(plan.AssignReplicasToDirs, req)
 }
 
 func assignmentOf(id image.PartitionKey, dir records.UUID) kmsg.AssignReplicasToDirsRequestDirectory {
@@ -128,16 +128,16 @@ func assignmentOf(id image.PartitionKey, dir records.UUID) kmsg.AssignReplicasTo
 }
 
 // epochOf returns the epoch of a broker, or -1 if it is not registered.
-func (t *trial) epochOf(broker int32) int64 {
-	if b, registered := t.before.Broker(broker); registered {
+func (rp *replay) epochOf(broker int32) int64 {
+	if b, registered := rp.before.Broker(broker); registered {
 		return b.Epoch
 	}
 	return -1
 }
 
 // topicName returns the name of a topic that the operation changes.
-func (t *trial) topicName(id records.UUID) string {
-	topic, _ := t.before.Topic(id)
+func (rp *replay) topicName(id records.UUID) string {
+	topic, _ := rp.before.Topic(id)
 	return topic.Name
 }
 

@@ -44,7 +44,7 @@ type shape struct {
 
 // transition is a partition before and after a change.
 type transition struct {
-	old, now image.Partition
+	before, after image.Partition
 	// unfitLeader says that the old leader is shutting down or has lost its directory, so that any change may elect another.
 	unfitLeader bool
 }
@@ -53,7 +53,7 @@ type transition struct {
 func newTransition(old image.Partition, after *image.Image, r *records.PartitionChange) *transition {
 	leader, registered := after.Broker(old.Leader)
 	unfit := registered && !leader.Active() || oracle.LacksDirectory(after, old, old.Leader)
-	return &transition{old: old, now: partitionOf(after, r), unfitLeader: unfit}
+	return &transition{before: old, after: partitionOf(after, r), unfitLeader: unfit}
 }
 
 // partitionOf returns the partition that a record changes, or the zero value if the image lacks it.
@@ -77,11 +77,11 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 	if id := t.assigned(); id != noBroker {
 		s.kind = DirectoryAssignment
 		s.sender = id
-		s.toFailedDirectory = oracle.LacksDirectory(after, t.now, id)
+		s.toFailedDirectory = oracle.LacksDirectory(after, t.after, id)
 		s.incidental = slices.Equal(r.Replicas, old.Replicas) // An assignment names the replicas only if they change.
 		if !old.HasLeader() {
 			from, _ := old.Directory(id)
-			to, _ := t.now.Directory(id)
+			to, _ := t.after.Directory(id)
 			s.assignment = &newReplica{partition: s.partition, broker: id, from: from, to: to}
 			s.leavesLostDirectory = oracle.LacksDirectory(after, old, id)
 		}
@@ -93,8 +93,8 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 	}
 
 	s.incidental = t.incidental()
-	s.repeats = s.incidental && t.now.Leader == old.Leader && !t.completes() && slices.Equal(t.now.ISR, old.ISR) &&
-		slices.Equal(t.now.ELR, old.ELR) && slices.Equal(t.now.LastKnownELR, old.LastKnownELR)
+	s.repeats = s.incidental && t.after.Leader == old.Leader && !t.completes() && slices.Equal(t.after.ISR, old.ISR) &&
+		slices.Equal(t.after.ELR, old.ELR) && slices.Equal(t.after.LastKnownELR, old.LastKnownELR)
 	for _, id := range old.ISR {
 		if !t.followsDepartureOf(id) {
 			continue
@@ -105,7 +105,7 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 		}
 	}
 	s.kind = Election
-	if old.HasLeader() && (t.now.Leader == old.Leader || t.completes() || t.unfitLeader && t.now.InISR(old.Leader)) {
+	if old.HasLeader() && (t.after.Leader == old.Leader || t.completes() || t.unfitLeader && t.after.InISR(old.Leader)) {
 		s.kind = ISRChange
 		s.sender = old.Leader
 	}
@@ -114,9 +114,9 @@ func shapeOf(after *image.Image, r *records.PartitionChange, old image.Partition
 
 // assigned returns the replica that gets another directory, or noBroker.
 func (t *transition) assigned() int32 {
-	for _, id := range t.old.Replicas {
-		oldDir, _ := t.old.Directory(id)
-		if dir, stays := t.now.Directory(id); stays && dir != oldDir {
+	for _, id := range t.before.Replicas {
+		oldDir, _ := t.before.Directory(id)
+		if dir, stays := t.after.Directory(id); stays && dir != oldDir {
 			return id
 		}
 	}
@@ -125,48 +125,48 @@ func (t *transition) assigned() int32 {
 
 // completes reports whether a reassignment reaches its target. A change that also fits a cancellation counts as that.
 func (t *transition) completes() bool {
-	ends := t.old.Reassigning() && !t.now.Reassigning()
-	return ends && slices.Equal(t.now.Replicas, collections.Without(t.old.Replicas, t.old.Removing...)) && !t.cancels()
+	ends := t.before.Reassigning() && !t.after.Reassigning()
+	return ends && slices.Equal(t.after.Replicas, collections.Without(t.before.Replicas, t.before.Removing...)) && !t.cancels()
 }
 
 // cancels reports whether a reassignment returns to the earlier replicas.
 func (t *transition) cancels() bool {
-	ends := t.old.Reassigning() && !t.now.Reassigning()
-	return ends && slices.Equal(t.now.Replicas, collections.Without(t.old.Replicas, t.old.Adding...))
+	ends := t.before.Reassigning() && !t.after.Reassigning()
+	return ends && slices.Equal(t.after.Replicas, collections.Without(t.before.Replicas, t.before.Adding...))
 }
 
 // reassigns reports whether a reassignment begins, changes or is cancelled.
 func (t *transition) reassigns() bool {
-	unchanged := slices.Equal(t.old.Replicas, t.now.Replicas) &&
-		slices.Equal(t.old.Adding, t.now.Adding) && slices.Equal(t.old.Removing, t.now.Removing)
+	unchanged := slices.Equal(t.before.Replicas, t.after.Replicas) &&
+		slices.Equal(t.before.Adding, t.after.Adding) && slices.Equal(t.before.Removing, t.after.Removing)
 	return !unchanged && !t.completes()
 }
 
 // remainingISR returns the old ISR without the replicas that the partition loses.
 func (t *transition) remainingISR() []int32 {
-	removed := collections.Without(t.old.Replicas, t.now.Replicas...)
-	return collections.Without(t.old.ISR, removed...)
+	removed := collections.Without(t.before.Replicas, t.after.Replicas...)
+	return collections.Without(t.before.ISR, removed...)
 }
 
 // incidental reports whether the change only does what was due: it elects a leader where one was needed, completes a
 // reassignment, or brings the ELR up to date.
 func (t *transition) incidental() bool {
-	electsUncleanly := t.now.HasLeader() && !t.old.InISR(t.now.Leader) && t.now.RecoveryState == image.Recovering
-	if !t.old.HasLeader() || t.unfitLeader && electsUncleanly {
+	electsUncleanly := t.after.HasLeader() && !t.before.InISR(t.after.Leader) && t.after.RecoveryState == image.Recovering
+	if !t.before.HasLeader() || t.unfitLeader && electsUncleanly {
 		return true
 	}
-	keepsLeader := t.now.Leader == t.old.Leader || !t.now.HasReplica(t.old.Leader) || t.unfitLeader
-	return keepsLeader && slices.Equal(t.now.ISR, t.remainingISR()) && t.now.RecoveryState == t.old.RecoveryState
+	keepsLeader := t.after.Leader == t.before.Leader || !t.after.HasReplica(t.before.Leader) || t.unfitLeader
+	return keepsLeader && slices.Equal(t.after.ISR, t.remainingISR()) && t.after.RecoveryState == t.before.RecoveryState
 }
 
 // followsDepartureOf reports whether the change takes just this member out of the ISR. It does not ask who leads afterwards.
 func (t *transition) followsDepartureOf(broker int32) bool {
-	if len(t.old.ISR) == 1 {
+	if len(t.before.ISR) == 1 {
 		// Without ELR the last member stays. A replica from outside the ISR may take its place.
-		return !t.completes() && (!t.now.HasLeader() || !t.now.InISR(broker))
+		return !t.completes() && (!t.after.HasLeader() || !t.after.InISR(broker))
 	}
-	if t.old.Leader == broker && !t.completes() {
-		return !t.now.InISR(broker)
+	if t.before.Leader == broker && !t.completes() {
+		return !t.after.InISR(broker)
 	}
-	return slices.Equal(t.now.ISR, collections.Without(t.remainingISR(), broker)) && t.now.RecoveryState == t.old.RecoveryState
+	return slices.Equal(t.after.ISR, collections.Without(t.remainingISR(), broker)) && t.after.RecoveryState == t.before.RecoveryState
 }

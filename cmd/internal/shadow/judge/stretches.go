@@ -49,7 +49,7 @@ func (c *Cutter) Head() *image.Image { return c.head }
 
 // Add takes the next batch. After an error the cutter is unchanged.
 func (c *Cutter) Add(b records.Batch) error {
-	after, entries, err := replay(c.head, b)
+	after, entries, err := replayBatch(c.head, b)
 	if err != nil {
 		return err
 	}
@@ -103,8 +103,8 @@ type entry struct {
 	imported bool
 }
 
-// replay returns the state after a batch, and the batch's metadata records.
-func replay(before *image.Image, b records.Batch) (after *image.Image, entries []entry, err error) {
+// replayBatch returns the state after a batch, and the batch's metadata records.
+func replayBatch(before *image.Image, b records.Batch) (after *image.Image, entries []entry, err error) {
 	if b.BaseOffset() != before.EndOffset() {
 		return nil, nil, fmt.Errorf("the log has a gap: found offset %d, but expected %d", b.BaseOffset(), before.EndOffset())
 	}
