@@ -129,6 +129,26 @@ func TestLastMemberWaitsOnlyForARestartedReplica(t *testing.T) {
 	}
 }
 
+// The partition needs three replicas. Beside an impaired member of its ISR, the one that catches up would not be enough.
+func TestShutdownWaitsOnlyIfEnoughServingReplicasWouldRemain(t *testing.T) {
+	for _, impaired := range []bool{false, true} {
+		c, _, restarted := withLaggingReplica(t)
+		c.write(&records.RemoveTopic{TopicID: records.UUID{'o', 'r', 'd', 'e', 'r', 's'}})
+		c.register(4, nil).beat(nil)
+		c.write(&records.Partition{TopicID: c.createTopic("wide", 1, 1, 2), Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2, 4},
+			Leader: 1, Directories: []records.UUID{directoryOf(1), directoryOf(2), directoryOf(3), directoryOf(4)}})
+		c.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "wide", Name: "min.insync.replicas", Value: new("3")})
+		restarted.setFenced(true)
+		restarted.beat(nil)
+		restarted.setFenced(false)
+
+		c.processes[2].hangs = impaired
+		if got := c.wouldDelay(c.writer.Head(), nil, c.now); slices.Contains(got, 1) == impaired {
+			t.Errorf("broker 2 is impaired: %t; the brokers %v would wait", impaired, got)
+		}
+	}
+}
+
 func TestDelayEndsWithItsTime(t *testing.T) {
 	for name, test := range map[string]struct {
 		jump    time.Duration
