@@ -22,7 +22,7 @@ import (
 // supersededKey is the name under which the store keeps those directories.
 var supersededKey = []byte("Superseded")
 
-// maxSuperseded limits them to the latest ones, which take about a kilobyte in each call.
+// maxSuperseded caps the replaced directory ids that each RPC sends. The latest ones are kept, and take about a kilobyte.
 const maxSuperseded = 32
 
 // supersededDirectories is the set of those directories. Any goroutine may use it.

@@ -19,9 +19,9 @@ import (
 	"yakt/records"
 )
 
-// asideDir is the folder beside that of the snapshots for files that the store cannot use. Nothing
+// quarantineDir is the folder beside that of the snapshots for files that the store cannot use. Nothing
 // reads or removes them.
-const asideDir = "set-aside"
+const quarantineDir = "set-aside"
 
 // errMismatch means that a file has another size or checksum than its row.
 var errMismatch = errors.New("its content has changed")
@@ -55,7 +55,7 @@ func (s *Store) verifyAt(path string, stored Snapshot) error {
 	return nil
 }
 
-// quarantine deletes the row of a damaged snapshot and sets its file aside. The caller holds writing, or
+// quarantine deletes the row of a damaged snapshot and moves its file away. The caller holds writing, or
 // opens the store.
 func (s *Store) quarantine(file *trackedFile) error {
 	name := file.ID.FileName()
@@ -67,14 +67,14 @@ func (s *Store) quarantine(file *trackedFile) error {
 	s.forget(file)
 	s.mu.Unlock()
 
-	s.setAside(name)
+	s.quarantineFile(name)
 	return nil
 }
 
-// setAside moves a file without a row to asideDir. If that fails, the file stays and does no harm.
-func (s *Store) setAside(name string) {
+// quarantineFile moves a file without a row to quarantineDir. If that fails, the file stays and does no harm.
+func (s *Store) quarantineFile(name string) {
 	from := s.fs.PathJoin(s.dir, name)
-	to := s.fs.PathJoin(s.dir, "..", asideDir, name)
+	to := s.fs.PathJoin(s.dir, "..", quarantineDir, name)
 
 	// The damage may be that the file is missing.
 	exists, err := store.Exists(s.fs, from)

@@ -8,7 +8,7 @@
 //	staged.go   holds a leader's snapshot back until the node has loaded it
 //	file.go     reads a snapshot, even after the store has removed it
 //	stream.go   the form in which raft sends a snapshot to another node
-//	damage.go   finds damage in the files and in the log behind them, and sets files aside
+//	damage.go   finds damage in the files and in the log behind them, and quarantines files
 //
 // The store keeps two snapshots, and the log from the older one on. So a node survives one corrupt
 // file. While there is only one snapshot, the whole log stays.
@@ -59,8 +59,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 //	write <name>-<index>.checkpoint.part → sync → mode 0400 → rename → sync the directory → row
 //
-// A file without a row, which a crash can leave, and a file that does not match its row are set
-// aside: they are moved to another folder, see damage.go.
+// A file without a row, which a crash can leave, and a file that does not match its row are
+// quarantined: they are moved to another folder, see damage.go.
 type Store struct {
 	fs vfs.FS
 	// dir is the folder of the checkpoint files.
@@ -123,7 +123,7 @@ func New(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) *Store {
 	return &Store{fs: fs, dir: dir, log: log, logger: logger}
 }
 
-// Open returns the snapshots in dir whose files are intact, and sets all others aside. If the log
+// Open returns the snapshots in dir whose files are intact, and quarantines all others. If the log
 // continues none of them, it changes nothing, so that the operator can put the files back. CheckLog
 // reports that case.
 func Open(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) (*Store, error) {
@@ -210,7 +210,7 @@ func parseRow(name string, row []byte) (Snapshot, error) {
 	return stored, nil
 }
 
-// clearFilesWithoutRow deletes the unfinished files in the directory, and sets aside the complete ones without a row.
+// clearFilesWithoutRow deletes the unfinished files in the directory, and quarantines the complete ones without a row.
 func (s *Store) clearFilesWithoutRow() error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -221,7 +221,7 @@ func (s *Store) clearFilesWithoutRow() error {
 		// A complete file is not deleted, because it may be newer than a database that was copied back.
 		id, isComplete := records.ParseSnapshotFileName(name)
 		if isComplete && s.find(id) == nil {
-			s.setAside(name)
+			s.quarantineFile(name)
 		}
 
 		if strings.HasSuffix(name, partSuffix) {

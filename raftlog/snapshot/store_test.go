@@ -191,13 +191,13 @@ func TestUnfinishedFilesAreRemovedAtStart(t *testing.T) {
 	write(t, fs, "00000000000000000020-0000000001.checkpoint", "state") // a crash prevented its row
 	reopen(t, fs, log)
 	checkFiles(t, fs, id)
-	checkSetAside(t, fs, "00000000000000000020-0000000001.checkpoint")
+	checkQuarantined(t, fs, "00000000000000000020-0000000001.checkpoint")
 }
 
-func checkSetAside(t *testing.T, fs vfs.FS, want string) {
+func checkQuarantined(t *testing.T, fs vfs.FS, want string) {
 	t.Helper()
-	if names, err := fs.List(asideDir); !slices.Equal(names, []string{want}) {
-		t.Errorf("set aside: %v, %v", names, err)
+	if names, err := fs.List(quarantineDir); !slices.Equal(names, []string{want}) {
+		t.Errorf("quarantined: %v, %v", names, err)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestCorruptSnapshotIsReplacedByTheOlderOne(t *testing.T) {
 			t.Errorf("restart %v: the newest is %v", restart, newest.ID)
 		}
 		checkFiles(t, fs, older)
-		checkSetAside(t, fs, newer.FileName())
+		checkQuarantined(t, fs, newer.FileName())
 	}
 }
 

@@ -41,7 +41,7 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 
 // otherClusters asks the controllers that the settings name, but that are no voters of this node's quorum. found
 // describes those that belong to another cluster, by address. setAside has, by id, the stored reasons of those that
-// are set aside: they keep their data, but take part in no quorum.
+// are quarantined: they keep their data, but take part in no quorum.
 func (n *Node) otherClusters(ctx context.Context) (found map[string]string, setAside map[int32]string) {
 	// Nobody is missing from a quorum that has as many voters as the settings name. A node that is alone always asks.
 	voters := n.voters()

@@ -3,8 +3,8 @@ package node
 // This file has the phase in which a node has an open metadata log and a running controller. Nearly all requests go
 // straight to the controller. The exceptions are in Begin. readiness.go decides whether such a node is ready.
 //
-// A node can be set aside in this phase: it is taken for a copy of a running member, or has another committed log
-// than the quorum. It then keeps its data, but takes no part. The stored reason for that is the verdict.
+// A node can be quarantined in this phase: it is taken for a copy of a running member, or has another committed log
+// than the quorum. It then keeps its data, but takes no part. It stores the reason.
 
 import (
 	"context"
@@ -37,7 +37,7 @@ func (s serving) Begin(
 ) (finish func() (kmsg.Response, error), ready bool) {
 	n := s.node
 
-	// A node that is set aside answers only DescribeQuorum, by which `yakt status` learns the verdict.
+	// A node that is quarantined answers only DescribeQuorum, by which `yakt status` learns the reason.
 	if describe, ok := req.(*kmsg.DescribeQuorumRequest); ok {
 		return n.describeQuorum(ctx, from, describe)
 	}
@@ -73,7 +73,7 @@ func (n *Node) answerWithOwnVoters(ctx context.Context, from access.Caller, req 
 	return finish()
 }
 
-// whyNoLog returns nil, unless the node is set aside. Then it returns the verdict with advice for the operator.
+// whyNoLog returns nil, unless the node is quarantined. Then it returns the reason with advice for the operator.
 func (s serving) whyNoLog() error {
 	n := s.node
 	reason := n.log.QuarantineReason()

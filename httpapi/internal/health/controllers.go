@@ -69,7 +69,7 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 func (c *cluster) checkControllersBehind(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
-		// Members that are joining, down, outdated or set aside have checks of their own.
+		// Members that are joining, down, outdated or quarantined have checks of their own.
 		if !m.votes() || !m.Reachable || m.isQuarantined() || c.isOutdated(m) || m.isUnknown() {
 			continue
 		}

@@ -41,7 +41,7 @@ type Facts struct {
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
 	OtherClusters map[string]string
-	// SetAside has the nodes in this node's settings that are no members and are set aside, with the reasons.
+	// SetAside has the nodes in this node's settings that are no members and are quarantined, with the reasons.
 	SetAside map[int32]string
 	// Led says that this node works with its leader now, although it could not ask the leader or a majority for
 	// their facts. That happens if new connections fail, while the old ones still carry every change.
@@ -59,7 +59,7 @@ type Member struct {
 	Controller
 	// Node is the member's report on itself. It is nil if the member has given none.
 	Node *Node
-	// Silence is the reason why the member has given no report.
+	// Silence is an error text that says why the member is unreachable. httpapi.MemberFacts exports it under this name.
 	Silence string
 	// Expired says that the reason for the silence is the member's expired certificate.
 	Expired bool
@@ -108,10 +108,10 @@ type Node struct {
 	StaticVoters int `json:"staticVoters,omitempty"`
 	// SetAside says why the node takes no part in the quorum.
 	SetAside string `json:"setAside"`
-	// TakenForCopy says that the node is set aside because it seems to be a copy, and not for its log. The node that asks
+	// TakenForCopy says that the node is quarantined because it seems to be a copy, and not for its log. The node that asks
 	// derives this from the reason, which all releases send.
 	TakenForCopy bool `json:"-"`
-	// LostFile says which file has vanished while the node runs. The node is then set aside too.
+	// LostFile says which file has vanished while the node runs. The node is then quarantined too.
 	LostFile string `json:"lostFile,omitempty"`
 	// Unadmitted is set if the node runs at a new address that no leader has admitted. It names that address, and
 	// the place where the node's settings list the controllers.

@@ -1,7 +1,7 @@
 package health
 
-// This file checks for controllers whose files have vanished while they run. Such a node is set aside. But unlike the
-// others of that kind it must not simply be stopped, because only its memory may have the metadata.
+// This file checks for controllers whose files have vanished while they run. Such a node is quarantined. Do not stop it:
+// its memory may hold the only copy of the metadata.
 
 import (
 	"fmt"

@@ -156,7 +156,7 @@ func (c *cluster) isUnresolved(id int32) bool {
 }
 
 // checkCutOff warns of controllers that cannot call another one. Changes may go on over the leader's open connections,
-// but the next election needs the missing ones. Nodes that are down or set aside have checks of their own, so
+// but the next election needs the missing ones. Nodes that are down or quarantined have checks of their own, so
 // this one leaves out the calls to them.
 func (c *cluster) checkCutOff(checks *checkList) {
 	var found finding

@@ -3,7 +3,7 @@ package health
 // This file checks the quorum as a whole: whether its voters have a leader, whether they can spare one more voter,
 // and whether they all have the same log. No topic, leader or ISR can change without a majority of the voters.
 //
-// A controller is "set aside" if it has taken itself out of the quorum, and keeps its data. It does so if its log
+// A controller is "quarantined" if it has taken itself out of the quorum, and keeps its data. It does so if its log
 // differs from the quorum's, or if it finds that it runs on a copy of another member's data directory.
 
 import (
@@ -124,10 +124,10 @@ func (c *cluster) shortenedVoterListHint() string {
 	return ""
 }
 
-// needsRecovery reports whether so many voters are set aside for their logs, or lack their directories, that the rest
+// needsRecovery reports whether so many voters are quarantined for their logs, or lack their directories, that the rest
 // is no majority. An empty directory cannot replace them then, because only a leader admits a new member.
 func (c *cluster) needsRecovery() bool {
-	// An only voter that is set aside has given way to another restored node, and can join that one.
+	// An only voter that is quarantined has given way to another restored node, and can join that one.
 	voters := c.numVoters()
 	if c.hasLeader() || voters <= 1 {
 		return false
@@ -138,7 +138,7 @@ func (c *cluster) needsRecovery() bool {
 	return voters-withOtherLog-withoutDirectory < majority(voters)
 }
 
-// checkSetAside fails if a controller is set aside. A member that was taken for a copy by mistake can return with
+// checkSetAside fails if a controller is quarantined. A member that was taken for a copy by mistake can return with
 // its data. Any other node has to join again with an empty directory.
 func (c *cluster) checkSetAside(checks *checkList) {
 	var found finding
@@ -176,7 +176,7 @@ func quorumCommand(name string, id int32, address string) string {
 	return query.Command(name, []string{controller})
 }
 
-// checkLogsDiffer fails if two controllers have committed different records, and neither is set aside yet.
+// checkLogsDiffer fails if two controllers have committed different records, and neither is quarantined yet.
 func (c *cluster) checkLogsDiffer(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {

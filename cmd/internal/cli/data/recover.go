@@ -3,7 +3,7 @@ package data
 // This file has `yakt quorum recover`, the last resort after a majority of the voters is lost. It can lose committed
 // changes, so most of this file explains the consequences to the operator. Package offline changes the directory.
 //
-// The command also ends the verdict of a node that is set aside. Such a node was excluded from its quorum, for example
+// The command also ends the quarantine of a node. Such a node was excluded from its quorum, for example
 // because its log differs from that of the others, and has stored the reason.
 
 import (
@@ -85,7 +85,7 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 		layout:    layout,
 		addr:      stopped.Self().Addr,
 	}
-	// Even an only voter does not serve while it is set aside.
+	// Even an only voter does not serve while it is quarantined.
 	result.Needed = !stopped.Alone() || result.SetAside != ""
 	if !result.Needed {
 		return result, nil
@@ -194,7 +194,7 @@ func (r *recovery) printUncommitted(w io.Writer) {
 }
 
 // printLoss prints what the recovery may lose. Usually that is only what follows this log. But the log of a node that is
-// set aside may differ from that of the others before its end too.
+// quarantined may differ from that of the others before its end too.
 func (r *recovery) printLoss(w io.Writer) {
 	lost := fmt.Sprintf("more records, from offset %d on", r.End)
 	if r.SetAside != "" {

@@ -12,11 +12,11 @@ import (
 	"yakt/raftlog"
 )
 
-// Readmit is `yakt quorum readmit`, which brings back a voter that was wrongly set aside as a copy.
+// Readmit is `yakt quorum readmit`, which brings back a voter that was wrongly quarantined as a copy.
 //
-// A node is set aside if it seems to run on a copy of another member's data directory. It then keeps its data, but
+// A node is quarantined if it seems to run on a copy of another member's data directory. It then keeps its data, but
 // takes no part in the quorum. The command asks that node itself. It rejoins if the voters that reach this very
-// process at its address are a majority with it, and no member objects. A node that is set aside for another reason
+// process at its address are a majority with it, and no member objects. A node that is quarantined for another reason
 // stays so.
 type Readmit struct {
 	client.Flags

@@ -78,7 +78,7 @@ func (m *Member) checkVoters(ctx context.Context, voters []records.Voter, img *i
 	return nodes
 }
 
-// checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
+// checkVoter lets a voter check itself. For an unreachable voter, it uses the last registration.
 func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image.Image) Node {
 	q := checkNode
 	toCombinedNodes := m.settings.Beside != nil
