@@ -24,6 +24,7 @@ const manyRecords = 100_000
 // TestBrokerServesToolsAndClients uses one broker for all subtests, because the start of a broker
 // takes most of the time.
 func TestBrokerServesToolsAndClients(t *testing.T) {
+	needJava(t)
 	y := harness.StartYakt(t, "--metadata-version", latestLevel) // older clusters lack some topic configs
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
 	b.WaitRunning(t)
@@ -54,6 +55,7 @@ func TestBrokerServesToolsAndClients(t *testing.T) {
 // other must serve all records. One broker has a list of voters, the other a list of bootstrap
 // servers.
 func TestReplicaSurvivesALostBroker(t *testing.T) {
+	needJava(t)
 	y := harness.StartYakt(t, "--list-controller=false")
 	const heartbeats = "broker.heartbeat.interval.ms=500"
 	first := StartBroker(t, Current, 101, y, ByVoters(y), heartbeats)

@@ -16,6 +16,7 @@ import (
 // TestRepairKeepsRecordsAboveTheHighWatermark writes with acks=1 while the ISR is too small. The new
 // replica joins the ISR long before it has those records.
 func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
+	needJava(t)
 	c := startBalanced(t, harness.StartQuorum(t), 3)
 	c.assign(t, balancedTopic, 102, 101)
 	c.write(t, kgo.AllISRAcks(), 10)
@@ -29,6 +30,7 @@ func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 
 func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	c := startBalanced(t, harness.StartQuorum(t), 3)
 	last, stale, gone := c.brokers[0], c.brokers[1], c.brokers[2]
 	c.assign(t, balancedTopic, 102, 101, 103)

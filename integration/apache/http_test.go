@@ -20,6 +20,7 @@ import (
 // must follow these changes, and HTTP responses must show the changes of Kafka's tools. One of the
 // registered brokers has no process.
 func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
+	needJava(t)
 	y := harness.StartYakt(t, "--config", propertiesFile(t, authorized...))
 	callHTTP(t, y, "POST", "/register_broker",
 		`{"brokerId":900,"brokerHost":"127.0.0.1","brokerPort":9,"rackId":"nowhere"}`, nil)

@@ -10,6 +10,7 @@ import (
 // TestBrokerUsesASecondListener has controllers with client certificates among each other, and a
 // broker with a password. It only knows one node, and finds the leader through that node.
 func TestBrokerUsesASecondListener(t *testing.T) {
+	needJava(t)
 	const login = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca,

@@ -54,6 +54,7 @@ type lifecycle struct {
 // idempotent producer runs. YAKt must report the right leaders after each step. At the end each
 // acknowledged record must exist once and in order.
 func TestRestartedBrokersLoseNoRecords(t *testing.T) {
+	needJava(t)
 	l := startLifecycle(t)
 	for _, step := range []struct {
 		name   string

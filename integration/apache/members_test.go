@@ -18,6 +18,7 @@ import (
 // in TestThreeBrokersOutliveTheirControllers.
 func TestThreeBrokersOutliveChangesOfTheQuorum(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	first := q.Nodes[0]
 	for i := 2; i <= 5; i++ {

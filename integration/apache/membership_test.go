@@ -21,6 +21,7 @@ const (
 // gets the addresses of all three controllers, including those outside the quorum. It picks the
 // first address at random, so it often asks a controller outside the quorum.
 func TestKafkaToolAddsAndRemovesControllers(t *testing.T) {
+	needJava(t)
 	one := harness.StartYakt(t, "-i", "1", "--metadata-version", latestLevel)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{one}}
 	for i := 2; i <= 3; i++ {

@@ -42,6 +42,7 @@ type network struct {
 // way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	blocks := readPage(t, "../../docs/migration.md")
 	if len(blocks) < 4 {
 		t.Fatalf("the page has %d blocks", len(blocks))
@@ -59,6 +60,7 @@ func TestMigrationPageWorks(t *testing.T) {
 // TestMigrationByHandWorks does the same for docs/migration-by-hand.md.
 func TestMigrationByHandWorks(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	blocks := readPage(t, "../../docs/migration-by-hand.md")
 	commands := 0
 	runSections := func(n *network, names ...string) {

@@ -17,6 +17,7 @@ import (
 // TestBrokerOutlivesTheLeader kills the active controller twice while a broker runs. The broker
 // knows the addresses of all three controllers.
 func TestBrokerOutlivesTheLeader(t *testing.T) {
+	needJava(t)
 	q := harness.StartQuorum(t)
 	addrs := []string{q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr}
 	b := StartBroker(t, Current, 101, q.Nodes[0], "controller.quorum.bootstrap.servers="+strings.Join(addrs, ","))
@@ -69,6 +70,7 @@ func TestBrokerOutlivesTheLeader(t *testing.T) {
 // addresses. The third controller must not move: an Apache broker without a leader asks only its
 // configured addresses.
 func TestBrokersFollowMovedControllers(t *testing.T) {
+	needJava(t)
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
 	var addrs, voters []string

@@ -25,6 +25,7 @@ const (
 // brokers have two log directories, and must report the one that they choose. A move that is rolled back or changed keeps
 // the records too.
 func TestPartitionMovesToAnotherBroker(t *testing.T) {
+	needJava(t)
 	y := harness.StartYakt(t)
 	dir := harness.TempDir(t)
 	dirA, dirB := filepath.Join(dir, "a"), filepath.Join(dir, "b")

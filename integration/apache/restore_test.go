@@ -17,6 +17,7 @@ import (
 // records. The broker keeps serving clients until it is restarted with an empty copy of the log.
 // Then it serves the topics of the backup, and keeps the data of the others.
 func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
+	needJava(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	y := harness.StartYakt(t)

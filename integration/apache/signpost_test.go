@@ -19,6 +19,7 @@ import (
 // With YAKT_MIGRATE=all, the cluster has SASL_SSL.
 func TestBrokersStayWithTheNewQuorum(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	c := migration{version: Current, brokers: 1, dynamic: true, secured: os.Getenv("YAKT_MIGRATE") == "all"}.start(t)
 	c.quorum = "controller.quorum.bootstrap.servers=" + c.Addrs[0]
 	c.brokers = append(c.brokers, c.StartBroker(t, 102, c.properties...))

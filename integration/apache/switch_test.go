@@ -19,6 +19,7 @@ import (
 // brokers, and another one produces.
 func TestRunningClusterChangesToSASL(t *testing.T) {
 	t.Parallel()
+	needJava(t)
 	ca, next := harness.NewCA(t), harness.NewCA(t)
 	next.Dir = ca.Dir
 	q := harness.ListedQuorum(t)

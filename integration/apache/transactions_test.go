@@ -13,6 +13,7 @@ import (
 // creation before the last batch is stored, the broker must never show the topic. This still holds
 // after a restart, when the broker reads its own log from the start.
 func TestBrokerShowsATransactionAtOnce(t *testing.T) {
+	needJava(t)
 	y := harness.StartYakt(t)
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
 	b.WaitServing(t)
