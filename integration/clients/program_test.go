@@ -65,8 +65,11 @@ func TestClusterIDIsKept(t *testing.T) {
 	if y.ClusterID != id {
 		t.Errorf("started with %s and printed %s", id, y.ClusterID)
 	}
-	if strings.Contains(y.Process().Output().String(), "new history") {
-		t.Errorf("a first start warns of a new history:\n%s", y.Process().Output())
+	for line := range strings.Lines(y.Process().Output().String()) {
+		// Other warnings depend on the machine, such as that of a low limit on open files.
+		if strings.Contains(line, "level=WARN") && strings.Contains(line, id) {
+			t.Errorf("a first start warns of its cluster id: %s", line)
+		}
 	}
 	y.Stop(t)
 	const other = "AAAAAAAAAAAAAAAAAAAAFQ"

@@ -148,7 +148,7 @@ func TestNodeWithoutHTTPServesKafka(t *testing.T) {
 	if a, err := ask(t.Context(), nil, "GET", "http://"+addr+"/livez", ""); err == nil {
 		t.Errorf("GET /livez returned %v, want no HTTP", a)
 	}
-	if strings.Contains(p.Output().String(), "curl") {
+	if strings.Contains(p.Output().String(), "http://"+addr) {
 		t.Errorf("the output suggests HTTP requests:\n%s", p.Output())
 	}
 	if err := p.Stop(webTimeout); err != nil {
