@@ -167,3 +167,16 @@ func TestEventsOfPoliciesNameNoHiddenTopic(t *testing.T) {
 		}
 	}
 }
+
+// A client without a valid address would escape the ACLs that deny its host.
+func TestRequestWithoutTheAddressOfAClientIsItsSenders(t *testing.T) {
+	fake := new(fakeController)
+	r := httptest.NewRequest("DELETE", "/v1/topics/orders", nil) // from 192.0.2.1
+	r.Header.Set(forwardedByHeader, "2")
+	r.Header.Set(forwardedForHeader, "User:bob")
+	r.Header.Set("X-Forwarded-For", "unknown")
+	serverOf(fake).ServeHTTP(httptest.NewRecorder(), r)
+	if got := fake.from; got.Principal != access.Anonymous || got.Host != "192.0.2.1" {
+		t.Errorf("the topic was deleted as %+v", got)
+	}
+}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,5 +48,19 @@ func TestCandidatesIncludeAllMatches(t *testing.T) {
 	}
 	if matches == 0 {
 		t.Error("no filter matches an ACL")
+	}
+}
+
+func TestFilterWithoutANameSelectsByThePatternType(t *testing.T) {
+	i := withACLs([][7]string{{"TOPIC", "PREFIXED", "a", "User:u", "*", "READ", "ALLOW"}})
+	for pattern := kmsg.ACLResourcePatternTypeAny; pattern <= kmsg.ACLResourcePatternTypePrefixed; pattern++ {
+		f := &Filter{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourcePatternType: pattern,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}
+		selected := slices.ContainsFunc(slices.Collect(f.Candidates(i)), f.Matches)
+		if want := pattern != kmsg.ACLResourcePatternTypeLiteral; selected != want {
+			t.Errorf("the pattern type %v selects a prefixed ACL: %t", pattern, selected)
+		}
 	}
 }

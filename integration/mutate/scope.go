@@ -19,7 +19,7 @@ type part struct {
 	alsoTestedIn []string
 }
 
-// scope is the code that keeps data safe.
+// scope is the code that keeps data safe or checks permissions.
 var scope = []part{
 	{ // elections and ISR changes
 		dir: "controller/plan",
@@ -34,7 +34,14 @@ var scope = []part{
 	{dir: "controller/internal/bestlog", alsoTestedIn: []string{"controller/internal/recovery", "controller"}},
 	{dir: "controller/internal/liveness", alsoTestedIn: []string{"controller"}},
 	{dir: "controller/internal/writer", alsoTestedIn: []string{"controller"}},
+	{dir: "controller/internal/demotion", alsoTestedIn: []string{"controller"}},
 	{dir: "controller/internal/brokergate"},
+	{
+		dir: "controller/internal/brokerinfo",
+		alsoTestedIn: []string{
+			"controller/internal/recovery", "controller/internal/demotion", "controller/internal/balance", "controller",
+		},
+	},
 
 	{dir: "raftlog", alsoTestedIn: []string{"raftlog/migrate"}},
 	{dir: "raftlog/store", alsoTestedIn: []string{"raftlog/offline", "raftlog", "raftlog/migrate"}},
@@ -44,6 +51,16 @@ var scope = []part{
 	{dir: "controller/query", files: []string{"predicates.go", "stops.go"}, alsoTestedIn: []string{"httpapi/internal/health", "controller"}},
 	{dir: "httpapi/internal/health", files: []string{"stop.go", "stopchecks.go"}, alsoTestedIn: []string{"httpapi"}},
 	{dir: "cmd/internal/cli/status", files: []string{"canstop.go"}},
+
+	// permissions
+	{dir: "controller/access", alsoTestedIn: []string{"controller/query", "controller/plan", "controller", "httpapi"}},
+	{dir: "controller/query", files: []string{"acls.go", "permissions.go"}, alsoTestedIn: []string{"controller", "httpapi"}},
+	{dir: "controller/plan", files: []string{"aclindex.go", "acls.go", "deleteacls.go"}, alsoTestedIn: []string{"controller", "httpapi"}},
+	{dir: "controller", files: []string{"permissions.go"}, alsoTestedIn: []string{"httpapi"}},
+	{dir: "httpapi", files: []string{"permissions.go"}},
+
+	// the risks of changes
+	{dir: "httpapi/risks", alsoTestedIn: []string{"httpapi", "cmd/internal/cli/resources"}},
 }
 
 // Logging and metrics get no mutants: the files of these names, and the statements that onlyReports recognizes.

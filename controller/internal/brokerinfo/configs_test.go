@@ -196,3 +196,15 @@ func TestAllUsersOfTheCacheShareOneRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestCallerThatGivesUpWaitsForNoDefaults(t *testing.T) {
+	watchBroker(t, func(w *watchedBroker) {
+		w.hangs = true
+		ctx, cancel := context.WithTimeout(w.t.Context(), clientWait/2)
+		defer cancel()
+		start := time.Now() // virtual
+		if _, _, known := w.cache.Defaults(ctx, w.img, start); known || time.Since(start) >= clientWait {
+			w.t.Errorf("after %v, the defaults are known: %t", time.Since(start), known)
+		}
+	})
+}

@@ -43,6 +43,8 @@ type logBroker struct {
 	// lookups counts the requests for the highest timestamp, and lookupErr makes them fail.
 	lookups   int
 	lookupErr error
+	// signsOfLife counts the calls of LogsQuery.Responded.
+	signsOfLife int
 }
 
 func (*logBroker) Context() context.Context { return context.Background() }
@@ -134,6 +136,7 @@ func (b *logBroker) describe(t *testing.T) []LogAnswer {
 			reported[i] = answers[i]
 		}
 	}
+	query.Responded = func() { b.signsOfLife++ }
 	answers, err := collector.Logs(query)
 	if err != nil {
 		t.Fatal(err)
@@ -235,6 +238,26 @@ func TestLostListOfEpochsMakesNoLogLookOlder(t *testing.T) {
 		if log := b.describe(t)[0].Log; log.MinEpoch > 7 || log.MaxEpoch < 7 {
 			t.Errorf("a log that ends in epoch 7 is described as %#v", log)
 		}
+	}
+}
+
+// An election must not rest on an end that the log has passed since.
+func TestLogThatGrowsBetweenTwoRequestsIsUnknown(t *testing.T) {
+	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5}, latestEpoch: 7}}}
+	b.spoil = func(*kmsg.FetchResponseTopicPartition) error {
+		b.logs[0] = storedLog{epochs: []int32{2, 5, 7}, newest: 2, latestEpoch: 7}
+		return ErrNotAsked
+	}
+	if answer := b.describe(t)[0]; answer.Err == nil || answer.Unfinished {
+		t.Errorf("the answer is %#v", answer)
+	}
+}
+
+func TestEachStepOfASearchShowsThatTheBrokerResponds(t *testing.T) {
+	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}}}
+	b.describe(t)
+	if b.fetches < 3 || b.signsOfLife < b.fetches {
+		t.Errorf("%d steps have given %d signs of life", b.fetches, b.signsOfLife)
 	}
 }
 
