@@ -322,12 +322,12 @@ func (l *fakeLog) depose() {
 func (l *fakeLog) EpochEnd(epoch int32) (found int32, end int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, b := range l.batches {
+	for _, b := range slices.Backward(l.batches) {
 		if b.LeaderEpoch() <= epoch && b.BaseOffset() >= l.start {
-			found, end, ok = b.LeaderEpoch(), b.EndOffset(), true
+			return b.LeaderEpoch(), b.EndOffset(), true
 		}
 	}
-	return found, end, ok
+	return 0, 0, false
 }
 
 // snapshot replaces all checkpoints with a new one, where the log then starts.

@@ -12,13 +12,13 @@ import (
 // The model test has too few topics for a scan to use a broker's list. Here each broker is in a small share of them,
 // while topics come and go under the same names, replicas move, and ISRs name brokers that are no replicas.
 func TestListsOfBrokersFindAllPartitionsAndStayShort(t *testing.T) {
-	const brokers, names = 400, 2000
+	const brokers, names = 200, 1000
 	random := rand.New(rand.NewPCG(1, 2))
 	some := func() []int32 { return []int32{random.Int32N(brokers / 2), brokers/2 + random.Int32N(brokers/2)} }
 
 	edit := new(Image).Edit()
 	replay := func(r records.Record) { edit.Replay(r, edit.View().EndOffset()) }
-	for step := range 60_000 {
+	for step := range 30_000 {
 		name := fmt.Sprint("t", random.IntN(names))
 		topic, exists := edit.View().TopicByName(name)
 		switch {

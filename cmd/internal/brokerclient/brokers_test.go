@@ -319,6 +319,7 @@ func TestWrongFileIsRefused(t *testing.T) {
 }
 
 func TestLogDirsHaveAVersionAndALimit(t *testing.T) {
+	t.Parallel()
 	highest := new(kmsg.DescribeLogDirsRequest).MaxVersion()
 	for _, tc := range []struct {
 		broker  *mockListener

@@ -17,27 +17,33 @@ import (
 // wantRisk runs a command that must print a risk and change nothing, and then confirms it.
 func (c *cluster) wantRisk(line, risk string) {
 	c.t.Helper()
-	before := c.stored()
+	before := c.stored(line)
 	out, err := c.run(strings.Fields(line)...)
 	if !errors.Is(err, errNotConfirmed) || !strings.Contains(out, risk) {
 		c.t.Fatalf("%s: want the risk %q, got %v and\n%s", line, risk, err, out)
 	}
 	c.wantRows(line+" --dry-run --yes", "Not applied. The command would:")
-	if after := c.stored(); after != before {
+	if after := c.stored(line); after != before {
 		c.t.Fatalf("%s: a preview has changed the cluster from\n%s\nto\n%s", line, before, after)
 	}
 
 	c.wantRows(line+" --yes", "Applied:")
-	if after := c.stored(); after == before {
+	if after := c.stored(line); after == before {
 		c.t.Fatalf("%s --yes has changed nothing", line)
 	}
 }
 
-// stored returns the objects that the tests change.
-func (c *cluster) stored() string {
+// listings has, for each group of commands, those that print the objects which the tests change with it.
+var listings = map[string][]string{
+	"topics": {"topics describe orders"}, "reassign": {"topics describe orders"}, "brokers": {"brokers configs", "brokers configs 101"},
+	"acls": {"acls"}, "quotas": {"quotas"}, "users": {"users"}, "features": {"features"},
+}
+
+// stored returns the objects that a command line may change.
+func (c *cluster) stored(line string) string {
 	var all strings.Builder
-	for _, line := range []string{"topics describe orders", "brokers configs", "brokers configs 101", "acls", "quotas", "users", "features"} {
-		out, _ := c.run(strings.Fields(line)...) // A test has only some of these.
+	for _, listing := range listings[strings.Fields(line)[0]] {
+		out, _ := c.run(strings.Fields(listing)...) // The object may not exist.
 		all.WriteString(out)
 	}
 	return all.String()

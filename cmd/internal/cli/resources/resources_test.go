@@ -39,16 +39,13 @@ func newCluster(t *testing.T, settings config.Settings) *cluster {
 
 // run returns the standard output of a command line.
 func (c *cluster) run(args ...string) (string, error) {
-	var commands struct {
-		Topics   Topics   `cmd:""`
-		Brokers  Brokers  `cmd:""`
-		ACLs     ACLs     `cmd:"" name:"acls"`
-		Quotas   Quotas   `cmd:""`
-		Users    Users    `cmd:""`
-		Features Features `cmd:""`
-		Reassign Reassign `cmd:""`
+	groups := map[string]any{
+		"topics": new(Topics), "brokers": new(Brokers), "acls": new(ACLs), "quotas": new(Quotas), "users": new(Users),
+		"features": new(Features), "reassign": new(Reassign),
 	}
-	line, err := kong.Must(&commands, kong.Vars{"server_help": ""}).Parse(slices.Concat(args, c.flags))
+	// A parser for all groups takes longer to build than a command takes to run.
+	group := kong.DynamicCommand(args[0], "", "", groups[args[0]])
+	line, err := kong.Must(new(struct{}), group, kong.Vars{"server_help": ""}).Parse(slices.Concat(args, c.flags))
 	if err != nil {
 		c.t.Fatal(err)
 	}
