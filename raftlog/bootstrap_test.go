@@ -87,6 +87,7 @@ func (c *cluster) checkNothingStored(ups ...<-chan error) {
 
 // TestListedNodesFormOneQuorum starts the nodes in every order. Later restarts ignore the list.
 func TestListedNodesFormOneQuorum(t *testing.T) {
+	harness.Slow(t)
 	for _, order := range [][3]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		for _, apart := range []time.Duration{0, 3 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {

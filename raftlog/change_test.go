@@ -229,6 +229,7 @@ func TestInvalidRemovalsAreRefused(t *testing.T) {
 // TestRemovedNodeFindsOutWhileOthersHang lets two of the five others accept connections and answer
 // nothing.
 func TestRemovedNodeFindsOutWhileOthersHang(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newClusterOf(t, 6)
 		l := c.leader(c.others(nil)...)

@@ -306,6 +306,7 @@ func TestQuarantinedSurvivorCanBeReplaced(t *testing.T) {
 // TestNoSideLosesItsChangesIfTheSurvivorIsElected gives the survivor the highest term. The two others
 // then vote for it, although each side has committed what the other one lacks.
 func TestNoSideLosesItsChangesIfTheSurvivorIsElected(t *testing.T) {
+	harness.Slow(t)
 	for name, chosen := range map[string]int{"late": survivor, "after": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -303,6 +303,7 @@ func TestStaleNameGivesACopyNothing(t *testing.T) {
 }
 
 func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		original, copies := copiedCluster(t)
 		copies.runAsStaging(stagingAddrs...)
@@ -372,6 +373,7 @@ func TestAddedNodeOfAnOlderReleaseGetsTheLog(t *testing.T) {
 // TestCopyBesideItsMemberGetsNoVote has a voter that cannot check in time who runs at the leader's address.
 // The copy has an unchanged file and a log as new, so raft takes it for the leader.
 func TestCopyBesideItsMemberGetsNoVote(t *testing.T) {
+	harness.Slow(t)
 	for _, delay := range []time.Duration{600 * time.Millisecond, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := copiedCluster(t)

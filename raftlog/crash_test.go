@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
@@ -212,6 +213,7 @@ func TestCrashDuringRecoveryLosesNothing(t *testing.T) {
 // TestCrashTestsFailWithoutSyncs runs two crash tests without syncs. They must notice the lost
 // batches.
 func TestCrashTestsFailWithoutSyncs(t *testing.T) {
+	harness.Slow(t)
 	if os.Getenv(noSync) != "" {
 		t.Skip("this process runs without syncs")
 	}

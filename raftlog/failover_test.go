@@ -121,6 +121,7 @@ func clusterWithSlowDisks(t *testing.T) (*cluster, []*atomic.Int64) {
 // TestSlowDisksSplitNoVoteAfterADeath lets each election take up to two seconds.
 // A first candidate that lacks an entry leaves the election to the second.
 func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
+	harness.Slow(t)
 	for _, write := range []time.Duration{0, 60, 120, 250, 400} {
 		for _, lags := range []int32{0, 1} {
 			synctest.Test(t, func(t *testing.T) {
@@ -148,12 +149,19 @@ func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
 	}
 }
 
+// undeliveredWarning is what a leader logs when its entries are dropped. One test expects it, so that another can rely on its absence.
+const undeliveredWarning = "entries do not reach the followers"
+
 // TestLeaderWhoseEntriesAreDroppedIsReplaced has a link that only carries small packets. With one follower
 // down, nobody else could lead, so the leader stays.
 func TestLeaderWhoseEntriesAreDroppedIsReplaced(t *testing.T) {
 	for _, oneDown := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t)
+			for i := range c.nodes {
+				c.stop(i)
+				c.restart(i, logTo(&c.log))
+			}
 			l := c.leader(0, 1, 2)
 			c.converge()
 			term, _ := l.Leading()
@@ -172,6 +180,7 @@ func TestLeaderWhoseEntriesAreDroppedIsReplaced(t *testing.T) {
 				t.Error("the node counts as connected")
 			}
 			if !oneDown {
+				c.log.mustContain(t, undeliveredWarning, 1)
 				c.leader(others...).set("a", "2")
 			}
 			c.net.dropLarge(address(c.index(l)), false)
@@ -236,6 +245,7 @@ func TestSlowFollowerDelaysNoCommit(t *testing.T) {
 // TestLeaderWithAHangingDiskIsReplaced blocks a write of the leader. raft would send heartbeats
 // meanwhile, and no other node could lead until the write ends.
 func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, delays := clusterWithSlowDisks(t)
 		l := c.leader(0, 1, 2)

@@ -30,7 +30,7 @@ func TestJoiningNodeIsNotReportedAsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		log := string(text.tail(10))
-		if !strings.Contains(log, "joined the quorum") || strings.Contains(log, "not a member") {
+		if !strings.Contains(log, "joined the quorum") || strings.Contains(log, "yakt quorum add") {
 			t.Errorf("the node has joined, but its log says:\n%s", log)
 		}
 	})

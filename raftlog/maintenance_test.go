@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"yakt/integration/harness"
 	"yakt/raftlog/store"
 )
 
@@ -109,6 +110,7 @@ func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
 
 // TestLeaderStaysIfAllDisksAreNearlyFull needs a leader that lasts longer than a broker's session.
 func TestLeaderStaysIfAllDisksAreNearlyFull(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := emptyCluster(t, 3)
 		var ups []<-chan error

@@ -139,6 +139,7 @@ func (c *cluster) expectAddress(n *node, leader int32, want string) {
 // TestMovedMemberIsFoundAtItsNewAddress moves the leader or a follower three times. Every node
 // tells brokers the new address.
 func TestMovedMemberIsFoundAtItsNewAddress(t *testing.T) {
+	harness.Slow(t)
 	for i := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)

@@ -290,6 +290,7 @@ func TestSeatOutlastsALeaderThatHasOnlyRemovedTheOldDirectory(t *testing.T) {
 // TestNextLeaderFinishesARejoin has a leader that has only removed the newer directory. If that was an operator's
 // removal, the record of the voters says so, and the older directory stays out.
 func TestNextLeaderFinishesARejoin(t *testing.T) {
+	harness.Slow(t)
 	for _, byOperator := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)

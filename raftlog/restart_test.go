@@ -44,6 +44,7 @@ func (c *cluster) startAgain(change func(*Config), nodes ...int) {
 }
 
 func TestRestartedMajorityElectsDespiteALongTimeout(t *testing.T) {
+	harness.Slow(t)
 	for name, test := range map[string]struct {
 		// The leader is 0, and its followers are 1 and 2.
 		killed, started []int

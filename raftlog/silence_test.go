@@ -187,6 +187,7 @@ func TestLeaderThatAMajorityHearsStays(t *testing.T) {
 // TestLeaderThatReturnsDuringTheElectionCostsOneTerm ends a silence at any moment around its limit.
 // Each write takes 40 ms, so that some of these moments lie between the pre-votes and the votes.
 func TestLeaderThatReturnsDuringTheElectionCostsOneTerm(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, delays := clusterWithSlowDisks(t)
 		for _, delay := range delays {

@@ -37,6 +37,7 @@ func TestCloseDoesNotWaitForASnapshot(t *testing.T) {
 }
 
 func TestFollowerThatReturnsGetsTheNewestSnapshot(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		c.net.isolate(address(lagging), true)
@@ -86,6 +87,7 @@ func TestRequestsOfAnotherVoterNeitherPileUpNorEndASnapshot(t *testing.T) {
 }
 
 func TestSnapshotIsSentOnceDespiteANewLeader(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, other := withSlowSnapshot(t)
 		l.Resign()
@@ -98,6 +100,7 @@ func TestSnapshotIsSentOnceDespiteANewLeader(t *testing.T) {
 }
 
 func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		time.Sleep(30 * time.Second)
@@ -113,6 +116,7 @@ func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
 }
 
 func TestSnapshotIsSentOnceAlthoughItsLoadingPauses(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withLaggingVoter(t, 20)
 		l.compact()
@@ -136,6 +140,7 @@ func TestSnapshotIsSentOnceAlthoughItsLoadingPauses(t *testing.T) {
 
 // TestSnapshotIsSentAgainIfItsEndWasLost has a leader that has sent each byte, but a follower that has installed nothing.
 func TestSnapshotIsSentAgainIfItsEndWasLost(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		id := c.nodes[lagging].config.NodeID

@@ -153,6 +153,7 @@ func TestRestartedFollowerHasNotCaughtUpWhileEntriesAreOnTheirWay(t *testing.T) 
 }
 
 func TestSlowSnapshotIsSentOnce(t *testing.T) {
+	harness.Slow(t)
 	for name, slowDown := range map[string]func(c *cluster, i int, config *Config){
 		"a slow link": func(c *cluster, i int, _ *Config) { c.net.throttle(address(i), slowRate) },
 		"slow loading": func(_ *cluster, _ int, config *Config) {
@@ -206,6 +207,7 @@ func TestSlowSnapshotIsSentOnce(t *testing.T) {
 }
 
 func TestNewNodeJoinsOverASlowLink(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := oneNodeCluster(t)
 		l := c.leader(0)
