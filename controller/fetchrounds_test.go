@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -108,6 +109,7 @@ func TestManyBrokersGetManyChangesInFewResponses(t *testing.T) {
 }
 
 func TestLargeRoundTakesOneResponse(t *testing.T) {
+	harness.Slow(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		loadFleet(s, fleet)
 		before := fleet[0].responses.Load()
@@ -141,6 +143,7 @@ func TestFencingAndShutdownWaitForNoRound(t *testing.T) {
 }
 
 func TestCrashUnderLoadIsFencedWithoutARound(t *testing.T) {
+	harness.Slow(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1}
 		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{11, 12, 13}}}
@@ -181,6 +184,7 @@ func TestChangeUnderLoadIsReadAtAnyBroker(t *testing.T) {
 // TestResponseWaitsBesideOneFencingButNotBesideMany has brokers that need 30 ms for each response. Each fencing changes
 // about 300 partitions, and the brokers fetch it before the next one, so none of them is ever far behind.
 func TestResponseWaitsBesideOneFencingButNotBesideMany(t *testing.T) {
+	harness.Slow(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		failing, others := fleet[:10], fleet[10:]
 		for _, m := range failing {

@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/lastknown"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -129,6 +130,9 @@ func TestNoTimerElectsWhileTheOnlyCopyIsAway(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "it recovers its logs" {
+				harness.Slow(t)
+			}
 			inBlackout(t, nil, func(o *blackout) {
 				o.loseLeadersTail()
 				test.leave(o)
@@ -278,6 +282,7 @@ func (o *blackout) keepMarks() {
 }
 
 func TestEachWayOutOfTheWaitWorks(t *testing.T) {
+	harness.Slow(t)
 	for name, test := range map[string]struct {
 		end     func(*blackout)
 		seconds time.Duration

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -206,6 +207,7 @@ func TestShutdownWaitsUntilAReplicaHasCaughtUp(t *testing.T) {
 }
 
 func TestWhichShutdownsAreDelayed(t *testing.T) {
+	harness.Slow(t)
 	restarted := func(then func(*rollingSite)) func(*rollingSite) {
 		return func(r *rollingSite) {
 			r.restartA(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/integration/harness"
 )
 
 // steadyHeartbeat returns the heartbeat of a broker that has published the whole log, and wants no change.
@@ -173,6 +174,7 @@ func TestManyStartingBrokersAreAnsweredLessOften(t *testing.T) {
 }
 
 func TestFencedBrokersGetManyChangesInFewResponses(t *testing.T) {
+	harness.Slow(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		fenced := fleet[3:]
 		for _, m := range fenced {

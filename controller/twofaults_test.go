@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -168,6 +169,7 @@ func TestTimeoutCoversAnUnfencedBrokerWithAFailedDisk(t *testing.T) {
 }
 
 func TestWaitBesideAMovedReplicaIsReportedAsUnlimited(t *testing.T) {
+	harness.Slow(t)
 	inBlackout(t, nil, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.fail(context.DeadlineExceeded, 13)

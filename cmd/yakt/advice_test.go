@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"yakt/integration/harness"
 )
 
 var (
@@ -113,6 +115,7 @@ func isDryRun(line *kong.Context) bool {
 }
 
 func TestEachPrintedCommandWorksAsPrinted(t *testing.T) {
+	harness.Slow(t)
 	checker := newCommandChecker()
 	found := commandsInProgram(t)
 	for _, position := range slices.Sorted(maps.Keys(found)) {
@@ -133,6 +136,7 @@ func TestEachPrintedCommandWorksAsPrinted(t *testing.T) {
 }
 
 func TestWrongCommandInAMessageIsFound(t *testing.T) {
+	harness.Slow(t)
 	checker := newCommandChecker()
 	for message, wantError := range map[string]string{
 		"Run `yakt drain %d --yes`.":                             "",

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -162,6 +163,7 @@ func TestControlledShutdownTakesSteps(t *testing.T) {
 }
 
 func TestUnfencingLeavesTheRestToElectLeaderless(t *testing.T) {
+	harness.Slow(t)
 	s := largeTopic(t, maxRecords+500, 1)
 	for range 2 {
 		request(s, FenceBroker, 1)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -42,6 +43,7 @@ func (s *story) inSyncWith(broker int32) (n int) {
 }
 
 func TestManualOperationsOnManyPartitionsTakeSteps(t *testing.T) {
+	harness.Slow(t)
 	const partitions = maxRecords + 500
 	yes := true
 	newDirs := []records.UUID{dirID("new")}

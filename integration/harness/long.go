@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Slow marks a test that takes more than about a second and a half, but needs nothing except Go. A plain
-// `go test` skips it. It runs with the long suites, when -run selects it, and with YAKT_SLOW=1, which .ci/run sets
+// Slow marks a test that takes more than about a third of a second, but needs nothing except Go. A plain
+// `go test` skips it. It runs with the long suites, when -run selects it, and with YAKT_SLOW=1, which the soak sets
 // for the race detector. Call it outside of synctest.Test.
 func Slow(t testing.TB) {
 	t.Helper()

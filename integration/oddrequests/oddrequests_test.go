@@ -42,6 +42,7 @@ func program(t *testing.T) string {
 }
 
 func TestOddRequests(t *testing.T) {
+	harness.Slow(t)
 	path := program(t)
 	var kafka *replay.JVM
 	if os.Getenv("YAKT_LONG") == "1" {
@@ -120,6 +121,7 @@ func TestGeneratorEndsTheProcessOfAnEarlierRelease(t *testing.T) {
 
 // If a plausible request were refused, its odd variants would only test that first refusal.
 func TestPlausibleRequestsAreAccepted(t *testing.T) {
+	harness.Slow(t)
 	expected := map[kmsg.Key]*kerr.Error{
 		kmsg.FindCoordinator:         kerr.CoordinatorNotAvailable, // no broker creates the topic of the groups
 		kmsg.SASLHandshake:           kerr.IllegalSaslState,
@@ -194,6 +196,7 @@ func firstErrorCode(v reflect.Value) int16 {
 
 // HTTP builds Kafka's requests and records without passing their decoder.
 func TestOddStringsOverHTTP(t *testing.T) {
+	harness.Slow(t)
 	c := startCluster(t, program(t), withoutAuthorizer)
 	broker := fmt.Sprintf(`"brokerId": 9, "brokerPort": %d`, c.listener.Port())
 	requests := []struct{ method, path, body string }{

@@ -38,6 +38,7 @@ func askAs(config *tls.Config, user, method, url, body string) (string, error) {
 // TestHTTPTakesTheUsersOfTheCluster changes the cluster through each node. All but the leader
 // forward the request, with the user's principal.
 func TestHTTPTakesTheUsersOfTheCluster(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSASLQuorum(t, ca, plainUsers...)

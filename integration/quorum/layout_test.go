@@ -47,6 +47,7 @@ func checkOutput(t *testing.T, succeeds bool, text string, args ...string) {
 }
 
 func TestConfigFindsNothingWrongUnderKafkasScripts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newScripted(t)
 	check := func(when string) {
@@ -105,6 +106,7 @@ func TestCommandsFindTheDataUnderKafkasScripts(t *testing.T) {
 
 // TestQuorumIsRecoveredUnderKafkasScripts loses one of two voters, and follows the advice of the command.
 func TestQuorumIsRecoveredUnderKafkasScripts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	first, node := scriptedWithBroker(t)
 	join := func() *harness.Yakt {
@@ -123,6 +125,7 @@ func TestQuorumIsRecoveredUnderKafkasScripts(t *testing.T) {
 }
 
 func TestBackupIsRestoredUnderKafkasScripts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c, node := scriptedWithBroker(t)
 	backup := filepath.Join(t.TempDir(), "backup")

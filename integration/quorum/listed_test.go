@@ -39,6 +39,7 @@ func TestListedNodesBootstrap(t *testing.T) {
 // TestBootstrapWaitsForAllListedNodes starts two of three nodes. Neither may serve requests, or say
 // that it does.
 func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	for _, i := range []int{2, 0} {

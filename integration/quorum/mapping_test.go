@@ -134,6 +134,7 @@ func checkNeedsACLs(t *testing.T, y *harness.Yakt, client *tls.Config) {
 
 // TestControllersWithOneNameJoinFromAnyAddress starts nodes with -e, so the first knows no address of the others.
 func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
 		"numbered":    withMapping(`RULE:^CN=node[0-9]+,.*$/controller/,RULE:^CN=([^,]+),.*$/$1/`),

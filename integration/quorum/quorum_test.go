@@ -195,6 +195,7 @@ func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
 }
 
 func TestRefusedJoinSaysWhy(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	first := harness.StartYakt(t, "-i", "1")
 	second := harness.StartYakt(t, "-i", "2", "-e", "1/"+first.Addr)

@@ -162,6 +162,7 @@ func TestWaitingNodeKeepsApachesDirectoryLocked(t *testing.T) {
 }
 
 func TestTakeOverTidiesAfterAKill(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	left := []string{filepath.Join(h.dirs[0], "yakt-rehearsal"), filepath.Join(h.dirs[0], "yakt.yakt-part")}
@@ -371,6 +372,7 @@ func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
 
 // TestNodeWithAnUnfitLogStillJoins ends one log inside a metadata transaction.
 func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	segment := filepath.Join(h.dirs[0], firstSegment)

@@ -33,7 +33,10 @@ var (
 )
 
 // TestSeeds runs one simulation for each seed. The package comment describes the flags.
-func TestSeeds(t *testing.T) { runSeeds(t, Chaos) }
+func TestSeeds(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Chaos)
+}
 
 // TestGoals sets and undoes goals of the balancer during the same faults.
 func TestGoals(t *testing.T) {
@@ -49,7 +52,10 @@ func TestGoals(t *testing.T) {
 }
 
 // TestOutages checks the order of deaths where brokers store records.
-func TestOutages(t *testing.T) { runSeeds(t, Outages) }
+func TestOutages(t *testing.T) {
+	harness.Slow(t)
+	runSeeds(t, Outages)
+}
 
 // TestJudgements acts on the answers of status, why and can-stop.
 func TestJudgements(t *testing.T) {
@@ -335,6 +341,7 @@ func TestSeedsRepeatTheirTrace(t *testing.T) {
 	for seed := uint64(1000); seed < 1003; seed++ {
 		o := Options{Seed: seed, Steps: 3000, Trace: true}
 		first, second := Run(o), Run(o)
+		checkReport(t, first)
 		if first.Hash != second.Hash || first.Events != second.Events {
 			t.Errorf("seed %d has %d events with trace %016x, then %d with %016x",
 				seed, first.Events, first.Hash, second.Events, second.Hash)

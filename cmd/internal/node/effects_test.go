@@ -215,6 +215,7 @@ func examples(t *testing.T) map[string]example {
 }
 
 func TestEverySettingHasAnEffect(t *testing.T) {
+	harness.Slow(t)
 	chosen := examples(t)
 	o := &observer{t: t, dataDir: t.TempDir(), isSet: map[string]bool{}, baselines: map[string]*baseline{}}
 

@@ -23,6 +23,7 @@ func oneDisk(t *testing.T) *world {
 }
 
 func TestDiskIsFullWhenItsForecastSays(t *testing.T) {
+	harness.Slow(t)
 	w := oneDisk(t)
 	w.pass(time.Hour)
 	if d := w.watched().Disks; len(d) != 2 || !d[0].Filling || d[0].Percent != 86 || d[0].FullInSeconds != 0 || d[1].Filling {

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/ownstate"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 )
 
 // In these tests it matters whether an operator or a policy has asked for a move.
@@ -30,6 +31,7 @@ func rebalancedAndRelieved(t *testing.T) *world {
 }
 
 func TestOperatorsDiskLimitHoldsWhileItsSourceIsRelieved(t *testing.T) {
+	harness.Slow(t)
 	w := rebalancedAndRelieved(t)
 	w.failOver(nil)
 	w.until("the replica has arrived", func() bool {

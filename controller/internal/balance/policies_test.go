@@ -118,7 +118,7 @@ func TestOnlyTimeThatWasSeenCounts(t *testing.T) {
 	for name, event := range map[string]func(*world){
 		"a failover":          func(w *world) { w.failOver(nil) },
 		"a jump of the clock": func(w *world) { w.failOver(nil); w.pass(2 * time.Second); w.now = w.now.Add(time.Hour) },
-		"a second outage":     func(w *world) { w.kill(5); w.pass(time.Hour); w.revive(5) },
+		"a second outage":     func(w *world) { w.kill(5); w.pass(10 * time.Minute); w.revive(5) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := repairable(t)
@@ -233,6 +233,7 @@ func (w *world) relieve() {
 }
 
 func TestReliefMovesJustEnoughToTheEmptiestDisk(t *testing.T) {
+	harness.Slow(t)
 	for _, failsOver := range []bool{false, true} {
 		w := crowded(t)
 		if failsOver {
@@ -253,6 +254,7 @@ func TestReliefMovesJustEnoughToTheEmptiestDisk(t *testing.T) {
 }
 
 func TestGrowingDiskIsRelievedAgainAndNothingMovesBack(t *testing.T) {
+	harness.Slow(t)
 	w := crowded(t)
 	w.inflow["small"] = 10 << 10
 	for range 3 {
@@ -320,6 +322,7 @@ func TestHoldIsNoWarningForAReliefThatHasEnded(t *testing.T) {
 }
 
 func TestReliefKeepsEachPartitionInItsRacks(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, "a", "b", "b", "a")
 	w.disks[1], w.disks[4] = []int64{1000 * mib}, []int64{200 * mib}
 	w.topic("orders", 50*mib, slices.Repeat([][]int32{{1, 2}}, 19)...)

@@ -39,6 +39,7 @@ func (w *world) layout() map[string]string {
 }
 
 func TestReliefEndsWhenItsDiskIsEnlarged(t *testing.T) {
+	harness.Slow(t)
 	w := crowded(t)
 	w.untilRelief()
 	w.set("hold=10m")
@@ -90,6 +91,7 @@ func TestReliefWaitsForTheSpaceOfARebalance(t *testing.T) {
 }
 
 func TestReliefEndsWithItsBroker(t *testing.T) {
+	harness.Slow(t)
 	w := crowded(t)
 	w.untilRelief()
 	w.kill(1)
@@ -108,6 +110,7 @@ func TestReliefEndsWithItsBroker(t *testing.T) {
 }
 
 func TestEachFullDirectoryIsTried(t *testing.T) {
+	harness.Slow(t)
 	w := crowded(t)
 	w.disks[1], w.otherFiles[1] = []int64{1000 * mib, 1000 * mib}, 990*mib
 	w.pass(30 * time.Minute)
@@ -127,6 +130,7 @@ func TestReliefGivesNoLeaderToADemotedBroker(t *testing.T) {
 }
 
 func TestRepairIgnoresAHigherDiskLimitOfADrain(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, brokers(4)...)
 	w.disks[3] = []int64{1000 * mib}
 	w.topic("orders", 95*mib, slices.Repeat([][]int32{{1, 2}}, 10)...)
@@ -142,6 +146,7 @@ func TestRepairIgnoresAHigherDiskLimitOfADrain(t *testing.T) {
 }
 
 func TestStoredRepairChangesNoPartitionWhileItIsHeldBack(t *testing.T) {
+	harness.Slow(t)
 	for name, event := range map[string]func(*world){
 		"hold":          func(w *world) { w.set("hold=1h") },
 		"second outage": func(w *world) { w.kill(6) },

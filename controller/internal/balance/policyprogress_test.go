@@ -147,6 +147,7 @@ func TestStuckMoveIsMadeElsewhereAndHoldsUpNoOtherDisk(t *testing.T) {
 }
 
 func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
+	harness.Slow(t)
 	for _, hasOtherTarget := range []bool{true, false} {
 		w := newWorld(t, brokers(3)...)
 		w.disks[1], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}
@@ -164,6 +165,7 @@ func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
 }
 
 func TestFullestDiskGetsTheLastRoom(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}, []int64{200 * mib}
 	w.topic("full", 50*mib, slices.Repeat([][]int32{{1}}, 18)...)
@@ -175,6 +177,7 @@ func TestFullestDiskGetsTheLastRoom(t *testing.T) {
 }
 
 func TestBrokersOnOneDiskAreRelievedOnce(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2] = []int64{1000 * mib}, []int64{1000 * mib}
 	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}, {2}}, 45)...)
@@ -216,6 +219,7 @@ func TestReliefCountsWhatAnotherToolMoves(t *testing.T) {
 }
 
 func TestNoDiskFillsUnderASteadyProducer(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, brokers(5)...)
 	for id, size := range map[int32]int64{1: 600, 2: 900, 3: 1500, 4: 6000, 5: 6000} {
 		w.disks[id] = []int64{size * mib}
@@ -267,6 +271,7 @@ func TestRepairNeedsNoMinimum(t *testing.T) {
 }
 
 func TestCrashLoopIsRepaired(t *testing.T) {
+	harness.Slow(t)
 	for name, attempt := range map[string]func(*world){
 		"it fails to start": func(w *world) { w.start(1); w.pass(5 * time.Second); w.kill(1); w.pass(30 * time.Second) },
 		"it loads for long": func(w *world) { w.start(1); w.pass(time.Minute); w.kill(1); w.pass(3 * time.Second) },
@@ -315,6 +320,7 @@ func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
 }
 
 func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
+	harness.Slow(t)
 	w := repairable(t)
 	w.kill(1)
 	w.wantRest(4*time.Minute, "")
@@ -484,6 +490,7 @@ func TestLowerFactorIsNotedAgainstTheClustersRules(t *testing.T) {
 }
 
 func TestBlockedRebalanceLeavesTheLeadersAtRest(t *testing.T) {
+	harness.Slow(t)
 	w := newWorld(t, brokers(5)...)
 	assignments := striped(15, 2, 4)
 	for i, replicas := range assignments {

@@ -200,6 +200,7 @@ func TestDrainGivesTheLargePartitionToTheBrokerWithFewerBytes(t *testing.T) {
 }
 
 func TestSkewedClustersMeetTheirBounds(t *testing.T) {
+	harness.Slow(t)
 	checkBounds(t, grown(1, brokers("-------"), 6, 30, usualSizes, 1.5))
 	c := grown(2, brokers("abcabcabcabc"), 9, 30, usualSizes, 1.5)
 	checkBounds(t, c)
@@ -271,6 +272,7 @@ func TestReplicasDoNotSwing(t *testing.T) {
 
 // TestHugeClusterIsEvenedOutByDirectMoves has too many brokers and partitions for the exact search.
 func TestHugeClusterIsEvenedOutByDirectMoves(t *testing.T) {
+	harness.Slow(t)
 	c := grown(1, brokers(strings.Repeat("abc", 67)[:200]), 150, 1000, usualSizes, 1)
 	if n := len(newState(c).partitions) * len(c.Brokers); n < maxExactSize {
 		t.Fatalf("the size is only %d", n)

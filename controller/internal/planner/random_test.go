@@ -161,6 +161,7 @@ func TestNoPlacementOfASmallClusterIsBetterThanThePlan(t *testing.T) {
 }
 
 func TestRebalanceOfUnevenRacksHasTheFewestMoves(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		c := scattered(rnd, 4+rnd.IntN(8), 60)
