@@ -34,28 +34,43 @@ func mustRunLine(t *testing.T, server, line string) {
 	}
 }
 
-// awaitRemedy waits until `yakt status` has a check whose remedy contains a text, and returns that remedy.
-func awaitRemedy(t *testing.T, server, code, text string) (remedy string) {
+// adviceOf runs `yakt status` or `yakt can-stop`. It returns the details and the remedy of a check, or "" if that has passed.
+func adviceOf(t *testing.T, server, line, code string) (string, error) {
 	t.Helper()
-	harness.Eventually(t, time.Minute, code, func() error {
-		var out strings.Builder
-		_ = runLine(t, server, "yakt status --json", &out) // It fails for any warning.
+	var out strings.Builder
+	_ = runLine(t, server, line+" --json", &out) // It fails for any warning.
 
-		var report struct {
-			Checks []struct{ Code, Remedy string }
-		}
-		if err := json.Unmarshal([]byte(out.String()), &report); err != nil {
-			return err
-		}
-		for _, check := range report.Checks {
-			if check.Code == code && strings.Contains(check.Remedy, text) {
-				remedy = check.Remedy
-				return nil
+	type check struct {
+		Code, Remedy string
+		Objects      []struct{ Detail string }
+	}
+	var report struct{ Checks []check }
+	if err := json.Unmarshal([]byte(out.String()), &report); err != nil {
+		return "", err
+	}
+	for _, c := range report.Checks {
+		if c.Code == code {
+			var lines []string
+			for _, object := range c.Objects {
+				lines = append(lines, object.Detail)
 			}
+			return strings.Join(append(lines, c.Remedy), "\n"), nil
 		}
-		return fmt.Errorf("want a remedy with %q, got %v", text, report.Checks)
+	}
+	return "", nil
+}
+
+// awaitAdvice waits until a command reports a check whose advice contains a text, and returns that advice.
+func awaitAdvice(t *testing.T, server, line, code, text string) (advice string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, code, func() (err error) {
+		advice, err = adviceOf(t, server, line, code)
+		if err == nil && !strings.Contains(advice, text) {
+			return fmt.Errorf("want advice with %q, got %q", text, advice)
+		}
+		return err
 	})
-	return remedy
+	return advice
 }
 
 // The first controller was started alone, so its own settings would start a second cluster.
@@ -64,7 +79,7 @@ func TestFirstControllerRejoinsByTheRemedyForALostDisk(t *testing.T) {
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	cmdtest.StopNode(t, nodes[0])
 
-	remedy := awaitRemedy(t, nodes[1].Addr(), "CONTROLLER_DOWN", "`--peers ")
+	remedy := awaitAdvice(t, nodes[1].Addr(), "yakt status", "CONTROLLER_DOWN", "`--peers ")
 	flags := regexp.MustCompile("`(--peers [^`]+)`").FindStringSubmatch(remedy)[1]
 	args := append([]string{"-i", "1", "-d", t.TempDir()}, strings.Fields(flags)...)
 	replacement, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "", args...))
@@ -89,7 +104,7 @@ func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testin
 	}
 	response.Body.Close()
 
-	remedy := awaitRemedy(t, addr, "BROKER_FENCED", "The balancer is paused")
+	remedy := awaitAdvice(t, addr, "yakt status", "BROKER_FENCED", "The balancer is paused")
 	for _, command := range commandsInMessage(remedy) {
 		mustRunLine(t, addr, strings.ReplaceAll(command.line, "ID", "103"))
 	}

@@ -87,7 +87,7 @@ func TestEachOverriddenSettingIsNamed(t *testing.T) {
 		{"min.insync.replicas=1\nlog.retention.hours=1\nmax.connections=9\nunclean.leader.election.enable=true", "", "[]"},
 		{"controller.quorum.voters=1@127.0.0.1:5010", "--metadata-version " + records.DefaultMetadataVersion.String(), "[]"},
 
-		{"min.insync.replicas=2", "", "--all --set min.insync.replicas=2}]"},
+		{"min.insync.replicas=2", "", "--all --set min.insync.replicas=2 --yes}]"},
 		{"log.retention.hours=2", "", "log.retention.hours (as log.retention.ms) 7200000 3600000 }"},
 		{"log.cleanup.policy=delete, compact", "", "compact,delete delete }"},
 		{"max.connections=10", "", "max.connections 10 9"},

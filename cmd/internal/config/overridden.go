@@ -9,8 +9,12 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
 )
 
 // An Override is a setting without effect, because the cluster stores something else.
@@ -84,7 +88,7 @@ func dynamicOverride(layers configs.Layers, key, given, stored string) Override 
 func DefaultOverride(key, given, stored string) Override {
 	override := Override{Setting: key, Given: canonical(key, given), Stored: canonical(key, stored)}
 	if override.givenIsSafer() {
-		override.Command = "yakt brokers alter --all --set " + key + "=" + override.Given
+		override.Command = "yakt brokers alter --all --set " + key + "=" + override.Given + " --yes"
 	}
 	return override
 }
@@ -112,7 +116,8 @@ func (s *Settings) storedFirstStart(img *image.Image) (all []Override) {
 
 	if s.MetadataVersionSet {
 		override := Override{Setting: "--metadata-version", Given: s.MetadataVersion.String(), Stored: img.MetadataVersion().String()}
-		if s.MetadataVersion > img.MetadataVersion() { // After an upgrade it is the flag that should change.
+		isUpgrade := s.MetadataVersion > img.MetadataVersion() // After an upgrade it is the flag that should change.
+		if isUpgrade && canRaise(img, records.FeatureMetadataVersion, int16(s.MetadataVersion)) {
 			override.Command = fmt.Sprintf("yakt features set --release-version %s --yes", override.Given)
 		}
 		all = append(all, override)
@@ -122,7 +127,7 @@ func (s *Settings) storedFirstStart(img *image.Image) (all []Override) {
 		given := s.FirstFeatures[name]
 		stored := img.FeatureLevel(name)
 		override := Override{Setting: "--feature " + name, Given: strconv.Itoa(int(given)), Stored: strconv.Itoa(int(stored))}
-		if given > stored {
+		if given > stored && canRaise(img, name, given) {
 			override.Command = fmt.Sprintf("yakt features set %s=%d", name, given)
 		}
 		all = append(all, override)
@@ -134,6 +139,14 @@ func (s *Settings) storedFirstStart(img *image.Image) (all []Override) {
 		}
 	}
 	return all
+}
+
+// canRaise reports whether the controller would raise a feature to a level. An older broker or metadata.version can prevent that.
+func canRaise(img *image.Image, feature string, level int16) bool {
+	const upgrade = 1
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: feature, MaxVersionLevel: level, UpgradeType: upgrade}}
+	return plan.UpdateFeatures(&plan.View{Image: img, Settings: new(plan.Settings)}, req).Refusal == nil
 }
 
 // storedVoters compares the ids in controller.quorum.voters with those of the quorum. One address can have several names,

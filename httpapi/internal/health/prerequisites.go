@@ -8,27 +8,60 @@ import (
 	"slices"
 
 	"yakt/controller/query"
+	"yakt/records"
 )
 
-// storesGoal matches a text with a command that gives the balancer a new goal.
-var storesGoal = regexp.MustCompile("`yakt (drain|demote|rebalance|replicas) [^`]*--yes")
+// A prerequisite is a step without which the controller would refuse some commands.
+type prerequisite struct {
+	// neededBy matches a text with such a command.
+	neededBy *regexp.Regexp
+	sentence string
+}
 
-// pausedBalancerSentence precedes a command that the paused balancer would refuse.
-const pausedBalancerSentence = "The balancer is paused, so the following works only after you have reviewed `yakt goals` " +
-	"and run `yakt goals --resume`."
+var (
+	resumeBalancer = prerequisite{
+		neededBy: regexp.MustCompile("`yakt (drain|demote|rebalance|replicas) [^`]*--yes"),
+		sentence: "The balancer is paused, so the following works only after you have reviewed `yakt goals` " +
+			"and run `yakt goals --resume`.",
+	}
+	// Goals need the registrations of the other voters, which show that their releases have a balancer.
+	raiseVersionForGoals = prerequisite{
+		neededBy: regexp.MustCompile(resumeBalancer.neededBy.String() + "|`yakt goals --resume"),
+		sentence: "The balancer needs metadata.version 3.7, so the following works only a few seconds after you have run " +
+			"`yakt features set metadata.version=3.7 --yes`, which cannot be undone.",
+	}
+	raiseVersionForELR = prerequisite{
+		neededBy: regexp.MustCompile("`yakt features set [^`]*" + regexp.QuoteMeta(records.FeatureELRVersion)),
+		sentence: "ELR needs metadata.version 4.0, so first run `yakt features set metadata.version=4.0 --yes`. " +
+			"That cannot be undone, and rules out Kafka 3.9 for brokers and for a rollback.",
+	}
+)
 
-func (c *cluster) isBalancerPaused() bool {
-	return c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused
+// unmetPrerequisites returns the prerequisites that the cluster lacks. A later one may be needed by an earlier one.
+func (c *cluster) unmetPrerequisites() []prerequisite {
+	var unmet []prerequisite
+	if c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused {
+		unmet = append(unmet, resumeBalancer)
+	}
+
+	version := c.img.MetadataVersion()
+	quorum := c.img.Voters()
+	hasOtherVoters := quorum != nil && len(quorum.Voters) > 1
+	if hasOtherVoters && !version.HasControllerRegistration() {
+		unmet = append(unmet, raiseVersionForGoals)
+	}
+	if !version.HasELR() {
+		unmet = append(unmet, raiseVersionForELR)
+	}
+	return unmet
 }
 
 // withPrerequisites returns the sentences of a remedy, with each prerequisite before the first one that needs it.
 func (r remedy) withPrerequisites(sentences []string) []string {
-	if !r.balancerIsPaused {
-		return sentences
+	for _, p := range r.prerequisites {
+		if first := slices.IndexFunc(sentences, p.neededBy.MatchString); first >= 0 {
+			sentences = slices.Insert(sentences, first, p.sentence)
+		}
 	}
-	first := slices.IndexFunc(sentences, storesGoal.MatchString)
-	if first < 0 {
-		return sentences
-	}
-	return slices.Insert(sentences, first, pausedBalancerSentence)
+	return sentences
 }

@@ -200,7 +200,8 @@ var sentences = []struct {
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
 		"controllers one at a time. `yakt config` shows where a value comes from."},
 	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +
-		"Otherwise change the stored value; see SETTING_OVERRIDDEN in docs/health.md."},
+		"Otherwise change the stored value; see SETTING_OVERRIDDEN in docs/health.md. " +
+		"A higher min.insync.replicas stops acks=all writes to partitions with too few in-sync replicas."},
 	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Alternatively, " +
 		"when you add the first cluster ACLs, grant All to every broker and administrator in the same command."},
 	{ReplaceRules, "Create each listed ACL, quota or config again as suggested, which takes effect at once, " +
@@ -265,7 +266,7 @@ var sentences = []struct {
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N --yes`. " +
 		"If the cluster has fewer than N brokers, add brokers first."},
 	{SetMinISR, "Make the value N that the brokers already use (by default 1) the dynamic cluster default: " +
-		"`yakt brokers alter --all --set min.insync.replicas=N`."},
+		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
 	{SpreadReplicas, "Unless it is intended, move a replica of each such partition to another rack."},
@@ -311,8 +312,8 @@ type remedy struct {
 	hint string
 	// ownSentences replaces the usual sentences of some actions.
 	ownSentences map[Action]string
-	// balancerIsPaused says that a command which stores a goal would be refused.
-	balancerIsPaused bool
+	// prerequisites has what the cluster lacks for some commands, whether or not this remedy prints them.
+	prerequisites []prerequisite
 	// commands has the commands that follow the sentences of some actions, one for each topic.
 	commands map[Action][]string
 }

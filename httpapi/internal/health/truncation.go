@@ -53,7 +53,7 @@ func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int3
 	if fix.has(func(t task) bool { return t.action == CopyReplicas }) {
 		fix.add(ReturnDisk, kindBroker, c.findLastCopies().unelected...)
 	}
-	fix.balancerIsPaused = c.isBalancerPaused()
+	fix.prerequisites = c.unmetPrerequisites()
 	return c.forKafkasTools(fix, kafkaHint)
 }
 
