@@ -97,6 +97,14 @@ type commandLine struct {
 	Version kong.VersionFlag `help:"Print the version and exit."`
 }
 
+// description begins the help and the man page.
+const description = `YAKt replaces Apache Kafka's KRaft controllers. To try it without Java, start a cluster,
+and then create a topic and check the health from another terminal:
+
+  yakt --dummy-brokers 3 -d trial
+  yakt topics create orders
+  yakt status`
+
 // commandGroups has the heading of each group of commands in the help.
 var commandGroups = kong.Groups{
 	"run":       "Run a controller:",
@@ -174,7 +182,7 @@ func newParser() *kong.Kong {
 	}
 	options := append(numberMappers(),
 		kong.Name("yakt"),
-		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
+		kong.Description(description),
 		kong.ShortUsageOnError(),
 		commandGroups,
 		kong.Vars{"version": version.Current().String()},

@@ -59,7 +59,7 @@ func render(program *kong.Node) string {
 	p.macro(".SH SYNOPSIS")
 	p.macro(`\fByakt\fR [\fICOMMAND\fR] [\fIFLAGS\fR]`)
 	p.macro(".SH DESCRIPTION")
-	p.text(program.Help)
+	p.paragraphs(program.Help)
 	p.macro(".SH OPTIONS")
 	p.flags(program.Flags)
 
