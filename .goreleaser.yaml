@@ -114,4 +114,5 @@ checksum:
     - glob: dist/THIRD-PARTY.txt
 
 changelog: {disable: true}
+# Only .github/workflows/release.yml publishes, so that a build never does.
 release: {disable: true}

@@ -34,9 +34,7 @@ soak: ## Run fresh seeds and all that CI leaves out, for hours; PARTS="raftlog h
 	.ci/soak $(PARTS)
 
 release: ## Build a release into dist/, with the newest patch of the Go version in go.mod
-	minor=$$(go list -m -f '{{.GoVersion}}' | cut -d. -f1,2) && \
-	newest=$$(go list -m -f '{{.Version}}' go@$$minor) && \
-	GOTOOLCHAIN=go$$newest goreleaser release --clean $$(git describe --tags --exact-match --match 'v*' >/dev/null 2>&1 || echo --snapshot)
+	.ci/release
 
 mutate: ## Plant SIZE bugs, drawn by SEED, in the code that keeps data safe, and see which the tests catch
 	go run ./integration/mutate -seed $(SEED) -size $(SIZE)

@@ -41,6 +41,7 @@ func TestWorkflowAndImageFollowTheGoVersionOfTheModule(t *testing.T) {
 		{"../.github/workflows/ci.yml", `go-version: "` + version[1] + `"`},
 		{"../.github/workflows/ci.yml", "check-latest: true"},
 		{"../.github/workflows/soak.yml", `go-version: "` + version[1] + `"`},
+		{"../.github/workflows/release.yml", `go-version: "` + version[1] + `"`},
 		{"../Dockerfile", "golang:" + version[1] + " "},
 	} {
 		if !strings.Contains(read(t, want.file), want.text) {
