@@ -45,6 +45,14 @@ func TestGeneratedRequests(t *testing.T) {
 }
 
 // TestKafkaReplaysGeneratedLogs also passes the log of each cluster to Kafka's own code.
+//
+// A third of the requests have repeated entries or odd values, and a third of the clusters start at an older
+// metadata.version. Kafka's code replays each batch, and applies the configs, quotas, ACLs, credentials and tokens. It then
+// writes a snapshot and starts again from it. The test fails on any exception or logged error, and on any partition whose
+// state differs from the controller's.
+//
+// The broker code runs with default properties and without sockets, logs or thread pools, so the test does not show that
+// those components accept a new config. It generates no HTTP requests and no balancer changes.
 func TestKafkaReplaysGeneratedLogs(t *testing.T) {
 	jvm := replay.Start(t)
 	generate(t, func(g *generated) {

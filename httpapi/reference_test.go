@@ -15,6 +15,8 @@ import (
 var (
 	// routesOnPage matches the table of routes on the page.
 	routesOnPage = regexp.MustCompile(`(?m)^\| route \| purpose \|.*\n(\|.*\n)+`)
+	// originalRoute matches a path such as /get_topic. Those routes have a table of their own, which integration/http tests.
+	originalRoute = regexp.MustCompile(`^/[a-z]+_`)
 	// routeOnPage matches a row of that table, and captures the route and the permission.
 	routeOnPage = regexp.MustCompile(`(?m)^\| (.+?) \|.*\| (.+?) \|$`)
 )
@@ -42,6 +44,9 @@ func TestHTTPReferencePageIsCurrent(t *testing.T) {
 	harness.WriteRow(&table, "route", "purpose", "permission")
 	harness.WriteRow(&table, "---", "---", "---")
 	for _, r := range routes {
+		if originalRoute.MatchString(r.path()) {
+			continue
+		}
 		name := "`" + r.method + " " + r.path() + "`"
 		if permissions[name] == "" {
 			t.Errorf("%s has no permission for %s; add it to the route's row", file, name)

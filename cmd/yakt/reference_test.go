@@ -49,18 +49,19 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 		shared[f.Name+f.Help] = true
 	}
 
+	heading := ""
 	for _, c := range leaves {
-		fmt.Fprintf(&page, "\n## yakt %s\n\n%s", c.Path(), c.Help)
-		if text, found := commandsWithSettings[c.Path()]; found {
-			fmt.Fprintf(&page, " %s\n", text)
-			continue
+		if group := strings.TrimSuffix(c.ClosestGroup().Title, ":"); group != heading {
+			heading = group
+			fmt.Fprintf(&page, "\n## %s\n", heading)
 		}
 
-		page.WriteString("\n")
-		ownFlags := slices.DeleteFunc(slices.Clone(c.Flags), func(f *kong.Flag) bool { return shared[f.Name+f.Help] })
-		if len(c.Positional)+len(ownFlags) > 0 {
-			fmt.Fprintf(&page, "\n%s\n", synopsis(c, ownFlags))
+		if text, found := commandsWithSettings[c.Path()]; found {
+			fmt.Fprintf(&page, "\n%s %s\n\n    yakt %s\n", c.Help, text, c.Path())
+			continue
 		}
+		ownFlags := slices.DeleteFunc(slices.Clone(c.Flags), func(f *kong.Flag) bool { return shared[f.Name+f.Help] })
+		fmt.Fprintf(&page, "\n%s\n\n%s\n", c.Help, synopsis(c, ownFlags))
 	}
 	harness.CheckGenerated(t, "../../docs/reference/commands.md", page.String(), *rewrite)
 }

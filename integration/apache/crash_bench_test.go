@@ -29,6 +29,9 @@ const (
 // for an acknowledgement, and fails if an acknowledged record is lost. The brokers have the
 // default settings, and then the recommended ones. Each producer has a cluster of its own, because
 // the load of three would take the brokers' cores. Use -benchtime 10x.
+//
+// The brokers run without the JVM's optimizing compiler. With YAKt, most of the wait is the exit of the killed JVM and the
+// work of the new leaders.
 func BenchmarkBrokerCrash(b *testing.B) {
 	for _, client := range slices.Sorted(maps.Keys(producers)) {
 		b.Run(client+"/default", func(b *testing.B) { compareCrashes(b, client, nil) })

@@ -79,6 +79,10 @@ const (
 
 // TestWriteOutages measures each fault on a new cluster with the default timeouts: under Apache's controller, under YAKt
 // with the policies, and under YAKt with an operator whom the alerts page. It prints a table.
+//
+// Three brokers hold six partitions with three replicas and min.insync.replicas=2. Each partition has a Java consumer and
+// two producers, which send ten messages a second with acks=all and acks=1. A fault lasts 150 s, and under YAKt at least
+// until writes resume. During the rolling restart, writes wait for a follower whose link stays slow for 20 seconds.
 func TestWriteOutages(t *testing.T) {
 	if os.Getenv("YAKT_OUTAGES") == "" {
 		t.Skip("runs on demand; set YAKT_OUTAGES=1")

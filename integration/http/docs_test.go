@@ -18,7 +18,45 @@ import (
 // documented is the address in the documents.
 const documented = "127.0.0.1:5010"
 
-// TestDocumentedCommandsAnswerAsDocumented runs all commands of docs/reference/http.md on a new cluster.
+// originalRoutes has the method and the name of each route of the original YAKt.
+var originalRoutes = []string{
+	"GET get_metadata", "GET broker_mgmt", "GET client_mgmt",
+	"POST register_broker", "GET get_all_brokers", "GET get_broker", "PUT delete_broker",
+	"PUT broker_registration_change", "POST register_producer", "GET get_producer_ids",
+	"POST create_topic", "GET get_topic", "POST create_partition", "GET get_partitions",
+}
+
+// callInTable matches the first cell of a row in the table of the original routes.
+var callInTable = regexp.MustCompile("(?m)^\\| `(curl [^`]+)`")
+
+func TestTableHasOneWorkingCallOfEachOriginalRoute(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/reference/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	y := harness.StartYakt(t)
+
+	var called []string
+	for _, cell := range callInTable.FindAllStringSubmatch(string(page), -1) {
+		c, err := parseCurl(strings.Replace(cell[1], "$URL", "http://"+documented, 1))
+		if err != nil {
+			t.Fatalf("%s: %v", cell[1], err)
+		}
+		a, err := ask(t.Context(), nil, c.method, strings.Replace(c.url, documented, y.Addr, 1), c.body)
+		if err != nil || a.Status/100 != 2 {
+			t.Errorf("%s: %v %v", cell[1], a, err)
+		}
+		called = append(called, c.method+" "+route(c.url))
+	}
+
+	slices.Sort(called)
+	if want := slices.Sorted(slices.Values(originalRoutes)); !slices.Equal(called, want) {
+		t.Errorf("the table calls %q, want %q", called, want)
+	}
+}
+
+// TestDocumentedCommandsAnswerAsDocumented runs the console blocks of docs/reference/http.md on a new cluster.
 func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 	t.Parallel()
 	runExamples(t, "../../docs/reference/http.md")
@@ -29,13 +67,7 @@ func TestSessionGetsTheRecordedResponses(t *testing.T) {
 	t.Parallel()
 	const file = "testdata/session.txt"
 	seen := runExamples(t, file)
-	for _, r := range []string{
-		"GET get_metadata", "GET broker_mgmt", "GET client_mgmt", "GET readyz",
-		"POST register_broker", "GET get_all_brokers", "GET get_broker", "PUT delete_broker",
-		"PUT broker_registration_change", "POST register_producer", "GET get_producer_ids",
-		"POST create_topic", "GET get_topic", "POST create_partition", "GET get_partitions",
-		"GET v1", "POST v1", "PATCH v1", "DELETE v1",
-	} {
+	for _, r := range slices.Concat(originalRoutes, []string{"GET readyz", "GET v1", "POST v1", "PATCH v1", "DELETE v1"}) {
 		if !seen[r] {
 			t.Errorf("%s has no example of %s", file, r)
 		}

@@ -71,8 +71,16 @@ var stormRows = []string{
 
 // BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
 // metadata. Each phase ends when all running brokers know the new state. The systems take turns, and each storm has new
-// controllers. -fleet sets the number of brokers. It prints a table, described in docs/performance.md.
+// controllers. -fleet sets the number of brokers. It prints a table for docs/performance.md.
 // With -bench Storm/yakt it measures no other system, and prints only the figures of each run.
+//
+// Each topic has four partitions, with one replica in each of three racks. The brokers have the timing of real ones, but do
+// not decode the log. After their restart, both systems first wait nine seconds for the old sessions. The controllers have
+// no TLS or unclean recovery, and Apache's JVMs are warmed up only by the creation of the topics.
+//
+// Meanwhile a client creates one topic after another, with pauses of 250 ms. It sends nothing while it waits, so a stall of
+// 30 seconds counts as one request. The median "at a random time" corrects this coordinated omission: it adds the requests
+// that the client would have sent, and assumes that they end with the stall.
 func BenchmarkStorm(b *testing.B) {
 	if *fleetFlag < racks {
 		b.Skipf("set -fleet to at least %d brokers", racks)

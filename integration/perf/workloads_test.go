@@ -80,7 +80,11 @@ type result struct {
 }
 
 // BenchmarkWorkloads compares three of YAKt's controllers with three of Apache's, or with the systems of -against. The
-// systems take turns, and each run has new nodes. It prints tables, described in docs/performance.md.
+// systems take turns, and each run has new nodes. It prints tables for docs/performance.md.
+//
+// YAKt has its default settings, including the history. Apache's JVMs have the options of Kafka's scripts and a 1 GiB heap.
+// Both systems start each row with the same number of topics. A CreateTopics row creates 20,000 topics as a warm-up, and
+// then measures 20,000 more. The other rows warm up for ten seconds (Apache) or one second (YAKt).
 func BenchmarkWorkloads(b *testing.B) {
 	only, err := regexp.Compile(*onlyFlag)
 	if err != nil {

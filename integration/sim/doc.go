@@ -99,6 +99,10 @@
 //
 // # Invariants of the scenarios with records
 //
+// Each broker acts only on the metadata that it has fetched. New records stay in the page cache for up to 30 seconds. If a
+// process is killed, they survive, and its connections close. If the machine loses power, they are lost, and the controller
+// sees only silence.
+//
 //   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it.
 //   - steps-keep-the-order-of-deaths: Between the steps of a fencing, no broker that died later leaves an ISR to the broker
 //     that is being fenced.

@@ -48,6 +48,17 @@ var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038}
 
 // TestPlansAgreeWithApache sends random requests to Apache's controller, and gives each to YAKt's plan on the same
 // state. A cluster always goes on from Apache's result. The clusters have consecutive seeds, and the odd ones start with ELR.
+//
+// Each cluster has five brokers. The test advances the controller's clock to expire sessions, so it also compares fencings.
+// It ignores error messages, random ids, the order of the ELR and the amount by which a partition's epochs rise.
+//
+// No rule accepts YAKt's result unchecked: it either computes the expected state, or checks that YAKt's choice is valid.
+// Each rule has an example in rules_test.go, in which the tests plant wrong results. A shadow uses the same rules.
+//
+// The test does not cover unclean recovery, early fencing, silent brokers, unassigned replicas after a disk failure, goals,
+// policies, YAKt's own sessions, periodic elections, permissions, mutation quotas, delegation tokens, quorum changes or
+// older metadata versions. It skips the requests that scope_test.go excludes, and those that Apache's controller answers
+// with UNKNOWN_SERVER_ERROR.
 func TestPlansAgreeWithApache(t *testing.T) {
 	jvm := startJVM(t)
 	counts := map[string]int{}

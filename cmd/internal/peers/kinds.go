@@ -26,6 +26,7 @@ const (
 	// rpckind.Contact has the same number, and both are released. A node answers only one of them: this one while it
 	// waits, and the other one once it has a log. So this kind must never be in raftlog.Config.Questions.
 	KindCombined = 162
-	// KindTakeOver asks a node how far it is in a take-over from Apache's controllers.
+	// KindTakeOver asks a node how far it is in a take-over from Apache's controllers. Any authenticated caller may ask.
+	// No node joins through a member that answers "replaying".
 	KindTakeOver = 200
 )

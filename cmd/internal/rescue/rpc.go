@@ -1,6 +1,7 @@
 package rescue
 
-// This file has both ends of the RPC peers.KindRescue. The request is the position of the best copy that the caller has.
+// This file has both ends of the RPC peers.KindRescue. The request is the position of the best copy that the caller has:
+// its end offset int64 and its epoch int32.
 // The response is a line of JSON, and then a checkpoint if the node has a newer copy.
 
 import (

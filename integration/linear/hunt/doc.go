@@ -72,7 +72,7 @@
 //   - route: direct; proxy, with a TCP proxy in front of each controller
 //   - distance: local; zones and regions, the harness's profiles of slow links and disks; continents, which is regions with a
 //     round trip of 150 ms. All but local have TLS. Brokers and clients are close to each controller, and earlier releases run
-//     only in local and zones.
+//     only in local and zones. All but local need TAP devices and tc.
 //
 // # Faults
 //
@@ -141,4 +141,13 @@
 //
 // Without DNS, a node that restarts or moves is not sound. A node of an earlier release keeps its old bugs, so it is only
 // restarted, killed or frozen, meets no clone, and is not asked for its status.
+//
+// Two tests verify the checks themselves. One expects known bugs in earlier releases, and the other breaks each check:
+//
+//	YAKT_HUNT=1 go test -timeout 0 -parallel 4 ./integration/linear/hunt -run 'KnownFaults|CanFire'
+//
+// # Limits
+//
+// The hunter has no quorum of five and no authorizer, and does not combine operations with volume faults. Its disks hang and
+// fail only in syncs, and lose no data in a crash or a power cut.
 package hunt

@@ -2,6 +2,9 @@ package contact
 
 // This file has the two messages of a call between the members of a quorum: one request and one response, as JSON.
 // Nodes of different releases exchange them, so the JSON names must stay. rpc.go sends them.
+//
+// The JSON follows 1,536 spaces, so a link that drops large packets fails the call. The checksum of a range adds up the 64-bit
+// FNV-1a hashes of the first 21 bytes of each batch that begins in it.
 
 import (
 	"slices"

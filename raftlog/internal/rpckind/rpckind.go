@@ -22,15 +22,17 @@ const (
 	Moved = 5
 	// Transfer asks the leader to let another voter lead.
 	Transfer = 6
-	// AmIMember asks whether the caller is still a member.
+	// AmIMember asks whether the caller is still a member. It counts as removed only if the refusal ends with
+	// "is not a member of the quorum".
 	AmIMember = 7
-	// Readmit asks a node that has quarantined itself as a copy to take part again.
+	// Readmit asks a node that has quarantined itself as a copy to take part again. The request's address is empty.
 	Readmit = 8
 )
 
 // All other RPCs, called "questions", have kinds from 128 on.
 const (
 	// Origin asks a node for the origin of its log, before the leader adds it. The answer is a records.Origin.
+	// Older releases close the connection, and are added unchecked.
 	Origin = 161
 	// Contact is the call that each member makes of each other one, see package contact.
 	//

@@ -7,8 +7,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "BROKER_FENCED", severity: health.Warning,
 		meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
-			or is still starting. {yakt events --broker ID} shows which. The check calls a broker starting while it sends
-			heartbeats or keeps fetching metadata.`,
+			or is still starting. {yakt events --broker ID} shows which.`,
 		action: `If it is starting, wait: log recovery after a crash can take long. Otherwise start it with its data, or
 			[decommission it](balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
 			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
@@ -111,7 +110,7 @@ var brokerCodes = []codeEntry{
 			[those partitions stay offline](offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
 
 			The check also reports an in-sync replica that cannot lead because it is assigned to a directory that the broker no longer
-			has. Older releases and Apache's controller can leave such assignments. The active controller corrects them once it has heard
+			has. The active controller corrects such assignments once it has heard
 			from all brokers, unless this broker has a failed disk. In that case, restart the broker while the partitions have a
 			leader, so that it reports its directories again.`,
 	},

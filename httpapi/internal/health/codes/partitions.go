@@ -9,9 +9,7 @@ var partitionCodes = []codeEntry{
 		meaning: `Partitions have no leader, so clients cannot read or write them. The replicas with all acknowledged messages are
 			down or starting, and electing another replica could lose messages. After a crash of all replicas,
 			[unclean recovery](reference/failures.md#unclean-recovery) waits for them, by default with no time limit.`,
-		action: `Start **all** brokers in the remedy, with their data. One may not be enough, because the controller learns whether a
-			shutdown was clean only when the broker registers. Wait for a broker that is starting.
-			If a broker will not return, see [Recover an offline partition](offline-partitions.md).`,
+		action: `Start **all** brokers in the remedy, with their data, and see [Recover an offline partition](offline-partitions.md).`,
 	},
 	{
 		code: "PARTITIONS_BELOW_MIN_ISR", severity: health.Failure,

@@ -45,7 +45,7 @@ var settingCodes = []codeEntry{
 			broker's static config, if the controller [can query the broker](security.md#connect-the-controllers-to-the-brokers).`,
 		action: `Correct or remove the setting, or change the stored value. A stored value applies to all brokers at once: a shorter
 			retention deletes records, and a higher {min.insync.replicas} stops {acks=all} producers on topics with too few in-sync
-			replicas. The check prints a command only if the change loses nothing.
+			replicas.
 
 			| setting | overridden by | change it with |
 			| --- | --- | --- |
@@ -76,17 +76,11 @@ var settingCodes = []codeEntry{
 		meaning: `Some stored ACLs, quotas or dynamic broker configs never apply, whichever tool created them. Kafka accepts them
 			silently, so a DENY may protect nothing. Quotas and configs are listed only for callers with DescribeConfigs on the cluster.
 
-			The check explains how to correct each mistake. It finds:
+			The check explains how to correct each mistake. Examples are a false wildcard ({orders-*}), a misspelled principal ({user:alice}),
+			an operation that the resource does not have, a quota for {User:alice} instead of {alice}, and a topic config that is set on a broker.
+			An ACL's host must be {*}, a CIDR range, or an IP address in Java's format: {0:0:0:0:0:0:0:1}, not {::1}.
 
-			- **ACLs** with a false wildcard ({orders-*}, {User:app-*}), an invalid topic name ({orders,bills}) or a misspelled principal
-			  ({user:alice}, {User:CN=a, OU=b}). A host must be {*}, a CIDR range, or an IP address in Java's format: {0:0:0:0:0:0:0:1}, not {::1}.
-			- **ACLs** for an operation that no request checks on their resource type, such as {WRITE} on the cluster or on a group.
-			  An ALLOW for {READ}, {WRITE}, {DELETE} or {ALTER} still implies {DESCRIBE}.
-			- **Quotas** for a principal instead of a user ({User:alice}), a misspelled user, or a wildcard ({app-*}, {<default>}).
-			- **Broker configs** with a typo, a topic or group config's name ({retention.ms}) or an upper-case listener name. It also finds
-			  static configs ({log.retention.hours}), and per-broker configs that are set as a cluster default.
-
-			Other unknown configs and principal types pass, because a plug-in may use them. The check does not verify that a user, topic
+			Unknown configs and principal types pass, because a plug-in may use them. The check does not verify that a user, topic
 			or listener exists.`,
 		action: `Create the corrected rule first, with Kafka's tools or the [HTTP API](reference/http.md#acls), and then delete the old
 			one. With {allow.everyone.if.no.acl.found=true}, deleting a resource's last ACL opens it to everyone. The corrected rule applies

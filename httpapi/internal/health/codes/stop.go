@@ -27,8 +27,7 @@ var stopCodes = []codeEntry{
 		code: "ISR_UNCERTAIN", severity: health.Warning,
 		meaning: `The ISRs look sufficient but may be out of date: another unfenced broker is not known to be healthy, or the active
 			controller cannot report the brokers' states.`,
-		action: `Follow the remedy for the listed node, and retry. After a controller failover, wait a few seconds. If the active
-			controller's release is too old to report broker states, the check says so; finish that upgrade before you stop brokers.`,
+		action: `Follow the remedy for the listed node, and retry. After a controller failover, wait a few seconds.`,
 	},
 	{
 		code: "STOP_NEEDS_FAILOVER", severity: health.Warning,
