@@ -27,7 +27,7 @@ func TestAllocationsOfMetadata(t *testing.T) {
 
 		const requests = 2000
 		var buffer []byte
-		allocations.Check(t, allocations.Budget{Bytes: 1080, Objects: 12}, requests, func() {
+		allocations.Check(t, allocations.Budget{Bytes: 952, Objects: 10}, requests, func() {
 			for range requests {
 				finish, _ := client.c.Begin(client.ctx, client.from, req)
 				resp, err := finish()

@@ -80,7 +80,7 @@ func (c *Controller) listsController(from access.Caller) bool {
 	own := c.quorum.ListenerOf(from)
 	q := query.Context{
 		Caller: from, Image: c.Image(), Listener: own.Name, SecurityProtocol: own.Protocol, ClientListeners: c.clientListeners,
-		OwnEndpoints: c.ownEndpoints,
+		OwnEndpoints: c.ownEndpoints, BrokerLists: &c.brokerLists,
 	}
 	return !q.BrokerCanServe() || c.brokerPorts.AllClosed(q.Image)
 }

@@ -95,6 +95,8 @@ type Controller struct {
 	logReader shared.Reader
 	// encodedTopics lets responses share the encoded form of each topic.
 	encodedTopics shared.Topics
+	// brokerLists lets responses share their lists of brokers.
+	brokerLists shared.BrokerLists
 	// largeResponses makes large responses take turns in being built, which limits their memory.
 	largeResponses fair.Gate
 

@@ -87,6 +87,7 @@ func (c *Controller) queryContext(from access.Caller) *query.Context {
 		Authorizer:       c.settings.Authorizer,
 		Image:            img,
 		Encoded:          c.encodedTopics.For(img),
+		BrokerLists:      &c.brokerLists,
 		ClusterID:        c.clusterID,
 		NodeID:           c.nodeID,
 		LeaderID:         leader,

@@ -3,6 +3,7 @@ package query
 // This file chooses the listener of a broker that a client is sent to. A broker answers with the listener at which the
 // client has asked. A controller has other listeners, and a registration does not tell which one is meant for clients.
 // So the operator can name it, and otherwise this node takes the one that a client of the controllers most likely reaches.
+// The choice is cached, so all that it takes from the caller must be in Viewpoint.
 
 import (
 	"slices"

@@ -36,13 +36,9 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 		return resp
 	}
 
-	nodes, controllerID := q.clientNodes(false)
+	nodes, controllerID := q.encodedClientNodes(req.Version)
 	size := q.startSizeCount()
-	resp.Brokers = make([]kmsg.MetadataResponseBroker, len(nodes))
-	for i, n := range nodes {
-		size.add(n.bytes())
-		resp.Brokers[i] = kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack}
-	}
+	size.add(nodes.counted)
 	resp.ClusterID = &q.ClusterID
 	resp.ControllerID = controllerID
 
@@ -69,7 +65,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	default:
 		topics.addByName(req.Topics)
 	}
-	return &metadataResponse{MetadataResponse: resp, topics: topics.list}
+	return &metadataResponse{MetadataResponse: resp, brokers: nodes.bytes, topics: topics.list}
 }
 
 const (
@@ -99,11 +95,12 @@ func asksForAllTopics(req *kmsg.MetadataRequest) bool {
 
 func hasTopicID(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
 
-// metadataResponse is a response whose topics are already encoded.
+// metadataResponse is a response whose brokers and topics are already encoded.
 type metadataResponse struct {
-	// MetadataResponse has all fields except the topics.
+	// MetadataResponse has all fields except those.
 	*kmsg.MetadataResponse
-	topics encodedTopics
+	brokers []byte
+	topics  encodedTopics
 }
 
 // EachErrorCode calls f with the error codes of the response and of its topics.
@@ -114,7 +111,14 @@ func (r *metadataResponse) EachErrorCode(f func(code int16)) {
 
 // AppendTo implements kmsg.Response.
 func (r *metadataResponse) AppendTo(dst []byte) []byte {
+	start := len(dst)
 	dst = r.MetadataResponse.AppendTo(dst)
+	if dst == nil || r.brokers == nil {
+		return nil // kmsg could not encode a field.
+	}
+	begin, end := emptyBrokersAt(r.MetadataResponse)
+	dst = slices.Replace(dst, start+begin, start+end, r.brokers...)
+
 	listEnd := len(dst) - afterMetadataTopics(r.Version)
 	return r.topics.insert(dst, listEnd, r.IsFlexible(), r.Version >= metadataOperationsVersion)
 }

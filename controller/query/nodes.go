@@ -45,7 +45,7 @@ func hasNode(nodes []node, id int32) bool { return indexOfNode(nodes, id) >= 0 }
 
 // brokers returns the registered brokers that have an endpoint, in the order of their ids.
 func (q *Context) brokers(withFenced bool) []node {
-	nodes := make([]node, 0, q.Image.NumBrokers()+1) // clientNodes adds the active controller.
+	nodes := make([]node, 0, q.Image.NumBrokers())
 	for b := range q.Image.Brokers() {
 		if b.Fenced && !withFenced {
 			continue
@@ -66,9 +66,9 @@ func (q *Context) brokers(withFenced bool) []node {
 // standIn returns the broker that plays the controller for the caller, and forwards the requests that it gets in that role.
 // It returns false if no broker can serve the caller. A real broker comes before a dummy. Among equals the caller's port
 // chooses, so that a client which connects again gets past a broker that is dead, and not fenced yet.
-func (q *Context) standIn(brokers []node) (standIn node, found bool) {
+func (q *Context) standIn(brokers []node) (standIn *node, found bool) {
 	for i := range brokers {
-		b := brokers[(i+int(q.Caller.Port))%len(brokers)]
+		b := &brokers[(i+int(q.Caller.Port))%len(brokers)]
 		switch {
 		case b.serves && !b.dummy:
 			return b, true
@@ -80,41 +80,59 @@ func (q *Context) standIn(brokers []node) (standIn node, found bool) {
 }
 
 // BrokerCanServe reports whether the metadata has a broker that the caller can use.
-func (q *Context) BrokerCanServe() bool {
-	for b := range q.Image.Brokers() {
-		if e, ok := q.brokerEndpoint(b); ok && q.canServe(b, e) {
-			return true
-		}
-	}
-	return false
-}
+func (q *Context) BrokerCanServe() bool { return q.unfencedBrokers().anyServes }
 
 // clientNodes returns the nodes for clients of brokers, in the order of their ids, and the id of the controller. Clients
 // accept only a controller that is one of the nodes. If there is none, the id is -1, and clients retry.
 func (q *Context) clientNodes(withFenced bool) (nodes []node, controllerID int32) {
-	nodes = q.brokers(withFenced)
-	if q.HideController {
-		standIn, isServed := q.standIn(nodes)
-		if !isServed {
-			return nodes, firstUnfenced(nodes)
-		}
+	brokers := q.brokers(withFenced)
+	listing, controllerID := q.listingOf(brokers)
+	return listing.apply(brokers), controllerID
+}
 
-		// A broker lists only the nodes that have its own listener, and a dummy's may have another name.
-		unlisted := func(n node) bool { return n.dummy && !standIn.dummy && n.listener != standIn.listener }
-		return slices.DeleteFunc(nodes, unlisted), standIn.id
+// listing says how the nodes for a client differ from the brokers. With the zero value, they are the same.
+type listing struct {
+	// controller is listed too, if addsController is set.
+	controller     node
+	addsController bool
+	// dummyListener, unless it is empty, is the listener without which a dummy is left out.
+	dummyListener string
+}
+
+// listingOf returns the listing for the caller, and the id of its controller.
+func (q *Context) listingOf(brokers []node) (_ listing, controllerID int32) {
+	if !q.HideController {
+		active, ok := q.activeController()
+		if !ok {
+			return listing{}, unknownNode
+		}
+		return listing{controller: active, addsController: true}, active.id
 	}
 
-	active, ok := q.controller(q.LeaderID)
-	if !ok {
-		return nodes, unknownNode
+	standIn, isServed := q.standIn(brokers)
+	switch {
+	case !isServed:
+		return listing{}, firstUnfenced(brokers)
+	case standIn.dummy:
+		return listing{}, standIn.id
+	}
+	// A broker lists only the nodes that have its own listener, and a dummy's may have another name.
+	return listing{dummyListener: standIn.listener}, standIn.id
+}
+
+// apply returns the nodes to list. It does not change brokers.
+func (l listing) apply(brokers []node) []node {
+	nodes := slices.Clone(brokers)
+	if l.dummyListener != "" {
+		nodes = slices.DeleteFunc(nodes, func(n node) bool { return n.dummy && n.listener != l.dummyListener })
 	}
 
 	// A broker has the same id only if one process has both roles, in a cluster that Apache's controllers began.
-	at, listed := slices.BinarySearchFunc(nodes, active.id, func(n node, id int32) int { return cmp.Compare(n.id, id) })
-	if !listed {
-		nodes = slices.Insert(nodes, at, active)
+	at, listed := slices.BinarySearchFunc(nodes, l.controller.id, func(n node, id int32) int { return cmp.Compare(n.id, id) })
+	if l.addsController && !listed {
+		nodes = slices.Insert(nodes, at, l.controller)
 	}
-	return nodes, active.id
+	return nodes
 }
 
 // firstUnfenced returns the id of the first node that is not fenced, or unknownNode.
@@ -191,10 +209,22 @@ func (q *Context) registeredControllers() []node {
 	return slices.DeleteFunc(q.registrations(), func(n node) bool { return !hasNode(voters, n.id) })
 }
 
-// controller returns the voter with this id.
-func (q *Context) controller(id int32) (node, bool) {
+// activeController returns the voter that leads.
+func (q *Context) activeController() (node, bool) {
+	id := q.LeaderID
 	if id == unknownNode {
 		return node{}, false
+	}
+
+	// Each Metadata response that lists the active controller comes here, and raft's voters are costly to look up.
+	// currentVoters prefers them only on a removed node, for the sake of that node's own entry.
+	if recorded := q.Image.Voters(); recorded != nil {
+		for _, v := range recorded.Voters {
+			if v.ID == id {
+				e, ok := v.Endpoint(q.Listener, q.OnlyListener)
+				return node{id: id, host: e.Host, port: int32(e.Port)}, ok
+			}
+		}
 	}
 
 	voters := q.controllers()

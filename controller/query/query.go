@@ -5,6 +5,7 @@
 //
 //	nodes.go        the brokers and controllers, with their endpoints for clients
 //	endpoints.go    chooses the listener of a broker for a client
+//	brokerlists.go  lets responses share their lists of brokers
 //	permissions.go  checks the permissions of the caller
 //	size.go         limits the size of a response
 //	encoded.go      joins topics that are already encoded
@@ -73,6 +74,8 @@ type Context struct {
 	Versions []APIVersion
 	// Encoded has the topics from earlier responses, or is nil. It must belong to the state of the brokers in Image.
 	Encoded Encoded
+	// BrokerLists has the lists of brokers from earlier responses, or is nil.
+	BrokerLists BrokerLists
 	// MaxResponseBytes limits one encoded response. 0 means 128 MiB.
 	MaxResponseBytes int
 	// OnlyComplete says that the caller has no use for a response that is cut off. A query may then return at once

@@ -1,5 +1,5 @@
 // Package shared limits the memory of responses. They use the same bytes of the metadata log, of its
-// checkpoints and of encoded [Topics], and a [LargeResponse] waits for its turn to be built.
+// checkpoints, of encoded [Topics] and of [BrokerLists], and a [LargeResponse] waits for its turn to be built.
 //
 // Thousands of observers may fetch at the same time, and may read the responses slowly. To bound
 // the memory:

@@ -1,4 +1,4 @@
-package query
+package shared
 
 import (
 	"fmt"
@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/integration/harness/allocations"
 	"yakt/records"
 )
 
-// TestAllocationsOfBrokerList has brokers with three listeners each. Every response to Metadata lists all brokers, so
-// that list is most of the work for a single topic. The budget is for one broker.
+// TestAllocationsOfBrokerList has brokers with three listeners each. Every response to Metadata lists all brokers,
+// from a list that they share. The budget is for one request.
 func TestAllocationsOfBrokerList(t *testing.T) {
 	allocations.SkipIfInstrumented(t)
 	const brokers, requests = 30, 200
@@ -26,15 +26,20 @@ func TestAllocationsOfBrokerList(t *testing.T) {
 			{Name: "EXTERNAL", Host: host, Port: 9094},
 		}}, int64(id))
 	}
-	q := &Context{Image: edit.Image(), HideController: true, Caller: access.Caller{Host: "192.0.2.1"}}
+	q := &query.Context{Image: edit.Image(), HideController: true, BrokerLists: new(BrokerLists)}
+	q.Caller.Host = "192.0.2.1"
 	req := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
+	resp := kmsg.MetadataResponse{Version: req.Version}
+	if err := resp.ReadFrom(query.Metadata(q, req).AppendTo(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if listed := resp.Brokers; len(listed) != brokers || listed[0].Port != 9092 {
+		t.Fatalf("got %+v, want the listener CLIENTS of each broker", listed)
+	}
 
-	allocations.Check(t, allocations.Budget{Bytes: 325, Objects: 1.17}, brokers*requests, func() {
+	allocations.Check(t, allocations.Budget{Bytes: 176, Objects: 3}, requests, func() {
 		for range requests {
-			listed := Metadata(q, req).(*metadataResponse).Brokers
-			if len(listed) != brokers || listed[0].Port != 9092 {
-				t.Fatalf("got %+v, want the listener CLIENTS of each broker", listed)
-			}
+			query.Metadata(q, req)
 		}
 	})
 }
