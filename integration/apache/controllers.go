@@ -100,6 +100,12 @@ func StartApacheControllers(t testing.TB) *Controllers {
 	return Apache{Version: Current, JVM: kafkaDefaults}.Start(t)
 }
 
+// StartApacheWith is StartApacheControllers with some properties.
+func StartApacheWith(t testing.TB, properties ...string) *Controllers {
+	t.Helper()
+	return Apache{Version: Current, JVM: kafkaDefaults, Properties: properties}.Start(t)
+}
+
 // StartApacheAt is StartApacheControllers with one controller at each site.
 func StartApacheAt(t testing.TB, sites *harness.Sites) *Controllers {
 	t.Helper()

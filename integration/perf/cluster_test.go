@@ -22,12 +22,39 @@ type cluster struct {
 	reader   *apache.Broker // answers reads for Apache; nil while no row needs it
 	filled   bool           // the topics of fill exist
 
-	registered int32 // number of brokers that send heartbeats for a row
+	readerProperties []string
+	registered       int32 // number of brokers that send heartbeats for a row
+}
+
+// startControllers returns a cluster without brokers.
+func startControllers(b *testing.B, s system) *cluster {
+	c := &cluster{Controllers: s.start(b), ofApache: s.name == "apache", profiled: s.name == systems[0].name, warmUp: s.warmUp}
+	c.leader = c.Addrs[c.WaitInSync(b)]
+	return c
+}
+
+// newListeningCluster is newCluster with brokers whose ports are open. Otherwise YAKt would list its active controller
+// for clients, which it does not in a real cluster.
+func newListeningCluster(b *testing.B, s system) *cluster {
+	c := startControllers(b, s)
+	c.brokers = c.startListeningBrokers(b, 101, 3)
+	return c
+}
+
+// startListeningBrokers starts brokers with consecutive ids that do not fetch the log, and returns when they are unfenced.
+func (c *cluster) startListeningBrokers(b *testing.B, first int32, count int) []*harness.FakeBroker {
+	brokers := c.newBrokers(b, first, count)
+	for _, broker := range brokers {
+		broker.Strict = false
+		broker.ClaimWholeLog()
+		broker.Start(b)
+	}
+	awaitServing(b, brokers)
+	return brokers
 }
 
 func newCluster(b *testing.B, s system) *cluster {
-	c := &cluster{Controllers: s.start(b), ofApache: s.name == "apache", profiled: s.name == systems[0].name, warmUp: s.warmUp}
-	c.WaitInSync(b)
+	c := startControllers(b, s)
 	for id := range int32(3) {
 		c.brokers = append(c.brokers, c.Login.StartFakeBrokerOf(b, c.ClusterID, 101+id, c.Addrs...))
 	}
@@ -40,7 +67,7 @@ func newCluster(b *testing.B, s system) *cluster {
 func (c *cluster) readOn(b *testing.B, reads bool) {
 	switch {
 	case c.ofApache && reads && c.reader == nil:
-		c.reader = c.StartBroker(b, 201)
+		c.reader = c.StartBroker(b, 201, c.readerProperties...)
 	case !reads && c.reader != nil:
 		c.reader.Stop(b)
 		c.reader = nil

@@ -10,6 +10,7 @@
 //	floor_test.go         a server that only commits requests, or only answers them
 //	requests_test.go      the requests of that load
 //	latencies_test.go     its rows that measure times instead of rates
+//	metadata_test.go      its rows for Metadata with many brokers, with ACLs, and at an echo server
 //	cluster_test.go       its nodes and brokers
 //	leaving_test.go       a broker with many leaders crashes or shuts down
 //	massfencing_test.go   how long others wait while brokers with many topics are fenced
@@ -51,6 +52,9 @@ func TestMain(m *testing.M) {
 	}
 	if settings := os.Getenv(floorVariable); settings != "" {
 		log.Fatal(serveFloor(settings))
+	}
+	if addr := os.Getenv(echoVariable); addr != "" {
+		log.Fatal(serveEcho(addr))
 	}
 	os.Exit(harness.Main(m))
 }

@@ -83,6 +83,9 @@ func awaitServing(b *testing.B, brokers []*harness.FakeBroker) {
 
 // awaitFleet waits until the simulated brokers have all committed records.
 func (c *cluster) awaitFleet(b *testing.B) {
+	if len(c.fleet) == 0 {
+		return
+	}
 	end := c.describe(b).HighWatermark
 	harness.Eventually(b, time.Minute, "the fleet has the log", func() error { return checkKnown(c.fleet, end) })
 }

@@ -22,15 +22,17 @@ type system struct {
 	name   string
 	start  func(testing.TB) *apache.Controllers
 	warmUp time.Duration
+	// startWith starts it on loopback, with some properties. It is nil for the floor.
+	startWith func(testing.TB, ...string) *apache.Controllers
 }
 
 var (
-	apacheSystem = system{"apache", startApache, 10 * time.Second}
-	floorSystem  = system{"floor", startFloor, time.Second}
+	apacheSystem = system{"apache", startApache, 10 * time.Second, apache.StartApacheWith}
+	floorSystem  = system{"floor", startFloor, time.Second, nil}
 )
 
 // systems has the YAKt that is measured, followed by the systems that it is compared with.
-var systems = []system{{"yakt", startYakt, time.Second}, apacheSystem}
+var systems = []system{{"yakt", startYakt, time.Second, apache.StartYaktWith}, apacheSystem}
 
 func init() {
 	flag.Func("commit", "commit or path of the YAKt to measure, instead of the working tree", func(name string) (err error) {
@@ -78,12 +80,19 @@ func otherYakt(name string) (system, error) {
 		name = strings.TrimSpace(string(id))
 	}
 
-	start := func(t testing.TB) *apache.Controllers {
+	choose := func(t testing.TB) {
 		if program == "" {
 			program = harness.BinaryOf(t, name)
 		}
 		t.Setenv("YAKT_TEST_PROGRAM", program)
+	}
+	start := func(t testing.TB) *apache.Controllers {
+		choose(t)
 		return startYakt(t)
 	}
-	return system{name, start, time.Second}, nil
+	startWith := func(t testing.TB, properties ...string) *apache.Controllers {
+		choose(t)
+		return apache.StartYaktWith(t, properties...)
+	}
+	return system{name, start, time.Second, startWith}, nil
 }

@@ -41,6 +41,8 @@ type workload struct {
 	floor   bool // the floor can answer this request
 	client  func(b *testing.B, c *cluster, i int) request
 	latency func(b *testing.B, c *cluster) time.Duration
+	// own starts a cluster for this row alone. The rows without it share one.
+	own func(b *testing.B, s system) *cluster
 }
 
 // request sends a request and checks the response.
@@ -50,6 +52,9 @@ type request func(*harness.Conn) error
 // they add brokers.
 var workloads = []workload{
 	{name: "Metadata, one topic, 16 clients", clients: 16, reads: true, floor: true, client: metadataOfOne},
+	{name: "Metadata, one topic, 200 brokers", clients: 16, reads: true, client: metadataOfOne, own: with200Brokers},
+	{name: "Metadata, one topic, 10,000 ACLs", clients: 16, reads: true, client: metadataOfOne, own: withACLs},
+	{name: "Metadata, one topic, a bare echo server instead", clients: 16, reads: true, client: metadataOfOne, own: echoServer},
 	{name: "Metadata, 1,000 topics with 10,000 partitions, 1 client", clients: 1, reads: true, client: metadataOfAll},
 	{name: "DescribeTopicPartitions, first page of the same, 1 client", clients: 1, reads: true, client: describeAll},
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
@@ -121,29 +126,46 @@ type runResults map[string]result
 
 // measure starts the nodes of a system, and adds the results of some rows.
 func (results runResults) measure(b *testing.B, s system, rows []workload) {
-	isFloor := s.name == floorSystem.name
-	c := newCluster(b, s)
+	var sharing []workload
+	for _, w := range rows {
+		switch {
+		case s.name == floorSystem.name && !w.floor:
+		case w.own != nil:
+			b.Run(w.name, func(b *testing.B) { results.add(b, s, w, w.own(b, s)) })
+		default:
+			sharing = append(sharing, w)
+		}
+	}
+	if len(sharing) > 0 {
+		b.Run("shared cluster", func(b *testing.B) { results.measureInOneCluster(b, s, sharing) })
+	}
+}
+
+func (results runResults) measureInOneCluster(b *testing.B, s system, rows []workload) {
+	c := newListeningCluster(b, s)
 	c.createSmallTopics(b, *topicsFlag)
 	if conditions != nil {
 		c.warmUpCreates(b)
 	}
-	if !isFloor {
+	if s.name != floorSystem.name {
 		c.fleet = c.simulate(b, 10_000, *fleetFlag)
 	}
 
 	for _, w := range rows {
-		if isFloor && !w.floor {
-			continue
-		}
 		c.leader = c.Addrs[c.WaitInSync(b)]
-		r, err := w.measure(b, c)
-		if err != nil {
-			b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
-			continue
-		}
-		results[w.name] = r
-		fmt.Printf("%s %-10s%-60s%10.0f%10v\n", time.Now().Format(time.TimeOnly), s.name, w.name, r.value, r.cpu)
+		results.add(b, s, w, c)
 	}
+}
+
+// add measures one row.
+func (results runResults) add(b *testing.B, s system, w workload, c *cluster) {
+	r, err := w.measure(b, c)
+	if err != nil {
+		b.Errorf("%s: %v", w.name, err) // such as an election on a busy machine
+		return
+	}
+	results[w.name] = r
+	fmt.Printf("%s %-10s%-60s%10.0f%10v\n", time.Now().Format(time.TimeOnly), s.name, w.name, r.value, r.cpu)
 }
 
 // printComparison prints the table for one other system. Each ratio divides two figures of the same run, and the cells
