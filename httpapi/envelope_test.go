@@ -37,6 +37,7 @@ func TestInvalidEnvelopesAreExplained(t *testing.T) {
 		},
 		"POST /create_partition": {
 			{`{"fields": {"topicUUID": "123"}}`, 400, "22 characters"},
+			{`{"fields": {"topicUUID": "AAAAAAAAAAAAAAAAAAAAAA"}}`, 400, "topicUUID is zero"},
 			{`{"fields": {"replicas": [1, ""]}}`, 400, "list of broker ids"},
 			{`{"fields": {"replicas": [1, null]}}`, 400, "list of broker ids"},
 		},

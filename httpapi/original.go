@@ -188,6 +188,9 @@ type partitionRecord struct {
 // createPartitionByRecord adds the next partition to a topic. It also succeeds if the partition exists as the record
 // describes it: the original's topics start without partitions, so its clients create partition 0 themselves.
 func (s *Server) createPartitionByRecord(r *changeRequest, record partitionRecord) (createdPartitionJSON, error) {
+	if record.TopicUUID == records.ZeroUUID {
+		return createdPartitionJSON{}, badRequest("The field topicUUID is zero, which no topic has; correct it.")
+	}
 	body := createPartitionBody{TopicID: &record.TopicUUID, PartitionID: record.PartitionID, Replicas: record.Replicas}
 	created, err := s.createPartition(r, body)
 

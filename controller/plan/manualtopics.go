@@ -89,7 +89,7 @@ func (v *View) findTopic(name string, id records.UUID) (*image.Topic, *Refusal) 
 	hasName := name != ""
 	hasID := id != records.ZeroUUID
 	if !hasName && !hasID {
-		return nil, refuse(kerr.InvalidRequest, "The request names no topic; add its name or its id.")
+		return nil, refuse(kerr.InvalidRequest, "The request names no topic; add the field topicName or topicId.")
 	}
 
 	if !hasID {
@@ -106,7 +106,7 @@ func (v *View) findTopic(name string, id records.UUID) (*image.Topic, *Refusal) 
 	}
 	if hasName && name != t.Name {
 		return nil, refuse(kerr.InconsistentTopicID,
-			"Topic id %v belongs to %s, not to %s; send only one of name and id.",
+			"Topic id %v belongs to %s, not to %s; send only one of topicName and topicId.",
 			id, configs.Quote(t.Name), configs.Quote(name))
 	}
 	return t, nil
