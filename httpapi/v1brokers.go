@@ -76,6 +76,7 @@ type brokerPageJSON struct {
 type brokerSummaryJSON struct {
 	BrokerID    int32          `json:"brokerId"`
 	State       string         `json:"state" enum:"active,stopping,fenced" doc:"A stopping broker is in a controlled shutdown."`
+	Dummy       bool           `json:"dummy,omitempty" doc:"True for a dummy broker, which has no process and stores no messages."`
 	Rack        *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
 	Endpoints   []listenerJSON `json:"endpoints" doc:"The listeners that the broker advertises."`
 	NumReplicas int            `json:"numReplicas" doc:"Its replicas, in topics that the caller may describe."`
@@ -108,7 +109,7 @@ func toBrokerSummary(b *image.Broker) brokerSummaryJSON {
 			SecurityProtocol: securityProtocolName(e.SecurityProtocol),
 		})
 	}
-	return brokerSummaryJSON{BrokerID: b.ID, State: brokerState(b), Rack: b.Rack, Endpoints: listeners}
+	return brokerSummaryJSON{BrokerID: b.ID, State: brokerState(b), Dummy: b.Manual(), Rack: b.Rack, Endpoints: listeners}
 }
 
 // brokerState returns the word for the state of a broker's registration.

@@ -173,6 +173,7 @@ type Counts struct {
 	Brokers        int `json:"brokers" doc:"The number of registered brokers."`
 	ActiveBrokers  int `json:"activeBrokers" doc:"The number of healthy brokers."`
 	UnknownBrokers int `json:"unknownBrokers" doc:"The number of brokers whose state is unknown."`
+	DummyBrokers   int `json:"dummyBrokers,omitempty" doc:"How many of the registered brokers are dummies, which store no messages."`
 	Topics         int `json:"topics" doc:"The number of topics."`
 	Partitions     int `json:"partitions" doc:"The number of partitions."`
 	Troubled       int `json:"troubled" doc:"The number of partitions that are under-replicated or worse."`

@@ -33,6 +33,9 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	report.Counts.Uncertain = partitions.groups.of(Uncertain).total
 	report.Counts.SpareControllers = c.spareControllers()
 	for _, b := range report.Brokers {
+		if c.isDummy(b.ID) {
+			report.Counts.DummyBrokers++
+		}
 		switch b.State {
 		case Serves:
 			report.Counts.ActiveBrokers++
@@ -46,7 +49,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	if report.Verdict == OK {
 		report.Summary = fmt.Sprintf("The cluster is healthy, with %s, %s and %s.",
 			counted(len(f.Members), "controller"),
-			counted(report.Counts.Brokers, "broker"),
+			countedBrokers(report.Counts),
 			counted(report.Counts.Partitions, "partition"))
 		if loss := describeLoss(report.Checks); loss != "" {
 			report.Summary = "The cluster is healthy now, but " + asClause(loss) + "."
@@ -64,6 +67,14 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 		report.Summary += " " + caution
 	}
 	return report
+}
+
+// countedBrokers returns words such as "3 brokers". Dummies beside real brokers have a check of their own.
+func countedBrokers(counts Counts) string {
+	if counts.DummyBrokers > 0 && counts.DummyBrokers == counts.Brokers {
+		return counted(counts.Brokers, "dummy broker")
+	}
+	return counted(counts.Brokers, "broker")
 }
 
 // statusChecks runs all checks of the status. Their order matters: among equally bad checks, the first one becomes

@@ -66,7 +66,7 @@ func (d brokerDescription) Text(w io.Writer) {
 
 	cli.Line(table, "SUMMARY")
 	printRow(table, "ID", b.BrokerID)
-	printRow(table, "STATE", b.State)
+	printRow(table, "STATE", b.stateCell())
 	printRow(table, "MAINTENANCE", b.maintenance())
 	printRow(table, "EPOCH", b.BrokerEpoch)
 	printRow(table, "RACK", b.Rack)

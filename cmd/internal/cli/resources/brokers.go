@@ -78,6 +78,7 @@ func startingBrokers(ctx context.Context, cluster *client.Client) map[int32]bool
 type broker struct {
 	BrokerID    int32
 	State       string
+	Dummy       bool
 	Rack        string
 	NumReplicas int
 	NumLeaders  int
@@ -110,13 +111,21 @@ func (l brokerList) Text(w io.Writer) {
 		if l.starting[b.BrokerID] {
 			b.State = "starting"
 		}
-		cells := []any{b.BrokerID, b.State, b.Rack, b.NumReplicas, b.NumLeaders, b.listeners(), b.maintenance()}
+		cells := []any{b.BrokerID, b.stateCell(), b.Rack, b.NumReplicas, b.NumLeaders, b.listeners(), b.maintenance()}
 		if l.origin != nil {
 			cells = append(cells, bytesCell(b.DiskBytes))
 		}
 		return cells
 	})
 	l.printOrigin(w)
+}
+
+// stateCell returns a cell such as fenced or active(dummy).
+func (b broker) stateCell() string {
+	if b.Dummy {
+		return b.State + "(dummy)"
+	}
+	return b.State
 }
 
 // maintenance returns a cell such as draining,demoted(demote.after). It is empty if the broker is neither.

@@ -20,7 +20,7 @@ func TestDummyBrokersHaveUnknownSizesAndDefaults(t *testing.T) {
 	c.wantRows("topics describe orders --all-configs", "flush.ms unknown UNKNOWN -")
 	c.wantRows("topics --sort=size --state=ok", "orders 1 3 unknown unknown ok", "Some sizes are unknown. "+why)
 	c.wantRows("topics --state=offline", "Found no matching topics at "+c.addr+".")
-	c.wantRows("brokers describe 101", "MAINTENANCE -", "DISK unknown")
+	c.wantRows("brokers describe 101", "STATE active(dummy)", "MAINTENANCE -", "DISK unknown")
 
 	_, err := c.run("topics", "--state=bad")
 	cmdtest.CheckRefused(t, err, "is not a state")

@@ -107,7 +107,7 @@ func TestTopicsAreCreatedListedDescribedAndDeleted(t *testing.T) {
 	if c.decode("brokers", &brokers); len(brokers.Brokers) != 3 || brokers.Brokers[0].NumReplicas != 4 {
 		t.Errorf("the brokers are %+v", brokers)
 	}
-	if out := c.wantRows("brokers", "ID STATE RACK REPLICAS LEADERS LISTENERS MAINTENANCE"); strings.Count(out, "active") != 3 {
+	if out := c.wantRows("brokers", "ID STATE RACK REPLICAS LEADERS LISTENERS MAINTENANCE"); strings.Count(out, "active(dummy)") != 3 {
 		t.Errorf("want three active brokers, got\n%s", out)
 	}
 

@@ -319,7 +319,14 @@ func (r report) printCounts(w io.Writer) {
 	if counts.UnknownBrokers > 0 {
 		unknown = fmt.Sprintf(", %d unknown", counts.UnknownBrokers)
 	}
-	cli.Line(w, "brokers:     %d of %d active%s", counts.ActiveBrokers, counts.Brokers, unknown)
+	dummies := ""
+	switch {
+	case counts.DummyBrokers == 1:
+		dummies = "; 1 is a dummy, which stores no messages"
+	case counts.DummyBrokers > 1:
+		dummies = fmt.Sprintf("; %d are dummies, which store no messages", counts.DummyBrokers)
+	}
+	cli.Line(w, "brokers:     %d of %d active%s%s", counts.ActiveBrokers, counts.Brokers, unknown, dummies)
 
 	uncertain := ""
 	if counts.Uncertain > 0 {

@@ -40,7 +40,8 @@ function stateBadge(b) {
   const account = accountOf(b);
   const marks = [b.draining && drainState(b), b.demoted && 'Demoted'].filter(Boolean);
   const isJustMarked = marks.length > 0 && account.reason === 'serving';
-  return h('div.badges', null, !isJustMarked && nodeBadge(account, 'Active'), marks.map((mark) => badge('note', mark)));
+  return h('div.badges', null, !isJustMarked && nodeBadge(account, 'Active'), marks.map((mark) => badge('note', mark)),
+    b.dummy === true && badge('note', 'Dummy'));
 }
 
 const drainState = (b) =>
