@@ -29,12 +29,15 @@ type Config struct {
 	ListController bool
 	// ListControllerFor does so for the clients in these networks, even with HideController.
 	ListControllerFor []netip.Prefix
-	// DummyBrokers is the number of brokers without a process that this node registers at its own address when it becomes
-	// active, unless the cluster has a real broker. It needs Settings.Self.
+	// DummyBrokers is the number of brokers without a process that this node registers at the controllers' addresses when it
+	// becomes active, unless the cluster has a real broker. It needs Settings.Self.
 	DummyBrokers int
 	// DummyCatchUp is the time after which a replica on a broker without a process joins the ISR, as long as no real
 	// broker is registered. With nil, it never does.
 	DummyCatchUp *time.Duration
+	// CallController passes a request to AnswerController of another voter, and returns the response. A standby needs it to
+	// serve the clients of dummy brokers; see DummyHostFeature. It may be nil.
+	CallController func(ctx context.Context, id int32, request []byte) ([]byte, error)
 	// ClientListeners has the names of the brokers' listeners that clients are sent to. For a broker with none of
 	// them, the controller chooses.
 	ClientListeners []string

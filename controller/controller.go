@@ -86,6 +86,8 @@ type Controller struct {
 	demoting demoting
 	// dummyHost registers the brokers of Config.DummyBrokers.
 	dummyHost dummyHost
+	// dummyClients lets a standby serve their clients.
+	dummyClients dummyClients
 	// producerIDs has the ids that this node can give to idempotent producers.
 	producerIDs producerIDs
 	// timeline finds the changes since a time in the log.
@@ -169,6 +171,7 @@ func New(cfg Config) *Controller {
 	c.brokers.Attach(c.writer)
 	c.referrals = c.newReferrals(&cfg)
 	c.dummyHost = dummyHost{count: cfg.DummyBrokers, catchUp: cfg.DummyCatchUp, self: cfg.Settings.Self, quorum: c.quorum}
+	c.dummyClients.call = cfg.CallController
 	c.producerIDs = producerIDs{nodeID: cfg.NodeID, writer: c.writer, activeTerm: &c.activeTerm}
 
 	if c.settings.ControllerIDs == nil {

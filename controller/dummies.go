@@ -1,13 +1,14 @@
 package controller
 
-// This file hosts the brokers of --dummy-brokers. They are registered without a process, at the address of the active
-// controller, which answers clients in their place. It also lets dummies catch up, with --dummy-catch-up. Package dummies
-// says how they are recognized.
+// This file hosts the brokers of --dummy-brokers. They are registered without a process, at the addresses of the running
+// controllers, which answer clients in their place (dummyclients.go). It also lets dummies catch up, with --dummy-catch-up.
+// Package dummies says how they are recognized.
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,7 +31,11 @@ const (
 	dummyFetchPause = 200 * time.Millisecond
 )
 
-// dummyHost registers the dummies at this node's address.
+// DummyHostFeature is the name of a feature for the registration of a node that sets Config.CallController. Only such a
+// standby is given dummies.
+const DummyHostFeature = dummies.HostFeature
+
+// dummyHost registers the dummies while this node is the active controller.
 type dummyHost struct {
 	// count is Config.DummyBrokers, and catchUp is Config.DummyCatchUp.
 	count   int
@@ -38,54 +43,57 @@ type dummyHost struct {
 	// self is this node's registration, or nil.
 	self   *kmsg.ControllerRegistrationRequest
 	quorum *membership.Quorum
+	// placedIn is the latest term whose first registration of the dummies has ended.
+	placedIn atomic.Int32
 }
 
-// register queues the registration of the dummies that are missing, or at another address. A new active controller
+// hostDummies is the name of the operation that registers dummies.
+const hostDummies = "HostDummies"
+
+// register queues the registration of the dummies that are missing, or at a wrong address. A new active controller
 // calls it before it takes requests, so that none of those sees the cluster without them.
 func (h *dummyHost) register(w *writer.Writer) {
+	term := w.Term()
 	if len(h.registrations(w.Head(), 0)) == 0 {
+		h.placedIn.Store(term)
 		return
 	}
 
-	w.Schedule(&writer.Operation{Name: "HostDummies", Plan: func(v *plan.View) plan.Result {
-		return plan.Result{Records: h.registrations(v.Image, v.NextOffset)}
-	}})
+	w.Schedule(&writer.Operation{
+		Name: hostDummies,
+		Plan: func(v *plan.View) plan.Result { return plan.Result{Records: h.registrations(v.Image, v.NextOffset)} },
+		Done: func(writer.Outcome) { h.placedIn.Store(max(term, h.placedIn.Load())) },
+	})
 }
 
-// registrations returns the records after which an image has enough hosted dummies, all at this node's address. epoch is
-// the broker epoch for the new ones.
+// moveTask returns the periodic task that moves dummies when standbys come and go.
+func (h *dummyHost) moveTask(w *writer.Writer) *periodicTask {
+	return &periodicTask{
+		name:     hostDummies,
+		interval: tickInterval,
+		ready:    func(time.Time) bool { return len(h.moves(w.Head())) > 0 },
+		plan:     func(v *plan.View) plan.Result { return plan.Result{Records: h.moves(v.Image)} },
+	}
+}
+
+// registrations returns the records after which an image has enough hosted dummies, all at running controllers. epoch is
+// the broker epoch for the new ones, which begin at this node.
 func (h *dummyHost) registrations(img *image.Image, epoch int64) []records.Record {
 	if h.self == nil {
 		return nil // This node knows no address of its own.
 	}
-	own := h.self.Listeners[0]
-	here := []records.Endpoint{{
-		Name: plan.SecurityProtocols[own.SecurityProtocol], Host: own.Host, Port: own.Port, SecurityProtocol: own.SecurityProtocol,
-	}}
-	isHere := func(e records.Endpoint) bool {
-		return e.Host == own.Host && e.Port == own.Port && e.SecurityProtocol == own.SecurityProtocol
-	}
-
-	// A dummy that moves keeps its epoch and its state, so its partitions stay as they were, and a fenced one stays fenced.
-	var recs []records.Record
-	missing := h.count
-	for b := range img.Brokers() {
-		if !dummies.IsHosted(b) {
-			continue
-		}
-		missing--
-		if !slices.ContainsFunc(b.EndPoints, isHere) {
-			recs = append(recs, &records.RegisterBroker{
-				BrokerID: b.ID, BrokerEpoch: b.Epoch, EndPoints: here, Features: b.Features,
-				Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs,
-			})
-		}
-	}
-
+	recs := h.moves(img)
 	if _, hasReal := dummies.FirstReal(img); hasReal {
 		return recs // Its clients would be sent to brokers that cannot serve them.
 	}
 
+	missing := h.count
+	for b := range img.Brokers() {
+		if dummies.IsHosted(b) {
+			missing--
+		}
+	}
+	here := dummyEndpoints(h.ownAddress())
 	features := append(records.SupportedFeatures(), records.FeatureRange{Name: dummies.HostedFeature, Max: 1})
 	for id := int32(firstDummyID); missing > 0; id++ {
 		// An id with replicas belongs to a broker that was unregistered. A dummy must not lead in its place.
@@ -98,6 +106,68 @@ func (h *dummyHost) registrations(img *image.Image, epoch int64) []records.Recor
 		missing--
 	}
 	return recs
+}
+
+// moves returns the records that spread the hosted dummies over the running controllers.
+func (h *dummyHost) moves(img *image.Image) (recs []records.Record) {
+	if h.self == nil {
+		return nil
+	}
+
+	// Clients see only the unfenced dummies, so those are spread by themselves.
+	for _, fenced := range []bool{false, true} {
+		var brokers []*image.Broker
+		var present []dummies.Address
+		for b := range img.Brokers() {
+			if dummies.IsHosted(b) && b.Fenced == fenced && len(b.EndPoints) > 0 {
+				brokers = append(brokers, b)
+				e := b.EndPoints[0]
+				present = append(present, dummies.Address{Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol})
+			}
+		}
+		if len(brokers) == 0 {
+			continue
+		}
+
+		// A dummy that moves keeps its epoch and its state, so its partitions stay as they were.
+		next := dummies.Spread(present, h.ownAddress(), h.standbyAddresses(img))
+		for i, b := range brokers {
+			if next[i] != present[i] {
+				recs = append(recs, &records.RegisterBroker{
+					BrokerID: b.ID, BrokerEpoch: b.Epoch, EndPoints: dummyEndpoints(next[i]), Features: b.Features,
+					Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs,
+				})
+			}
+		}
+	}
+	return recs
+}
+
+// dummyEndpoints returns the endpoints of a dummy at an address.
+func dummyEndpoints(at dummies.Address) []records.Endpoint {
+	name := plan.SecurityProtocols[at.SecurityProtocol]
+	return []records.Endpoint{{Name: name, Host: at.Host, Port: at.Port, SecurityProtocol: at.SecurityProtocol}}
+}
+
+func (h *dummyHost) ownAddress() dummies.Address {
+	own := h.self.Listeners[0]
+	return dummies.Address{Host: own.Host, Port: own.Port, SecurityProtocol: own.SecurityProtocol}
+}
+
+// standbyAddresses returns the running standbys that would forward their clients' changes to this node. At any other, a
+// client would get NOT_CONTROLLER.
+func (h *dummyHost) standbyAddresses(img *image.Image) (addresses []dummies.Address) {
+	if !dummies.IsTestCluster(img) || !dummies.CanHost(img, h.self.ControllerID) {
+		return nil
+	}
+	protocol := h.ownAddress().SecurityProtocol // The first listeners of all controllers belong together.
+	for _, voter := range h.quorum.RespondingStandbys() {
+		if dummies.CanHost(img, voter.ID) && len(voter.Endpoints) > 0 {
+			first := voter.Endpoints[0]
+			addresses = append(addresses, dummies.Address{Host: first.Host, Port: first.Port, SecurityProtocol: protocol})
+		}
+	}
+	return addresses
 }
 
 // catchUpTask returns the periodic task in which dummies join the ISRs, through the same plan as real followers.

@@ -130,7 +130,7 @@ func (c *Controller) activated() {
 	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
 	c.recovering.beginTerm(now)
 	c.demoting.beginTerm(c.brokers, &c.balancing.collector)
-	c.tasks = c.periodicTasks(now)
+	c.tasks = append(c.periodicTasks(now), c.dummyHost.moveTask(w))
 	c.dummyHost.register(w)
 
 	c.onTask(activationTask, nil)

@@ -41,7 +41,7 @@ func (c *Controller) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
 	c.visitors.Note(ctx, from, req)
-	finishAnswer, ready := c.begin(ctx, from, req)
+	finishAnswer, ready := c.beginOrHold(ctx, from, req)
 
 	// Even an answer that is ready may wait for the brokers. A standby's refusal does not.
 	isClientChange := c.isClientChange(from, req)

@@ -72,7 +72,7 @@ func TestDummyBrokersAnswerEachAdminCall(t *testing.T) {
 	isAltered := func(c kadm.Config) bool { return c.Key == "log.retention.ms" && c.MaybeValue() == "5000" }
 	check("DescribeBrokerConfigs", len(configs) == 1 && slices.ContainsFunc(configs[0].Configs, isAltered), configs, err)
 
-	if out, err := harness.RunYakt(t, "status", "--server", y.Addr); err != nil {
+	if out, err := harness.RunYakt(t, "status", "--server", y.Addr); err != nil || !strings.Contains(out, "6 are dummies") {
 		t.Errorf("status: %v\n%s", err, out)
 	}
 }
@@ -159,16 +159,130 @@ func TestDummyBrokersFollowThePortAndKeepTheirState(t *testing.T) {
 	}
 }
 
-func TestDummyBrokersFollowTheActiveController(t *testing.T) {
-	t.Parallel()
-	q := harness.StartQuorum(t, "--dummy-brokers", "2")
-	first := q.Leader(t)
-	q.Nodes[first].Kill()
-
-	survivor := q.Nodes[(first+1)%3]
+// awaitDummiesAt waits until the dummies have exactly the addresses of some nodes.
+func awaitDummiesAt(t *testing.T, nodes []*harness.Yakt) {
+	t.Helper()
 	harness.Eventually(t, clientTimeout, "the dummies move", func() error {
-		return checkBrokersAt(t, survivor, q.Nodes[q.Leader(t)].Addr, 101, 102)
+		resp, err := askAsClient(t, nodes[0], &kmsg.MetadataRequest{Version: 12})
+		if err != nil {
+			return err
+		}
+		got, want := map[string]bool{}, map[string]bool{}
+		for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
+			if b.NodeID > 100 {
+				got[net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))] = true
+			}
+		}
+		for _, y := range nodes {
+			want[y.Addr] = true
+		}
+		if !reflect.DeepEqual(got, want) {
+			return fmt.Errorf("they are at %v, want %v", got, want)
+		}
+		return nil
 	})
+}
+
+// askAsClient sends one request to a node.
+func askAsClient(t *testing.T, y *harness.Yakt, req kmsg.Request) (kmsg.Response, error) {
+	conn, err := y.Dial(t.Context(), "test")
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.RequestWithin(req, clientTimeout)
+}
+
+// startDummyQuorum starts three controllers with three dummies. programs has the binaries of the first ones.
+func startDummyQuorum(t *testing.T, programs ...string) *harness.Quorum {
+	q := harness.ListedQuorum(t)
+	for i, y := range q.Nodes {
+		y.Args = append(y.Args, "--dummy-brokers", "3", "--override", harness.SteadyLeader)
+		if i < len(programs) {
+			y.Program = programs[i]
+		}
+	}
+	q.StartAll(t)
+	return q
+}
+
+func TestDummyBrokersFollowTheRunningControllers(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	q := startDummyQuorum(t)
+	awaitDummiesAt(t, q.Nodes)
+	first := q.Leader(t)
+	leader, standby, other := q.Nodes[first], q.Nodes[(first+1)%3], q.Nodes[(first+2)%3]
+
+	// Clients send these to any broker, and only the active controller can answer them.
+	for _, req := range []kmsg.Request{
+		&kmsg.InitProducerIDRequest{},
+		&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+			{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+		}},
+	} {
+		resp, err := askAsClient(t, standby, req)
+		switch resp := resp.(type) {
+		case *kmsg.InitProducerIDResponse:
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		case *kmsg.DescribeQuorumResponse:
+			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}
+		if err != nil {
+			t.Errorf("%T at a standby: %v", req, err)
+		}
+	}
+
+	other.Kill()
+	awaitDummiesAt(t, []*harness.Yakt{standby, leader})
+
+	leader.Kill()
+	if _, err := askAsClient(t, standby, &kmsg.MetadataRequest{Version: 12}); err != nil {
+		t.Errorf("Metadata without a quorum: %v", err)
+	}
+}
+
+func TestStandbysHostNoDummiesBesideARealBroker(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	q := startDummyQuorum(t)
+	awaitDummiesAt(t, q.Nodes)
+	leader := q.Leader(t)
+	harness.StartFakeBroker(t, q.Nodes[leader], 7)
+	awaitDummiesAt(t, q.Nodes[leader:leader+1])
+
+	if err := createAt(t, q.Nodes[(leader+1)%3], "orders"); !errors.Is(err, kerr.NotController) {
+		t.Errorf("a change at a standby got %v, want NOT_CONTROLLER", err)
+	}
+}
+
+func createAt(t *testing.T, y *harness.Yakt, topic string) error {
+	resp, err := askAsClient(t, y, &kmsg.CreateTopicsRequest{
+		Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}},
+	})
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+}
+
+func TestEachDummyAcceptsChangesBesideAnOlderRelease(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	q := startDummyQuorum(t, harness.BinaryOf(t, "67d8eef6"))
+	older, newer := q.Nodes[:1], q.Nodes[1:]
+
+	// Node 1 leads first, and then node 2.
+	for i, hosts := range [][]*harness.Yakt{older, newer} {
+		harness.Eventually(t, clientTimeout, "the transfer", func() error {
+			_, err := harness.RunYakt(t, "quorum", "transfer", strconv.Itoa(i+1), "--server", q.Nodes[i].Addr)
+			return err
+		})
+		awaitDummiesAt(t, hosts)
+		for j, y := range hosts {
+			harness.Eventually(t, clientTimeout, "a change", func() error { return createAt(t, y, fmt.Sprint("orders-", i, "-", j)) })
+		}
+	}
 }
 
 func TestDummyBrokersMakeWayForARealOne(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/monitor"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/refusals"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/survey"
@@ -73,6 +74,8 @@ type Node struct {
 	security *security.Node
 	// brokerClient is the client with which the controller pings brokers, and asks them for sizes and offsets.
 	brokerClient *brokerclient.Client
+	// standbyClient is the client with which a standby calls the active controller for dummy brokers.
+	standbyClient *peers.StandbyClient
 	// brokerCertificates has the times at which the brokers' certificates expire. Only the active controller updates it.
 	brokerCertificates brokerclient.Certificates
 	logger             *slog.Logger
@@ -197,6 +200,7 @@ func (n *Node) close() error {
 	// The log closes after the servers and the controller, because requests read it.
 	n.controller.Close()
 	n.brokerClient.Close()
+	n.standbyClient.CloseIdle()
 	n.closeHistory()
 	logErr := shutdownError("close the metadata log", n.log.Close())
 

@@ -53,6 +53,7 @@ func (n *Node) controllerConfig(
 		ListControllerFor: settings.ListControllerFor,
 		DummyBrokers:      settings.DummyBrokers,
 		DummyCatchUp:      settings.DummyCatchUp,
+		CallController:    n.callController,
 		ClientListeners:   settings.ClientListeners,
 		CutOff:            func() bool { return n.log.MayBeCutOff() },
 		Lease:             leaseFor(settings.LeaderTimeout),
@@ -103,6 +104,7 @@ func (n *Node) logConfig(
 		byte(takeover.Question): takeover.Answer(n.migrationStatus, ignoreNews),
 		peers.KindRescue:        rescue.Answerer(n.ownMetadata),
 		peers.KindRelay:         peers.RelayAnswerer(n.relayTargets),
+		peers.KindStandby:       peers.StandbyAnswerer(n.answersStandbys, n.controller.AnswerController),
 		peers.KindIdentify:      peers.IdentifyAnswerer(n.security.Dial),
 	}
 

@@ -76,6 +76,7 @@ func registrationOf(settings *config.Settings) (*kmsg.ControllerRegistrationRequ
 	// even while this node is down.
 	yaktFeatures := []records.FeatureRange{
 		{Name: handback.Feature, Max: 1},
+		{Name: controller.DummyHostFeature, Max: 1},
 		{Name: query.GoalsFeature, Max: query.LatestGoalsLevel()},
 	}
 	for _, feature := range append(records.SupportedFeatures(), yaktFeatures...) {

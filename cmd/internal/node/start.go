@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/raftlog"
@@ -116,6 +117,7 @@ func (n *Node) prepare() error {
 	if err != nil {
 		return err
 	}
+	n.standbyClient = peers.NewStandbyClient(n.security.Dial)
 	n.brokerClient, err = brokerclient.New(*settings)
 	if err != nil {
 		return err

@@ -19,6 +19,8 @@ const (
 	KindRelay = 131
 	// KindIdentify asks a node which node runs at an address.
 	KindIdentify = 132
+	// KindStandby asks the active controller for the end of its log, or to answer the client of a dummy broker.
+	KindStandby = 133
 	// KindHandBack asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
 	KindHandBack = 160
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.

@@ -1,7 +1,7 @@
 // Package dummies tells the kinds of brokers apart. A real broker has a process. A dummy has none: either it was registered
-// over HTTP with any address, or it is hosted, which means that --dummy-brokers has given it the active controller's address.
-// The controller answers clients in the place of each dummy at its own address, so that tests need no JVM. catchup.go
-// simulates their replication.
+// over HTTP with any address, or it is hosted, which means that --dummy-brokers has given it a controller's address.
+// The controllers answer clients in the place of the dummies at their addresses, so that tests need no JVM. placement.go
+// chooses those addresses, and catchup.go simulates replication.
 package dummies
 
 import (
@@ -16,6 +16,9 @@ import (
 // HostedFeature marks the registration of a hosted dummy. Brokers, Apache's controller and earlier releases ignore a feature
 // that they do not know.
 const HostedFeature = "yakt.hosted.dummy"
+
+// HostFeature marks the registration of a controller that can serve the clients of dummies as a standby.
+const HostFeature = "yakt.dummy.host"
 
 // NoMessages is the reason that a client gets when it asks a dummy for the work of a real broker.
 const NoMessages = "This is a dummy broker, which YAKt simulates for tests. It stores no messages and runs no groups or transactions; " +
@@ -37,6 +40,24 @@ func FirstReal(img *image.Image) (*image.Broker, bool) {
 	return nil, false
 }
 
+// IsTestCluster reports whether there are hosted dummies, and no real broker.
+func IsTestCluster(img *image.Image) bool {
+	anyHosted := false
+	for b := range img.Brokers() {
+		if !b.Manual() {
+			return false
+		}
+		anyHosted = anyHosted || IsHosted(b)
+	}
+	return anyHosted
+}
+
+// CanHost reports whether a controller has registered with HostFeature.
+func CanHost(img *image.Image, controller int32) bool {
+	registration, registered := img.Controller(controller)
+	return registered && slices.ContainsFunc(registration.Features, func(f records.FeatureRange) bool { return f.Name == HostFeature })
+}
+
 // Place is a controller as one client sees it.
 type Place struct {
 	// Endpoints are those that the controller advertises.
@@ -50,6 +71,9 @@ type Place struct {
 func (p Place) Has(b *image.Broker) bool {
 	if !b.Manual() {
 		return false
+	}
+	if IsHosted(b) {
+		return true // It moves between the controllers, and the client may still know an earlier address.
 	}
 
 	for _, ofDummy := range b.EndPoints {

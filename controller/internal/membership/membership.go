@@ -27,6 +27,9 @@ import (
 // voterAbsentAfter is how long a voter may lack a part of the log until it counts as absent.
 const voterAbsentAfter = 5 * time.Second
 
+// standbySilentAfter is how long a standby may miss raft's heartbeats until it no longer counts as responding.
+const standbySilentAfter = 2 * time.Second
+
 // Log is the part of controller.Log that this package needs. That interface explains the methods.
 type Log interface {
 	ClusterID() string
@@ -147,6 +150,26 @@ func (q *Quorum) AbsentVoters() (n int) {
 		}
 	})
 	return n
+}
+
+// RespondingStandbys returns the other voters that answer this leader. It compares each with the one that has answered
+// last, and not with the clock, so that a stall of this node makes none look silent.
+func (q *Quorum) RespondingStandbys() []records.Voter {
+	answeredAt := map[int32]time.Time{}
+	var latest time.Time
+	q.log.Progress(func(id int32, _ records.UUID, voter bool, _ int64, answered, _ time.Time) {
+		if !voter || id == q.cfg.NodeID {
+			return
+		}
+		answeredAt[id] = answered
+		if answered.After(latest) {
+			latest = answered
+		}
+	})
+
+	return slices.DeleteFunc(sortedVoters(q.log.Voters()), func(v records.Voter) bool {
+		return answeredAt[v.ID].IsZero() || latest.Sub(answeredAt[v.ID]) > standbySilentAfter
+	})
 }
 
 // VotersBelow returns the other voters that have not registered with a level of a feature, or a higher one.

@@ -1,0 +1,26 @@
+package node
+
+// This file connects a standby's controller to the active one, for the clients of dummy brokers.
+
+import (
+	"context"
+	"fmt"
+
+	"yakt/cmd/internal/peers"
+	"yakt/records"
+)
+
+// callController is controller.Config.CallController.
+func (n *Node) callController(ctx context.Context, id int32, request []byte) ([]byte, error) {
+	// The address comes from the log, because the image of a copied cluster may still have that of its original.
+	voters := records.KRaftVoters{Voters: n.log.Voters()}
+	addr, found := voters.Address(id)
+	if !found {
+		return nil, fmt.Errorf("the address of controller %d is not known yet", id)
+	}
+	hello := peers.Hello(n.log.ClusterID(), n.settings.NodeID, n.log.DirectoryID().String())
+	return n.standbyClient.Call(ctx, hello, addr, request)
+}
+
+// answersStandbys reports whether this node serves such calls. It gets RPCs even before it has a log.
+func (n *Node) answersStandbys() bool { return n.whyNoLog() == nil && n.controller.HostsDummyBrokers() }
