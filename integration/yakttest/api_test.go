@@ -11,6 +11,9 @@ var (
 	_ func(testing.TB, yakttest.Options) *yakttest.Cluster = yakttest.Start
 
 	_ = yakttest.Options{Controllers: int(1), Brokers: int(1), Args: []string{}, Binary: string("")}
+	_ = yakttest.Options{Users: map[string]string{}, SuperUsers: []string{}, ACLs: []yakttest.ACL{
+		{Principal: "", Operation: "", ResourceType: "", ResourceName: "", PatternType: "", PermissionType: "", Host: ""},
+	}}
 
 	_ interface {
 		Addrs() []string

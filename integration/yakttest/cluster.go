@@ -13,6 +13,7 @@ package yakttest
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -26,13 +27,22 @@ type Options struct {
 	// Controllers is the size of the quorum: 1 or 3. Their node ids start at 1. The default is 1.
 	Controllers int
 	// Brokers is the number of dummy brokers, at most 1,000. Their node ids start at 101. The default is 3.
+	// With more than nine, franz-go can run out of attempts when a controller is killed.
 	Brokers int
-	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". They must leave the
-	// HTTP API open to callers without TLS and credentials, because this package uses it.
+	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". This package needs
+	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
 	Args []string
 	// Binary is the path of the yakt program. By default, Start uses the program that the environment variable
 	// YAKT_BINARY names, or else the one on the PATH. Otherwise it builds the program from the module yakt.
 	Binary string
+
+	// Users has the password of each user by name. If there are any, clients must log in with SCRAM-SHA-256 or
+	// SCRAM-SHA-512, without TLS. The HTTP API takes the same passwords by Basic authentication.
+	Users map[string]string
+	// SuperUsers has the names of the Users who need no ACL.
+	SuperUsers []string
+	// ACLs are the cluster's first ACLs. If there are ACLs or SuperUsers, all other users may do only what an ACL allows.
+	ACLs []ACL
 }
 
 const (
@@ -47,6 +57,8 @@ type Cluster struct {
 	// controllers are sorted by id.
 	controllers []*controller
 	http        *http.Client
+	// password is that of ownUser. It is empty if the cluster has no users.
+	password string
 }
 
 // Start starts a cluster on free ports of 127.0.0.1, and returns when it accepts changes. When the test ends, the processes
@@ -60,6 +72,9 @@ func Start(t testing.TB, options Options) *Cluster {
 	if options.Brokers < 0 {
 		t.Fatalf("yakttest: Options.Brokers is %d; use a positive number", options.Brokers)
 	}
+	if err := options.checkSecurity(); err != nil {
+		t.Fatalf("yakttest: %v", err)
+	}
 	binary, err := findBinary(options.Binary)
 	if err != nil {
 		t.Fatalf("yakttest: %v", err)
@@ -70,6 +85,10 @@ func Start(t testing.TB, options Options) *Cluster {
 	t.Cleanup(c.stop) // It runs before the directory is deleted.
 
 	args := []string{"--dummy-brokers", strconv.Itoa(cmp.Or(options.Brokers, defaultBrokers)), "--dummy-catch-up", dummyCatchUp}
+	if len(options.Users) > 0 {
+		c.password = rand.Text()
+		args = append(args, options.securityArgs(c.password)...)
+	}
 	args = append(args, options.Args...)
 	for id := int32(1); id <= int32(size); id++ {
 		// The first controller creates the cluster, and each further one joins those before it.
@@ -77,7 +96,11 @@ func Start(t testing.TB, options Options) *Cluster {
 		c.controllers = append(c.controllers, added)
 		c.check(added.start())
 		c.awaitQuorum()
+		if id == 1 {
+			c.check(c.createUsersAndACLs(added, options)) // The others then have them as soon as they have joined.
+		}
 	}
+	c.awaitDummies()
 	return c
 }
 
@@ -137,7 +160,7 @@ func (c *Cluster) Restart(id int32) {
 	}
 	c.check(controller.start())
 	if c.hasMajority() {
-		c.awaitQuorum()
+		c.awaitDummies()
 	}
 }
 

@@ -22,12 +22,17 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 // admin returns a new client, which has cached no metadata.
 func admin(t *testing.T, cluster *yakttest.Cluster) *kadm.Client {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...))
+	return kadm.NewClient(connect(t, cluster))
+}
+
+func connect(t *testing.T, cluster *yakttest.Cluster, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(cluster.Addrs()...))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return kadm.NewClient(client)
+	return client
 }
 
 func create(t *testing.T, cluster *yakttest.Cluster, topic string) {
@@ -140,6 +145,28 @@ func TestMistakesEndTheTestWithTheirCause(t *testing.T) {
 		},
 	} {
 		if got := fatalMessage(t, mistake); !strings.Contains(got, want) {
+			t.Errorf("the test ended with %q, want %q", got, want)
+		}
+	}
+}
+
+func TestUnusableSecurityEndsTheTestWithItsCause(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	alice := map[string]string{"alice": "secret"}
+	for want, options := range map[string]yakttest.Options{
+		"add Options.Users":       {ACLs: []yakttest.ACL{{}}},
+		"has no password":         {Users: alice, SuperUsers: []string{"bob"}},
+		"is reserved":             {Users: map[string]string{"yakttest": "secret"}},
+		"cannot create the ACL":   {Users: alice, ACLs: []yakttest.ACL{{Operation: "FLY"}}},
+		"cannot use the HTTP API": {Args: []string{"--http=off"}},
+		"cannot use the HTTP API: controller 1 has refused GET /v1/health with 401": {Args: []string{
+			"--override", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
+			"--override", "sasl.enabled.mechanisms=SCRAM-SHA-512", "--add-scram", "SCRAM-SHA-512=[name=alice,password=secret]",
+		}},
+	} {
+		options.Binary = harness.Binary(t)
+		if got := fatalMessage(t, func(t testing.TB) { yakttest.Start(t, options) }); !strings.Contains(got, want) {
 			t.Errorf("the test ended with %q, want %q", got, want)
 		}
 	}

@@ -1,15 +1,16 @@
 package yakttest
 
-// This file has the requests to the controllers' HTTP API: the wait for a quorum, and the fencing of dummy brokers.
+// This file has the requests to the controllers' HTTP API, and the wait for a quorum.
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -17,7 +18,13 @@ const (
 	// waitLimit ends a wait that would never succeed. It is generous, because the machines that run tests stall.
 	waitLimit    = 2 * time.Minute
 	pollInterval = 20 * time.Millisecond
+	// maxUnanswered is how many polls in a row may get no HTTP response. A controller answers as soon as it listens, so
+	// they only give one that is exiting the time to say why.
+	maxUnanswered = 100
 )
+
+// errRefused marks a response with a status of 4xx, which no retry changes.
+var errRefused = errors.New("refused")
 
 // newHTTPClient returns a client that uses no proxy, and keeps no connection that could outlive a killed controller.
 func newHTTPClient() *http.Client {
@@ -54,6 +61,7 @@ func (c *Cluster) awaitQuorum() *controller {
 
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
+	unanswered := 0
 	for deadline := time.Now().Add(waitLimit); ; <-poll.C {
 		for _, controller := range c.running() {
 			c.check(controller.unexpectedExit())
@@ -61,6 +69,15 @@ func (c *Cluster) awaitQuorum() *controller {
 		leader, err := c.checkQuorum()
 		if err == nil {
 			return leader
+		}
+
+		unanswered++
+		if _, noResponse := errors.AsType[*url.Error](err); !noResponse {
+			unanswered = 0
+		}
+		if errors.Is(err, errRefused) || unanswered > maxUnanswered {
+			c.t.Fatalf("yakttest: cannot use the HTTP API: %v\nOptions.Args must not turn it off, or demand TLS, a login or an ACL; "+
+				"use Options.Users and Options.ACLs", err)
 		}
 		if time.Now().After(deadline) {
 			c.t.Fatalf("yakttest: the quorum is not ready after %v: %v", waitLimit, err)
@@ -72,13 +89,13 @@ func (c *Cluster) awaitQuorum() *controller {
 func (c *Cluster) checkQuorum() (*controller, error) {
 	running := c.running()
 	for _, controller := range running {
-		if err := c.request(controller, "GET", "/readyz", "", nil); err != nil {
+		if err := c.request(controller, "GET", "/readyz", nil, nil); err != nil {
 			return nil, err
 		}
 	}
 
 	var report health
-	if err := c.request(running[0], "GET", "/v1/health", "", &report); err != nil {
+	if err := c.request(running[0], "GET", "/v1/health", nil, &report); err != nil {
 		return nil, err
 	}
 	leader := c.controller(report.LeaderID)
@@ -96,20 +113,18 @@ func (c *Cluster) checkQuorum() (*controller, error) {
 	return leader, nil
 }
 
-// setFenced fences or unfences a dummy broker.
-func (c *Cluster) setFenced(id int32, fenced bool) {
-	c.t.Helper()
-	body := fmt.Sprintf(`{"brokerId": %d, "fenced": %t}`, id, fenced)
-	if err := c.request(c.awaitQuorum(), "PUT", "/broker_registration_change", body, nil); err != nil {
-		c.t.Fatalf("yakttest: node %d is no controller, and cannot be stopped or started as a broker: %v", id, err)
+// request sends an HTTP request to a controller. body and result are JSON, and each may be nil.
+func (c *Cluster) request(to *controller, method, path string, body, result any) error {
+	var encoded []byte
+	if body != nil {
+		encoded, _ = json.Marshal(body) // Plain data cannot fail to encode.
 	}
-}
-
-// request sends an HTTP request to a controller. It decodes the response into result, unless that is nil.
-func (c *Cluster) request(to *controller, method, path, body string, result any) error {
-	request, err := http.NewRequest(method, "http://"+to.addr+path, strings.NewReader(body))
+	request, err := http.NewRequest(method, "http://"+to.addr+path, bytes.NewReader(encoded))
 	if err != nil {
 		return err
+	}
+	if c.password != "" {
+		request.SetBasicAuth(ownUser, c.password)
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
@@ -121,7 +136,9 @@ func (c *Cluster) request(to *controller, method, path, body string, result any)
 	switch {
 	case err != nil:
 		return err
-	case response.StatusCode != http.StatusOK:
+	case response.StatusCode/100 == 4:
+		return fmt.Errorf("controller %d has %w %s %s with %s: %s", to.id, errRefused, method, path, response.Status, text)
+	case response.StatusCode/100 != 2:
 		return fmt.Errorf("controller %d answers %s %s with %s: %s", to.id, method, path, response.Status, text)
 	case result == nil:
 		return nil

@@ -1,0 +1,118 @@
+package yakttest_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"yakt/integration/harness"
+	"yakt/integration/yakttest"
+)
+
+var fullFlag = flag.Bool("full", false, "run 20 failovers with each of 1, 3, 4 and 9 dummies, and list 5,000 new topics")
+
+// startQuorum starts three controllers whose leader outlasts a stall of the machine. In an election that the test has not
+// asked for, a client could repeat a change that has succeeded. With -full they have the defaults, as in a user's test.
+func startQuorum(t *testing.T, options yakttest.Options) *yakttest.Cluster {
+	options.Controllers = 3
+	options.Binary = harness.Binary(t)
+	if !*fullFlag {
+		options.Args = []string{"--override", harness.SteadyLeader}
+	}
+	return yakttest.Start(t, options)
+}
+
+func createListAndDelete(t *testing.T, client *kadm.Client, topic string) {
+	t.Helper()
+	if _, err := client.CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
+		t.Fatalf("create %s: %v", topic, err)
+	}
+	if topics, err := client.ListTopics(t.Context()); err != nil || !topics.Has(topic) || len(topics) != 1 {
+		t.Fatalf("the topics are %q, want only %s: %v", topics.Names(), topic, err)
+	}
+	if _, err := client.DeleteTopic(t.Context(), topic); err != nil {
+		t.Fatalf("delete %s: %v", topic, err)
+	}
+}
+
+func TestNoCallFailsAfterAFailover(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	sizes, failovers := []int{4}, 2
+	if *fullFlag {
+		sizes, failovers = []int{1, 3, 4, 9}, 20
+	}
+
+	for _, dummies := range sizes {
+		t.Run(fmt.Sprint(dummies, " dummies"), func(t *testing.T) {
+			t.Parallel()
+			cluster := startQuorum(t, yakttest.Options{Brokers: dummies})
+			client := admin(t, cluster)
+			createListAndDelete(t, client, "before")
+
+			for round := range failovers {
+				leader := cluster.Leader()
+				cluster.Kill(leader)
+				if round%2 == 0 { // A list has fewer attempts than a change.
+					if _, err := client.ListTopics(t.Context()); err != nil {
+						t.Fatalf("the first call after failover %d: %v", round, err)
+					}
+				}
+				createListAndDelete(t, client, fmt.Sprint("after-", round))
+				cluster.Restart(leader)
+			}
+		})
+	}
+}
+
+func TestEachNewTopicIsListed(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	topics := 50
+	if *fullFlag {
+		topics = 5000
+	}
+	client := admin(t, startQuorum(t, yakttest.Options{}))
+	for i := range topics {
+		createListAndDelete(t, client, fmt.Sprint("topic-", i))
+	}
+}
+
+func TestEachDummyAppliesTheUsersAndACLs(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	users := map[string]string{"root": "secret", "alice": `a,b="c"]`}
+	cluster := startQuorum(t, yakttest.Options{Users: users, SuperUsers: []string{"root"}, ACLs: []yakttest.ACL{
+		{Principal: "User:alice", Operation: "ALL", ResourceType: "TOPIC", ResourceName: "alice-", PatternType: "PREFIXED"},
+	}})
+	login := func(user string) *kgo.Client {
+		return connect(t, cluster, kgo.SASL(scram.Auth{User: user, Pass: users[user]}.AsSha512Mechanism()))
+	}
+
+	alice := login("alice")
+	for dummy := 101; dummy <= 103; dummy++ {
+		for prefix, want := range map[string]error{"alice-": nil, "bob-": kerr.TopicAuthorizationFailed} {
+			req := kmsg.NewPtrCreateTopicsRequest()
+			req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: fmt.Sprint(prefix, dummy), NumPartitions: 1, ReplicationFactor: 1}}
+			resp, err := alice.Broker(dummy).RetriableRequest(t.Context(), req)
+			if err == nil {
+				err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("create %s%d: got %v, want %v", prefix, dummy, err, want)
+			}
+		}
+	}
+
+	cluster.Restart(cluster.Leader())
+	if _, err := kadm.NewClient(login("root")).CreateTopic(t.Context(), 1, 3, nil, "bob-1"); err != nil {
+		t.Errorf("the super user got %v", err)
+	}
+}
