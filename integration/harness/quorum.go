@@ -260,7 +260,11 @@ func (q *Quorum) describe(ctx context.Context) (*kmsg.DescribeQuorumResponse, er
 			continue
 		}
 		described := resp.(*kmsg.DescribeQuorumResponse)
-		if err := kerr.ErrorForCode(described.Topics[0].Partitions[0].ErrorCode); err != nil {
+		code := described.ErrorCode // A refusal of the whole request has no topics.
+		if code == 0 {
+			code = described.Topics[0].Partitions[0].ErrorCode
+		}
+		if err := kerr.ErrorForCode(code); err != nil {
 			errs = append(errs, err)
 			continue
 		}
