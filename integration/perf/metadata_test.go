@@ -33,7 +33,12 @@ func withACLs(b *testing.B, s system) *cluster {
 	properties := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
 	}
-	s.start = func(t testing.TB) *apache.Controllers { return s.startWith(t, properties...) }
+	ofControllers := properties
+	if s.name == apacheSystem.name {
+		// Apache's controllers must be super users to elect a leader. Its broker answers the clients, and has none.
+		ofControllers = append([]string{"super.users=User:ANONYMOUS"}, properties...)
+	}
+	s.start = func(t testing.TB) *apache.Controllers { return s.startWith(t, ofControllers...) }
 	c := newListeningCluster(b, s)
 	c.readerProperties = properties
 	c.fill(b)
