@@ -164,6 +164,13 @@ func (c *Controller) cluster() balance.Cluster {
 	}
 }
 
+// viewForWriter is viewOfBrokers for the writer's plans. These can follow a lost batch before the next tick. If a session
+// that the batch has ended stayed so, another process could take the id and end the ISR memberships of a broker that may run.
+func (c *Controller) viewForWriter(head *image.Image, now time.Time) plan.View {
+	c.brokers.ResumeEndedSessions(head)
+	return c.viewOfBrokers(head, now)
+}
+
 // viewOfBrokers returns what plans may know about the brokers: whether each lives and can be asked for its logs, and
 // whose disks are filling up.
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {

@@ -223,7 +223,7 @@ func (c *Controller) newWriter(cfg *Config) *writer.Writer {
 		Rand:          cfg.Rand,
 		Settings:      c.settings,
 		MaxBatch:      cfg.MaxBatch,
-		Sessions:      c.viewOfBrokers,
+		Sessions:      c.viewForWriter,
 		ChangeSession: c.brokers.ChangeSession,
 		Refused:       c.noteRefusal,
 		Planned:       c.noteChanges,

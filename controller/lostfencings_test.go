@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/internal/writer"
@@ -136,5 +137,20 @@ func TestQueuedExpiryDoesNotOvertakeALostOne(t *testing.T) {
 		s.wantLeader(records.NoLeader)
 		last.restart()
 		s.wantLeader(11)
+	})
+}
+
+// TestLostUnregistrationFreesNoBrokerID lets another process register before the next tick.
+func TestLostUnregistrationFreesNoBrokerID(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		s.startFollower(11, "")
+		lose := s.l.loseNextBatch()
+		lose()
+		handle[*kmsg.UnregisterBrokerResponse](s.t, s.c, &kmsg.UnregisterBrokerRequest{BrokerID: 11})
+		s.pass(0)
+
+		if err := s.newBroker(11, "").register(); !errors.Is(err, kerr.DuplicateBrokerRegistration) {
+			s.t.Errorf("the second process gets %v, expected DUPLICATE_BROKER_REGISTRATION", err)
+		}
 	})
 }

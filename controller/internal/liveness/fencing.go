@@ -38,7 +38,7 @@ func (t *Tracker) FenceDue(now time.Time) {
 		}
 	}
 
-	t.resumeEndedSessions(head)
+	t.ResumeEndedSessions(head)
 	t.excuseSilence(head, now)
 	expired := t.updateSessions(head, now)
 	sortByDeath(expired, head)

@@ -111,7 +111,7 @@ type Tracker struct {
 	// noEvidenceBefore is the time until which closed connections are no sign of a crash, because this node
 	// may have caused them itself.
 	noEvidenceBefore time.Time
-	// resetsAtResume is the writer's HeadResets at the latest call of resumeEndedSessions.
+	// resetsAtResume is the writer's HeadResets at the latest call of ResumeEndedSessions.
 	resetsAtResume uint64
 	// expiryLostAt is when a loss of records last kept the fencing of an expired session from being committed.
 	expiryLostAt time.Time

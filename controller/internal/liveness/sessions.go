@@ -249,9 +249,10 @@ func (t *Tracker) endSession(id int32, epoch int64) {
 	record.session = nil
 }
 
-// resumeEndedSessions puts back each session that a plan has ended, if the log has lost the records of that plan.
+// ResumeEndedSessions puts back each session that a plan has ended, if the log has lost the records of that plan.
 // Otherwise a dead broker would get a whole new session, outlast one that has died later, and stay last in their ISRs.
-func (t *Tracker) resumeEndedSessions(head *image.Image) {
+// Only the run loop may call it.
+func (t *Tracker) ResumeEndedSessions(head *image.Image) {
 	resets := t.writer.HeadResets()
 	if resets == t.resetsAtResume {
 		return
