@@ -191,7 +191,7 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 
 // noteChanges shows the balancer the records that the writer has planned for a request, so that it knows which ISRs have
 // changed lately. before is the head before those records. They count once the result is called. The tracker of brokers
-// learns of dropped followers here too.
+// learns of dropped followers here too, and the automatic elections of brokers that rejoin.
 func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func()) {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
@@ -200,6 +200,9 @@ func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before
 	_, fromLeader := req.(*kmsg.AlterPartitionRequest)
 	if fromLeader {
 		c.brokers.NoteISRChanges(recs, before)
+	}
+	if returner := c.returning.term.Load(); returner != nil {
+		returner.Note(recs, before.EndOffset())
 	}
 	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR), Configs: c.balancing.collector.Configs}
 	return balancer.PrepareNote(cluster, recs, fromLeader)

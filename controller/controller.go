@@ -84,6 +84,8 @@ type Controller struct {
 	recovering recovering
 	// demoting connects the policy that demotes a sick broker to the writer.
 	demoting demoting
+	// returning connects the automatic preferred leader elections to the writer.
+	returning returning
 	// dummyHost registers the brokers of Config.DummyBrokers.
 	dummyHost dummyHost
 	// dummyClients lets a standby serve their clients.

@@ -127,7 +127,11 @@ func (c *Controller) activated() {
 		lagTime = defaultLagTime
 	}
 	c.querying.gate.BeginTerm(c.Image())
-	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
+	balancer := balance.New(w.Head(), now, lagTime)
+	c.balancing.balancer.Store(balancer)
+	if c.settings.LeaderImbalanceInterval > 0 {
+		c.returning.term.Store(balancer.NewLeaderReturner(w.Head(), c.settings))
+	}
 	c.recovering.beginTerm(now)
 	c.demoting.beginTerm(c.brokers, &c.balancing.collector)
 	c.tasks = append(c.periodicTasks(now), c.dummyHost.moveTask(w))
@@ -149,6 +153,9 @@ func (c *Controller) standDown() {
 	// A standby does not run these tasks, so no success would end a report of their failures.
 	for _, task := range c.tasks {
 		c.reportOperation(task.name, nil)
+	}
+	if c.returning.term.Swap(nil) != nil {
+		c.reportOperation(returnOperation, nil)
 	}
 
 	c.activeTerm.Store(0)

@@ -1,8 +1,8 @@
 package controller
 
 // This file has what the active controller does by itself as time passes: it fences brokers whose session has ended,
-// runs unclean recovery, demotions and the balancer, and queues periodic tasks for the writer. The run loop calls maintain
-// at each tick.
+// runs unclean recovery, demotions, the balancer and preferred leader elections, and queues periodic tasks for the writer.
+// The run loop calls maintain at each tick.
 
 import (
 	"time"
@@ -51,6 +51,7 @@ func (c *Controller) maintain() {
 	c.recoverPartitions(now)
 	c.demoteSickBrokers(now)
 	c.balance(now)
+	c.returnLeaders(now)
 	for _, task := range c.tasks {
 		task.scheduleIfDue(c.writer, now)
 	}
@@ -92,20 +93,6 @@ func (c *Controller) reportOperation(name string, err error) { c.onTask("run "+n
 
 // periodicTasks returns the tasks of a term that begins now.
 func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
-	// This one returns partitions to their preferred leaders, as auto.leader.rebalance.enable asks.
-	balanceLeaders := &periodicTask{
-		name:     "BalanceLeaders",
-		interval: c.settings.LeaderImbalanceInterval,
-		last:     now,
-	}
-	balanceLeaders.plan = func(v *plan.View) plan.Result {
-		result := plan.BalanceLeaders(v)
-		if len(result.Records) == plan.MaxBalanced {
-			balanceLeaders.last = time.Time{} // There may be more to move, so the next tick goes on.
-		}
-		return result
-	}
-
 	writeNoOp := &periodicTask{
 		name:     "NoOp",
 		interval: c.settings.MaxIdleInterval,
@@ -156,9 +143,7 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().NumLeaderless() > 0 },
 	}
 
-	tasks := []*periodicTask{
-		balanceLeaders, writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders,
-	}
+	tasks := []*periodicTask{writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders}
 	if c.dummyHost.catchUp != nil {
 		tasks = append(tasks, c.dummyHost.catchUpTask(c.Image))
 	}

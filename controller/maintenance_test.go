@@ -9,56 +9,6 @@ import (
 	"yakt/controller/image"
 )
 
-// TestLeadersAreBalancedAtIntervals makes broker 12 the preferred leader of a partition that 11
-// leads. An interval of 0 turns the balance off.
-func TestLeadersAreBalancedAtIntervals(t *testing.T) {
-	for interval, want := range map[time.Duration]int32{0: 11, 300 * time.Second: 12} {
-		clock := &testClock{}
-		clock.add(1_700_000_000_000)
-		c, _ := startWith(t, func(cfg *Config) {
-			cfg.Clock, cfg.Settings.LeaderImbalanceInterval = clock.now, interval
-		})
-		registerManually(t, c, 11, 9092)
-		registerManually(t, c, 12, 9093)
-
-		create := kmsg.NewPtrCreateTopicsRequest()
-		create.Version = 7
-		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "orders", -1, -1
-		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{11, 12}}}
-		create.Topics = append(create.Topics, topic)
-		handle[*kmsg.CreateTopicsResponse](t, c, create)
-
-		reorder := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		reorder.Version = 1
-		reorder.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-			Topic:      "orders",
-			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{12, 11}}},
-		}}
-		handle[*kmsg.AlterPartitionAssignmentsResponse](t, c, reorder)
-
-		leader := func(after time.Duration) int32 {
-			t.Helper()
-			clock.add(after.Milliseconds())
-			onLoop(c, c.maintain)
-			// This request changes nothing. It runs after the maintenance.
-			handle[*kmsg.AlterPartitionAssignmentsResponse](t, c, reorder)
-			orders, ok := c.Image().TopicByName("orders")
-			if !ok {
-				t.Fatal("there is no topic")
-			}
-			p, _ := orders.Partition(0)
-			return p.Leader
-		}
-		if got := leader(299 * time.Second); got != 11 {
-			t.Errorf("interval %v: after 299 s the leader is %d", interval, got)
-		}
-		if got := leader(time.Second); got != want {
-			t.Errorf("interval %v: after 300 s the leader is %d, want %d", interval, got, want)
-		}
-	}
-}
-
 // TestIdleClusterGetsNoOps moves the clock while nothing changes. Only a living broker needs the
 // records.
 func TestIdleClusterGetsNoOps(t *testing.T) {

@@ -373,7 +373,7 @@ func electionAnswer(partition int32, r *Refusal) kmsg.ElectLeadersResponseTopicP
 const MaxBalanced = 1000
 
 // BalanceLeaders returns leadership to preferred leaders, the first replicas, where they are in
-// sync. Brokers that return after an outage lead nothing until then.
+// sync. Like the timer of Apache's controller, it compares no logs. YAKt's controller uses [ElectChosen] instead.
 //
 // It moves at most [MaxBalanced] leaders. Call it again if it moves that many.
 func BalanceLeaders(v *View) Result {

@@ -204,6 +204,9 @@ type Settings struct {
 	// LeaderImbalanceInterval is leader.imbalance.check.interval.seconds. It is 0 if
 	// auto.leader.rebalance.enable is false.
 	LeaderImbalanceInterval time.Duration
+	// EarlyLeaderReturn gives a broker that has rejoined its leaders back as soon as it is ready, without waiting for that
+	// interval. It has no effect if the interval is 0.
+	EarlyLeaderReturn bool
 
 	// ReplicaLagTime is the brokers' replica.lag.time.max.ms. If it is 0, Kafka's default applies.
 	ReplicaLagTime time.Duration

@@ -117,6 +117,21 @@ func (a Account) Live() bool {
 // process that never manages to register.
 func (a Account) Dead() bool { return a.Condition == Fenced }
 
+// BlocksHandovers reports whether the broker keeps its leaders even if it is demoted, because its log ends stay unknown.
+// That does not apply to one that is also Stalled.
+func (a Account) BlocksHandovers() bool {
+	return a.Condition == QueriesSuspended || a.Condition == Unresponsive
+}
+
+// Automatic preferred leader elections. Nothing depends on them, so any doubt is a reason to wait.
+
+// Steady reports whether the broker serves, keeps up with the metadata, and will stay. Only then does it get leaders back.
+func (a Account) Steady() bool { return a.CanTakeOver() && !a.LooksSick() }
+
+// CanHandOver reports whether the broker would tell its log ends, and learn that it no longer leads. Otherwise it would go on
+// acknowledging acks=1 records that its successor never gets.
+func (a Account) CanHandOver() bool { return !a.LooksSick() && a.Fault == "" }
+
 // The policy demote.after.
 
 // LooksSick reports whether there is any doubt that the broker works. That keeps others from being demoted, whose partitions

@@ -31,7 +31,7 @@ func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	c := startBalanced(t, harness.StartQuorum(t), 3)
+	c := startBalanced(t, harness.StartQuorum(t, "--override", noRebalance), 3)
 	last, stale, gone := c.brokers[0], c.brokers[1], c.brokers[2]
 	c.assign(t, balancedTopic, 102, 101, 103)
 	c.write(t, kgo.AllISRAcks(), 10)

@@ -21,7 +21,8 @@ func TestReimagedBrokerWipesNoReplica(t *testing.T) {
 	needJava(t)
 	for _, level := range selection(t, "YAKT_DISKS", []int{1, 0}) {
 		t.Run(fmt.Sprint("ELR", level), func(t *testing.T) {
-			reimageLastLeader(t, harness.StartQuorum(t, "--feature", fmt.Sprint("eligible.leader.replicas.version=", level)))
+			feature := fmt.Sprint("eligible.leader.replicas.version=", level)
+			reimageLastLeader(t, harness.StartQuorum(t, "--feature", feature, "--override", noRebalance))
 		})
 	}
 }

@@ -116,7 +116,8 @@
 //   - remedies-end-their-checks: The operator does the steps of one remedy and nothing else, and its finding clears.
 //     Repeating that leads to ok.
 //   - goals-lose-no-records: The balancer's new leader has all records of a working predecessor, apart from the last three
-//     seconds. If brokers refuse their offsets, it may lag as far as the ISR allows.
+//     seconds. If brokers refuse their offsets, it may lag as far as the ISR allows. Automatic elections have the same rule.
+//   - leaders-return: With automatic elections, each partition gets its preferred leader once all brokers are healthy.
 //   - sufficient-rates-are-not-blamed: The balancer never asks for more than a rate that is three times what producers
 //     write.
 //

@@ -51,6 +51,7 @@ func (w *world) runElections() {
 		w.bringBackLeaders()
 	}
 	w.awaitRecovery()
+	w.awaitPreferredLeaders()
 	w.countRecords()
 }
 

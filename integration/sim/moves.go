@@ -42,7 +42,6 @@ type moves struct {
 func (w *world) runMoves() {
 	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
 	w.settings.MaxIdleInterval = noOpInterval
-	w.settings.LeaderImbalanceInterval = 0 // it goes by the ISR alone, as in Apache Kafka
 	w.startWithRecords(0)
 	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
 	w.watchMoves()
@@ -292,8 +291,8 @@ func (w *world) askMinISR() func(context.Context, *image.Broker) (int, error) {
 // balancer only knows that a follower has caught up within the time that its leader allows.
 func (c *changeCheck) checkHandover() {
 	w, key := c.o.w, c.key()
-	if c.api != "Balancer" && c.api != "AlterPartition" || c.record.Leader < 0 || !c.before.HasLeader() ||
-		c.record.Leader == c.before.Leader {
+	handsOver := c.api == "Balancer" || c.api == "BalanceLeaders" || c.api == "AlterPartition"
+	if !handsOver || c.record.Leader < 0 || !c.before.HasLeader() || c.record.Leader == c.before.Leader {
 		return
 	}
 	recent := func(at time.Duration) bool { return at > 0 && w.now-at < w.pace.session }

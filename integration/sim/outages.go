@@ -206,6 +206,7 @@ func (w *world) runOutages() {
 	}
 	w.outlastHardTimes()
 	w.awaitRecovery()
+	w.awaitPreferredLeaders()
 	w.countRecords()
 }
 

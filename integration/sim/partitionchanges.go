@@ -86,7 +86,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		removing: or(r.RemovingReplicas, before.Removing),
 	}
 	clean := c.checkLeader(now)
-	c.checkPreferredLeader(now, clean)
+	c.checkPreferredLeader(clean)
 	c.checkISR()
 	c.checkCandidateRemains()
 	c.checkOrderOfDeaths(now)
@@ -167,18 +167,15 @@ func (c *changeCheck) electsMovedReplica(now *image.Image) bool {
 	return c.api == recoveryAPI && !keepsDirectory(c.record.Leader) && (hadClaim || allMoved)
 }
 
-// checkPreferredLeader checks a new leader that the controller has elected by itself to balance the leaders. Only a
-// leader that is shutting down may give way to another replica than the preferred one, if that one is impaired.
-func (c *changeCheck) checkPreferredLeader(now *image.Image, clean bool) {
+// checkPreferredLeader checks a new leader that the controller has elected by itself to balance the leaders.
+func (c *changeCheck) checkPreferredLeader(clean bool) {
 	r, before := c.record, c.before
 	replacesLeader := before.HasLeader() && r.Leader >= 0 && r.Leader != before.Leader
 	if c.api != "BalanceLeaders" || !replacesLeader {
 		return
 	}
 
-	leader, registered := now.Broker(before.Leader)
-	shuttingDown := registered && leader.InControlledShutdown
-	if !clean || r.Leader != before.Preferred() && !shuttingDown {
+	if !clean || r.Leader != before.Preferred() {
 		c.fail("balance-elects-preferred-leaders", fmt.Sprintf("the preferred leader %d", before.Preferred()))
 	}
 }

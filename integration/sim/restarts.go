@@ -33,6 +33,7 @@ func (w *world) runRestarts() {
 
 	w.shutDownAmongFaults()
 	w.awaitRecovery()
+	w.awaitPreferredLeaders()
 	w.countRecords()
 }
 

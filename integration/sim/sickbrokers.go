@@ -53,6 +53,7 @@ func (w *world) runSickness() {
 	clear(w.sick.idle)
 	w.awaitEndOfDemotion()
 	w.awaitRecovery()
+	w.awaitPreferredLeaders()
 	w.countRecords()
 }
 

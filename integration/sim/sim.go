@@ -273,6 +273,7 @@ func newWorld(o Options) *world {
 	if w.chance(0.5) {
 		w.settings.LeaderImbalanceInterval = w.between(w.pace.session/15, w.pace.session/2)
 	}
+	w.settings.EarlyLeaderReturn = o.Seed%3 > 0
 	if o.Seed%2 == 0 { // without a draw, so that odd seeds keep the histories they had before this setting
 		w.settings.StepRecords = 1 + int(o.Seed/2%3)
 	}

@@ -220,6 +220,9 @@ func defaults() Settings {
 	return s
 }
 
+// imbalanceIntervalKey limits automatic elections to its interval if it is set, even to its default.
+const imbalanceIntervalKey = "leader.imbalance.check.interval.seconds"
+
 // derive sets the fields that depend on several rows, and normalizes others. It runs after properties and flags.
 func (s *Settings) derive() {
 	if s.DataDir == "" {
@@ -236,6 +239,7 @@ func (s *Settings) derive() {
 	if !s.inputs.autoLeaderRebalance {
 		s.LeaderImbalanceInterval = 0 // This turns the check off.
 	}
+	s.EarlyLeaderReturn = s.Properties[imbalanceIntervalKey] == ""
 	s.MutationWindow = time.Duration(s.inputs.quotaWindowCount) * s.inputs.quotaWindow
 }
 

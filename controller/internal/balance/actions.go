@@ -122,7 +122,7 @@ func (r *round) addChange(p partition, kind goals.ChangeKind, replicas []int32) 
 // requestHandover queues the change to a leader and a list without new replicas. At the end of the round,
 // checkHandovers adds it to the step if there is evidence for it.
 func (r *round) requestHandover(p partition, leader int32, replicas, replacements []int32) outcome {
-	// A replica outside the ISR must not become the preferred leader. The automatic return of leaders would elect it as
+	// A replica outside the ISR must not become the preferred leader. Kafka's ElectLeaders request would elect it as
 	// soon as it joins, when it may still lack records.
 	preferred := replicas[0]
 	if preferred != p.Replicas[0] && !p.InISR(preferred) {

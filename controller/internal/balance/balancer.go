@@ -19,6 +19,7 @@
 //	progress.go    tells operators how far the goals are
 //	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
 //	elections.go   the same evidence for an operator's elections; unclean.go finds the best log for an unclean one
+//	returns.go     when leaders return to a broker without a goal; readiness.go and returnbatches.go have its parts
 package balance
 
 import (

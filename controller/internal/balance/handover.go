@@ -69,7 +69,7 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 		change:    goals.Change{PartitionKey: p.at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
 	}
 
-	// Not only the new leader needs the records. Preferred leader elections (auto.leader.rebalance.enable) and a controlled
+	// Not only the new leader needs the records. Kafka's ElectLeaders request and a controlled
 	// shutdown go by the order of the replicas and by the ISR alone. So each replica in the ISR that moves up in that order
 	// may lead soon, without another check.
 	//
@@ -267,11 +267,14 @@ func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
 
 	h.finding = finding
 	if finding.blockedReason == "" {
-		delete(k.targets, at)
+		k.forget(at)
 	} else {
 		collections.Put(&k.targets, at, target)
 	}
 }
+
+// forget lets the next check of a partition begin anew.
+func (k *handoverChecker) forget(at image.PartitionKey) { delete(k.targets, at) }
 
 // nextTarget returns the log end that the successors of a handover have to reach in this check.
 func (k *handoverChecker) nextTarget(h *handover, ends logEnds, now time.Time) catchUpTarget {

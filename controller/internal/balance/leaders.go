@@ -42,7 +42,7 @@ func (r *round) moveLeaders() {
 		}
 
 		r.count(&r.taskCounts, p, o)
-		if o.status == proceeding && !r.turnIsOver(at) {
+		if o.status == proceeding && !r.balancer.waitingHandovers[at].endsTurn() {
 			keepTheirTurn = append(keepTheirTurn, at)
 		} else {
 			queue = append(queue, at)
@@ -67,15 +67,9 @@ func (r *round) needsElection(p partition, replicasAreDone bool) bool {
 	return r.cluster.HasWrongLeader(r.state, p.Partition, rebalances)
 }
 
-// turnIsOver reports whether a partition whose handover waits has to go to the end of the queue: it has had its checks, or
+// endsTurn reports whether a partition whose handover waits has to go to the end of its queue: it has had its checks, or
 // further ones are of no use until its ISR has settled.
-func (r *round) turnIsOver(at image.PartitionKey) bool {
-	finding, waits := r.balancer.waitingHandovers[at]
-	if !waits {
-		return false
-	}
-	return finding.timeToSettle > 0 || finding.checks >= checksPerTurn
-}
+func (f handoverFinding) endsTurn() bool { return f.timeToSettle > 0 || f.checks >= checksPerTurn }
 
 // decideLeader returns the action that gives a partition the leader that it should have. It elects only a replica in the
 // ISR, and leaves a partition without a leader alone.

@@ -155,7 +155,7 @@ func (v *previewer) notesOnStalledBrokers() (notes []string) {
 		case account.Stalled():
 			notes = append(notes, fmt.Sprintf("Broker %d is stalled, so it may keep its clients after the demotion. Its consumers then "+
 				"get nothing, and the acks=1 messages that it accepts are lost. `yakt status` says whether to stop it instead.", b.ID))
-		case account.Condition == query.QueriesSuspended, account.Condition == query.Unresponsive:
+		case account.BlocksHandovers():
 			notes = append(notes, fmt.Sprintf("Broker %d keeps its leaders until it answers the controller's queries again. "+
 				"`yakt status` has the remedy.", b.ID))
 		}

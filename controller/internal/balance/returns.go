@@ -1,0 +1,315 @@
+package balance
+
+// This file decides when the automatic preferred leader elections run for a broker (decision 42). That period is the broker's
+// return. The timer begins one for all brokers, and a broker that has rejoined the cluster gets an early one once it is ready.
+// returnbatches.go has the elections of a return.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/collections"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+const (
+	// ReturnRoundInterval is the time between two calls of LeaderReturner.Round.
+	ReturnRoundInterval = recheckInterval
+	// earlyReturnInterval is the least time between two early returns of a broker. One that fails whenever it leads would
+	// otherwise interrupt its clients all the time.
+	earlyReturnInterval = time.Hour
+	// surveyIntervalPerPartition spaces the passes over all partitions, so that they take little of the CPU.
+	surveyIntervalPerPartition = 10 * time.Microsecond
+)
+
+// LeaderReturner returns partitions to their preferred leaders, for one term of the active controller.
+// Calls of Round must not overlap; any goroutine may call the other methods.
+type LeaderReturner struct {
+	// interval is the time between two firings of the timer, and firedAt is the last one, or the start of the term.
+	interval time.Duration
+	firedAt  time.Time
+	// allowsEarly says that returns may also begin between those.
+	allowsEarly bool
+	// settleTime is brokerSettleTime, unless the operator's interval asks for quicker elections.
+	settleTime time.Duration
+
+	// checker is its own, because the balancer's rounds run at the same time.
+	checker handoverChecker
+	// brokers has those that are active and not demoted, and lack some of their leaders.
+	brokers map[int32]*returningBroker
+	// lastEarly has the start of each broker's latest early return.
+	lastEarly map[int32]time.Time
+	// surveyedAt is the time of the latest pass over the partitions.
+	surveyedAt time.Time
+
+	// mu guards rejoined, which has the offset at which a broker was last registered or unfenced, until a survey takes it.
+	mu       sync.Mutex
+	rejoined map[int32]int64
+
+	// report is the result of the latest round, for other goroutines. It is nil before the first one.
+	report atomic.Pointer[[]query.LeaderReturn]
+}
+
+// returnPhase says whether a broker's return is under way, and what has begun it.
+type returnPhase int8
+
+const (
+	awaitingTimer returnPhase = iota
+	awaitingEarlyReturn
+	returningEarly
+	returningByTimer
+)
+
+// returningBroker is a broker that does not lead all partitions whose preferred leader it is.
+type returningBroker struct {
+	id        int32
+	phase     returnPhase
+	readiness readiness
+	// away counts those partitions, and queue has the ones that have yet to take their turn.
+	away  int
+	queue []image.PartitionKey
+	// progressAt is when its return last began, gained a leader, or had to wait as a whole.
+	progressAt time.Time
+	// obstacle says why a partition has lost its turn since the last gain. It may be empty.
+	obstacle string
+}
+
+func (b *returningBroker) isReturning() bool {
+	return b.phase == returningEarly || b.phase == returningByTimer
+}
+
+// NewLeaderReturner returns the LeaderReturner for the balancer's term, which begins with an image.
+func (b *Balancer) NewLeaderReturner(img *image.Image, settings *plan.Settings) *LeaderReturner {
+	r := &LeaderReturner{
+		interval:    settings.LeaderImbalanceInterval,
+		firedAt:     b.isrHistory.termStart,
+		allowsEarly: settings.EarlyLeaderReturn,
+		settleTime:  min(brokerSettleTime, settings.LeaderImbalanceInterval),
+		checker:     handoverChecker{history: b.isrHistory},
+	}
+	// Any broker may have rejoined just before the failover.
+	for broker := range img.Brokers() {
+		collections.Put(&r.rejoined, broker.ID, 0)
+	}
+	return r
+}
+
+// Note takes the records that the writer has planned at an offset. A survey alone would miss a short absence of a broker.
+func (r *LeaderReturner) Note(recs []records.Record, offset int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, record := range recs {
+		switch record := record.(type) {
+		case *records.RegisterBroker:
+			collections.Put(&r.rejoined, record.BrokerID, offset)
+		case *records.BrokerRegistrationChange:
+			if unfences := record.Fenced < 0; unfences {
+				collections.Put(&r.rejoined, record.BrokerID, offset)
+			}
+		}
+	}
+}
+
+// takeRejoined reports, once, that a broker has rejoined. An older image does not count: it may not show the absence either.
+func (r *LeaderReturner) takeRejoined(broker int32, img *image.Image) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	offset, rejoined := r.rejoined[broker]
+	if !rejoined || img.EndOffset() <= offset {
+		return false
+	}
+	delete(r.rejoined, broker)
+	return true
+}
+
+// Report returns the brokers that lacked leaders in the latest round, by id.
+func (r *LeaderReturner) Report() []query.LeaderReturn {
+	if report := r.report.Load(); report != nil {
+		return *report
+	}
+	return nil
+}
+
+// Round returns the plan for the next batch of elections, or nil. It may wait for the brokers' answers.
+func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(*plan.View) plan.Result {
+	if c.Accounts == nil {
+		return nil
+	}
+
+	timerFires := hasPassed(r.interval, r.firedAt, c.Now)
+	if timerFires {
+		r.firedAt = c.Now
+	}
+	surveyInterval := time.Duration(c.Image.NumPartitions()) * surveyIntervalPerPartition
+	if timerFires || hasPassed(surveyInterval, r.surveyedAt, c.Now) {
+		r.survey(&c)
+	}
+
+	var ready []*returningBroker
+	var report []query.LeaderReturn
+	troubled := troubledBroker(&c)
+	for _, id := range slices.Sorted(maps.Keys(r.brokers)) {
+		b := r.brokers[id]
+		if timerFires {
+			b.phase = returningByTimer
+			b.progressAt = c.Now
+		}
+		wait := r.advance(&c, b, troubled)
+		if wait == "" {
+			ready = append(ready, b)
+		}
+		_, preferred := c.Image.NumReplicas(id)
+		report = append(report, query.LeaderReturn{Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.obstacle)})
+	}
+	r.report.Store(&report)
+	return r.nextBatch(&c, collector, ready)
+}
+
+// survey finds the brokers that lack leaders, and how far they have caught up. In a balanced cluster it visits no partition.
+func (r *LeaderReturner) survey(c *Cluster) {
+	r.surveyedAt = c.Now
+	away := leadersAway(c.Image)
+	var behind map[int32]int
+	if len(away) > 0 {
+		behind = replicasBehind(c)
+	}
+
+	earlier := r.brokers
+	r.brokers = nil
+	for broker := range c.Image.Brokers() {
+		if !broker.Active() {
+			continue
+		}
+		id := broker.ID
+		rejoined := r.takeRejoined(id, c.Image)
+		if len(away[id]) == 0 {
+			continue
+		}
+
+		b := earlier[id]
+		if b == nil || rejoined {
+			b = &returningBroker{id: id}
+		}
+		if rejoined && r.allowsEarly && hasPassed(earlyReturnInterval, r.lastEarly[id], c.Now) {
+			b.phase = awaitingEarlyReturn
+		}
+		replicas, _ := c.Image.NumReplicas(id)
+		b.readiness.observe(behind[id], replicas, c.Now)
+		b.noteAway(away[id], c.Now)
+		collections.Put(&r.brokers, id, b)
+	}
+}
+
+// noteAway takes the partitions that the broker should lead, and does not.
+func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
+	if len(away) < b.away {
+		b.progressAt = now
+		b.obstacle = ""
+	}
+	b.away = len(away)
+
+	// A return first works through its queue, or stuck partitions at the front would keep the others from their turn.
+	if len(b.queue) == 0 || !b.isReturning() {
+		b.queue = away
+	}
+}
+
+// leadersAway returns the partitions that another broker leads, by their preferred leader, if that is active and not demoted.
+func leadersAway(img *image.Image) map[int32][]image.PartitionKey {
+	away := map[int32][]image.PartitionKey{}
+	demoted := goals.Demoted(img)
+	img.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
+		b, registered := img.Broker(p.Preferred())
+		if p.HasLeader() && registered && b.Active() && !demoted[b.ID] {
+			away[b.ID] = append(away[b.ID], image.PartitionKey{Topic: t.ID, ID: id})
+		}
+		return true
+	})
+	return away
+}
+
+// replicasBehind counts the replicas with which each broker has to catch up. It leaves out the new ones of reassignments,
+// and those that cannot fetch for lack of a leader or a disk.
+func replicasBehind(c *Cluster) map[int32]int {
+	behind := map[int32]int{}
+	c.Image.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if len(p.ISR) == len(p.Replicas) || !p.HasLeader() {
+			return true
+		}
+		for _, id := range p.Replicas {
+			if !p.InISR(id) && !slices.Contains(p.Adding, id) && c.DirectoryOnline(p, id) {
+				behind[id]++
+			}
+		}
+		return true
+	})
+	return behind
+}
+
+// troubledBroker returns an unfenced broker that is shutting down or may be sick, or None. Its own leaders are then moving,
+// or it might not follow a new leader, which would stall the writes of partitions that work now.
+func troubledBroker(c *Cluster) int32 {
+	for b := range c.Image.Brokers() {
+		if !b.Fenced && !c.Accounts[b.ID].Steady() {
+			return b.ID
+		}
+	}
+	return goals.None
+}
+
+// advance begins or ends a broker's return. It returns why the broker gets no leaders in this round, or "".
+func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, troubled int32) (wait string) {
+	// What is stuck for so long is left to the timer, so that the brokers are not asked about it for ever.
+	timeout := handoverTimeout + r.checker.history.settleTime
+	if b.isReturning() && hasPassed(timeout, b.progressAt, c.Now) {
+		b.phase = awaitingTimer
+	}
+
+	if !c.Accounts[b.id].Steady() {
+		b.readiness = readiness{}
+		return "It is shutting down, or is not known to be healthy."
+	}
+	if wait := r.whyNotYet(b, troubled, c.Now); wait != "" {
+		b.progressAt = c.Now
+		return wait
+	}
+
+	if b.phase == awaitingEarlyReturn {
+		b.phase = returningEarly
+		b.progressAt = c.Now
+		collections.Put(&r.lastEarly, b.id, c.Now)
+	}
+	return ""
+}
+
+// whyNotYet returns what a healthy broker has to wait for, or "".
+func (r *LeaderReturner) whyNotYet(b *returningBroker, troubled int32, now time.Time) string {
+	isEarly := b.phase == awaitingEarlyReturn || b.phase == returningEarly
+	hasSettled := b.readiness.hasSettled(r.settleTime, now)
+	switch {
+	case !hasSettled && b.readiness.behind > 0, isEarly && !b.readiness.hasCaughtUp():
+		return fmt.Sprintf("It has yet to catch up with %d of its replicas.", b.readiness.behind)
+	case b.phase == awaitingTimer:
+		left := r.interval - now.Sub(r.firedAt)
+		wait := fmt.Sprintf("The next periodic election is in %s.", query.Roughly(int64(left.Seconds())+1))
+		if b.obstacle != "" {
+			wait = b.obstacle + " " + wait
+		}
+		return wait
+	case !hasSettled:
+		return fmt.Sprintf("It must first stay in sync for %v.", r.settleTime)
+	case isEarly && troubled != goals.None:
+		return fmt.Sprintf("Broker %d is shutting down, or is not known to be healthy.", troubled)
+	}
+	return ""
+}

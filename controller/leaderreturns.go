@@ -1,0 +1,61 @@
+package controller
+
+// This file connects the automatic preferred leader elections to the rest of the controller (decision 42). Their rounds run
+// beside the writer, and apart from those of the balancer, which can plan for seconds.
+
+import (
+	"sync/atomic"
+	"time"
+
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/writer"
+	"yakt/controller/query"
+)
+
+// returnOperation stands for these elections in logs, and as the author of their records.
+const returnOperation = "BalanceLeaders"
+
+// returning has the controller's state for the automatic preferred leader elections.
+type returning struct {
+	// term is nil on a standby, and with auto.leader.rebalance.enable=false.
+	term atomic.Pointer[balance.LeaderReturner]
+	// busy says that a round or its operation is under way.
+	busy atomic.Bool
+	// lastRound is when the last round began. Only the run loop uses it.
+	lastRound time.Time
+}
+
+// returnLeaders begins the next round if it is due. The run loop of the active controller calls it at each tick.
+func (c *Controller) returnLeaders(now time.Time) {
+	r := &c.returning
+	term := r.term.Load()
+	if term == nil || r.busy.Load() || !due(r.lastRound, balance.ReturnRoundInterval, now) {
+		return
+	}
+	r.busy.Store(true)
+	r.lastRound = now
+
+	c.balancing.rounds.Go(func() {
+		elections := term.Round(c.cluster(), &c.balancing.collector)
+		if elections == nil {
+			r.busy.Store(false)
+			return
+		}
+		c.writer.Post(func() {
+			if r.term.Load() != term {
+				r.busy.Store(false)
+				return
+			}
+			c.writer.Schedule(&writer.Operation{Name: returnOperation, Plan: elections, Done: func(writer.Outcome) { r.busy.Store(false) }})
+		})
+	})
+}
+
+// LeaderReturns returns the running brokers that wait for automatic preferred leader elections. It returns nil on a standby.
+func (c *Controller) LeaderReturns() []query.LeaderReturn {
+	term := c.returning.term.Load()
+	if term == nil || c.Image().NumUnpreferred() == 0 { // The report can be a moment older than the image.
+		return nil
+	}
+	return term.Report()
+}
