@@ -210,6 +210,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
 	facts.BrokerCertificates = n.brokerCertificates.Expiries()
 	facts.Goals = n.controller.GoalProgress()
+	facts.LeaderReturns = n.controller.LeaderReturns()
 	facts.Watch = n.controller.Watched()
 	facts.Recoveries = n.controller.Recoveries()
 	facts.RecoveryOff = !n.settings.UncleanRecovery

@@ -196,6 +196,8 @@ type Node struct {
 
 	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
 	Brokers map[int32]query.Account `json:"brokers"`
+	// LeaderReturns has the running brokers that wait for automatic preferred leader elections.
+	LeaderReturns []query.LeaderReturn `json:"leaderReturns,omitempty"`
 	// Goals says how far the balancer is. It is nil if the node runs an earlier release.
 	Goals *query.Progress `json:"goals"`
 	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier

@@ -167,6 +167,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)
 	c.checkBalancer(&checks)
+	checkLeadersAway(&checks, c.active.LeaderReturns)
 
 	// What else threatens the controllers?
 	c.checkDiskFull(&checks)

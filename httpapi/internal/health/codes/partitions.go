@@ -101,6 +101,12 @@ var balancerCodes = []codeEntry{
 		action: `Preview a rebalance with {yakt rebalance}.`,
 	},
 	{
+		code: "LEADERS_AWAY", severity: health.Note,
+		meaning: `A running broker does not lead all partitions whose preferred leader it is, usually after a restart. The check shows
+			how many are left, and [what they wait for](reference/balancer.md#the-return-of-leaders).`,
+		action: `Wait, or run {yakt elect}.`,
+	},
+	{
 		code: "PARTITIONS_IN_ONE_RACK", severity: health.Note,
 		meaning: `All replicas of a replicated partition are in one of several racks, so it goes offline if that rack fails.`,
 		action:  `Unless that is intended, [reassign](administration.md#reassignments) a replica to another rack.`,
